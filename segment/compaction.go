@@ -120,7 +120,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
-	droppable := points.Droppable(c.steady.At(c.mono), l.options.TombstoneNanos)
+	droppable := points.Droppable(c.steady.At(c.mono), l.tombstoneNanos())
 	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
 		droppable > l.compaction.dropped || c.overdue(l, l.segments[:len(segments)], points.Next())
 	if !worth {
@@ -128,7 +128,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	}
 	l.compaction.dropped = droppable
 	job := &compact.Pass{Segments: segments, MapBytes: compactMapBytes, KeepState: keepState,
-		TombstoneRetention: l.options.TombstoneNanos}
+		TombstoneRetention: l.tombstoneNanos()}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono
 		job.TooRecent = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }

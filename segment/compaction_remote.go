@@ -1,19 +1,22 @@
 package segment
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/compact"
 )
 
 // onlyUploaded returns those of a log's compactable segments that tiering lets a pass rewrite. They
 // must be below the remote end. Otherwise a tombstone could be dropped before it reaches the bucket,
-// and a restore would bring back its key. A log whose manifest offloads is never compacted, because
-// a pass would not see the older values in the bucket.
+// and a restore would bring back its key. A log that keeps its tombstones needs no such limit.
 func (l *Log) onlyUploaded(segments []compact.Segment, level func() core.Level) []compact.Segment {
 	m := l.manifest()
 	tiered := l.options.Tiered && (level == nil || level() >= core.LevelTiering)
 	switch {
 	case !tiered && (m == nil || len(m.Entries) == 0):
+		return segments
+	case l.keepsTombstones() && (level == nil || level() >= core.LevelJobs): // earlier releases can't upload the result
 		return segments
 	case m == nil || m.Offloads:
 		return nil
@@ -23,6 +26,18 @@ func (l *Log) onlyUploaded(segments []compact.Segment, level func() core.Level) 
 		n++
 	}
 	return segments[:n]
+}
+
+// keepsTombstones reports whether the topic had offloaded records before it became compacted. A pass
+// doesn't see those, so a tombstone may be all that hides an older value.
+func (l *Log) keepsTombstones() bool { return l.offloadLimit() > l.start }
+
+// tombstoneNanos returns how long a tombstone stays after it is compacted.
+func (l *Log) tombstoneNanos() int64 {
+	if l.keepsTombstones() {
+		return math.MaxInt64
+	}
+	return l.options.TombstoneNanos
 }
 
 // CompactionID returns a number that changes whenever compaction rewrites a part of this replica's

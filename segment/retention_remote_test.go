@@ -121,17 +121,29 @@ func TestCompactionStaysBelowTheRemoteEnd(t *testing.T) {
 	}
 }
 
-func TestLogThatOffloadsIsNotCompacted(t *testing.T) {
-	r := newTieredLeader(t, 0, func(o *storeFixtureOptions) { tiered(-1, -1)(o); o.store.CompactNanos = 1 })
-	for range 15 {
-		r.reader().appendKeyed("key", make([]byte, tieredRecordBytes))
+// The bucket may have older values of the keys.
+func TestLogThatOnceOffloadedIsCompactedButKeepsItsTombstones(t *testing.T) {
+	r := newTieredLeader(t, 0, func(o *storeFixtureOptions) {
+		tiered(-1, -1)(o)
+		o.store.CompactNanos, o.log.TombstoneNanos = 1, 1
+	})
+	write := func(key string, value []byte) {
+		r.reader().appendKeyed(key, value)
 		r.settle()
 		r.noteRecord()
 		r.idle()
 	}
-	r.upload(15)
-	r.configure(func(o *LogOptions) { o.Tiered, o.Compact = false, true })
-	if r.idle(); r.store.stats.Compactions != 0 {
-		t.Fatalf("%d compaction passes ran", r.store.stats.Compactions)
+	write("deleted", nil)
+	for range 15 {
+		write("key", make([]byte, tieredRecordBytes))
+	}
+	r.upload(3)
+	r.configure(func(o *LogOptions) { o.Compact, o.LocalRetentionBytes = true, 0 })
+	for range 15 {
+		write("key", make([]byte, tieredRecordBytes))
+	}
+	last, records := r.reader().keys()
+	if _, kept := last["deleted"]; !kept || records > 15 || r.log.LocalStart() != 0 {
+		t.Fatalf("%d of 31 records are left from offset %d; the tombstone is kept: %t", records, r.log.LocalStart(), kept)
 	}
 }

@@ -42,9 +42,10 @@ func (l *Log) offloadLimit() core.Offset {
 }
 
 // MayOffload reports whether this replica may give up local records that are in the bucket. That
-// requires the topic to be tiered still, this node to see the bucket, and the bucket to have them all.
+// requires the topic to be tiered still and not compacted, this node to see the bucket, and the bucket to
+// have them all.
 func (l *Log) MayOffload() bool {
-	return l.options.Tiered && l.offloadLimit() > l.start && l.owner.(TieredOwner).BucketUsable() &&
+	return l.options.offloads() && l.offloadLimit() > l.start && l.owner.(TieredOwner).BucketUsable() &&
 		!l.HasMissingRecords()
 }
 

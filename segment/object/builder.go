@@ -71,6 +71,9 @@ func (b *Builder) Add(frame *format.FrameHeader, payload []byte, filter aborted.
 		return true
 	}
 	h := filterHeader(frame, payload, filter)
+	if frame.Bytes == 0 && h.BaseOffset < b.Base { // compaction has merged it with frames that are uploaded
+		h.BaseOffset, h.Span = b.Base, uint32(h.Next()-b.Base)
+	}
 	block := b.reserve(&h)
 	if block == nil {
 		return false
