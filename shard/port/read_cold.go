@@ -30,6 +30,11 @@ type ColdLookupOwner interface {
 	Expired() bool
 }
 
+// PatientReader is a segment.ReadOwner that must not skip records which are corrupt in the bucket. It gets a
+// failed Download for them. Records that were already corrupt when they were uploaded remain a
+// segment.CorruptError.
+type PatientReader interface{ AwaitsIntactObject() }
+
 // ErrCorruptInBucket is in the chain of a segment.CorruptError for offloaded records.
 var ErrCorruptInBucket = errors.New("in tiered storage")
 

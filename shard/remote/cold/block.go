@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
@@ -38,22 +39,26 @@ type hole struct {
 
 func (h hole) sameOffsets(other hole) bool { return h.base == other.base && h.next == other.next }
 
-// verifyBlock checks every frame of a block. A corrupt payload loses its frame, and a corrupt header
-// the rest of the block. It returns an error if intact data is not what the block should hold.
+// verifyBlock checks every frame of a block. Corruption loses only the frames that it touches,
+// unless it hides where the next one begins. It returns an error if intact data is not what the block
+// should hold.
 func verifyBlock(b *object.Block, data []byte, id core.PartitionID) (c contents, err error) {
-	next := b.Base
+	next, gapCause := b.Base, errNotUploaded
 	for at := 0; at < len(data); {
 		h, _, err := b.ParseFrame(data[at:], id, next)
 		switch {
 		case errors.Is(err, object.ErrForeign), errors.Is(err, format.ErrFrameUnknown):
 			return contents{}, err
 		case err != nil && !errors.Is(err, format.ErrFramePayload):
+			if at, gapCause = nextFrame(data, at), err; at < len(data) {
+				continue
+			}
 			c.holes = append(c.holes, hole{next, b.Next, err})
 			return c, nil
 		}
 		gap, end := h.BaseOffset > next, at+format.FrameHeaderBytes+int(h.Bytes)
 		if gap {
-			c.holes = append(c.holes, hole{next, h.BaseOffset, errNotUploaded})
+			c.holes = append(c.holes, hole{next, h.BaseOffset, gapCause})
 		}
 		switch last := len(c.runs) - 1; {
 		case err != nil:
@@ -63,12 +68,27 @@ func verifyBlock(b *object.Block, data []byte, id core.PartitionID) (c contents,
 		default:
 			c.runs[last].next, c.runs[last].end = h.Next(), end
 		}
-		at, next = end, h.Next()
+		at, next, gapCause = end, h.Next(), errNotUploaded
 	}
 	if next != b.Next {
 		return contents{}, object.ErrForeign
 	}
 	return c, nil
+}
+
+// nextFrame returns where the frame begins that follows one with a corrupt header, or len(data). It
+// steps over the frame's batches. A search for the next header could find one that a message contains.
+func nextFrame(data []byte, at int) int {
+	for rest := data[min(at+format.FrameHeaderBytes, len(data)):]; len(rest) > 0; {
+		if _, err := format.ParseFrameHeader(rest); err == nil {
+			return len(data) - len(rest)
+		}
+		batch, after, err := proto.NextBatch(rest)
+		if rest = after; err != nil || batch.ValidateCRC() != nil {
+			break
+		}
+	}
+	return len(data)
 }
 
 // holeFrom returns the first hole that ends after an offset, or nil.

@@ -11,5 +11,6 @@
 //
 // Timeouts, server errors and the first sight of a corrupt frame lead to backoff. An error that needs
 // an operator leads to failed, which readers see as STORAGE_ERROR. Only a frame that is corrupt in two
-// downloads, or was corrupt when it was uploaded, lets a reader skip records.
+// downloads, or was corrupt when it was uploaded, lets a reader skip records. Queue groups skip only the
+// latter (port.PatientReader).
 package cold

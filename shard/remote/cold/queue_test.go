@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -59,13 +60,32 @@ func TestAWorkerThatHoldsJobsGetsNoStorageError(t *testing.T) {
 	}
 }
 
-func TestOnlyTheCorruptJobFails(t *testing.T) {
-	b := offloaded(t, 4)
-	b.corrupt(1)
-	w := b.Worker(b.id, 1)
-	w.Lease(0)
-	got := slices.Concat(w.Credit(10), w.Wait(time.Second))
-	shardtest.WantRecords(t, "around it", got, append(shardtest.Records(1, 0, 1), shardtest.Records(1, 2, 4)...))
+func TestACorruptJobWaitsForAnIntactObjectOrATrim(t *testing.T) {
+	for _, priorities := range []string{"1", "2"} {
+		for fix, from := range map[string]int64{"put back": 0, "trim": 1} {
+			t.Run(fix+priorities, func(t *testing.T) {
+				b := offloaded(t, 4, "queue.priorities", priorities)
+				b.corrupt(0)
+				w := b.Worker(b.id, 1)
+				w.Lease(0)
+				if got := slices.Concat(w.Credit(10), w.Wait(time.Minute), w.Wait(time.Minute), w.Wait(time.Minute)); len(got) > 0 || len(w.Errors) == 0 {
+					t.Fatalf("got %v and the errors %v", got, w.Errors)
+				}
+				shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
+				if fix == "trim" {
+					b.One(mail.Request{Kind: mail.RequestTrim, Partition: b.id, LeaderEpoch: -1, Offset: 1})
+				} else {
+					b.corrupt(0) // undoes it
+				}
+				w.Lease(0)
+				var got []shardtest.Delivered
+				for range 10 {
+					got = append(got, w.Wait(2*time.Second)...)
+				}
+				shardtest.WantRecords(t, "afterward", got, shardtest.Records(1, from, 4))
+			})
+		}
+	}
 }
 
 func TestDeadLetteringWaitsForTheBucket(t *testing.T) {

@@ -62,6 +62,12 @@ func (c *Cache) readBlock(p *port.Partition, r *segment.Read, it *item) error {
 		limit = min(limit, h.base)
 	} else if h != nil {
 		c.expireSoon(it) // an operator may restore the object
+		if _, waits := r.Owner.(port.PatientReader); waits && h.cause != errNotUploaded {
+			it.download.Ended, it.download.Failure = false, proto.CodeStorageError.Errorf(
+				"offsets [%d, %d) are corrupt in %s: put an intact version of that object back, or trim the partition past them",
+				h.base, h.next, it.entry.Key(p.ID))
+			return &it.download
+		}
 		return &segment.CorruptError{Start: h.base, Next: h.next,
 			Cause: fmt.Errorf("%w, %s: %w", port.ErrCorruptInBucket, it.entry.Key(p.ID), h.cause)}
 	}

@@ -148,9 +148,21 @@ func TestAFrameIsCorruptOnlyAfterTwoDownloads(t *testing.T) {
 	b.want(b.replay(2), 2, 10)
 }
 
-func TestACorruptFrameHeaderLosesTheRestOfItsBlock(t *testing.T) {
+func TestACorruptFrameHeaderLosesOnlyItsFrame(t *testing.T) {
 	b := offloaded(t, 10)
 	b.corruptAt(5, 20)
+	b.want(b.take(b.fetch(4).Batches), 4, 5)
+	a := b.fetch(5)
+	if b.wantError(a, proto.CodeCorruptRecord); *a.Err.Damage != (proto.DamagedRange{BaseOffset: 5, NextOffset: 6}) {
+		t.Errorf("got %+v, want only offset 5", a.Err.Damage)
+	}
+	b.want(b.replay(6), 6, 10)
+}
+
+func TestACorruptFrameHeaderAndBatchLoseTheRestOfTheirBlock(t *testing.T) {
+	b := offloaded(t, 10)
+	b.corruptAt(5, 20)
+	b.corrupt(5)
 	b.want(b.take(b.fetch(4).Batches), 4, 5)
 	for offset := core.Offset(5); offset < 8; offset++ {
 		a := b.fetch(offset)
