@@ -55,9 +55,9 @@ const (
 	sectionProducers        section = 1
 	sectionCommittedOffsets section = 2
 	sectionQueues           section = 3
-	sectionIDs              section = 4
+	sectionIDs              section = object.IDsSection
 	sectionSchedule         section = 5
-	sectionIntents          section = 6
+	sectionIntents          section = object.IntentsSection
 	sectionTransactions     section = 7
 	sectionManifest         section = object.ManifestSection
 )

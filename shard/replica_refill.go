@@ -127,7 +127,7 @@ func (f *refill) request(op *core.BucketOp, next func() error) error {
 			err = next()
 		}
 		if point.Unusable(err) {
-			err = fmt.Errorf("cannot use %s: %w; recover that object, or delete the partition's restore points to let it start empty",
+			err = fmt.Errorf("cannot use %s: %w; recover that object, or delete the partition's newest restore point to use the previous one, or all of them to start empty",
 				op.Key, err)
 		}
 		if err != nil {

@@ -40,7 +40,8 @@ func remoteStateOf(p *pulsemq.RemotePartition) string {
 		return RemoteFailing
 	case !p.Uploading:
 		return RemoteOff
-	case p.RestorePointIndex == 0 && p.Index > 0: // an empty log needs no restore point
+	// An empty log needs no restore point. While a flush checks one, it has a time but no index.
+	case p.RestorePointIndex == 0 && p.RestorePointMs <= 0 && p.Index > 0:
 		return RemoteStarting
 	}
 	return RemoteOK
@@ -115,7 +116,7 @@ func (p *RemotePartition) problem(topic string) string {
 		return fmt.Sprintf("is fenced, because the bucket has a restore point that is not from its log. "+
 			"For the next steps, run `pulsectl remote resume %s`.", topic)
 	case RemoteMissing:
-		return fmt.Sprintf("is missing %s in the bucket, starting with %s", words.Counted(p.MissingObjects, "object"),
+		return fmt.Sprintf("has %s in the bucket, starting with %s", words.Counted(p.MissingObjects, "missing or corrupt object"),
 			p.MissingKey)
 	case RemoteUnavailable:
 		return "is unavailable: " + p.Error

@@ -49,7 +49,7 @@ func TestRemoteStatusShowsATopicsWorstPartition(t *testing.T) {
 			p.UnprotectedMs, p.BlockingTransaction = 3001, "x"
 		}},
 		{RemoteUnavailable, "no leader", noLeader},
-		{RemoteMissing, "missing 2 objects in the bucket, starting with k", func(p *pulsemq.RemotePartition) {
+		{RemoteMissing, "2 missing or corrupt objects in the bucket, starting with k", func(p *pulsemq.RemotePartition) {
 			p.MissingObjects, p.MissingKey = 2, "k"
 		}},
 		{RemoteFenced, "remote resume t`", func(p *pulsemq.RemotePartition) { p.FencedBy = "k" }},

@@ -22,8 +22,13 @@ func do(ctx context.Context, store Store, op *core.BucketOp) error {
 }
 
 // list returns all keys with a prefix. If shallow is set, a directory counts as one key.
-func list(ctx context.Context, store Store, prefix string, shallow bool) (keys []core.BucketKey, _ error) {
-	for after := ""; ; after = keys[len(keys)-1].Key {
+func list(ctx context.Context, store Store, prefix string, shallow bool) ([]core.BucketKey, error) {
+	return listAfter(ctx, store, prefix, "", shallow)
+}
+
+// listAfter is like list, for the keys that sort after a key.
+func listAfter(ctx context.Context, store Store, prefix, after string, shallow bool) (keys []core.BucketKey, _ error) {
+	for ; ; after = keys[len(keys)-1].Key {
 		op := &core.BucketOp{Kind: core.BucketList, Key: prefix, After: after, Shallow: shallow}
 		if err := do(ctx, store, op); err != nil {
 			return nil, err

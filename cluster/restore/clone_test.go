@@ -17,7 +17,7 @@ func withClonesTopic(t *testing.T) (*node, core.PartitionID) {
 	n, clone := newNode(t), newNode(t)
 	id := n.tiered("t")
 	n.upload()
-	n.Bucket.Store.Delete(n.point(id))
+	n.deletePoints(id)
 
 	clone.Admin(&proto.CreateTopicRequest{Name: "not valid"}) // uses up the topic ID that "t" has
 	if clone.tiered("theirs") != id || clone.View.TopicByName("theirs").ID == n.View.TopicByName("t").ID {
@@ -35,7 +35,7 @@ func TestRestoreRejectsTheRestorePointOfAClonesTopic(t *testing.T) {
 	n, id := withClonesTopic(t)
 	key := n.point(id)
 	wantError(t, n.tryRestore(mem.New(), n.options()), "for another topic", "--skip "+key)
-	n.restore(func(o *restore.Options) { o.Skip = []string{key} })
+	n.restore(func(o *restore.Options) { o.Skip = n.points(id) })
 	n.wantRecords(id, nil)
 }
 
@@ -44,7 +44,7 @@ func TestLostPartitionRejectsTheRestorePointOfAClonesTopic(t *testing.T) {
 	clusterOnly(t)
 	n.lose("t")
 	n.wantWaiting(id, "for another topic")
-	n.Bucket.Store.Delete(n.point(id))
+	n.deletePoints(id)
 	n.pass(time.Minute)
 	n.wantRecords(id, nil)
 }

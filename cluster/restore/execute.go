@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -36,7 +38,34 @@ type Target struct {
 type execution struct {
 	*Plan
 	Target
-	dir *datadir.Dir
+	clusterID   string // of the new cluster
+	directoryID [16]byte
+	salt        func() uint64
+
+	expiredAges map[core.TopicID]time.Duration
+}
+
+func (x *execution) dry() bool { return x.Files == nil }
+
+// put uploads an object, unless this is a dry run.
+func (x *execution) put(ctx context.Context, key string, b []byte) error {
+	if x.dry() {
+		return nil
+	}
+	return put(ctx, x.options.Store, key, b)
+}
+
+// DryRun downloads and checks everything that Execute would, but stores nothing. It also looks for the
+// offloaded objects. It uses only the target's Now and Progress.
+func (p *Plan) DryRun(ctx context.Context, to Target) error {
+	var salts atomic.Uint64
+	x := &execution{Plan: p, Target: Target{Now: to.Now, Progress: to.Progress}, clusterID: "dry-run",
+		directoryID: [16]byte{1}, salt: func() uint64 { return salts.Add(1) }}
+	state, err := x.newMetadata()
+	if err != nil {
+		return err
+	}
+	return x.installPartitions(ctx, state)
 }
 
 // Execute fills the data directory and returns the new cluster's ID. After an error or a crash, no
@@ -51,19 +80,20 @@ func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 			return "", err
 		}
 	}
-	x, c := &execution{Plan: p, Target: to}, p.options.Config
+	c := p.options.Config
 	// The journal is created in the data directory. The first startup moves it to storage.journal-dir.
-	x.dir, err = datadir.BeginRestore(to.Files, datadir.Options{Shards: c.Broker.Shards,
+	dir, err := datadir.BeginRestore(to.Files, datadir.Options{Shards: c.Broker.Shards,
 		JournalBytes: int64(c.Storage.JournalSize), JournalFileBytes: int64(c.Storage.JournalFileSize),
 		Rand: to.Rand, Log: to.Log})
 	if err != nil {
 		return "", err
 	}
+	x := &execution{Plan: p, Target: to, clusterID: dir.ClusterID, directoryID: dir.DirectoryID, salt: dir.Salt}
 	state, err := x.newMetadata()
 	if err != nil {
 		return "", err
 	}
-	if err := x.dir.RaiseLevel(state.FeatureLevel()); err != nil {
+	if err := dir.RaiseLevel(state.FeatureLevel()); err != nil {
 		return "", err
 	}
 	if err := x.installPartitions(ctx, state); err != nil {
@@ -72,7 +102,7 @@ func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 	if err := x.installMetadata(ctx, state); err != nil {
 		return "", err
 	}
-	return x.dir.ClusterID, datadir.FinishRestore(to.Files)
+	return x.clusterID, datadir.FinishRestore(to.Files)
 }
 
 // removeCopiedPoints deletes what an unfinished restore has uploaded. It leaves a prefix that has a
@@ -84,7 +114,8 @@ func removeCopiedPoints(ctx context.Context, store Store, id string) error {
 	keys, err := list(ctx, store, object.PartitionsPrefix(id), false)
 	for _, k := range keys {
 		partition, _ := object.ParsePartitionKey(id, k.Key)
-		if _, isPoint := object.ParsePointKey(id, partition, k.Key); isPoint && err == nil {
+		_, isPage := object.ParseDataKey(id, partition, k.Key)
+		if _, isPoint := object.ParsePointKey(id, partition, k.Key); (isPoint || isPage) && err == nil {
 			err = do(ctx, store, &core.BucketOp{Kind: core.BucketDelete, Key: k.Key})
 		}
 	}
@@ -94,26 +125,18 @@ func removeCopiedPoints(ctx context.Context, store Store, id string) error {
 // newMetadata derives the new cluster's metadata from the snapshot.
 func (x *execution) newMetadata() (*cluster.Metadata, error) {
 	c := x.options.Config
-	state := x.Snapshot.State.RestoredFor(x.dir.ClusterID,
-		cluster.NodeRegister{Node: c.Broker.NodeID, DirectoryID: x.dir.DirectoryID}, x.Now)
+	state := x.Snapshot.State.RestoredFor(x.clusterID,
+		cluster.NodeRegister{Node: c.Broker.NodeID, DirectoryID: x.directoryID}, x.Now)
 	if err := state.AddCoordinatorTopics(x.randomTopicID(), x.randomTopicID(),
 		cluster.Rules{Node: c.Broker.NodeID, ReplicasDefault: uint16(c.Replication.Factor)}); err != nil {
 		return nil, fmt.Errorf("cannot create the internal topics: %w", err)
-	}
-	for _, t := range x.Topics {
-		if x.options.Retention == "" || core.TopicReserved(t.Name) || !t.HasPoints() {
-			continue
-		}
-		if err := state.ExtendRetention(t.ID, x.options.Retention); err != nil {
-			return nil, fmt.Errorf("cannot extend the retention of topic %s: %w", core.Quote(t.Name), err)
-		}
 	}
 	return state, nil
 }
 
 func (x *execution) randomTopicID() (id core.TopicID) {
-	binary.BigEndian.PutUint64(id[:], x.dir.Salt())
-	binary.BigEndian.PutUint64(id[8:], x.dir.Salt())
+	binary.BigEndian.PutUint64(id[:], x.salt())
+	binary.BigEndian.PutUint64(id[8:], x.salt())
 	return id
 }
 
@@ -122,30 +145,46 @@ func (x *execution) installPartitions(ctx context.Context, state *cluster.Metada
 	topics := slices.Clone(x.Topics)
 	for _, name := range core.CoordinatorTopics {
 		if t := state.View().TopicByName(name); x.Snapshot.State.View().TopicByName(name) == nil {
-			topics = append(topics, Topic{t, make([]point.Key, len(t.Partitions))})
+			topics = append(topics, newTopic(t))
 		}
 	}
+	x.Warnings, x.expiredAges = slices.Clone(x.Snapshot.Warnings), map[core.TopicID]time.Duration{}
 	var mu sync.Mutex
 	done := 0
-	return x.eachPartition(ctx, topics, func(ctx context.Context, t *Topic, number int) error {
-		epoch, err := x.installPartition(ctx, t, number)
+	err := x.eachPartition(ctx, topics, func(ctx context.Context, t *Topic, number int) error {
+		id := t.Partitions[number].ID
+		p := &partition{execution: x, topic: t, number: number, id: id, log: x.newLog(t.Topic, number, id),
+			keys: t.listed[number]}
+		epoch, err := p.install(ctx)
 		if err != nil {
 			return fmt.Errorf("partition %d of topic %s: %w", number, core.Quote(t.Name), err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		state.NoteRestoredEpoch(epoch)
+		x.Warnings = append(x.Warnings, p.warnings...)
+		if t.Points[number], t.Ends[number] = (point.Key{}), p.log.Next.Offset; p.source != nil {
+			t.Points[number] = p.source.Key
+			x.expiredAges[t.ID] = max(x.expiredAges[t.ID], p.expiredAge(p.source))
+		}
 		if done++; x.Progress != nil {
 			x.Progress(done, state.Partitions())
 		}
 		return nil
 	})
+	if err == nil {
+		err = x.extendRetention(state)
+	}
+	slices.SortStableFunc(x.Warnings, func(a, b Warning) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return err
 }
 
 // installMetadata writes the metadata log and uploads the same state. The upload is what makes the
 // new prefix a cluster, so it comes after all restore points have been copied.
 func (x *execution) installMetadata(ctx context.Context, state *cluster.Metadata) error {
-	token := max(x.dir.Salt(), 1)
+	token := max(x.salt(), 1)
 	state.ResetRemote(token, x.Now.UnixMilli())
 	stored := &format.State{Index: 1, Term: 1, Owner: state.AppendSnapshot(nil)}
 	stored.Epochs.Add(1, 1, 0)
@@ -156,6 +195,6 @@ func (x *execution) installMetadata(ctx context.Context, state *cluster.Metadata
 	if err := errors.Join(log.Finish(stored), x.Files.SyncDir(format.TopicsDir)); err != nil {
 		return err
 	}
-	key := object.MetadataKey(x.dir.ClusterID, object.MetadataName{Epoch: state.Epoch(), Token: token})
+	key := object.MetadataKey(x.clusterID, object.MetadataName{Epoch: state.Epoch(), Token: token})
 	return put(ctx, x.options.Store, key, state.AppendRemoteSnapshot(nil))
 }

@@ -152,7 +152,7 @@ func TestRestoreRejectsBadInputAndChangesNothing(t *testing.T) {
 	n.wantRecords(id, want)
 }
 
-func TestCorruptSnapshotNeedsTheOperatorsChoice(t *testing.T) {
+func TestCorruptSnapshotIsReplacedByAnOlderOne(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	want, prefix := n.ReadAll(id), object.MetadataPrefix(n.View.ClusterID())
 	n.Create("later", 1)
@@ -160,9 +160,13 @@ func TestCorruptSnapshotNeedsTheOperatorsChoice(t *testing.T) {
 	keys := n.Bucket.Store.Keys(prefix)
 	older, newest := keys[len(keys)-2], keys[len(keys)-1]
 	n.corrupt(newest)
-	wantError(t, n.tryRestore(mem.New(), n.options()), newest, "checksum", "bucket's versions")
-	wantError(t, n.tryRestore(mem.New(), n.options()), newest, "--snapshot "+older)
-	n.restore(func(o *restore.Options) { o.Snapshot = older })
+	chosen := n.options()
+	chosen.Snapshot = newest
+	wantError(t, n.tryRestore(mem.New(), chosen), newest, "checksum", "bucket's versions", "--snapshot "+older)
+	if warnings, err := n.dryRun(n.options()); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, newest) {
+		t.Fatalf("got the warnings %v and the error %v", warnings, err)
+	}
+	n.restore()
 	n.wantRecords(id, want)
 }
 
@@ -189,19 +193,13 @@ func TestURLThatIncludesTheClustersIDHasNoClusters(t *testing.T) {
 	}
 }
 
-func TestCorruptRestorePointNeedsTheOperatorsChoice(t *testing.T) {
+func TestSkippedRestorePointTakesItsObjectsAlong(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
-	want, older := n.ReadAll(id), n.point(id)
-	kept, _ := n.Bucket.Store.Object(older)
-	n.produce(id, 1)
+	n.produce(id, 1) // this gets a restore point at once, and the rest after the interval
+	want := n.ReadAll(id)
+	n.produce(id, 20)
 	n.upload()
-	newest := n.point(id)
-	n.Bucket.Store.Put(older, kept)
-	n.corrupt(newest)
-	files := mem.New()
-	wantError(t, n.tryRestore(files, n.options()), `partition 0 of topic "t"`, "--skip "+newest)
-	wantUnfinished(t, files)
-	n.restore(func(o *restore.Options) { o.Skip = []string{newest} })
+	n.restore(func(o *restore.Options) { o.Skip = []string{n.point(id)} })
 	n.wantRecords(id, want)
 }
 
@@ -243,6 +241,8 @@ func TestRestoreFollowsALiveCluster(t *testing.T) {
 	o.Store = storeFunc(func(op *core.BucketOp) {
 		if isPoint := strings.Contains(op.Key, "/point/"); op.Kind == core.BucketGet && !replaced[isPoint] {
 			replaced[isPoint] = true
+			n.produce(id, 1)
+			n.upload()
 			n.produce(id, 1)
 			n.Create(map[bool]string{false: "first", true: "second"}[isPoint], 1)
 			n.upload()

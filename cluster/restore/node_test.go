@@ -177,6 +177,16 @@ func (n *node) point(id core.PartitionID) string {
 	return n.newest(object.PointPrefix(n.View.ClusterID(), id))
 }
 
+func (n *node) points(id core.PartitionID) []string {
+	return n.Bucket.Store.Keys(object.PointPrefix(n.View.ClusterID(), id))
+}
+
+func (n *node) deletePoints(id core.PartitionID) {
+	for _, key := range n.points(id) {
+		n.Bucket.Store.Delete(key)
+	}
+}
+
 // corrupt flips a bit near the end of an object, and returns a function that undoes that.
 func (n *node) corrupt(key string) (repair func()) {
 	b, _ := n.Bucket.Store.Object(key)

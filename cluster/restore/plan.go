@@ -23,6 +23,11 @@ type Options struct {
 	// Retention is a valid value of retention.ms, or "". Topics with restore points keep their
 	// messages for at least that long.
 	Retention string
+	// KeepExpired applies if Retention is "". It raises retention.ms of the topics whose messages have
+	// expired since their restore points.
+	KeepExpired bool
+	// Verify downloads the offloaded objects, and reports the corrupt ones.
+	Verify bool
 	// Parallel works on several partitions at a time. It may be nil.
 	Parallel core.ParallelFor
 }
@@ -33,14 +38,36 @@ type Plan struct {
 	// Topics is sorted by name, and includes the internal topics.
 	Topics []Topic
 
+	// Warnings is set by Execute and DryRun. It is sorted by topic and partition.
+	Warnings []Warning
+
 	options Options
 }
 
-// Topic is a topic with the newest restore points of its partitions.
+// Warning describes something that a restore has worked around, changed or lost.
+type Warning struct {
+	Topic     string `json:"topic,omitempty"` // "" for the metadata
+	Partition int    `json:"partition"`       // -1 unless it is about one partition
+	Text      string `json:"text"`
+	// Loss is set if records are missing that the bucket should have.
+	Loss bool `json:"loss"`
+}
+
+// Topic is a topic with the restore points of its partitions. Its slices are indexed by partition number.
 type Topic struct {
 	*core.Topic
-	// Points is indexed by partition number. A partition without a restore point has an empty key.
+	// Points has the newest restore points. Execute and DryRun replace them with those that they have
+	// used. A partition without a restore point has an empty key.
 	Points []point.Key
+	// Ends has the end offsets of the restored logs. Execute and DryRun set it.
+	Ends []core.Offset
+
+	listed [][]point.Key // oldest first
+}
+
+func newTopic(t *core.Topic) Topic {
+	n := len(t.Partitions)
+	return Topic{Topic: t, Points: make([]point.Key, n), Ends: make([]core.Offset, n), listed: make([][]point.Key, n)}
 }
 
 // HasPoints reports whether any of the topic's partitions has a restore point.
@@ -57,12 +84,15 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	}
 	p := &Plan{Snapshot: snapshot, options: o}
 	snapshot.State.View().TopicsAfter("", func(t *core.Topic) bool {
-		p.Topics = append(p.Topics, Topic{t, make([]point.Key, len(t.Partitions))})
+		p.Topics = append(p.Topics, newTopic(t))
 		return true
 	})
 	err = p.eachPartition(ctx, p.Topics, func(ctx context.Context, t *Topic, number int) (err error) {
 		if t.Name != core.TransactionsTopic {
-			t.Points[number], err = p.newestPoint(ctx, t.Partitions[number].ID)
+			t.listed[number], err = p.listPoints(ctx, t.Partitions[number].ID)
+		}
+		if keys := t.listed[number]; len(keys) > 0 {
+			t.Points[number] = keys[len(keys)-1]
 		}
 		return err
 	})
@@ -72,13 +102,16 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// newestPoint returns a partition's newest restore point that is not skipped, or the zero key.
-func (p *Plan) newestPoint(ctx context.Context, id core.PartitionID) (point.Key, error) {
+// listPoints returns a partition's restore points, oldest first.
+func (p *Plan) listPoints(ctx context.Context, id core.PartitionID) (points []point.Key, _ error) {
 	o := &p.options
 	keys, err := list(ctx, o.Store, object.PointPrefix(o.Cluster, id), false)
-	keys = slices.DeleteFunc(keys, func(k core.BucketKey) bool { return slices.Contains(o.Skip, k.Key) })
-	newest, _ := point.Newest(o.Cluster, id, keys)
-	return newest, err
+	for _, k := range keys {
+		if name, ok := object.ParsePointKey(o.Cluster, id, k.Key); ok {
+			points = append(points, point.Key{BucketKey: k, PointName: name})
+		}
+	}
+	return points, err
 }
 
 // eachPartition calls visit for every partition of the topics. The first error cancels the other

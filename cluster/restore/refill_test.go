@@ -126,7 +126,7 @@ func TestLostPartitionWithoutARestorePointStartsEmpty(t *testing.T) {
 	clusterOnly(t)
 	plain := n.Create("plain", 1).Partitions[0].ID
 	n.pass(time.Second)
-	n.Bucket.Store.Delete(n.point(id))
+	n.deletePoints(id)
 	n.lose("t")
 	n.pass(5 * time.Second)
 	n.wantRecords(id, nil)

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
@@ -29,6 +31,8 @@ type Snapshot struct {
 	Cluster string
 	core.BucketKey
 	State *cluster.Metadata
+	// Warnings names the newer snapshots that are corrupt.
+	Warnings []Warning
 }
 
 // Clusters returns the IDs that have a directory in the bucket.
@@ -48,25 +52,36 @@ func insideCluster(dir string) bool {
 	return "/"+dir == object.MetadataPrefix("") || "/"+dir == object.PartitionsPrefix("")
 }
 
-// ReadSnapshot downloads the snapshot that the options select.
+// ReadSnapshot downloads the snapshot that the options name, or else the newest one that is not corrupt.
 func ReadSnapshot(ctx context.Context, o Options) (*Snapshot, error) {
 	for lists := 1; ; lists++ {
 		keys, err := snapshotKeys(ctx, o.Store, o.Cluster)
 		if err != nil {
 			return nil, err
 		}
-		at := len(keys) - 1
-		if o.Snapshot != "" {
-			at = slices.IndexFunc(keys, func(k core.BucketKey) bool { return k.Key == o.Snapshot })
+		s, err := chooseSnapshot(ctx, o, keys)
+		if !errors.Is(err, core.ErrObjectMissing) || lists == listsMax {
+			return s, err
 		}
-		if at < 0 {
-			return nil, fmt.Errorf("there is no metadata snapshot %s; the cluster has %s",
-				core.Quote(o.Snapshot), keyList(keys))
-		}
-		s := &Snapshot{Cluster: o.Cluster, BucketKey: keys[at]}
-		b, err := get(ctx, o.Store, s.Key, s.Size, snapshotBytesMax)
+	}
+}
+
+func chooseSnapshot(ctx context.Context, o Options, keys []core.BucketKey) (*Snapshot, error) {
+	at := len(keys) - 1
+	if o.Snapshot != "" {
+		at = slices.IndexFunc(keys, func(k core.BucketKey) bool { return k.Key == o.Snapshot })
+	}
+	if at < 0 {
+		return nil, fmt.Errorf("there is no metadata snapshot %s; the cluster has %s",
+			core.Quote(o.Snapshot), keyList(keys))
+	}
+	for s := (&Snapshot{Cluster: o.Cluster}); ; at-- {
+		s.BucketKey = keys[at]
+		b, err := s.download(ctx, o.Store)
 		switch {
-		case errors.Is(err, core.ErrObjectMissing) && lists < listsMax:
+		case errors.Is(err, object.ErrCorrupt) && o.Snapshot == "" && at > 0:
+			s.Warnings = append(s.Warnings, Warning{Partition: -1, Text: fmt.Sprintf(
+				"The metadata snapshot %s is corrupt, so an older one is used. The latest changes to topics, settings and users may be missing.", s.Key)})
 			continue
 		case err == nil:
 			err = s.parse(b, o.Config.TopicDefaults())
@@ -76,11 +91,22 @@ func ReadSnapshot(ctx context.Context, o Options) (*Snapshot, error) {
 		if err != nil {
 			return nil, unusableSnapshot(s.Key, err, keys[:at])
 		}
-		if o.Snapshot == "" {
+		if keys = keys[:at+1]; o.Snapshot == "" {
 			err = s.checkOwnsAll(keys)
 		}
 		return s, err
 	}
+}
+
+// download gets the snapshot. It is corrupt only if its checksum is wrong in two downloads.
+func (s *Snapshot) download(ctx context.Context, store Store) ([]byte, error) {
+	for range 2 {
+		b, err := get(ctx, store, s.Key, s.Size, snapshotBytesMax)
+		if end := len(b) - 4; err != nil || end > 0 && binary.BigEndian.Uint32(b[end:]) == proto.CRC(b[:end]) {
+			return b, err
+		}
+	}
+	return nil, fmt.Errorf("%w: its checksum is wrong", object.ErrCorrupt)
 }
 
 // snapshotKeys lists a cluster's snapshots, oldest first.

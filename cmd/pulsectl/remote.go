@@ -54,13 +54,14 @@ func newRemoteFlush(s *session) *cobra.Command {
 for remote.restore.point.ms.
 
 With --wait, the command returns once a restore would include everything that these topics
-stored before the command started. Use it before a planned move, after stopping the clients.
+stored before the command started. It reads the restore points back, and looks for every
+object. Use it before a planned move, after stopping the clients.
 Without TOPIC, it needs the operate and manage permissions on the cluster, and it lists the
 topics that are not tiered. A restore brings those back empty.
 
 ` + remoteWaitHelp + `
 
-Exits with 3 if an object is known to be missing from the bucket.`,
+Exits with 3 if an object is missing from the bucket, or is known to be corrupt.`,
 		Example:           "  pulsectl remote flush --wait\n  pulsectl remote flush orders",
 		Args:              optionalTopic,
 		ValidArgsFunction: s.topicNames,
@@ -93,16 +94,17 @@ partition's leader stays unavailable for longer than --timeout.`
 func newRemoteVerify(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify TOPIC",
-		Short: "Check that a topic's objects are in the bucket",
-		Long: `Lists the topic's objects in the bucket and reports any that are missing or have the wrong
-size. It also deletes objects that are no longer needed. The broker does the same once a week.
+		Short: "Check that a topic's objects in the bucket are intact",
+		Long: `Has each partition's leader download all of its objects and restore points, and verify their
+checksums. The leader replaces what it can, and the command reports the objects that are
+missing or corrupt. It also deletes objects that are no longer needed.
 
-Objects are not downloaded, so this command doesn't find corrupt ones. Their checksums are
-verified whenever a consumer reads them.
+This downloads the whole topic. pulsectl remote flush --wait is a quicker check, which finds
+missing objects but not corrupt ones.
 
 ` + remoteWaitHelp + `
 
-Exits with 3 if an object is missing.`,
+Exits with 3 if an object is missing or corrupt.`,
 		Example:           "  pulsectl remote verify orders",
 		Args:              cobra.MatchAll(oneArgument("TOPIC"), optionalTopic),
 		ValidArgsFunction: s.topicNames,
@@ -146,10 +148,10 @@ func (s *session) printVerified(status *operate.RemoteStatus) (err error) {
 	case s.output == outputJSON:
 		err = printJSON(s, all...)
 	case len(missing) == 0:
-		_, err = fmt.Fprintf(s.out, "%s verified: no objects are missing\n", counted(len(all), "partition"))
+		_, err = fmt.Fprintf(s.out, "%s verified: no objects are missing or corrupt\n", counted(len(all), "partition"))
 	default:
-		err = s.table([]string{"TOPIC", "PARTITION", "MISSING OBJECTS", "FIRST MISSING KEY"}, missing)
-		fmt.Fprintln(s.err, "pulsectl: put the objects back and verify again, or trim the topic past them")
+		err = s.table([]string{"TOPIC", "PARTITION", "MISSING OR CORRUPT", "FIRST KEY"}, missing)
+		fmt.Fprintln(s.err, "pulsectl: the brokers upload again what is still on their disks. For the rest, put the objects back and verify again, or trim the topic past them")
 	}
 	if err == nil && len(missing) > 0 {
 		return errFindings

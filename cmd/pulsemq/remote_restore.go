@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -25,6 +27,9 @@ import (
 // restoreProgressInterval is how often a long restore says how far it has come.
 const restoreProgressInterval = 5 * time.Second
 
+// exitLoss is the exit code of a restore whose --verify has found lost messages.
+const exitLoss = 3
+
 func newRemoteRestore(sources *config.Sources) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore CLUSTER",
@@ -33,16 +38,21 @@ func newRemoteRestore(sources *config.Sources) *cobra.Command {
 Each partition comes back as it was at its newest restore point. Topics that were not
 tiered come back empty. "pulsemq remote list" shows the IDs of the clusters.
 
-Without --execute, this command only shows what it would restore. Run it as the broker's
-user, with the broker's configuration. Afterward, start the broker. To get a cluster,
-also start the other nodes, with empty data directories.
+If a restore point or a metadata snapshot is corrupt, the restore uses an older one, and
+takes the later messages from their objects. It lists what it has done under "Warnings".
+
+Without --execute, this command downloads and checks everything that a restore needs, looks
+for the offloaded objects, and changes nothing. Run it as the broker's user, with the
+broker's configuration. Afterward, start the broker. To get a cluster, also start the other
+nodes, with empty data directories.
 
 The restored cluster has a new ID. It reads the old cluster's objects, but never changes
 or deletes them. The old cluster is fenced, so that it can't delete them either. To try a
 restore while the old cluster stays in use, add --rehearsal. If a restore is interrupted,
 run it again.
 
-Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
+Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 if
+--verify finds that messages are lost.`,
 		Example: `  pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml
   pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -57,7 +67,8 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 	execute := flags.Bool("execute", false, "restore the cluster instead of showing what would be restored")
 	rehearsal := flags.Bool("rehearsal", false, "don't fence the old cluster, because it stays in use")
 	flags.StringVar(&o.Retention, "retention", "",
-		"raise retention.ms of the tiered topics to this `duration`, or to unlimited")
+		"raise retention.ms of the tiered topics to this `duration`, or to unlimited (default: enough to keep the messages that expired during the outage)")
+	flags.BoolVar(&o.Verify, "verify", false, "also download every offloaded object, and check its contents")
 	flags.StringVar(&o.Snapshot, "snapshot", "", "use the metadata snapshot with this `key` instead of the newest")
 	flags.StringArrayVar(&o.Skip, "skip", nil, "leave out the corrupt restore point or object with this `key` (repeatable)")
 	output := flags.StringP("output", "o", "text", "output format: text or json")
@@ -74,7 +85,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		}
 		ctx, release := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer release()
-		o.Cluster = args[0]
+		o.Cluster, o.KeepExpired = args[0], true
 		report, err := restoreCluster(ctx, b, o, *execute, *rehearsal, cmd.ErrOrStderr())
 		if err == nil && *output == "json" {
 			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
@@ -84,6 +95,9 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		if err != nil {
 			return failure{exitFailure, err}
 		}
+		if o.Verify && slices.ContainsFunc(report.Warnings, func(w restore.Warning) bool { return w.Loss }) {
+			return failure{exitLoss, errors.New("some messages are missing or corrupt in the bucket")}
+		}
 		return nil
 	}
 	return cmd
@@ -92,10 +106,11 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 // restoreReport is the output of pulsemq remote restore.
 type restoreReport struct {
 	clusterContents
-	DataDir    string `json:"data_dir"`
-	Executed   bool   `json:"executed"`
-	Rehearsal  bool   `json:"rehearsal,omitempty"`
-	NewCluster string `json:"new_cluster,omitempty"`
+	DataDir    string            `json:"data_dir"`
+	Executed   bool              `json:"executed"`
+	Rehearsal  bool              `json:"rehearsal,omitempty"`
+	NewCluster string            `json:"new_cluster,omitempty"`
+	Warnings   []restore.Warning `json:"warnings,omitempty"`
 }
 
 func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute, rehearsal bool,
@@ -113,29 +128,40 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 	if err != nil {
 		return nil, err
 	}
-	report := &restoreReport{clusterContents: describeContents(plan), DataDir: dir, Executed: execute, Rehearsal: rehearsal}
-	if !execute {
-		return report, nil
-	}
-	directory, err := disk.Open(dir, core.DiskPosix)
-	if err != nil {
-		return nil, fmt.Errorf("cannot open the data directory %s: %w", dir, err)
-	}
-	defer directory.Close()
-	reportedAt := time.Now()
-	report.NewCluster, err = plan.Execute(ctx, restore.Target{Files: directory.FS(), Rand: rand.Reader,
-		Now: time.Now(), Log: newLogger(progress, b.config),
+	report := &restoreReport{DataDir: dir, Executed: execute, Rehearsal: rehearsal}
+	verb, reportedAt := "Checked", time.Now()
+	target := restore.Target{Rand: rand.Reader, Now: time.Now(), Log: newLogger(progress, b.config),
 		Progress: func(done, total int) {
 			if time.Since(reportedAt) >= restoreProgressInterval {
 				reportedAt = time.Now()
-				fmt.Fprintf(progress, "Restored %d of %d partitions.\n", done, total)
+				fmt.Fprintf(progress, "%s %d of %d partitions.\n", verb, done, total)
 			}
-		}})
-	if err != nil {
-		return nil, fmt.Errorf("%w\nThe restore is incomplete, and no broker will start on %s until you run it again", err, dir)
+		}}
+	if execute {
+		verb = "Restored"
+		report.NewCluster, err = executeRestore(ctx, plan, dir, target)
+	} else {
+		err = plan.DryRun(ctx, target)
 	}
-	report.clusterContents = describeContents(plan) // a live cluster may have replaced restore points
+	if err != nil {
+		return nil, err
+	}
+	report.clusterContents, report.Warnings = describeContents(plan), plan.Warnings
 	return report, nil
+}
+
+func executeRestore(ctx context.Context, plan *restore.Plan, dir string, target restore.Target) (string, error) {
+	directory, err := disk.Open(dir, core.DiskPosix)
+	if err != nil {
+		return "", fmt.Errorf("cannot open the data directory %s: %w", dir, err)
+	}
+	defer directory.Close()
+	target.Files = directory.FS()
+	id, err := plan.Execute(ctx, target)
+	if err != nil {
+		return "", fmt.Errorf("%w\nThe restore is incomplete, and no broker will start on %s until you run it again", err, dir)
+	}
+	return id, nil
 }
 
 // checkRestorable checks a data directory without creating or locking it.
@@ -170,6 +196,24 @@ func (r *restoreReport) writeText(w io.Writer) error {
 	default:
 		text += "That fences the old cluster. If it is still in use, also add --rehearsal.\n"
 	}
-	_, err := io.WriteString(w, text)
+	_, err := io.WriteString(w, warningsText(r.Warnings)+text)
 	return err
+}
+
+func warningsText(warnings []restore.Warning) string {
+	var text strings.Builder
+	if len(warnings) > 0 {
+		text.WriteString("\nWarnings:\n")
+	}
+	for _, w := range warnings {
+		switch {
+		case w.Topic == "":
+			fmt.Fprintf(&text, "  %s\n", w.Text)
+		case w.Partition < 0:
+			fmt.Fprintf(&text, "  Topic %s: %s\n", w.Topic, w.Text)
+		default:
+			fmt.Fprintf(&text, "  Topic %s partition %d: %s\n", w.Topic, w.Partition, w.Text)
+		}
+	}
+	return text.String()
 }

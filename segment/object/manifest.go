@@ -69,6 +69,8 @@ type Origin struct {
 // Paging says how Manifest.Add makes pages.
 type Paging struct {
 	Partition core.PartitionID
+	// Cluster stores the pages. "" means the cluster of the object that completes a page.
+	Cluster string
 	// Entries is the number of entries in a page, from 2 to PageEntries. 0 means PageEntries.
 	Entries int
 	// Nonce returns a new random number.
@@ -103,7 +105,7 @@ func (m *Manifest) Add(e Entry, index core.Index, p Paging) (pages []Page) {
 		if slices.ContainsFunc(run, func(e Entry) bool { return e.Level != run[0].Level }) {
 			break
 		}
-		page := newPage(p.Partition, run, p.Nonce())
+		page := newPage(p.Partition, run, cmp.Or(p.Cluster, e.Cluster), p.Nonce())
 		m.Entries, pages = append(m.Entries[:at], page.Entry), append(pages, page)
 	}
 	return pages

@@ -21,10 +21,10 @@ type Page struct {
 	Data  []byte
 }
 
-// newPage encodes entries of one level. The page takes the cluster and epoch of the last one.
-func newPage(id core.PartitionID, s Entries, nonce uint64) Page {
+// newPage encodes entries of one level. The page takes the epoch of the last one.
+func newPage(id core.PartitionID, s Entries, cluster string, nonce uint64) Page {
 	e := s[len(s)-1]
-	e.Level, e.Nonce, e.Base = e.Level+1, nonce, s[0].Base
+	e.Level, e.Cluster, e.Nonce, e.Base = e.Level+1, cluster, nonce, s[0].Base
 	e.RecordBytes, e.FirstAppendTime = s.RecordBytes(), s[0].FirstAppendTime
 	for i := range s {
 		e.MaxTimestamp = max(e.MaxTimestamp, s[i].MaxTimestamp)

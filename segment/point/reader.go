@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -39,6 +40,9 @@ func Newest(cluster string, id core.PartitionID, keys []core.BucketKey) (Key, bo
 // The caller downloads the entry that Next returns and passes it to Read, until Next returns nil. It
 // then calls Last.
 type Reader struct {
+	// Manifest is nil for the groups topic.
+	Manifest *object.Manifest
+
 	id      core.PartitionID
 	point   *transfer.Piece
 	pending object.Entries // objects and pages that have not been read, in offset order
@@ -73,7 +77,7 @@ func NewReader(topic *core.Topic, id core.PartitionID, name object.PointName, b 
 	if err != nil {
 		return nil, err
 	}
-	if !manifest.Offloads {
+	if r.Manifest = manifest; !manifest.Offloads {
 		r.pending, r.remoteIndex = manifest.Entries.From(p.State.LogStart), manifest.Index
 	}
 	return r, nil
@@ -104,6 +108,24 @@ func verifyFrames(p *transfer.Piece, id core.PartitionID) error {
 // State returns the partition's state at the restore point.
 func (r *Reader) State() *format.State { return r.point.State }
 
+// AppendTimes returns when the oldest record and the newest entry were appended, in Unix nanoseconds.
+// The first may be too early if it is taken from an object or a page. It is 0 if there is no record.
+func (r *Reader) AppendTimes() (oldest, newest int64) {
+	if r.Manifest != nil {
+		if entries := r.Manifest.Entries.From(r.State().LogStart); len(entries) > 0 {
+			oldest = entries[0].FirstAppendTime
+		}
+	}
+	for b := r.point.Frames; len(b) > 0; {
+		h := format.DecodeFrameHeader(b)
+		if oldest == 0 && h.Span > 0 {
+			oldest = h.AppendTime
+		}
+		newest, b = max(newest, h.AppendTime), b[format.FrameHeaderBytes+h.Bytes:]
+	}
+	return oldest, newest
+}
+
 // Next returns the object or page to download next, or nil if there is none.
 func (r *Reader) Next() *object.Entry {
 	if len(r.pending) == 0 {
@@ -115,6 +137,11 @@ func (r *Reader) Next() *object.Entry {
 // Skip leaves out the entry that Next has returned. The log then reports its offsets as corrupt.
 func (r *Reader) Skip() { r.pending = r.pending[1:] }
 
+// Replace replaces the page that Next has returned with its entries.
+func (r *Reader) Replace(entries object.Entries) {
+	r.pending = slices.Concat(entries.From(r.State().LogStart), r.pending[1:])
+}
+
 // Read verifies the entry that Next has returned. It returns an object's piece, which keeps views
 // into b, and nil for a page. After an error, the entry can be read again.
 func (r *Reader) Read(b []byte) (*transfer.Piece, error) {
@@ -122,21 +149,12 @@ func (r *Reader) Read(b []byte) (*transfer.Piece, error) {
 	if e.IsPage() {
 		entries, err := object.ParsePage(b, r.id, e)
 		if err == nil {
-			r.pending = append(entries.From(r.State().LogStart), r.pending[1:]...)
+			r.Replace(entries)
 		}
 		return nil, err
 	}
-	header, err := object.ParseHeader(b, r.id, e)
-	if err != nil {
+	if _, err := object.Verify(b, r.id, e); err != nil {
 		return nil, err
-	}
-	if int64(len(b)) != e.Size {
-		return nil, fmt.Errorf("%w: it has %d bytes instead of %d", object.ErrCorrupt, len(b), e.Size)
-	}
-	for _, block := range header.Blocks {
-		if err := block.Verify(b[block.Position:block.End], r.id); err != nil {
-			return nil, err
-		}
 	}
 	r.Skip()
 	r.readTo = e.Next

@@ -19,6 +19,7 @@ const (
 // Writer is a copy being written: segments and a state file, in the same form as a local log. Its
 // methods block.
 type Writer struct {
+	// Files is nil for a dry run, which checks the pieces and stores nothing.
 	Files core.FS
 	Dir   string
 	// Header is the next segment's header, except for its base.
@@ -47,6 +48,8 @@ type Gap struct{ Start, Next Point }
 func (d *Writer) Write(p *Piece) error {
 	if p.First.Index != 0 {
 		d.Next, d.Segments, d.Gaps = p.First, nil, nil
+	}
+	if p.First.Index != 0 && d.Files != nil {
 		if err := errors.Join(d.Files.RemoveAll(d.Dir), d.Files.MakeDir(d.Dir)); err != nil {
 			return err
 		}
@@ -114,10 +117,12 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss
 
 // roll ends the last segment, and begins the next.
 func (d *Writer) roll() error {
-	if len(d.Segments) > 0 {
+	if err := d.flush(); err != nil {
+		return err
+	}
+	if len(d.Segments) > 0 && d.Files != nil {
 		g := d.last()
-		if err := errors.Join(d.flush(), format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension,
-			&g.Header, d.index)); err != nil {
+		if err := format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension, &g.Header, d.index); err != nil {
 			return err
 		}
 	}
@@ -133,6 +138,11 @@ func (d *Writer) roll() error {
 // flush writes the pending data and the header, which records the range of a compacted segment.
 func (d *Writer) flush() error {
 	if len(d.pending) == 0 {
+		return nil
+	}
+	if d.Files == nil {
+		d.last().End.Position += format.AlignUp(int64(len(d.pending)))
+		d.pending = d.pending[:0]
 		return nil
 	}
 	g, open := d.last(), d.Files.Open
@@ -157,6 +167,9 @@ func (d *Writer) Finish(s *format.State) error {
 	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
 		return fmt.Errorf("%w: received a state at index %d, offset %d, but expected %+v", ErrPiece, s.Index,
 			s.NextOffset, d.Next)
+	}
+	if d.Files == nil {
+		return nil
 	}
 	g := d.last()
 	w := format.StateWrite{Files: d.Files, TempPath: format.StateTempPath(d.stem(g)), Segment: g.Header,

@@ -38,7 +38,7 @@ func (s *session) pointInDoubt() bool {
 	}
 	r, w := &s.rewrites, s.sweeps.running
 	repairable := r.repair != nil || !s.manifest.draft.Offloads && s.missingObjects() > 0
-	return s.sweeps.wantAudit || w != nil && (w.audit || w.dry) ||
+	return s.sweeps.wantAudit || w != nil && (w.audit || w.dry && !w.flushes) ||
 		repairable && s.rewriteAt <= s.Shard.Now || s.points.newest.rewrites < r.lastRepair
 }
 
@@ -86,7 +86,7 @@ func (w *sweep) findRepair(entries object.Entries, localStart core.Offset) *repa
 		switch found, reached := w.reached[keyOf(e)]; {
 		case e.Next <= localStart || !reached:
 		case found.listed:
-			r = w.findRepair(w.local[e.Name], localStart)
+			r = w.findRepair(w.children[e.Name], localStart)
 		case e.Base >= localStart:
 			r = &repair{from: e.Base}
 		default: // the offloaded part keeps its entry, because an operator may still put the object back

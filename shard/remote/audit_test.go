@@ -136,6 +136,7 @@ func TestAMissingPageWithOffloadedRecordsIsReportedUntilItIsBackOrTrimmed(t *tes
 			page, _ := b.Bucket.Store.Object(key)
 			b.corrupted = true
 			b.Bucket.Store.Delete(key)
+			undo := b.hideBelow(key)
 			b.verify()
 			b.offload()
 			b.restart()
@@ -147,6 +148,7 @@ func TestAMissingPageWithOffloadedRecordsIsReportedUntilItIsBackOrTrimmed(t *tes
 				b.flush()
 			} else {
 				b.Bucket.Store.Put(key, page)
+				undo()
 			}
 			b.corrupted = false
 			b.verify()

@@ -6,7 +6,7 @@ const (
 	// exportsMax limits the objects and restore points that a shard builds at a time, so that the
 	// workers remain available for state files.
 	exportsMax = 2
-	// sweepsMax limits a shard's sweeps, each of which holds the names of a partition's objects.
+	// sweepsMax limits a shard's sweeps of each kind. A sweep holds the names of a partition's objects.
 	sweepsMax = 4
 )
 
@@ -16,9 +16,15 @@ type budget struct {
 	bufferBytes int64 // of objects and restore points that are being built or uploaded
 	stateBytes  int64 // of the saved states
 	exports     int
-	sweeps      int
 
-	forBuffers, forState, forSweep waitQueue
+	forBuffers, forState waitQueue
+	// Requested sweeps download whole partitions, so the others don't queue behind them.
+	sweeps, verifications sweepBudget
+}
+
+type sweepBudget struct {
+	waitQueue
+	running int
 }
 
 // waitQueue is a first-come, first-served queue of sessions. A session asks again in each of its

@@ -13,7 +13,7 @@ import (
 
 // plantPoint stores a copy of the newest restore point under a key that is ahead of it.
 func (b *broker) plantPoint(epochs core.Term, entries core.Index) string {
-	key := b.pointKeys()[0]
+	key := slices.Max(b.pointKeys())
 	data, _ := b.Bucket.Store.Object(key)
 	name, _ := object.ParsePointKey(b.cluster, b.id, key)
 	key = object.PointKey(b.cluster, b.id, object.PointName{Epoch: name.Epoch + epochs, Index: name.Index + entries})
@@ -140,9 +140,9 @@ func TestALeaderAcceptsItsPredecessorsRestorePoints(t *testing.T) {
 		before := b.pointKeys()
 		takeOver()
 		b.wantProtected()
-		b.wantStored(false, before...)
 		b.produce(5)
 		b.flush()
+		b.wantStored(false, before...)
 	}
 	b.verify()
 	b.wantNoGarbage()

@@ -50,7 +50,7 @@ func startAction(part *Part, action proto.RemoteAction, hasObjects bool) *proto.
 		return part.Resume()
 	case status.Fenced || part.Shard.RemoteMode() == port.RemoteFenced:
 	case action == proto.RemoteActionFlush && status.Uploading:
-		return part.Flush()
+		return part.FlushAndCheck()
 	case action == proto.RemoteActionVerify && (status.Uploading || hasObjects):
 		return part.Verify()
 	}

@@ -10,8 +10,10 @@
 //  3. It uploads applied records below the stable offset as objects (objects.go), and then commits
 //     a manifest that lists them (manifest.go). A compacted log is uploaded again from time to time
 //     (rewrite.go).
-//  4. It uploads a restore point at intervals, and then deletes the previous one (point.go).
-//  5. It deletes the objects that its own newest restore point doesn't need (sweep.go).
+//  4. It uploads a restore point at intervals (point.go). It reads each one back, and keeps two
+//     (point_check.go).
+//  5. It deletes the objects that its own newest restore point doesn't need (sweep.go), and checks the
+//     others (inspect.go).
 //
 // While the bucket may lack objects, no replica offloads. A session looks for them, and uploads again
 // what is still on its disk (audit.go).

@@ -325,13 +325,13 @@ func (b *broker) wantProtected() {
 	}
 }
 
-// wantNoGarbage checks that the bucket has one restore point, and only the objects that it needs.
+// wantNoGarbage checks that the bucket has two restore points, and only the objects that the highest needs.
 func (b *broker) wantNoGarbage() {
 	b.t.Helper()
 	piece, m := b.point()
 	_, want := b.objects("the highest restore point", m.Entries, piece.State.LogStart)
-	if slices.Sort(want); !slices.Equal(b.dataKeys(), want) || len(b.pointKeys()) != 1 {
-		b.t.Fatalf("the bucket has %v and %v, but only one restore point and %v are needed", b.pointKeys(),
+	if slices.Sort(want); !slices.Equal(b.dataKeys(), want) || len(b.pointKeys()) != 2 {
+		b.t.Fatalf("the bucket has %v and %v, but only two restore points and %v are needed", b.pointKeys(),
 			b.dataKeys(), want)
 	}
 }

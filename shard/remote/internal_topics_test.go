@@ -24,7 +24,7 @@ func TestTheGroupsTopicHasRestorePointsButNoObjects(t *testing.T) {
 		b.wait(pointInterval)
 		b.wait(sweepInterval)
 		keys := b.pointKeys()
-		if s := b.status(); len(keys) != 1 || len(b.dataKeys()) > 0 || s.Fenced || s.UnprotectedNanos != 0 {
+		if s := b.status(); len(keys) != 2 || len(b.dataKeys()) > 0 || s.Fenced || s.UnprotectedNanos != 0 {
 			t.Fatalf("the bucket has %v and %v, and the status is %+v", keys, b.dataKeys(), s)
 		}
 		name, _ := object.ParsePointKey(b.cluster, b.id, keys[0])

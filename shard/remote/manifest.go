@@ -65,13 +65,25 @@ func (s *session) startDraft() {
 	if m.draft.Offloads != offloads && !s.hasOffloaded() {
 		m.draft = &object.Manifest{Offloads: offloads}
 	}
+	if m.draft.Offloads && !offloads {
+		s.Shard.Ports.Log.Warn("a topic became compacted after it had offloaded messages, so only its local messages are compacted; copy it to a new topic to free the bucket",
+			s.logAttrs()...)
+	}
 	if len(m.draft.Entries) == 0 {
 		m.draft.Verified = s.resumed
 	}
-	s.sweeps.wantAudit = m.draft.Verified != s.resumed || s.Replica.LogStartOffset() < m.draft.MissingNext
+	s.sweeps.wantAudit = m.draft.Verified != s.resumed || s.Replica.LogStartOffset() < m.draft.MissingNext ||
+		s.onlyInherited()
 	s.awaitPoint()
 	m.dirty, m.announcing, m.needsPoint = true, true, true
 	s.objects.next = m.draft.Next
+}
+
+// onlyInherited reports whether the partition has offloaded records, but has uploaded no object since it
+// was restored. A restore doesn't look for those objects.
+func (s *session) onlyInherited() bool {
+	origins := s.manifest.draft.Origins
+	return s.hasOffloaded() && len(origins) > 0 && origins[len(origins)-1].Cluster != s.cluster
 }
 
 // hasOffloaded reports whether the draft lists records that may be only in the bucket.

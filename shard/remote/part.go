@@ -44,11 +44,13 @@ type Part struct {
 	tookOver   bool  // knownIndex is set
 	rewriteAt  int64 // monotonic; no rewrite starts before then
 
-	fencedBy  string // the key that has fenced the partition, or ""
-	resuming  bool   // an operator has asked to delete the keys that fence it
-	flushing  bool   // an operator has asked for a restore point
-	verified  verification
-	lastError error // of the last request or export, if it failed
+	fencedBy string // the key that has fenced the partition, or ""
+	resuming bool   // an operator has asked to delete the keys that fence it
+	flushing bool   // an operator has asked for a restore point
+	// flushIndex is not 0 while a flush waits for a sweep of a restore point that includes that entry.
+	flushIndex core.Index
+	verified   verification
+	lastError  error // of the last request or export, if it failed
 }
 
 // mode is what a leader does in the bucket.
@@ -124,7 +126,7 @@ func (p *Part) wake() {
 func (p *Part) step() {
 	if mode := p.wantedMode(); mode != p.mode {
 		p.endSession()
-		p.mode, p.fencedBy, p.changedSince = mode, "", never
+		p.mode, p.fencedBy, p.changedSince, p.flushIndex = mode, "", never, 0
 	}
 	p.noteChange()
 	if p.fencedBy != "" {

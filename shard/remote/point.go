@@ -18,23 +18,34 @@ type points struct {
 	// wantedIndex is the entry that the next state must include, or 0 if no state is due.
 	wantedIndex core.Index
 
-	next     *point             // from saving its state until it is in the bucket
-	newest   *storedPoint       // nil before the first
-	obsolete []object.PointName // to be deleted once a newer one is in the bucket
-	deleting bool
+	next   *nextPoint        // from saving its state until it is in the bucket
+	newest *storedPoint      // nil before the first, and while a corrupt one is being replaced
+	spare  *object.PointName // the other one that is kept, or nil
+	// These are deleted once there is a newest one.
+	obsolete, corrupt []object.PointName
+	deleting          bool
+	rejected          int // uploads in a row that could not be read back
+}
+
+// retire marks a restore point, which may be nil, for deletion.
+func (q *points) retire(name *object.PointName) {
+	if name != nil && len(q.obsolete) < pointKeysMax {
+		q.obsolete = append(q.obsolete, *name)
+	}
 }
 
 // storedPoint is what a session remembers of its newest restore point.
 type storedPoint struct {
 	name     object.PointName
+	size     int   // 0 if it is not known
 	wall     int64 // when its state was saved, in milliseconds
 	logStart core.Offset
 	manifest *object.Manifest // nil for the groups topic
 	rewrites int              // how many the session had started when the manifest was committed
 }
 
-// point is a restore point in the making.
-type point struct {
+// nextPoint is a restore point in the making.
+type nextPoint struct {
 	storedPoint
 	state        *format.State // its owner's part lacks the manifest
 	stateBytes   int64         // as charged to the budget
@@ -44,7 +55,7 @@ type point struct {
 }
 
 // waiting returns the restore point that waits for the manifest to catch up with its state, or nil.
-func (p *points) waiting() *point {
+func (p *points) waiting() *nextPoint {
 	if p.next == nil || p.next.sealed {
 		return nil
 	}
@@ -54,11 +65,15 @@ func (p *points) waiting() *point {
 // adoptPoints takes over the restore points of earlier sessions. Only the groups topic commits no
 // manifest first, so only its newest restore point can still be current.
 func (s *session) adoptPoints(found []object.PointName) {
-	s.points.obsolete = found
+	q := &s.points
 	if n := len(found); n > 0 && s.isGroups() && found[n-1].Index >= s.changedIndex {
-		s.points.newest = &storedPoint{name: found[n-1], wall: s.Shard.WallMillis()}
+		q.newest, found = &storedPoint{name: found[n-1], wall: s.Shard.WallMillis()}, found[:n-1]
 		s.changedSince = never
 	}
+	if n := len(found); n > 0 {
+		q.spare, found = new(found[n-1]), found[:n-1]
+	}
+	q.obsolete = found
 }
 
 // awaitPoint records in the draft manifest since when leaders have been trying to upload a restore
@@ -66,8 +81,7 @@ func (s *session) adoptPoints(found []object.PointName) {
 // changes would hide that the partition is unprotected.
 func (s *session) awaitPoint() {
 	d := s.manifest.draft
-	if d.AwaitedIndex == 0 ||
-		slices.ContainsFunc(s.points.obsolete, func(p object.PointName) bool { return p.Index >= d.AwaitedIndex }) {
+	if found := s.points.spare; d.AwaitedIndex == 0 || found != nil && found.Index >= d.AwaitedIndex {
 		d.AwaitedIndex, d.AwaitedSince = s.Replica.LastIndex()+1, s.Shard.Stamp
 		return
 	}
@@ -111,7 +125,7 @@ func (s *session) saveState() {
 	}
 	state := s.Replica.AppliedState()
 	state.Owner = s.host.PointState()
-	q.next = &point{state: state, changedSince: s.changedSince,
+	q.next = &nextPoint{state: state, changedSince: s.changedSince,
 		stateBytes: int64(cap(state.Owner) + len(state.Epochs.Starts)*format.EpochStartBytes),
 		storedPoint: storedPoint{wall: s.Shard.WallMillis(),
 			name: object.PointName{Epoch: state.Term, Index: state.Index, Nonce: q.nonce}}}
@@ -164,26 +178,37 @@ func (s *session) abandonPoint() {
 // pointStored is called when the next restore point is in the bucket.
 func (s *session) pointStored() {
 	q, stored := &s.points, s.points.next.storedPoint
-	if q.newest != nil && len(q.obsolete) < pointKeysMax {
-		q.obsolete = append(q.obsolete, q.newest.name)
+	if previous := q.newest; previous != nil {
+		q.retire(q.spare)
+		if q.spare = &previous.name; previous.logStart < stored.logStart {
+			// The spare may have deleted records, so a sweep must replace it even if no object has expired.
+			s.sweeps.oldest = min(s.sweeps.oldest, stored.logStart)
+		}
 	}
-	q.next, q.newest = nil, &stored
+	if q.next, q.newest = nil, &stored; q.rejected > 0 {
+		q.rejected, s.lastError = 0, nil
+	}
 }
 
-// deleteObsoletePoints deletes the restore points that the newest one has replaced.
+// deleteObsoletePoints deletes the restore points that the newest one and the spare have replaced.
 func (s *session) deleteObsoletePoints() {
-	if q := &s.points; q.newest != nil && len(q.obsolete) > 0 && !q.deleting {
-		keys := s.pointKeys(olderThan(q.obsolete, q.newest.name))
-		q.obsolete, q.deleting = nil, true
+	if q := &s.points; q.newest != nil && len(q.obsolete)+len(q.corrupt) > 0 && !q.deleting {
+		keys := s.pointKeys(slices.Concat(olderThan(q.obsolete, q.newest.name), q.corrupt))
+		q.obsolete, q.corrupt, q.deleting = nil, nil, true
 		s.delete(keys, func() { q.deleting = false })
 	}
+}
+
+// compareEntries orders restore points by the log entries that they end with.
+func compareEntries(a, b object.PointName) int {
+	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Index, b.Index))
 }
 
 // olderThan returns the restore points of earlier entries. Two of the same entry must not delete each
 // other, because a delete may take effect late.
 func olderThan(names []object.PointName, newest object.PointName) (older []object.PointName) {
 	for _, name := range names {
-		if cmp.Or(cmp.Compare(name.Epoch, newest.Epoch), cmp.Compare(name.Index, newest.Index)) < 0 {
+		if compareEntries(name, newest) < 0 {
 			older = append(older, name)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // with the manifest in it.
 type pointBuilder struct {
 	session     *session
-	point       *point
+	point       *nextPoint
 	topic       core.TopicID
 	partition   core.PartitionID
 	stamp       int64
@@ -82,10 +82,9 @@ func (b *pointBuilder) Exported(e *segment.Export) {
 	frameBytes := int64(len(b.frames))
 	budget.releaseBuffers(b.bufferBytes - frameBytes)
 	p.state, s.knownIndex = nil, max(s.knownIndex, p.name.Index)
-	op := core.BucketOp{Kind: core.BucketPut, Key: object.PointKey(s.cluster, s.ID, p.name),
-		Data: [][]byte{b.encoded}}
-	s.send(&request{BucketOp: op, done: func(*core.BucketOp) { s.pointStored() }, release: func() {
+	p.size = len(b.encoded)
+	s.uploadPoint(b.encoded, func() {
 		budget.releaseBuffers(frameBytes)
 		budget.releaseState(p.stateBytes)
-	}})
+	})
 }

@@ -20,7 +20,8 @@ func TestRestorePointsFollowChangesAtTheirInterval(t *testing.T) {
 	}
 	b.wait(pointInterval / 2)
 	b.wantProtected()
-	b.wantStored(false, before...)
+	b.wantStored(false, before[0])
+	b.wantStored(true, before[1])
 	puts := b.count(core.BucketPut, "")
 	if b.wait(3 * pointInterval); b.count(core.BucketPut, "") > puts {
 		t.Error("a log that has not changed got another restore point")

@@ -67,7 +67,8 @@ func (s *session) rewriteDue() bool {
 // stepRewrite starts a rewrite once the other uploads, the sweep and compaction have finished.
 func (s *session) stepRewrite() {
 	r := &s.rewrites
-	if r.running {
+	// A verification can take hours, and no object would be uploaded while a rewrite waits for it.
+	if w := s.sweeps.running; r.running || w != nil && w.requested {
 		return
 	}
 	if r.wanted = r.wanted || s.rewriteDue(); !r.wanted || s.sweeps.running != nil ||

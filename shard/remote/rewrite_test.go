@@ -87,6 +87,7 @@ func TestTheFirstUploadOfACompactedLogIsCommittedAsAWhole(t *testing.T) {
 // needsRewrite returns a compacted log that has lost an object, which the next full sweep will find.
 func needsRewrite(t *testing.T, settings ...string) *broker {
 	b := uploaded(t, append(settings, "cleanup.policy", "compact")...)
+	b.verify() // the next sweep need not upload a spare restore point
 	b.corrupted = true
 	b.Bucket.Store.Delete(b.dataKeys()[0])
 	return b

@@ -31,7 +31,7 @@ type session struct {
 	timer    timer
 	wakeAt   int64 // the earliest time that the current step waits for
 
-	forBuffers, forState, forSweep waitPosition
+	forBuffers, forState, forSweep, forVerification waitPosition
 
 	// A session runs one export at a time, because each begins where the previous one has ended.
 	exporting      bool
@@ -106,7 +106,8 @@ func (s *session) leaveWaitQueues() {
 	b := &s.shared.budget
 	b.forBuffers.endStep(&s.forBuffers)
 	b.forState.endStep(&s.forState)
-	b.forSweep.endStep(&s.forSweep)
+	b.sweeps.endStep(&s.forSweep)
+	b.verifications.endStep(&s.forVerification)
 }
 
 // end releases everything but the memory of requests and exports in flight, which release their own.

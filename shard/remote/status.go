@@ -17,6 +17,7 @@ type Status struct {
 	// Index is the newest entry that a restore point has to cover. PointIndex is that of this leader's
 	// newest restore point, and PointTime is when its state was saved. Both are 0 before the first.
 	// They are also 0 while the leader looks for lost objects or replaces them, so that a flush waits.
+	// PointIndex is 0 until the check of FlushAndCheck has finished.
 	Index, PointIndex core.Index
 	PointTime         int64
 	// PointIntervalNanos is the time between two restore points.
@@ -35,8 +36,8 @@ type Status struct {
 	Verifying    bool  // a full sweep is requested or running
 	VerifiedTime int64 // when this leader's last complete full sweep ended, or 0
 	VerifyErr    error // why the last full sweep was incomplete
-	// MissingObjects counts the objects that the last full sweep did not find, and MissingKey is the
-	// first of them.
+	// MissingObjects counts the objects that the last full sweep found missing or corrupt, and
+	// MissingKey is the first of them.
 	MissingObjects int
 	MissingKey     string
 
@@ -51,6 +52,7 @@ type verification struct {
 	time      int64
 	err       error
 	missing   missingObjects
+	corrupt   map[dataKey]bool // those of the missing objects that are in the bucket, but corrupt
 }
 
 type missingObjects struct {
@@ -109,6 +111,9 @@ func (p *Part) Status() Status {
 		if newest := s.points.newest; newest != nil && !s.pointInDoubt() {
 			status.PointIndex, status.PointTime = newest.name.Index, newest.wall
 		}
+		if p.flushIndex != 0 {
+			status.PointIndex = 0
+		}
 		if next := s.points.next; next != nil {
 			since = min(since, next.changedSince)
 		}
@@ -147,8 +152,17 @@ func (p *Part) Flush() *proto.Error {
 	return nil
 }
 
-// Verify starts a full sweep as soon as the leader has a restore point. It has finished when
-// Status.Verifying is false.
+// FlushAndCheck is like Flush. It then also reads both restore points, and looks for all objects.
+func (p *Part) FlushAndCheck() *proto.Error {
+	err := p.Flush()
+	if p.noteChange(); err == nil && p.flushIndex == 0 {
+		p.flushIndex = p.changedIndex
+	}
+	return err
+}
+
+// Verify starts a full sweep that downloads every object, as soon as the leader has a restore point. It
+// has finished when Status.Verifying is false.
 func (p *Part) Verify() *proto.Error {
 	if p.wantedMode() == modeIdle {
 		return p.reject("has nothing in the bucket, because it has never been tiered")

@@ -25,18 +25,22 @@ type sweeps struct {
 // doesn't reach, and looks for the objects that it does.
 type sweep struct {
 	*session
-	full     bool
-	dry      bool // it deletes no objects
-	audit    bool // no replica offloads while it runs
-	logStart core.Offset
-	basis    *object.Manifest
+	full  bool
+	dry   bool // it deletes no objects
+	audit bool // no replica offloads while it runs
+	// requested is set if an operator has asked to verify the partition, and flushes if a flush waits for it.
+	requested, flushes bool
+	budget             *sweepBudget
+	logStart           core.Offset
+	basis              *object.Manifest
 
-	pages   []object.Entry                 // not read yet
-	reached map[dataKey]reachedEntry       // the objects and pages that the basis needs
-	local   map[object.Name]object.Entries // the pages that list records which are still on the disk
-	origins []string                       // the other clusters whose objects are reached, and not listed yet
-	unread  []dataKey                      // the pages that could not be read
-	missing missingObjects
+	pages    []object.Entry                 // not read yet
+	reached  map[dataKey]reachedEntry       // the objects and pages that the basis needs
+	children map[object.Name]object.Entries // of the pages that have been read
+	origins  []string                       // the other clusters whose objects are reached, and not listed yet
+	unread   []dataKey                      // the pages that could not be read
+	unlisted object.Entries                 // the keys among the offsets of those pages
+	missing  missingObjects
 	// confirmed is set once the sweep has checked the bucket again, because it misses objects.
 	confirmed bool
 	err       error // why a page could not be read
@@ -57,8 +61,10 @@ func offsetsOf(e object.Entry) format.OffsetRange {
 type reachedEntry struct {
 	offsets format.OffsetRange
 	size    int64
+	isPage  bool
 	listed  bool
-	// hasObjects is set for an unread page if the bucket has other keys among its offsets.
+	// hasObjects is set for an unread page if the bucket has other keys among its offsets, and for a
+	// corrupt object.
 	hasObjects bool
 }
 
@@ -85,19 +91,24 @@ func (s *session) stepSweep() {
 	if q.running != nil || !ok {
 		return
 	}
-	urgent := s.verified.requested || q.wantAudit && s.Manifest.Verified == s.manifest.draft.Verified
+	flushes := s.flushIndex != 0 && s.points.newest != nil && s.points.newest.name.Index >= s.flushIndex
+	urgent := s.verified.requested || flushes || q.wantAudit && s.Manifest.Verified == s.manifest.draft.Verified
 	full := urgent || q.wantFull || s.unverified() || s.due(q.fullAt)
 	dueAt := max(q.startedAt, s.Shard.RemoteStatus().ActiveSince) + int64(o.SweepInterval)
 	if !urgent && (!full && logStart < q.oldest || !s.due(dueAt)) {
 		return
 	}
-	b := &s.shared.budget
-	if !b.forSweep.admit(s, &s.forSweep, b.sweeps < sweepsMax) {
+	b, position := &s.shared.budget.sweeps, &s.forSweep
+	if s.verified.requested {
+		b, position = &s.shared.budget.verifications, &s.forVerification
+	}
+	if !b.admit(s, position, b.running < sweepsMax) {
 		return
 	}
-	b.sweeps++
+	b.running++
 	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, audit: s.unverified(),
-		logStart: logStart, basis: m, reached: map[dataKey]reachedEntry{}, local: map[object.Name]object.Entries{}}
+		logStart: logStart, basis: m, reached: map[dataKey]reachedEntry{}, children: map[object.Name]object.Entries{}}
+	w.budget, w.requested, w.flushes = b, s.verified.requested, flushes
 	if q.running, q.wantAudit = w, q.wantAudit && !urgent; !w.dry {
 		q.startedAt, q.oldest = now, math.MaxInt64
 	}
@@ -112,10 +123,10 @@ func (s *session) stepSweep() {
 }
 
 func (s *session) endSweep() {
-	if b := &s.shared.budget; s.sweeps.running != nil {
+	if w := s.sweeps.running; w != nil {
 		s.sweeps.running = nil
-		b.sweeps--
-		b.forSweep.wakeFirst()
+		w.budget.running--
+		w.budget.wakeFirst()
 		s.verified.interrupt()
 	}
 }
@@ -123,14 +134,16 @@ func (s *session) endSweep() {
 // deletePoints deletes the restore points that are older than the sweep's own, and then continues.
 // If its own is gone without a successor, a new session uploads another.
 func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
-	if own != nil {
-		older := olderThan(found, own.name)
-		if len(older) == len(found) {
-			w.endSession()
-			return
-		}
-		found = older
+	if own == nil {
+		w.deleteOlder(found)
+	} else if older := olderThan(found, own.name); len(older) == len(found) {
+		w.endSession()
+	} else {
+		w.securePoints(own, func() { w.deleteOlder(older) })
 	}
+}
+
+func (w *sweep) deleteOlder(found []object.PointName) {
 	w.delete(w.pointKeys(found), func() {
 		if w.full && w.basis != nil {
 			w.reach(w.basis.Entries)
@@ -142,12 +155,16 @@ func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
 // reach records the entries that the sweep must keep and look for.
 func (w *sweep) reach(entries object.Entries) {
 	for _, e := range entries.From(w.logStart) {
-		if e.Cluster != w.cluster && !slices.Contains(w.origins, e.Cluster) {
-			w.origins = append(w.origins, e.Cluster)
-		}
-		if w.reached[keyOf(e)] = (reachedEntry{offsets: offsetsOf(e), size: e.Size}); e.IsPage() {
+		w.addOrigin(e.Cluster)
+		if w.reached[keyOf(e)] = (reachedEntry{offsets: offsetsOf(e), size: e.Size, isPage: e.IsPage()}); e.IsPage() {
 			w.pages = append(w.pages, e)
 		}
+	}
+}
+
+func (w *sweep) addOrigin(cluster string) {
+	if cluster != w.cluster && !slices.Contains(w.origins, cluster) {
+		w.origins = append(w.origins, cluster)
 	}
 }
 
@@ -177,10 +194,11 @@ func (w *sweep) readPage(e object.Entry, first bool) {
 			w.err = fmt.Errorf("cannot read the manifest page %s: %w", op.Key, err)
 			w.reached[keyOf(e)] = reachedEntry{offsets: offsetsOf(e), size: -1} // counts as missing even if it is listed
 			w.unread = append(w.unread, keyOf(e))
+			for _, cluster := range w.basis.Clusters(&e) {
+				w.addOrigin(cluster)
+			}
 		}
-		if e.Next > w.Replica.LocalStart() {
-			w.local[e.Name] = entries
-		}
+		w.children[e.Name] = entries
 		w.reach(entries)
 		w.readPages()
 	}})
@@ -219,6 +237,7 @@ func (w *sweep) markListed(key dataKey, size int64) {
 		if e := w.reached[page]; e.offsets.First < key.Next && key.Next <= page.Next {
 			e.hasObjects = true
 			w.reached[page] = e
+			w.unlisted = append(w.unlisted, object.Entry{Cluster: key.cluster, Name: key.Name, Size: size})
 		}
 	}
 }
@@ -226,7 +245,7 @@ func (w *sweep) markListed(key dataKey, size int64) {
 // listInherited looks for the objects of other clusters, and then finishes. It deletes nothing there.
 func (w *sweep) listInherited() {
 	if len(w.origins) == 0 {
-		w.finish()
+		w.inspect()
 		return
 	}
 	origin := w.origins[0]
@@ -263,6 +282,9 @@ func (w *sweep) finish() {
 	}
 	if w.full {
 		w.missing = w.findMissing()
+		if w.flushes {
+			w.flushIndex = 0
+		}
 		w.verified.finish(w.Shard.WallMillis(), w.missing, w.err)
 		if w.actOnMissing(); w.missing.count > 0 {
 			w.Shard.Ports.Log.Error("objects of a tiered partition are missing from the bucket or have the wrong size",

@@ -43,11 +43,12 @@ func TestSweepsDeleteExpiredObjectsAtMostHourly(t *testing.T) {
 
 func TestASweepKeepsWhatTheRestorePointNeeds(t *testing.T) {
 	b := uploaded(t)
-	before := b.dataKeys()
+	b.verify() // the spare is now a copy, so later sweeps need no upload
+	before, verified := b.dataKeys(), b.status().VerifiedTime
 	b.fail = failing(matching(core.BucketPut, "/point/"))
 	b.trim(70)
-	b.wait(2 * sweepInterval)
-	if piece, _ := b.point(); piece.State.LogStart != 0 || b.status().VerifiedTime == 0 {
+	b.wait(8 * core.Day)
+	if piece, _ := b.point(); piece.State.LogStart != 0 || b.status().VerifiedTime == verified {
 		t.Fatalf("expected a sweep with the old restore point, but the status is %+v", b.status())
 	}
 	b.wantStored(true, before...)
@@ -74,6 +75,22 @@ func TestAFullSweepDeletesOnlyOrphansThatNoManifestCanList(t *testing.T) {
 	b.wantStored(false, late)
 }
 
+// hideBelow deletes the first object and the pages before a page, which then cannot be rebuilt.
+func (b *broker) hideBelow(page string) (undo func()) {
+	hidden := map[string][]byte{}
+	for i, key := range b.dataKeys() {
+		if data, _ := b.Bucket.Store.Object(key); i == 0 || len(data) < object.HeaderBytes && key < page {
+			hidden[key] = data
+			b.Bucket.Store.Delete(key)
+		}
+	}
+	return func() {
+		for key, data := range hidden {
+			b.Bucket.Store.Put(key, data)
+		}
+	}
+}
+
 func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 	for _, fault := range []string{"missing", "corrupt"} {
 		t.Run(fault, func(t *testing.T) {
@@ -86,9 +103,11 @@ func TestASweepDeletesNoOrphansUnlessItCanReadEveryPage(t *testing.T) {
 			} else {
 				b.Bucket.Store.Put(key, make([]byte, len(page)))
 			}
+			undo := b.hideBelow(key)
 			before := b.dataKeys()
 			b.verify()
 			b.wantStored(true, before...)
+			undo()
 			if s := b.status(); s.VerifyErr == nil || s.Verifying || s.VerifiedTime != 0 || s.MissingKey != key {
 				t.Fatalf("the status is %+v", s)
 			}
@@ -183,7 +202,7 @@ func TestADeposedLeaderStopsItsSweep(t *testing.T) {
 
 func TestALeaderReplacesARestorePointThatHasDisappeared(t *testing.T) {
 	b := uploaded(t)
-	b.Bucket.Store.Delete(b.pointKeys()[0])
+	b.Bucket.Store.Delete(slices.Max(b.pointKeys()))
 	b.verify()
 	b.wantProtected()
 	if s := b.status(); s.Verifying || s.VerifiedTime == 0 {
@@ -286,6 +305,9 @@ func TestVerifyReportsMissingInheritedObjects(t *testing.T) {
 	b.offload()
 	for _, key := range b.inherit() {
 		data, _ := b.Bucket.Store.Object(key)
+		if len(data) < object.HeaderBytes {
+			continue // a page is rebuilt
+		}
 		b.corrupted = true
 		b.Bucket.Store.Delete(key)
 		b.Bucket.Store.Put(strings.Replace(key, "older", b.cluster, 1), data) // readers don't look there

@@ -110,6 +110,13 @@ var tiering = []mutant{
 		Tests: []string{"TestARestorePointHasNoAbortedRecords"},
 	},
 	{
+		Name:  "remote-sweep-spare",
+		Rule:  "A sweep replaces the spare restore point before it deletes what that needs.",
+		Find:  "w.securePoints(own, func() { w.deleteOlder(older) })",
+		Put:   "w.deleteOlder(older)",
+		Tests: []string{"TestASweepKeepsWhatTheSpareRestorePointNeeds"},
+	},
+	{
 		Name:  "remote-sweep-log-start",
 		Rule:  "A sweep keeps the objects that end after the log start.",
 		Find:  "case name.Next <= w.logStart,",
@@ -199,7 +206,7 @@ var tiering = []mutant{
 		Rule:  "A frame whose payload is corrupt is never served.",
 		Find:  "if err != nil || !batchesFit(&h, payload) {",
 		Put:   "if false {",
-		Tests: []string{"TestAFrameIsCorruptOnlyAfterTwoDownloads", "TestOnlyTheCorruptJobFails"},
+		Tests: []string{"TestAFrameIsCorruptOnlyAfterTwoDownloads", "TestACorruptJobWaitsForAnIntactObjectOrATrim"},
 	},
 	{
 		Name:  "remote-read-missing",

@@ -80,7 +80,7 @@ var dirRules = []dirRule{
 	{"shard/transaction/intent", []string{"core", "proto", "segment", "segment/aborted",
 		"segment/format", "shard/port", "shard/producer", "ring/mail"}, nil},
 	{"shard/remote", []string{"core", "proto", "segment", "segment/aborted", "segment/format",
-		"segment/object", "segment/transfer", "cluster", "shard/port", "ring/mail"}, nil},
+		"segment/object", "segment/point", "segment/transfer", "cluster", "shard/port", "ring/mail"}, nil},
 	{"shard/remote/cold", []string{"core", "proto", "segment", "segment/format", "segment/lookup",
 		"segment/object", "shard/port"}, nil},
 	{"shard/producer", []string{"core", "proto", "segment", "segment/format", "shard/port", "shard/dedup",

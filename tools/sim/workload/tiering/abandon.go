@@ -44,7 +44,7 @@ func (r *Run) abandonPartition() {
 	r.Sleep(100e6)
 	r.Await(world.HealTime, func() string { return r.pendingUnder(p.id) })
 	lostEnd := p.End // it includes all that the node has uploaded
-	p.expectRestore()
+	p.expectRestore(p.pointEnd(r.clusterID))
 
 	r.faults.Enable(abandonFaults, 1)
 	r.runFaults(0)

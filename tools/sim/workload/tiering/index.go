@@ -215,15 +215,11 @@ func (c *bucketIndex) cover(id core.PartitionID, m *object.Manifest, start core.
 func (c *bucketIndex) leftOver() string {
 	r, needed := c.run, map[string]bool{}
 	for _, id := range r.partitionIDs(core.GroupsTopic) {
-		// Two restore points of the same entry are equally new.
-		entry := func(p *storedPoint) string { return p.Key[:strings.LastIndexByte(p.Key, '-')] }
-		for _, point := range c.points[pointDir{r.clusterID, id}] {
-			needed[point.Key] = entry(point) == entry(c.highestPoint(id))
-		}
+		c.needPoints(id, needed)
 	}
 	for _, p := range r.partitions {
-		if point := c.highestPoint(p.id); point != nil && p.tiered.enabled && !p.Topic.Deleted {
-			needed[point.Key] = true
+		if p.tiered.enabled && !p.Topic.Deleted {
+			c.needPoints(p.id, needed)
 		}
 		if p.manifest != nil && !p.Topic.Deleted {
 			// checkBucket reports missing keys.
@@ -246,6 +242,16 @@ func (c *bucketIndex) leftOver() string {
 		}
 	}
 	return ""
+}
+
+// needPoints marks the restore points that a partition keeps: those of its highest entry, or else the
+// highest and one more.
+func (c *bucketIndex) needPoints(id core.PartitionID, needed map[string]bool) {
+	entry := func(p *storedPoint) string { return p.Key[:strings.LastIndexByte(p.Key, '-')] }
+	points := c.points[pointDir{c.run.clusterID, id}]
+	for i, point := range points {
+		needed[point.Key] = i >= len(points)-2 || entry(point) == entry(c.highestPoint(id))
+	}
 }
 
 // fromLaterClone reports whether a clone has uploaded a key in an epoch that the partition has yet to

@@ -131,9 +131,7 @@ func (r *Run) restore() {
 	n := r.AddNode()
 	config := r.Plan.Config(n.ID)
 	config.Broker.Shards = n.Shards
-	for _, p := range r.partitions {
-		p.expectRestore()
-	}
+	lost := r.clusterID
 	plan, err := restore.NewPlan(context.Background(), restore.Options{Store: r.Bucket, Cluster: r.clusterID,
 		Config: &config})
 	if err == nil {
@@ -142,18 +140,33 @@ func (r *Run) restore() {
 	}
 	if err != nil {
 		r.Fail("the restore fails: %v", err)
+		return
+	}
+	for _, p := range r.partitions {
+		// A restore adds the later objects only if it finds fewer than two restore points.
+		end := p.pointEnd(lost)
+		if i := slices.IndexFunc(plan.Topics, func(t restore.Topic) bool { return t.Name == p.Topic.Name }); i >= 0 &&
+			len(r.contents.points[pointDir{lost, p.id}]) < 2 {
+			end = max(end, int64(plan.Topics[i].Ends[p.Number]))
+		}
+		p.expectRestore(end)
 	}
 	r.Count(eventRestore)
 	n.Files = n.Files.Crash(r.Random.Uint64(), mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop})
 }
 
-// expectRestore reduces what is known about the partition to its highest restore point, which must have
-// all protected records.
-func (p *tieredPartition) expectRestore() {
-	r, end := p.run, int64(0)
-	if point := r.contents.highestPoint(p.id); point != nil {
-		end = int64(point.next)
+// pointEnd returns where the partition's highest restore point in a cluster's prefix ends, or 0.
+func (p *tieredPartition) pointEnd(cluster string) int64 {
+	if points := p.run.contents.points[pointDir{cluster, p.id}]; len(points) > 0 {
+		return int64(points[len(points)-1].next)
 	}
+	return 0
+}
+
+// expectRestore reduces what is known about the partition to the records below an offset, which must
+// include all protected ones.
+func (p *tieredPartition) expectRestore(end int64) {
+	r := p.run
 	if p.protected.deleted {
 		return
 	}
