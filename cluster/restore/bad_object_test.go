@@ -329,3 +329,17 @@ func TestMessagesThatExpiredDuringTheOutageAreKept(t *testing.T) {
 		}
 	}
 }
+
+func TestPartitionsThatTheSnapshotLacksAreReported(t *testing.T) {
+	n, _ := uploadedNode(t, "delete")
+	prefix := object.MetadataPrefix(n.View.ClusterID())
+	older := n.newest(prefix)
+	n.tiered("later")
+	n.upload()
+	for n.newest(prefix) != older {
+		n.Bucket.Store.Delete(n.newest(prefix))
+	}
+	if warnings, err := n.dryRun(n.options()); err != nil || len(warnings) != 1 || !warnings[0].Loss {
+		t.Fatalf("got the warnings %v and the error %v", warnings, err)
+	}
+}

@@ -173,11 +173,29 @@ func (x *execution) installPartitions(ctx context.Context, state *cluster.Metada
 		return nil
 	})
 	if err == nil {
-		err = x.extendRetention(state)
+		err = cmp.Or(x.extendRetention(state), x.warnOfUnknownPartitions(ctx))
 	}
 	slices.SortStableFunc(x.Warnings, func(a, b Warning) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
+	return err
+}
+
+// warnOfUnknownPartitions reports the partitions that are newer than the snapshot. They may be the only
+// sign that a newer snapshot is missing.
+func (x *execution) warnOfUnknownPartitions(ctx context.Context) error {
+	s := x.Snapshot
+	keys, err := list(ctx, x.options.Store, object.PartitionsPrefix(s.Cluster), true)
+	keys = slices.DeleteFunc(keys, func(k core.BucketKey) bool {
+		id, ok := object.ParsePartitionKey(s.Cluster, k.Key)
+		_, _, status := s.State.Partition(id)
+		return !ok || status != cluster.PartitionUnknown
+	})
+	if len(keys) > 0 {
+		x.Warnings = append(x.Warnings, Warning{Partition: -1, Loss: true, Text: fmt.Sprintf(
+			"Partitions that are newer than the metadata snapshot are left out: %d, starting with %s. Look for a newer snapshot in the bucket's versions.",
+			len(keys), keys[0].Key)})
+	}
 	return err
 }
 

@@ -135,6 +135,12 @@ func (m *Manifest) RebuildPage(page *Entry, candidates Entries, logStart core.Of
 	if len(s) == 0 || s[len(s)-1].Next != page.Next || len(s.Gaps(max(page.Base, logStart))) > 0 {
 		return nil
 	}
+	// A clone may have uploaded other records at the same offsets.
+	whole := s[0].Base == page.Base && page.StoredNext == 0 &&
+		!slices.ContainsFunc(s, func(e Entry) bool { return e.StoredNext != 0 })
+	if whole && s.RecordBytes() != page.RecordBytes {
+		return nil
+	}
 	return s
 }
 

@@ -44,3 +44,13 @@ func TestAnObjectNeverOverlapsTheOneBeforeIt(t *testing.T) {
 		t.Errorf("got the offsets [%d, %d) and the error %v, want [5, 10)", e.Base, e.Next, err)
 	}
 }
+
+func TestAPageIsNotRebuiltFromOtherRecords(t *testing.T) {
+	page := object.Entry{Level: 1, Name: object.Name{Next: 10}, RecordBytes: 500}
+	for bytes, want := range map[int64]int{500: 1, 400: 0} {
+		candidates := object.Entries{{Name: page.Name, RecordBytes: bytes}}
+		if got := new(object.Manifest).RebuildPage(&page, candidates, 0); len(got) != want {
+			t.Errorf("an object of %d bytes yields the entries %v", bytes, got)
+		}
+	}
+}
