@@ -320,8 +320,8 @@ type QueuePartition struct {
 	// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not
 	// dead.
 	Blockers []QueueBlocker
-	// Ranges of dead records that the group has moved past, oldest first. The list is limited by the size of the
-	// response. (Tag 0; omitted if empty.)
+	// Ranges of dead records, oldest first. Below feature level 9, only those that the group has moved past. The
+	// list is limited by the size of the response. (Tag 0; omitted if empty.)
 	DeadPlaces []QueuePlace
 	// The reason that deliveries from this partition are held back. (Tag 1; omitted if 0.)
 	Hold QueueHold

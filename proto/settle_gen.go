@@ -28,12 +28,15 @@ const (
 	// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting are silently
 	// skipped.
 	SettlementRetry Settlement = 6
+	// Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that
+	// failed below feature level 9, are silently skipped. A 0.3 broker returns INVALID_REQUEST.
+	SettlementRequeue Settlement = 7
 )
 
 // Valid reports whether the value is defined.
 func (v Settlement) Valid() bool {
 	switch v {
-	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard, SettlementRetry:
+	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard, SettlementRetry, SettlementRequeue:
 		return true
 	}
 	return false
@@ -56,6 +59,8 @@ func (v Settlement) String() string {
 		return "discard"
 	case SettlementRetry:
 		return "retry"
+	case SettlementRequeue:
+		return "requeue"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -64,7 +69,7 @@ func (v Settlement) String() string {
 type SettleRequest struct {
 	// The group name.
 	Group string
-	// As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
+	// As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or `requeue`.
 	MemberID string
 	// The topic ID.
 	TopicID [16]byte
@@ -224,7 +229,7 @@ type SettledRange struct {
 	BaseOffset int64
 	// The offset after the last record.
 	NextOffset int64
-	// The attempt number from LEASED, or 0 for discard and retry.
+	// The attempt number from LEASED, or 0 for discard, retry and requeue.
 	Attempt uint32
 	// The outcome.
 	Outcome Settlement
@@ -303,7 +308,7 @@ type SettledResult struct {
 	// Number of records for which the outcome took effect.
 	Settled uint32
 	// How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the
-	// log and are not delivered again. (Tag 0; omitted if 0.)
+	// log, and are delivered again only after a `requeue`. (Tag 0; omitted if 0.)
 	Dead uint32
 }
 

@@ -363,6 +363,8 @@ func frameCases() []frameCase {
 		{"list_groups.json", "list groups response with coverage", 25, &ListGroupsResponse{Coverage: vectorCoverage}},
 		{"fetch_offsets.json", "fetch offsets response with coverage", 24, &FetchOffsetsResponse{Coverage: vectorCoverage}},
 		{"describe_queue.json", "describe queue response with coverage", 33, &DescribeQueueResponse{Coverage: vectorCoverage}},
+		{"describe_queue.json", "describe queue response with ready jobs", 33,
+			&DescribeQueueResponse{Items: []QueuePartition{{TopicID: vectorTopic, Available: 80, Ready: 1_000_080}}}},
 		{"describe_dead_letters.json", "describe dead letters request", 50,
 			&DescribeDeadLettersRequest{TopicID: vectorTopic, Partition: 3, FromOffset: 7}},
 		{"describe_dead_letters.json", "describe dead letters response", 50,

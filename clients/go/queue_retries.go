@@ -90,3 +90,11 @@ func (a *Admin) CancelRetries(ctx context.Context, group, topic string, partitio
 		proto.SettledRange{BaseOffset: base, NextOffset: next, Outcome: proto.SettlementReject,
 			Reason: "an operator canceled the retry"})
 }
+
+// RequeueDead runs a partition's dead jobs in the offset range [base, next) again, with all of their
+// attempts, and returns their number. Jobs that failed below feature level 9 can only be discarded.
+func (a *Admin) RequeueDead(ctx context.Context, group, topic string, partition uint32, base,
+	next int64) (int, error) {
+	return a.settleUnleased(ctx, group, topic, partition,
+		proto.SettledRange{BaseOffset: base, NextOffset: next, Outcome: proto.SettlementRequeue})
+}

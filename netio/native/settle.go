@@ -66,12 +66,12 @@ func validateSettle(m *proto.SettleRequest) *proto.Error {
 			return invalid("range %d: invalid offsets [%d, %d); a range must not be empty, and this one must start at %d or later because ranges must be in ascending order",
 				i, r.BaseOffset, r.NextOffset, next)
 		case !r.Outcome.Valid():
-			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard) or 6 (retry)",
+			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard), 6 (retry) or 7 (requeue)",
 				i, uint8(r.Outcome))
 		case m.Transaction != nil && r.Outcome != proto.SettlementAck:
 			return invalid("range %d: the outcome is %s, but a transaction can only ack", i, r.Outcome)
 		case m.MemberID == "" && mail.NeedsLease(m.MemberID, r):
-			return invalid("member_id is empty, but range %d has the outcome %s: the only outcomes that work without a member ID are discard, retry, and a reject whose attempt is 0",
+			return invalid("member_id is empty, but range %d has the outcome %s: the only outcomes that work without a member ID are discard, retry, requeue, and a reject whose attempt is 0",
 				i,
 				r.Outcome)
 		case r.DelayMs != 0 && !postpones && r.Outcome != proto.SettlementExtend:

@@ -39,7 +39,7 @@ structs:
       - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased.'}
       - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not dead.'}
     tagged:
-      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first. The list is limited by the size of the response.'}
+      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records, oldest first. Below feature level 9, only those that the group has moved past. The list is limited by the size of the response.'}
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
       - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
       - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by retrying_max and by the size of the response.'}

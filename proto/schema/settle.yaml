@@ -32,11 +32,12 @@ enums:
       - {name: release, value: 4, doc: 'Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed for delay_ms.'}
       - {name: discard, value: 5, doc: 'Remove a dead record, which is one that failed permanently in a topic without a dead-letter topic. No lease is needed. Records that are not dead are silently skipped.'}
       - {name: retry, value: 6, doc: 'End a record''s retry delay or snooze now. No lease is needed. Records that are not waiting are silently skipped.'}
+      - {name: requeue, value: 7, doc: 'Run a dead record again, with all of its attempts. No lease is needed. Records that are not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns INVALID_REQUEST.'}
 request:
   doc: Carries the outcomes for one partition.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.'}
+    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or `requeue`.'}
     - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
@@ -52,7 +53,7 @@ structs:
     fields:
       - {name: base_offset, type: i64, doc: 'Offset of the first record.'}
       - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
-      - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard and retry.'}
+      - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard, retry and requeue.'}
       - {name: outcome, type: settlement, doc: 'The outcome.'}
       - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic''s backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
       - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. To attach a stack trace, append a newline, `Stack trace:`, another newline and the trace.'}
@@ -64,4 +65,4 @@ structs:
       - {name: error, type: error, doc: 'LEASE_LOST if any record in the range was not leased under the given attempt number. Otherwise code NONE.'}
       - {name: settled, type: u32, doc: 'Number of records for which the outcome took effect.'}
     tagged:
-      - {tag: 0, name: dead, type: u32, doc: 'How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the log and are not delivered again.'}
+      - {tag: 0, name: dead, type: u32, doc: 'How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the log, and are delivered again only after a `requeue`.'}

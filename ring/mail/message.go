@@ -86,6 +86,10 @@ const (
 	MessageQueuePermits MessageKind = 0x41
 )
 
+// MessageStartQueue asks a partition that was added to a topic to start the queue group Group at its
+// first record, under the epoch Owner. It needs core.LevelJobs.
+const MessageStartQueue MessageKind = 0x42
+
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (

@@ -55,6 +55,8 @@ func vectors(t testing.TB) []struct {
 			"0000000000000006000000000000001267"},
 		{Message{Kind: MessageGetStableOffset, RequestID: 6, Partition: 18, Owner: 7, Group: "g",
 			Body: []byte{}}, "000000000000000600000000000000120000000000000007000067"},
+		{Message{Kind: MessageStartQueue, RequestID: 6, Partition: 18, Owner: 7, Group: "g",
+			Body: []byte{}}, "000000000000000600000000000000120000000000000007000067"},
 		{Message{Kind: MessageListLagging, RequestID: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},
 		{Message{Kind: MessageAppendInternal, RequestID: 4, Partition: 99, Batch: testBatch(t)},

@@ -52,7 +52,7 @@ type Settle struct {
 // has leased.
 func NeedsLease(member string, r *proto.SettledRange) bool {
 	switch r.Outcome {
-	case proto.SettlementDiscard, proto.SettlementRetry:
+	case proto.SettlementDiscard, proto.SettlementRetry, proto.SettlementRequeue:
 		return false
 	case proto.SettlementReject:
 		return member != "" || r.Attempt != 0

@@ -187,8 +187,8 @@ export interface QueuePartition {
    */
   blockers: QueueBlocker[];
   /**
-   * Ranges of dead records that the group has moved past, oldest first. The list is limited by
-   * the size of the response.
+   * Ranges of dead records, oldest first. Below feature level 9, only those that the group has
+   * moved past. The list is limited by the size of the response.
    */
   deadPlaces?: QueuePlace[];
   /** The reason that deliveries from this partition are held back. */

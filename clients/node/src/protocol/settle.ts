@@ -27,13 +27,19 @@ export const Settlement = {
    * are silently skipped.
    */
   retry: 6,
+  /**
+   * Run a dead record again, with all of its attempts. No lease is needed. Records that are not
+   * dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
+   * INVALID_REQUEST.
+   */
+  requeue: 7,
 } as const;
 
 /** Carries the outcomes for one partition. */
 export interface SettleRequest {
   /** The group name. */
   group: string;
-  /** As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`. */
+  /** As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or `requeue`. */
   memberId: string;
   /** The topic ID. */
   topicId: string;
@@ -113,7 +119,7 @@ export interface SettledRange {
   baseOffset: bigint;
   /** The offset after the last record. */
   nextOffset: bigint;
-  /** The attempt number from LEASED, or 0 for discard and retry. */
+  /** The attempt number from LEASED, or 0 for discard, retry and requeue. */
   attempt: number;
   /** The outcome. */
   outcome: number;
@@ -187,7 +193,7 @@ export interface SettledResult {
   settled: number;
   /**
    * How many of the settled records failed permanently in a topic without a dead-letter topic.
-   * They stay in the log and are not delivered again.
+   * They stay in the log, and are delivered again only after a `requeue`.
    */
   dead?: number;
 }

@@ -66,8 +66,8 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required IReadOnlyList<QueueBlocker> Blockers { get; init; }
 
     /// <summary>
-    /// Ranges of dead records that the group has moved past, oldest first. The list is limited by
-    /// the size of the response.
+    /// Ranges of dead records, oldest first. Below feature level 9, only those that the group has
+    /// moved past. The list is limited by the size of the response.
     /// </summary>
     public IReadOnlyList<QueuePlace> DeadPlaces { get; set; } = [];
 

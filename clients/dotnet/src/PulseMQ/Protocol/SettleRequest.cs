@@ -10,7 +10,9 @@ public sealed record SettleRequest : IMessage<SettleRequest>
     /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
-    /// <summary>As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.</summary>
+    /// <summary>
+    /// As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or `requeue`.
+    /// </summary>
     public required string MemberId { get; init; }
 
     /// <summary>The topic ID.</summary>

@@ -13,7 +13,7 @@ public sealed record SettledRange : IStructure<SettledRange>
     /// <summary>The offset after the last record.</summary>
     public required long NextOffset { get; init; }
 
-    /// <summary>The attempt number from LEASED, or 0 for discard and retry.</summary>
+    /// <summary>The attempt number from LEASED, or 0 for discard, retry and requeue.</summary>
     public required uint Attempt { get; init; }
 
     /// <summary>The outcome.</summary>

@@ -18,7 +18,7 @@ public sealed record SettledResult : IStructure<SettledResult>
 
     /// <summary>
     /// How many of the settled records failed permanently in a topic without a dead-letter topic.
-    /// They stay in the log and are not delivered again.
+    /// They stay in the log, and are delivered again only after a `requeue`.
     /// </summary>
     public uint Dead { get; set; }
 

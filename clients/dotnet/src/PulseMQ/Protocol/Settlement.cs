@@ -36,4 +36,11 @@ public enum Settlement : byte
     /// are silently skipped.
     /// </summary>
     Retry = 6,
+
+    /// <summary>
+    /// Run a dead record again, with all of its attempts. No lease is needed. Records that are
+    /// not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
+    /// INVALID_REQUEST.
+    /// </summary>
+    Requeue = 7,
 }

@@ -204,8 +204,8 @@ class QueuePartition(Structure):
         leased.
     blockers: Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
         reserved for records that are not dead.
-    dead_places: Ranges of dead records that the group has moved past, oldest first. The
-        list is limited by the size of the response.
+    dead_places: Ranges of dead records, oldest first. Below feature level 9, only those
+        that the group has moved past. The list is limited by the size of the response.
     hold: The reason that deliveries from this partition are held back.
     key_waiting: Records in the window that are waiting for an earlier record with the
         same key, or for the key's rate limit.

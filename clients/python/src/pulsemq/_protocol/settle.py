@@ -26,6 +26,9 @@ class Settlement:
         silently skipped.
     RETRY: End a record's retry delay or snooze now. No lease is needed. Records that
         are not waiting are silently skipped.
+    REQUEUE: Run a dead record again, with all of its attempts. No lease is needed.
+        Records that are not dead, or that failed below feature level 9, are silently
+        skipped. A 0.3 broker returns INVALID_REQUEST.
     """
 
     ACK = 0
@@ -35,13 +38,15 @@ class Settlement:
     RELEASE = 4
     DISCARD = 5
     RETRY = 6
+    REQUEUE = 7
 
 
 class SettleRequest(Message):
     """Carries the outcomes for one partition.
 
     group: The group name.
-    member_id: As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
+    member_id: As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or
+        `requeue`.
     topic_id: The topic ID.
     partition: The partition number.
     ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
@@ -150,7 +155,7 @@ class SettledRange(Structure):
 
     base_offset: Offset of the first record.
     next_offset: The offset after the last record.
-    attempt: The attempt number from LEASED, or 0 for discard and retry.
+    attempt: The attempt number from LEASED, or 0 for discard, retry and requeue.
     outcome: The outcome.
     delay_ms: For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
         for the topic's backoff. For release, how long to snooze the record, with the same
@@ -239,7 +244,8 @@ class SettledResult(Structure):
         number. Otherwise code NONE.
     settled: Number of records for which the outcome took effect.
     dead: How many of the settled records failed permanently in a topic without a
-        dead-letter topic. They stay in the log and are not delivered again.
+        dead-letter topic. They stay in the log, and are delivered again only after a
+        `requeue`.
     """
 
     __slots__ = (

@@ -183,8 +183,8 @@ pub struct QueuePartition {
     /// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
     /// records that are not dead.
     pub blockers: Vec<QueueBlocker>,
-    /// Ranges of dead records that the group has moved past, oldest first. The list is limited by
-    /// the size of the response.
+    /// Ranges of dead records, oldest first. Below feature level 9, only those that the group has
+    /// moved past. The list is limited by the size of the response.
     pub dead_places: Vec<QueuePlace>,
     /// The reason that deliveries from this partition are held back.
     pub hold: QueueHold,

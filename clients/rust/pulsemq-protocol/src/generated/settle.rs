@@ -28,6 +28,10 @@ impl Settlement {
     /// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
     /// are silently skipped.
     pub const RETRY: Self = Self(6);
+    /// Run a dead record again, with all of its attempts. No lease is needed. Records that are
+    /// not dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
+    /// INVALID_REQUEST.
+    pub const REQUEUE: Self = Self(7);
 }
 
 /// Carries the outcomes for one partition.
@@ -35,7 +39,7 @@ impl Settlement {
 pub struct SettleRequest {
     /// The group name.
     pub group: String,
-    /// As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
+    /// As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or `requeue`.
     pub member_id: String,
     /// The topic ID.
     pub topic_id: [u8; 16],
@@ -127,7 +131,7 @@ pub struct SettledRange {
     pub base_offset: i64,
     /// The offset after the last record.
     pub next_offset: i64,
-    /// The attempt number from LEASED, or 0 for discard and retry.
+    /// The attempt number from LEASED, or 0 for discard, retry and requeue.
     pub attempt: u32,
     /// The outcome.
     pub outcome: Settlement,
@@ -192,7 +196,7 @@ pub struct SettledResult {
     /// Number of records for which the outcome took effect.
     pub settled: u32,
     /// How many of the settled records failed permanently in a topic without a dead-letter topic.
-    /// They stay in the log and are not delivered again.
+    /// They stay in the log, and are delivered again only after a `requeue`.
     pub dead: u32,
 }
 

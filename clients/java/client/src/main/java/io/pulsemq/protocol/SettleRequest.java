@@ -11,7 +11,8 @@ import java.util.UUID;
  * Carries the outcomes for one partition.
  *
  * @param group The group name.
- * @param memberId As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
+ * @param memberId As in JOIN_GROUP. Empty if every outcome is `discard`, `retry` or
+ *     `requeue`.
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param ranges 1 to 1024 outcomes in offset order. Ranges must not overlap.

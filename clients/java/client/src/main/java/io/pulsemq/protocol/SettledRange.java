@@ -10,7 +10,7 @@ import io.pulsemq.wire.Writer;
  *
  * @param baseOffset Offset of the first record.
  * @param nextOffset The offset after the last record.
- * @param attempt The attempt number from LEASED, or 0 for discard and retry.
+ * @param attempt The attempt number from LEASED, or 0 for discard, retry and requeue.
  * @param outcome The outcome.
  * @param delayMs For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
  *     for the topic's backoff. For release, how long to snooze the record, with the same limit.

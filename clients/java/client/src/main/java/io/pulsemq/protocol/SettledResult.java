@@ -12,7 +12,7 @@ import io.pulsemq.wire.Writer;
  *     number. Otherwise code NONE.
  * @param settled Number of records for which the outcome took effect.
  * @param dead How many of the settled records failed permanently in a topic without a
- *     dead-letter topic. They stay in the log and are not delivered again.
+ *     dead-letter topic. They stay in the log, and are delivered again only after a `requeue`.
  */
 public record SettledResult(
     Failure error,

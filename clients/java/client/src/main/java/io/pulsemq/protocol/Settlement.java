@@ -34,4 +34,11 @@ public final class Settlement {
    * are silently skipped.
    */
   public static final int RETRY = 6;
+
+  /**
+   * Run a dead record again, with all of its attempts. No lease is needed. Records that are not
+   * dead, or that failed below feature level 9, are silently skipped. A 0.3 broker returns
+   * INVALID_REQUEST.
+   */
+  public static final int REQUEUE = 7;
 }
