@@ -187,7 +187,7 @@ var topicKeys = []TopicKey{
 		"Number of priority levels for queue groups. Level 0 is the lowest. A priority above the top level is treated as the top level. While jobs are waiting, each level gets four times as many deliveries as the level below. If you lower this setting, an existing group keeps its levels until you reset its offsets.",
 		func(c *TopicConfig) any { return &c.Queue.Priorities }},
 	{"dead.letter.topic", "", deadLetterDomain,
-		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition and the queue group skips them.",
+		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition until you requeue or discard them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
 	{"message.ttl.ms", "", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
 		Max: int64(tenYears), Unlimited: true, Millis: true},

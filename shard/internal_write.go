@@ -52,11 +52,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 			return nil // a retry: the response follows once the batch is durable
 		}
 	}
-	// max.message.bytes may have been lowered since the sender built the batch. Scheduled messages were
-	// checked when they were accepted.
-	if err := p.appender.checkSize(batch); err != nil && !schedule.IsProducer(b.Producer) {
-		return err
-	}
+	// max.message.bytes doesn't apply, because the messages were checked when they were first accepted.
 	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}
 	if w.records = p.producers.Stored(b.BatchHeader); w.records > 0 {
 		m.counts.Duplicates++

@@ -152,7 +152,7 @@ func (s *partitionState) MayLackEntries() bool {
 // RetentionHold returns the first offset that retention by age must keep. It depends only on stored
 // state, so it is the same after a restart.
 func (s *partitionState) RetentionHold() core.Offset {
-	if s.replayErr != nil && s.Topic.Config.KeepsUnfinished() { // the groups' progress is unknown
+	if (s.replayErr != nil || s.awaitsQueueGroup()) && s.Topic.Config.KeepsUnfinished() { // the groups' progress is unknown
 		return 0
 	}
 	hold := segment.NoHold

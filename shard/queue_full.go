@@ -12,10 +12,23 @@ import (
 
 // This file implements retention.unfinished=reject-producers (ADR 91).
 
+// awaitsQueueGroup reports whether the topic was created as a queue, but no queue group has started in the
+// partition. All of its messages then count as unfinished jobs.
+func (s *partitionState) awaitsQueueGroup() bool {
+	if c := &s.Topic.Config; s.kind != kindData || c.RetentionUnfinished != core.UnfinishedReject || c.Mirror {
+		return false
+	}
+	log := existing[*progress.Log](s)
+	return log == nil || log.Table.Queues() == 0
+}
+
 // SizeHold returns the first offset that retention by size must keep.
 func (s *partitionState) SizeHold() core.Offset {
 	if s.kind != kindData || !s.Topic.Config.RejectsProducers() {
 		return segment.NoHold
+	}
+	if s.awaitsQueueGroup() {
+		return 0
 	}
 	hold := s.RetentionHold() // this is NoHold if a TTL ends the jobs before retention.ms does
 	if log := existing[*progress.Log](s); log != nil {

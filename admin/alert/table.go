@@ -130,7 +130,7 @@ var Table = []*Alert{down, {
 	Summary: "Queue group %s has too many unfinished jobs",
 	Meaning: "a partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs",
 	Check:   "`pulsectl queue describe GROUP` lists the oldest unfinished jobs. It shows whether each is held by a worker, waiting for a retry or waiting for the dead-letter topic.",
-	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them.",
+	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them. If they are dead, requeue or discard them.",
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
@@ -310,8 +310,8 @@ var Table = []*Alert{down, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
-	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They don't block the queue. If you don't need them, run `pulsectl queue discard GROUP --topic TOPIC` to see what would be discarded.",
-	Next:    "Review them with `pulsectl queue describe %s`. Set dead.letter.topic on the topic so that future failures can be replayed.",
+	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. Retention keeps them and all later messages, and a partition stops at about a million of them. Set dead.letter.topic on the topic to move future failures out of the way.",
+	Next:    "Run them again with `pulsectl queue requeue %s --topic TOPIC`, or drop them with `pulsectl queue discard %s --topic TOPIC`. Until then they hold back retention. If failed jobs never matter, run `pulsectl topic alter TOPIC --config retention.unfinished=delete`.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {

@@ -117,6 +117,14 @@ func (d *deletion) OnResponse(response *mail.Message) {
 		return
 	}
 	m := c.shard()
+	if !d.deleting && response.Code == progress.ErrDeadLettering.Code {
+		d.cancelRPCs()
+		e.deletion = nil
+		if c.deleting--; d.request != nil {
+			m.Reject(d.request, progress.ErrDeadLettering)
+		}
+		return
+	}
 	if !d.deleting {
 		d.owner, d.latest = max(d.owner, response.Owner), progress.Later(m.Shard, d.latest, response.Time)
 		d.needed = d.needed || e.Kind == Queue && response.Records > 0

@@ -28,6 +28,9 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 		if cs.needsProgress(r.Group, s.Offset) {
 			response.Records++
 		}
+		if cs.deadLettering(r.Group) {
+			response.Code = ErrDeadLettering.Code
+		}
 	}
 	m.RespondToRPC(r.From, r.RequestID, response)
 }
@@ -59,6 +62,9 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 		return d.from == r.From && d.requestID == r.RequestID
 	}) {
 		return // a retry; the response follows when the deletion is durable
+	}
+	if slices.ContainsFunc(m.logs, func(cs *Log) bool { return cs.deadLettering(r.Group) }) {
+		return // the coordinator asks again
 	}
 	d := &offsetDeletion{shard: m, from: r.From, requestID: r.RequestID}
 	m.deletions = append(m.deletions, d)

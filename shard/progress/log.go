@@ -302,15 +302,19 @@ func (cs *Log) hasNewerOwner(group string, epoch int64) bool {
 	if slices.ContainsFunc(cs.Table.Intents(group), func(in *offsetstate.Entry) bool { return in.Epoch > epoch }) {
 		return true
 	}
-	above := func(w *Write) bool {
+	return cs.writing(func(w *Write) bool {
 		e := &w.Entry
 		return (e.Kind == offsetstate.Own || e.Kind == offsetstate.Seek || e.Kind == offsetstate.Queue) && w.Ops == nil &&
 			e.Epoch > epoch && e.Group == group
-	}
+	})
+}
+
+// writing reports whether an entry that has not taken effect yet matches.
+func (cs *Log) writing(matches func(*Write) bool) bool {
 	for waiter := range cs.Commits.All {
-		if f, ok := waiter.(*offsetFrame); ok && slices.ContainsFunc(f.writes, above) {
+		if f, ok := waiter.(*offsetFrame); ok && slices.ContainsFunc(f.writes, matches) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(cs.pending, above)
+	return slices.ContainsFunc(cs.pending, matches)
 }

@@ -90,6 +90,8 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		w.Written(nil, offsetstate.Done)
 	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
 		w.respond(proto.CodeOverloaded)
+	case cs.deadLettering(r.Group):
+		w.respond(ErrDeadLettering.Code)
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = offsetstate.Entry{Kind: offsetstate.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)

@@ -96,6 +96,10 @@ func (cs *Log) Receive(request mail.Request) {
 		m.Reject(r, ErrOverloaded)
 		return
 	}
+	if cs.deadLettering(c.Group) {
+		m.Reject(r, ErrDeadLettering)
+		return
+	}
 	w := &offsetRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},
 		log: cs}
 	if err := cs.checkRoom(w.Growth); err != nil {

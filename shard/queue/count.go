@@ -56,7 +56,10 @@ func (q *queueGroup) stats() progress.QueueStats {
 // full reports whether this priority level's window has reached its size limit. It then accepts no
 // new records until some of its records are settled.
 func (v *level) full() bool {
-	w, q := v.window, v.queue
-	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&
+	w, q, limits := v.window, v.queue, v.claimLimits(1)
+	if w.Ready()+w.Unadmitted() > 0 {
+		return w.LeasesLeft(&limits) <= 0
+	}
+	return w.Records() >= limits.WindowMax &&
 		int64(q.partition.RecordsEnd()) > w.High()
 }

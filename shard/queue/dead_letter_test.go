@@ -66,9 +66,8 @@ func TestDeadLettersSurviveCrashes(t *testing.T) {
 	}
 }
 
-// A maximum-size record is dead-lettered if the dead-letter topic's size limit leaves room for the
-// added headers. It does not grow further when it is dead-lettered again from there. If it does not
-// fit, it stays in its partition and is not retried forever.
+// A maximum-size record is dead-lettered, although the added headers make it exceed the dead-letter
+// topic's size limit.
 func TestLargestRecordsAreDeadLettered(t *testing.T) {
 	n := shardtest.New(t, 2)
 	tight := n.Create("tight", 1, "max.message.bytes", "33KiB").Partitions[0].ID
@@ -93,13 +92,9 @@ func TestLargestRecordsAreDeadLettered(t *testing.T) {
 			n.Clock.Advance(time.Second)
 			w.RunUntilIdle()
 		}
-		if id == first {
-			w.WantState(1, 1, 0, 0, 0, 0)
-		} else {
-			w.WantState(0, 1, 0, 0, 0, 1) // dead, and visible
-		}
+		w.WantState(1, 1, 0, 0, 0, 0)
 	}
-	for id, want := range map[core.PartitionID]int{first: 1, roomy: 1, tight: 0} {
+	for id, want := range map[core.PartitionID]int{first: 1, roomy: 1, tight: 1} {
 		if got := n.ReadAll(id); len(got) != want {
 			t.Errorf("partition %d has %d records", id, len(got))
 		}
@@ -133,5 +128,34 @@ func TestDeadLetterProducersAreReserved(t *testing.T) {
 	}
 	if len(seen) != 20*3*20 {
 		t.Errorf("%d ids for %d windows", len(seen), 20*3*20)
+	}
+}
+
+func TestAGroupIsNotResetOrDeletedBeforeItsDeadLettersArrive(t *testing.T) {
+	n := shardtest.New(t, 2)
+	dead := n.Create("dead", 1).Partitions[0].ID
+	id := n.Create("jobs", 1, "dead.letter.topic", "dead").Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	n.Groups()
+	member := n.Join("g", "m", "", "jobs")
+	n.One(n.GroupRequest("g", &proto.LeaveGroupRequest{Group: "g", MemberID: "m", MemberEpoch: member.MemberEpoch}))
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(1)
+	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageAppendInternal }
+	w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, 1))
+	w.Disconnect()
+
+	seek := mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 3, Offset: 1}
+	remove := func() *proto.Error { return n.One(n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"})).Err }
+	_, err := n.CommittedOffset(id, seek)
+	shardtest.WantCode(t, err, proto.CodePartitionUnavailable)
+	shardtest.WantCode(t, remove(), proto.CodePartitionUnavailable)
+
+	n.Intercept = nil
+	w.Wait(time.Second)
+	n.MustCommittedOffset(id, seek)
+	if err, arrived := remove(), len(n.ReadAll(dead)); err != nil || arrived != 1 {
+		t.Errorf("got %v and %d dead letters, want the group deleted and 1", err, arrived)
 	}
 }

@@ -314,6 +314,9 @@ func (b *deadLetterWriter) compose() {
 	j.origin = deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group}
 	j.source, j.now, j.bytesMax = b.read.Slices, m.WallMillis(),
 		int(target.Config.MessageBytesMax)
+	if m.levelEnabled(core.LevelJobs) { // older nodes enforce the dead-letter topic's limit
+		j.bytesMax = core.BatchBytesMax
+	}
 	j.failures = j.failures[:0]
 	for i, r := range b.records {
 		if i > 0 && (r.Sequence != b.records[i-1].Sequence+1 || b.trimmed(&r)) {

@@ -1,7 +1,6 @@
 package queue_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -237,37 +236,30 @@ func TestDeadLetterBacksOff(t *testing.T) {
 	}
 }
 
-// A record that cannot be dead-lettered stays in its partition with the reason. Its neighbors are
-// dead-lettered.
+// A corrupt record stays in its partition with the reason. Its neighbors are dead-lettered.
 func TestRecordThatCannotBeDeadLetteredStaysInItsPartition(t *testing.T) {
 	n := shardtest.New(t, 2)
-	dead := n.Create("dead", 1, "max.message.bytes", "1KiB")
+	dead := n.Create("dead", 1)
 	topic := n.Create("t", 1, "dead.letter.topic", "dead")
 	id := topic.Partitions[0].ID
 	fill(n, id, 3, 1, proto.CodecNone)
 	hurt := n.Batch(shardtest.BatchSpec{Records: 1, Value: 20, Producer: -1})
 	hurt[len(hurt)-2] ^= 1 // as a faulty producer or memory does
-	for _, batch := range []proto.Batch{hurt,
-		n.Batch(shardtest.BatchSpec{Records: 1, Value: 4 << 10, Producer: -1})} {
-		if a := n.One(n.ProduceBatch(id, batch)); a.Err != nil {
-			t.Fatal(a.Err)
-		}
+	if a := n.One(n.ProduceBatch(id, hurt)); a.Err != nil {
+		t.Fatal(a.Err)
 	}
 	d := deadLetteringWindow(n, id, window.New(0, 1))
-	d.die(4, 0, 3, 1, 2)
-	wait(n, d, 5)
+	d.die(0, 3, 1, 2)
+	wait(n, d, 4)
 	d.apply()
 	if got := deadLetters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{0, 1, 2}) {
 		t.Errorf("letters of %v", got)
 	}
-	want := map[int64]window.Reason{3: window.Corrupt, 4: window.TooLarge}
-	for o, reason := range want {
-		if l, ok := d.w.Blocker(o); !ok || l.Offset != o || l.State != window.Dead ||
-			l.Reason != reason || l.Text != fmt.Sprint("why ", o) {
-			t.Errorf("record %d: %+v", o, l)
-		}
+	if l, ok := d.w.Blocker(0); !ok || l.Offset != 3 || l.State != window.Dead ||
+		l.Reason != window.Corrupt || l.Text != "why 3" {
+		t.Errorf("the corrupt record is %+v", l)
 	}
-	if d.w.Dead() != 2 || d.w.DeadLettering() != 0 {
+	if d.w.Dead() != 1 || d.w.DeadLettering() != 0 {
 		t.Errorf("%d dead, %d dying", d.w.Dead(), d.w.DeadLettering())
 	}
 }
@@ -483,10 +475,11 @@ func (a *askedSource) Pending(list []window.DeadLetteringRecord, number uint64,
 	return a.fakeSource.Pending(list, number, most)
 }
 
-// A record is too large to dead-letter, so it is skipped. A power loss undoes that decision, and
+// Below LevelJobs, a large record is skipped. A power loss undoes that decision, and
 // then the size limit is raised. The record must now be dead-lettered, and must not be mistaken for
 // a duplicate because of the records that failed after it.
 func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster's Raft member would replace the older view")
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB").Partitions[0].ID
 	id := n.Create("t", 1, "dead.letter.topic", "dead").Partitions[0].ID
@@ -496,6 +489,7 @@ func TestSkippedRecordIsDeadLetteredAfterTheLimitIsRaised(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 	}
+	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelMirroring} }
 	before := deadLetteringWindow(n, id, window.New(0, 1))
 	before.die(0, 1, 2)
 	n.RunUntilIdle()

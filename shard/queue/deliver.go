@@ -25,6 +25,9 @@ func (q *queueGroup) Serve() push.Next {
 		q.addLevels()
 		return push.Done
 	}
+	for _, v := range q.levels {
+		v.shedDead()
+	}
 	if q.needsScan() || q.settings.Paused || q.levels[0].outOfCapacity() {
 		defer q.arm()
 	}
@@ -42,14 +45,14 @@ func (q *queueGroup) Serve() push.Next {
 		case s.Ended:
 			q.ready.Pop()
 			continue
+		case s.makesWay(): // it must not ask for credit, which it would take from other shards in vain
+			q.ready.Push(q.ready.Pop())
+			without++
+			continue
 		case !l.CanDeliver():
 			q.ready.Pop()
 			s.park()
 			l.announceMore()
-			continue
-		case s.makesWay():
-			q.ready.Push(q.ready.Pop())
-			without++
 			continue
 		case q.permitted() == 0:
 			q.requestPermits()

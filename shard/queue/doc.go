@@ -21,7 +21,8 @@
 // entry. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.
 //
-// An ack in a transaction holds the record until the transaction ends (reserve.go).
+// Without a dead-letter topic, the record stays in the window (dead.go). An ack in a transaction holds
+// the record until the transaction ends (reserve.go).
 //
 // # Which record is next
 //

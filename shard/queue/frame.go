@@ -112,6 +112,8 @@ func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 		q.countDead(t.Ops)
 		if slices.ContainsFunc(t.Ops, addsLevel) {
 			q.loadLevels()
+		} else if q.levels[0].scanner != nil && slices.ContainsFunc(t.Ops, requeues) {
+			q.rescan() // the keys of dead jobs are not kept
 		}
 	}
 	for _, g := range t.grants {
@@ -129,7 +131,7 @@ func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 // windowsChanged resumes the work that a stored change to the windows may have unblocked.
 func (q *queueGroup) windowsChanged() {
 	for _, v := range q.levels {
-		if int64(v.trimmed) <= v.window.Low() {
+		if v.shedding = false; int64(v.trimmed) <= v.window.Low() {
 			v.trimmed = 0
 		}
 	}
@@ -225,7 +227,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
-		q.levels[0].trimmed = 0
+		q.levels[0].trimmed, q.levels[0].shedding = 0, false
 		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.consumers) {
 			if s.started && s.owner < e.Epoch {

@@ -66,9 +66,9 @@ func TestAQueueThatIsOverItsLimitKeepsItsJobs(t *testing.T) {
 	}
 }
 
-func TestATopicWithoutQueueGroupsRejectsNobody(t *testing.T) {
+func TestAQueueWithoutAGroupRejectsProducersToo(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
-	if stored := fillQueue(n, id); stored != 100 {
-		t.Errorf("stored %d messages, want all 100", stored)
+	if stored := fillQueue(n, id); stored < 18 || stored > 22 {
+		t.Errorf("stored %d jobs, want about 1 MiB", stored)
 	}
 }

@@ -12,7 +12,8 @@ import (
 // worker without other jobs from this shard, which gets none until the attempt ends.
 //
 // If no worker is idle, one is drained: it gets no more jobs until it is. A slow job must not block the
-// queue, so after one lease timeout, any worker will do.
+// queue, so after one lease timeout, any worker will do. Likewise, a job runs alone for at most one
+// lease timeout.
 
 // isolationCheckInterval is how often a group checks whether a worker has finished its jobs in other
 // partitions.
@@ -31,6 +32,7 @@ type isolation struct {
 	level     *level // of the last job that it got to run alone; nil once that has ended
 	offset    int64
 	holder    uint32
+	until     int64 // monotonic
 }
 
 // aloneLevel returns the highest level with a job that waits to run alone, or nil.
@@ -52,7 +54,8 @@ func (l *leaseSubscription) idle() bool {
 }
 
 func (l *leaseSubscription) runsAlone() bool {
-	if v := l.level; v != nil && (v.removed || v.queue.partition.Retired || !v.window.Running(l.offset, l.holder)) {
+	if v := l.level; v != nil && (v.removed || v.queue.partition.Retired ||
+		v.queue.shard().Now >= l.until || !v.window.Running(l.offset, l.holder)) {
 		l.level = nil
 	}
 	return l.level != nil
@@ -72,7 +75,8 @@ func (s *consumer) isolated() bool {
 	return l.runsAlone() || l.draining() && (l.drainsFor != s.queue || !l.idle())
 }
 
-// makesWay is like isolated, but first drains the consumer if the group needs an idle worker.
+// makesWay reports whether the consumer must wait because of a job that runs alone. It first drains the
+// consumer if the group needs an idle worker.
 func (s *consumer) makesWay() bool {
 	q, l, d := s.queue, s.subscription, &s.queue.drain
 	if q.aloneLevel() == nil {
@@ -81,16 +85,16 @@ func (s *consumer) makesWay() bool {
 		if d.until == 0 {
 			d.until = q.shard().Now + int64(q.config().AckTimeout)
 		}
-		if d.consumer == nil || d.consumer == s || d.consumer.Ended {
+		if l.CanDeliver() && (d.consumer == nil || d.consumer == s || d.consumer.Ended) {
 			d.consumer, l.drainsFor = s, q
 		}
 	}
-	isolated := s.isolated()
-	if isolated || d.until != 0 {
+	waits := s.isolated() || d.until != 0 && !s.claimable()
+	if waits || d.until != 0 {
 		d.polls = true
 		q.arm()
 	}
-	return isolated
+	return waits
 }
 
 // takesAlone returns the level of a job that the consumer may run alone now, or nil.
@@ -109,7 +113,8 @@ func (s *consumer) claimAlone(v *level) (window.Span, bool) {
 	limits.Start, limits.End, limits.SkipAlone = max(limits.Start, offset), min(limits.End, offset+1), false
 	span, changed := v.claim(&limits)
 	if span.Records > 0 {
-		s.subscription.isolation = isolation{level: v, offset: offset, holder: s.holder}
+		s.subscription.isolation = isolation{level: v, offset: offset, holder: s.holder,
+			until: s.queue.shard().Now + int64(s.queue.config().AckTimeout)}
 		s.queue.drain.consumer = nil
 	}
 	return span, changed

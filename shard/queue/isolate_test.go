@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -75,5 +76,37 @@ func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
 		wantOffsets(t, "the last attempt", w.Wait(wait), 0)
 		w.Ack(2, 0, 1)
 		wantOffsets(t, "the rest", w.Wait(time.Second), 2, 3, 4)
+	}
+}
+
+func TestASlowLastAttemptRunsAloneForOneLeaseTimeout(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.ack.timeout.ms", "10s")
+	crashWith(t, n.Worker(id, 1), 1)
+	w := n.Worker(id, 2)
+	w.Lease(-1)
+	wantOffsets(t, "the last attempt", w.Credit(10), 0)
+	extend := shardtest.Outcome(proto.SettlementExtend, 2, 0, 1)
+	extend.DelayMs = 3600_000
+	w.MustSettle(extend)
+	wantOffsets(t, "while it runs alone", w.Wait(9*time.Second))
+	wantOffsets(t, "after the timeout", w.Wait(2*time.Second), 1, 2, 3, 4)
+}
+
+// Otherwise two shards would keep taking the worker's credit from each other.
+func TestAnIsolatedWorkerAsksForNoCredit(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2")
+	crashWith(t, n.Worker(id, 1), 1)
+	w := n.Worker(id, 2)
+	w.Lease(-1)
+	wantOffsets(t, "the last attempt", w.Credit(10), 0)
+	w.More = 0
+	recall := w.Request(mail.RequestLeaseRecall)
+	n.Send(&recall)
+	if w.Wait(time.Second); w.Recalled != 9 || w.More != 0 {
+		t.Fatalf("the shard returned %d credit and asked for more %d times, want 9 and 0", w.Recalled, w.More)
+	}
+	w.Ack(2, 0, 1)
+	if w.Wait(time.Second); w.More != 1 {
+		t.Fatalf("after the last attempt, the shard asked for credit %d times, want 1", w.More)
 	}
 }

@@ -102,21 +102,25 @@ func (p *Partition) Lease(r *mail.Request) {
 		s.start(r)
 		return
 	}
-	header := window.Header{Owner: b.Owner, Time: m.StampMillis()}
+	w := &queueBegin{consumer: s, Write: p.beginEntry(b)}
+	w.Waiter = w
+	m.StartTimeout(&w.RequestTimeout, r)
+	p.Offsets.Write(&w.Write)
+}
+
+// beginEntry returns the write that starts a group in the partition.
+func (p *Partition) beginEntry(b *mail.Lease) progress.Write {
+	header := window.Header{Owner: b.Owner, Time: p.shard.StampMillis()}
 	start := int64(max(b.Start, 0)) // ignored if the group already has an offset
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
 	body := op.Append(header.Append(nil), 0)
-	if m.levelEnabled(core.LevelJobs) {
+	if p.shard.levelEnabled(core.LevelJobs) {
 		body = (&window.Op{Kind: window.MakeSparse}).Append(body, start)
 	}
-	w := &queueBegin{consumer: s,
-		Write: progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue,
-			Group: b.Group, Epoch: b.Owner, Queue: body}}}
-	w.Waiter = w
+	w := progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue, Group: b.Group, Epoch: b.Owner, Queue: body}}
 	w.Growth, w.WindowGrowth = p.Offsets.Table.QueueGrowth(b.Group)
-	m.StartTimeout(&w.RequestTimeout, r)
-	p.Offsets.Write(&w.Write)
+	return w
 }
 
 // queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's

@@ -32,6 +32,7 @@ type level struct {
 	trimmed     core.Offset       // an op in flight settles everything below this offset
 	served      int64             // records delivered in the current round of levels
 	charged     int               // its share of Shard.jobs
+	shedding    bool              // ops in flight discard dead jobs to make room
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
@@ -146,7 +147,7 @@ func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
 		Start: v.claimStart(), End: int64(p.RecordsEnd()), WindowMax: v.windowMax(), AttemptsMax: q.attemptsMax(),
-		Now: p.shard.Now}
+		LeasedMax: q.config().WindowMax, Now: p.shard.Now}
 }
 
 // available returns the number of records that could be leased now.

@@ -27,6 +27,7 @@ type Partition struct {
 	writing    int           // entries of ops that the progress log has not stored yet
 	settles    int           // ranges in pending SETTLE requests
 	registered bool          // in Shard.partitions
+	starter    groupStarter
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.
@@ -104,6 +105,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		}
 	}
 	p.failPending(why)
+	p.starter.stop()
 	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)
 		m.partitions, p.registered = slices.Delete(m.partitions, i, i+1), false

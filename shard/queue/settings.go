@@ -48,6 +48,7 @@ func (m *Shard) RefreshSettings() {
 	upgraded := view.Level() != m.level
 	m.settingsEpoch, m.level = view.Epoch(), view.Level()
 	for _, p := range m.partitions {
+		p.starter.proceed()
 		for _, q := range p.list {
 			q.configure(m.settingsOf(q.name))
 			if upgraded {

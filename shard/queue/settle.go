@@ -100,19 +100,15 @@ func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
 // settle applies an outcome, such as an ack, to one range. It returns the number of records
 // affected, and whether a log entry must be written.
 func (v *level) settle(member string, r *proto.SettledRange) (records int64, written bool) {
-	if r.Outcome == proto.SettlementDiscard {
-		for from := r.BaseOffset; ; {
-			base, end := v.window.TakeDead(from, r.NextOffset)
-			if base >= end {
-				return records, records > 0
-			}
-			v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
-			records += end - base
-			from = end
-		}
-	}
 	if !mail.NeedsLease(member, r) {
-		records = v.endDelays(r)
+		switch r.Outcome {
+		case proto.SettlementDiscard:
+			records = v.discard(r.BaseOffset, r.NextOffset)
+		case proto.SettlementRequeue:
+			records = v.requeue(r.BaseOffset, r.NextOffset)
+		default:
+			records = v.endDelays(r)
+		}
 		return records, records > 0
 	}
 	if r.Attempt > window.AttemptsMax {

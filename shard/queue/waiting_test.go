@@ -72,6 +72,22 @@ func TestWaitingJobsDoNotBlockOthers(t *testing.T) {
 	}
 }
 
+func TestRetriesThatAreDueTogetherStayWithinTheWindow(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 25, "queue.window.max", "10", "queue.backoff.ms", "1m")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	for got := w.Credit(100); len(got) > 0; got = w.NewDeliveries() {
+		settleAll(w, proto.SettlementNack, got)
+	}
+	w.N.Clock.Advance(time.Minute)
+	shardtest.WantRecords(t, "the first retries", w.Wait(time.Second), shardtest.Records(2, 0, 10))
+	if g := queueMetrics(n, id); g.WindowsFull != 1 {
+		t.Errorf("got %+v, want a full window", g)
+	}
+	w.Ack(2, 0, 4)
+	shardtest.WantRecords(t, "after four acks", w.NewDeliveries(), shardtest.Records(2, 10, 14))
+}
+
 func TestAbortedJobsAfterASlowJobTakeNoRoom(t *testing.T) {
 	eachQueueKind(t, func(t *testing.T, settings ...string) {
 		n, id := shardtest.NewQueue(t, 0, append(settings, "queue.window.max", "100")...)

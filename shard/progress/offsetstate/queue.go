@@ -56,12 +56,12 @@ func (p *groupEntry) low() int64 {
 	return low
 }
 
-// OldestUnfinished returns the offset below which every queue group has finished every job. It is
-// math.MaxInt64 if there is no queue group.
+// OldestUnfinished returns the offset below which every queue group has finished every job. A dead job
+// that can be requeued is unfinished. The result is math.MaxInt64 if there is no queue group.
 func (t *Table) OldestUnfinished() int64 {
 	oldest := int64(math.MaxInt64)
-	for _, p := range t.windows {
-		oldest = min(oldest, p.low())
+	for _, w := range t.allWindows {
+		oldest = min(oldest, w.Start())
 	}
 	return oldest
 }

@@ -1,6 +1,9 @@
 package window
 
-import "cmp"
+import (
+	"cmp"
+	"math"
+)
 
 // gapMax is the largest gap of unclaimable records within one delivery. Reading past a few
 // records is cheaper than another delivery.
@@ -29,6 +32,10 @@ type ClaimLimits struct {
 	WindowMax   int    // maximum of Window.Records; lowering it evicts nothing
 	AttemptsMax uint16 // maximum deliveries per record; 0 means unlimited
 	Now         int64  // monotonic time, for per-key rate limits
+
+	// LeasedMax limits Window.Leased in a sparse window, where more than WindowMax retries can become
+	// ready at once. 0 means unlimited.
+	LeasedMax int
 
 	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
@@ -88,8 +95,19 @@ func (w *Window) hasReady(limits *ClaimLimits) bool {
 	return w.readyCount > 0 && (limits.Start == 0 || w.nextReady(w.startAt(w.first, limits)) < w.high)
 }
 
+// LeasesLeft returns how many more records ClaimLimits.LeasedMax allows.
+func (w *Window) LeasesLeft(limits *ClaimLimits) int {
+	if !w.Sparse || limits.LeasedMax == 0 {
+		return math.MaxInt
+	}
+	return limits.LeasedMax - w.Leased()
+}
+
 // Claimable reports whether Claim would find a record.
 func (w *Window) Claimable(limits *ClaimLimits) bool {
+	if w.LeasesLeft(limits) <= 0 {
+		return false
+	}
 	if limits.Holder == 0 {
 		return w.hasReady(limits) || w.fits(limits)
 	}
@@ -154,22 +172,20 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 	from := w.startAt(w.claimFrom(limits), limits)
 	lowest := from == w.first
 	below := cmp.Or(limits.AttemptsBelow, AttemptsMax+1)
-	for i := from; s.Records < limits.Records; {
+	records := min(limits.Records, w.LeasesLeft(limits))
+	for i := from; s.Records < records; {
 		i = w.nextReadyBelow(i, below)
 		o := w.offsetOf(i)
-		if i == w.high {
-			if !w.fits(limits) || barred(0) {
-				break
-			}
-			if s.Records > 0 && o-s.Next > gapLimit {
-				break
-			}
-			w.push() // it is claimed below
-		}
 		if o >= limits.End { // raising the durability can hide previously leased records
 			break
 		}
 		if s.Records > 0 && o-s.Next > gapLimit {
+			break
+		}
+		if i == w.high {
+			if w.fits(limits) && !barred(0) {
+				w.claimNew(&s, limits, records, last)
+			}
 			break
 		}
 		r := w.at(i)
@@ -202,6 +218,23 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 		w.gate.claimed(s, lowest, limits.Now)
 	}
 	return s, exhausted
+}
+
+// claimNew extends a claim with records after the end of the window, until it has recordsMax. Unless
+// it is negative, finalMax limits the claim's records that are on their final attempt.
+func (w *Window) claimNew(s *Span, limits *ClaimLimits, recordsMax, finalMax int) {
+	n := int(min(int64(min(recordsMax-s.Records, limits.WindowMax-w.Records())), limits.End-w.next))
+	if limits.isFinalAttempt(0) {
+		if finalMax >= 0 {
+			n = min(n, finalMax-s.FinalAttempts)
+		}
+		s.FinalAttempts += n
+	}
+	if s.Records == 0 {
+		s.Base = w.next
+	}
+	s.Records, s.Next = s.Records+n, w.next+int64(n)
+	w.pushRun(s.Next, claimed, s.Tag)
 }
 
 // Claimed returns the next run of a claim's records in [from, next) that have the same attempt

@@ -9,7 +9,7 @@ import (
 
 // deadRange is a range of permanently failed records before the window's start (low), all with the
 // same failure reason and attempt count. They block nothing. The range is kept until they are
-// discarded or the log is trimmed.
+// discarded or the log is trimmed. A sparse window adds no ranges, because it keeps dead records in slots.
 type deadRange struct {
 	base, next int64
 	tag        uint32 // index of the failure reason in causes
@@ -97,15 +97,39 @@ func (w *Window) AppendDeadRanges(list []DeadRange, from int64, limit int) []Dea
 		c := &w.causes.list[p.tag]
 		list = append(list, DeadRange{Range{max(p.base, from), p.next}, p.attempts, c.reason, c.text})
 	}
+	if w.Sparse {
+		return w.appendDeadSlots(list, from, limit)
+	}
 	return list
 }
 
-// Oldest returns the lowest tracked offset: the first dead record below low, or else low.
+func (w *Window) appendDeadSlots(list []DeadRange, from int64, limit int) []DeadRange {
+	first := len(list)
+	for i, left := w.slotOf(from), w.byState[Dead]; i < w.high && left > 0; i++ {
+		r := w.at(i)
+		if r.state != Dead {
+			continue
+		}
+		left--
+		reason, text := w.causes.of(r)
+		if n := len(list); n > first &&
+			list[n-1] == (DeadRange{Range{list[n-1].Base, r.offset}, r.attempts, reason, text}) {
+			list[n-1].Next++
+		} else if n-first < limit {
+			list = append(list, DeadRange{Range{r.offset, r.offset + 1}, r.attempts, reason, text})
+		} else {
+			break
+		}
+	}
+	return list
+}
+
+// Oldest returns the lowest tracked offset: the first of deadRanges, or else Start.
 func (w *Window) Oldest() int64 {
 	if len(w.deadRanges) > 0 {
 		return w.deadRanges[0].base
 	}
-	return w.Low()
+	return w.Start()
 }
 
 // SkipDead advances low past any dead records at the start of the window. A window written by an

@@ -33,6 +33,7 @@
 //	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
 //	12 hold      attempts uvarint                             held until a transaction ends (reserved.go)
 //	13 sparse                                                 none; settled records take no room from now on
+//	14 requeue                                                dead records are available again, with no attempts used
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

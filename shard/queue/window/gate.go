@@ -42,7 +42,7 @@ var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 // the record for as long as the per-key limits require. The gate exists only in memory and can be
 // rebuilt from the log.
 //
-// Invariant: a record is unread if and only if its slot is at or after gate.admitted.
+// Invariant: a record that has not ended is unread if and only if its slot is at or after gate.admitted.
 type gate struct {
 	admitted    slot
 	unadmitted  int      // unread records that are otherwise ready
@@ -70,7 +70,7 @@ func (w *Window) key(i slot) *key {
 // admitted. Windows that share locks must be gated and ungated together.
 func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.Ungate()
-	g := &gate{admitted: w.low, unadmitted: w.readyCount, due: never,
+	g := &gate{admitted: w.slotOf(w.Low()), unadmitted: w.readyCount, due: never,
 		settled: w.byState[Settled], locks: locks,
 		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active, freshMax: freshMin}}
 	if limits.Rate != core.RateUnlimited {

@@ -107,6 +107,11 @@ func (w *Window) TakeDead(from, next int64) (base, end int64) {
 			return max(p.base, from), min(p.next, next)
 		}
 	}
+	return w.TakeRequeueable(from, next)
+}
+
+// TakeRequeueable is like TakeDead, but only for the records from Start on.
+func (w *Window) TakeRequeueable(from, next int64) (base, end int64) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if w.isDead(i) {
 			base = w.offsetOf(i)

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -47,7 +48,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	}
 	passed, previous := 0, int64(-1)
 	for _, p := range w.deadRanges {
-		if p.base < previous || p.next <= p.base || p.next > w.Low() {
+		if p.base < previous || p.next <= p.base || p.next > w.Start() {
 			t.Fatalf("places %+v, low is %d", w.deadRanges, w.low)
 		}
 		previous = p.next
@@ -68,7 +69,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	case w.low > w.high || w.first > lowest || w.first < w.low:
 		t.Fatalf("low %d, high %d, first %d, the lowest that is ready %d", w.low, w.high, w.first,
 			lowest)
-	case w.low < w.high && (w.at(w.low).state == Settled || w.at(w.low).state == Dead):
+	case w.low < w.high && (w.at(w.low).state == Settled || w.at(w.low).state == Dead && !w.Sparse):
 		t.Fatalf("low %d is settled or dead", w.low)
 	case passed != w.deadBelowLow:
 		t.Fatalf("%d dead records are passed, the window says %d", passed, w.deadBelowLow)
@@ -99,9 +100,19 @@ type plain struct {
 	known    map[int64]durable
 	passed   map[int64]durable // dead, and below low
 	numbered int64
+	sparse   bool
+	kept     int64 // the passed records from here on can be requeued
 }
 
 func (p *plain) apply(op *Op) {
+	if op.Kind == MakeSparse && !p.sparse {
+		p.sparse, p.kept = true, p.low
+	}
+	for op.Kind == Requeue && p.low > max(op.Base, p.kept) {
+		p.low--
+		p.known[p.low] = cmp.Or(p.passed[p.low], durable{state: Settled})
+		delete(p.passed, p.low)
+	}
 	for o := range p.passed {
 		if op.Kind == Settle && o >= op.Base && o < op.Next {
 			delete(p.passed, o)
@@ -125,6 +136,8 @@ func (p *plain) apply(op *Op) {
 			d = durable{state: DeadLettering, attempts: d.attempts, at: p.numbered, reason: op.Reason,
 				text: op.Text}
 			p.numbered++
+		case op.Kind == Requeue && d.state == Dead:
+			d = durable{}
 		case op.Kind == MarkDead:
 			d = durable{state: Dead, attempts: d.attempts, reason: op.Reason, text: op.Text}
 		}
@@ -415,6 +428,18 @@ func TestQueueModel(t *testing.T) {
 					r.ops = Add(r.ops, Op{Kind: Settle, Base: base, Next: end})
 				}
 			},
+			"requeue": func(t *rapid.T) {
+				if !r.w.Sparse {
+					return
+				}
+				from := rapid.Int64Range(0, r.end).Draw(t, "from")
+				if base, end := r.w.TakeRequeueable(from, r.end); base < end {
+					r.ops = Add(r.ops, Op{Kind: Requeue, Base: base, Next: end})
+					for o := base; o < end; o++ {
+						r.given[o] = 0
+					}
+				}
+			},
 			"mark dead": func(*rapid.T) {
 				for _, b := range r.w.AppendDeadLettering(nil, 0, 1) {
 					r.ops = Add(r.ops, Op{Kind: Settle, Base: b.Offset, Next: b.Offset + 1})
@@ -506,6 +531,7 @@ func TestQueueModel(t *testing.T) {
 							text: p.Text}
 					}
 				}
+				maps.DeleteFunc(positions, func(o int64, d durable) bool { return r.w.Sparse && r.plain.known[o] == d })
 				if !maps.Equal(positions, r.plain.passed) {
 					t.Fatalf("places of dead records are %v, by the list %v", positions,
 						r.plain.passed)

@@ -40,6 +40,8 @@ const (
 	Reserve OpKind = 12
 	// MakeSparse applies to all of a group's windows, present and future. It needs core.LevelJobs.
 	MakeSparse OpKind = 13
+	// Requeue makes dead records available again, with all their attempts. It needs core.LevelJobs.
+	Requeue OpKind = 14
 )
 
 // kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
@@ -260,7 +262,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue:
 		case Retry, Fail:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 			if op.Time = r.time(); op.Kind == Fail {

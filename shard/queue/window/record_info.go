@@ -102,10 +102,10 @@ func (w *Window) Pending(offset int64) bool {
 	return ok && !w.at(i).state.ended()
 }
 
-// Unsettled returns the number of unsettled records below an offset, including those not yet in the
+// Unsettled returns the number of unsettled records from Low to an offset, including those not yet in the
 // window.
 func (w *Window) Unsettled(below int64) (records int64) {
-	for i, to := w.slots(0, below); i < to; i++ {
+	for i, to := w.slots(w.Low(), below); i < to; i++ {
 		if w.at(i).state != Settled {
 			records++
 		}

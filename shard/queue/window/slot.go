@@ -133,6 +133,10 @@ func (w *Window) lookup(offset int64) (slot, bool) {
 // extendTo adds available records up to the offset next.
 func (w *Window) extendTo(next int64) {
 	for w.next < next {
+		if w.gate == nil {
+			w.pushRun(next, free, 0)
+			return
+		}
 		i, r := w.push()
 		w.set(i, r, Available, free, true)
 	}
@@ -140,13 +144,10 @@ func (w *Window) extendTo(next int64) {
 
 // push adds a slot for the record at High, which the caller must pass to set.
 func (w *Window) push() (slot, *record) {
-	i := w.high
-	if int(i) == len(w.blocks)*blockSlots {
-		w.blocks = append(w.blocks, block{records: new([blockSlots]record)})
-	}
+	i, b := w.high, w.lastBlock()
 	r := w.at(i)
 	*r = record{offset: w.next}
-	if b := w.block(i); w.gate != nil {
+	if w.gate != nil {
 		if b.gated == nil {
 			b.gated = new([blockSlots]gated)
 		}
@@ -157,6 +158,33 @@ func (w *Window) push() (slot, *record) {
 	w.high++
 	w.next++
 	return i, r
+}
+
+// pushRun adds available records up to the offset next, a block at a time. They are ready if they have
+// no mark. The window must have no gate.
+func (w *Window) pushRun(next int64, m mark, tag uint32) {
+	for w.next < next {
+		b, first := w.lastBlock(), int(w.high%blockSlots)
+		n := int(min(next-w.next, int64(blockSlots-first)))
+		for j := range n {
+			b.records[first+j] = record{offset: w.next + int64(j), tag: tag, mark: m}
+		}
+		if m == free {
+			b.bits[classReady] |= (uint64(1)<<n - 1) << first
+			b.attempts, w.readyCount, w.first = 0, w.readyCount+n, min(w.first, w.high)
+		}
+		w.byState[Available] += n
+		w.byMark[m] += n
+		w.high, w.next = w.high+slot(n), w.next+int64(n)
+	}
+}
+
+// lastBlock returns the block of the slot high, and adds it if necessary.
+func (w *Window) lastBlock() *block {
+	if int(w.high) == len(w.blocks)*blockSlots {
+		w.blocks = append(w.blocks, block{records: new([blockSlots]record)})
+	}
+	return w.block(w.high)
 }
 
 // forget removes a settled or dead record from the counters.

@@ -100,7 +100,7 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	for end > w.low && w.at(end-1).offset == next-1 && w.durable(end-1) == (durable{}) {
 		end, next = end-1, next-1
 	}
-	low := w.Low()
+	low := w.Start()
 	if w.Sparse {
 		low = ^low
 	}
@@ -198,7 +198,9 @@ func Restore(b []byte) (*Window, error) {
 	if r.err != nil {
 		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)
 	}
-	w.queueDeadLettering()
+	if w.queueDeadLettering(); sparse {
+		w.advance()
+	}
 	return w, nil
 }
 

@@ -42,12 +42,12 @@ const (
 // entriesBytes returns an upper bound on the size of the entries.
 func (w *Window) entriesBytes() int {
 	n := w.Size()
-	return 4 + binary.MaxVarintLen64 + n*EntryBytes + int(min((w.next-w.Low())/gapPerByte, 8*int64(n)))
+	return 4 + binary.MaxVarintLen64 + n*EntryBytes + int(min((w.next-w.Start())/gapPerByte, 8*int64(n)))
 }
 
 // appendEntries appends the slots below end, which cover the offsets below next.
 func (w *Window) appendEntries(b []byte, end slot, next int64) []byte {
-	start, entries, at := len(b), uint32(0), w.Low()
+	start, entries, at := len(b), uint32(0), w.Start()
 	b = append(b, 0, 0, 0, 0)
 	repeat := durable{state: Settled}
 	for i := w.low; i < end; {

@@ -62,7 +62,7 @@ type record struct {
 // Window tracks a group's progress in a partition.
 //
 // Invariants:
-//   - low <= high, and the record at low is neither settled nor dead.
+//   - low <= high, and the record at low is not settled. Only in a sparse window may it be dead.
 //   - The class classReady has exactly the records that can be leased now.
 //   - The first field is at or below the lowest of those records.
 //   - The counters cover the records in [low, high).
@@ -81,6 +81,7 @@ type Window struct {
 	blocks    []block
 	low, high slot
 	next      int64 // see High
+	live      int64 // Low while the record at low is dead, and otherwise 0
 	first     slot
 	gate      *gate // nil while keys and priorities do not matter
 
@@ -96,7 +97,7 @@ type Window struct {
 	causes        causes
 	errors        lastErrors
 
-	deadRanges   []deadRange // dead records below low, ascending
+	deadRanges   []deadRange // dead records below Start, ascending
 	deadBelowLow int         // number of records in deadRanges
 
 	tags     uint32 // the last claim tag issued
@@ -113,7 +114,11 @@ func New(low int64, identity uint64) *Window {
 }
 
 // Low returns the offset below which every record is settled or dead.
-func (w *Window) Low() int64 { return w.offsetOf(w.low) }
+func (w *Window) Low() int64 { return max(w.Start(), w.live) }
+
+// Start returns the offset of the oldest record that may still be delivered. In a sparse window, that
+// includes dead records, which can be requeued.
+func (w *Window) Start() int64 { return w.offsetOf(w.low) }
 
 // High returns the offset at and after which no record has ever been leased.
 func (w *Window) High() int64 { return w.next }
@@ -278,21 +283,37 @@ func (w *Window) setDelay(i slot, at int64) {
 	w.at(i).at, b.delayDue, w.delayDue = at, min(b.delayDue, at), min(w.delayDue, at)
 }
 
-// advance moves low past settled and dead records. Dead records are kept in deadRanges, where they
-// block nothing.
+// advance moves Low past settled and dead records. Dead records block nothing. A sparse window keeps
+// their slots, and any other window moves them to deadRanges.
 func (w *Window) advance() {
 	for w.low < w.high {
 		r := w.at(w.low)
-		if r.state != Settled && r.state != Dead {
+		if r.state == Dead && !w.Sparse {
+			w.addDead(r.offset, r)
+		} else if r.state != Settled {
 			break
-		}
-		if r.state == Dead {
-			w.addDead(w.Low(), r)
 		}
 		w.forget(w.low)
 		w.low++
 	}
-	w.first = max(w.first, w.low)
+	if w.first = max(w.first, w.low); w.byState[Dead] == 0 {
+		w.live = 0
+	} else {
+		w.passDead()
+	}
+}
+
+// passDead updates live.
+func (w *Window) passDead() {
+	if w.at(w.low).state != Dead {
+		w.live = 0
+		return
+	}
+	i := w.slotOf(w.live)
+	for i < w.high && (w.at(i).state == Settled || w.at(i).state == Dead) {
+		i++
+	}
+	w.live = w.offsetOf(i)
 }
 
 // Apply applies a stored op. room is the number of bytes available for failure text. Text that does
@@ -311,22 +332,20 @@ func (w *Window) Apply(op *Op, room int) {
 		w.BreakerOpen = op.Kind == OpenBreaker
 		return
 	}
-	if op.Kind == Settle && op.Base < w.Low() {
-		w.removeDead(op.Base, min(op.Next, w.Low()))
-	}
-	if op.Kind == Settle && op.Base <= w.Low() && op.Next > w.High() {
-		w.settleAll(op.Next)
-		return
-	}
-	next := op.Next
-	if room := int64(w.sizeMax() - w.Size()); next-w.next > room {
-		next = w.next + room
-	}
-	if op.Base >= next {
-		return
+	if start := w.Start(); op.Kind == Settle && op.Base <= start {
+		if op.Base < start {
+			w.removeDead(op.Base, min(op.Next, start))
+		}
+		if op.Next > w.High() {
+			w.settleAll(op.Next)
+			return
+		}
 	}
 	w.tidy()
-	w.extendTo(next)
+	next := op.Next
+	if next > w.next {
+		next = w.makeRoom(op)
+	}
 	for i, to := w.slots(op.Base, next); i < to; i++ {
 		r := w.at(i)
 		if r.state == Settled || r.state == Reserved && op.Kind != Settle {
@@ -357,6 +376,12 @@ func (w *Window) Apply(op *Op, room int) {
 			room -= w.setCause(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
+		case Requeue:
+			if r.state == Dead {
+				w.causes.drop(r)
+				r.attempts, r.tag, w.live = 0, NoHolder, min(w.live, r.offset)
+				w.set(i, r, Available, free, true)
+			}
 		case Reserve:
 			if !r.state.ended() {
 				r.attempts, r.at, r.tag = op.Attempts, 0, NoHolder
@@ -364,9 +389,25 @@ func (w *Window) Apply(op *Op, room int) {
 			}
 		}
 	}
-	if op.Kind == Settle || op.Kind == MarkDead {
+	if op.Kind == Settle || op.Kind == MarkDead || op.Kind == Requeue {
 		w.advance()
 	}
+}
+
+// makeRoom extends the window for an op that ends after High, and returns the end of the part that fits.
+// The new records that an op settles need no slots in a sparse window.
+func (w *Window) makeRoom(op *Op) (next int64) {
+	limit := w.next + max(0, int64(w.sizeMax()-w.Size()))
+	if op.Base >= min(op.Next, limit) && op.Base > w.next {
+		return op.Base
+	}
+	if op.Kind == Settle && w.Sparse {
+		w.extendTo(op.Base)
+		w.next = op.Next
+	} else {
+		w.extendTo(min(op.Next, limit))
+	}
+	return w.next
 }
 
 // sizeMax returns the largest Size that the window's format allows.
@@ -383,11 +424,9 @@ func (w *Window) lease(i slot, r *record, attempts uint16) {
 	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
-	r.attempts = attempts
-	if r.mark == free {
-		w.set(i, r, Available, free, true)
-	} else {
-		w.set(i, r, Available, r.mark, false)
+	unchanged := r.state == Available && attempts >= r.attempts // its block's lower bound holds
+	if r.attempts = attempts; !unchanged {
+		w.set(i, r, Available, r.mark, r.mark == free)
 	}
 }
 

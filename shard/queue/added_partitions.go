@@ -1,0 +1,147 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
+)
+
+// Retention waits only for the queue groups that have started in a partition. A group without workers
+// would not start in a partition that is added to its topic, so the older partitions start it there.
+
+const (
+	// startersMax is how many of a topic's partitions do that. One is not enough, because it may be
+	// unavailable when the partitions are added.
+	startersMax = 3
+
+	startRetryDelay = time.Second
+)
+
+// groupStarter starts a partition's groups in the partitions that are added while it serves, one
+// request at a time.
+type groupStarter struct {
+	partition *Partition // nil if it has nothing to do, ever
+	next      int        // the number of the first partition that may lack groups
+	groups    []string   // those that it may lack; empty before they are listed
+	busy      bool       // waiting for the RPC or the timer
+	rpc       port.RPC
+	timer     port.Timer
+}
+
+// begin notes the partitions that the topic has now.
+func (s *groupStarter) begin(p *Partition) {
+	if p.Number < startersMax {
+		s.partition = p
+		s.next = max(len(p.Topic.Partitions), len(s.partitions()))
+	}
+}
+
+func (s *groupStarter) partitions() []core.TopicPartition {
+	if view := s.partition.shard.view(); view != nil {
+		if topic := view.TopicByID(s.partition.Topic.ID); topic != nil {
+			return topic.Partitions
+		}
+	}
+	return nil
+}
+
+// proceed sends the next request, if there is one.
+func (s *groupStarter) proceed() {
+	p := s.partition
+	if p == nil || s.busy || p.shard.Stopping {
+		return
+	}
+	for partitions, table := s.partitions(), &p.Offsets.Table; s.next < len(partitions); s.advance() {
+		if len(s.groups) == 0 && p.shard.levelEnabled(core.LevelJobs) {
+			s.groups = table.QueueNames()
+		}
+		if len(s.groups) == 0 || table.Window(s.groups[0]) == nil {
+			continue
+		}
+		if s.busy = true; !p.shard.CanSendRPC() {
+			s.retryLater()
+			return
+		}
+		p.shard.SendRPC(&s.rpc, s, &mail.Message{Kind: mail.MessageStartQueue, Partition: partitions[s.next].ID,
+			Group: s.groups[0], Owner: table.StartEpoch(s.groups[0])})
+		return
+	}
+}
+
+// advance moves on to the next group, or to the next partition after the last group.
+func (s *groupStarter) advance() {
+	if s.groups = s.groups[min(1, len(s.groups)):]; len(s.groups) == 0 {
+		s.next++
+	}
+}
+
+// OnResponse continues with the next request, unless this one may succeed later.
+func (s *groupStarter) OnResponse(response *mail.Message) {
+	switch response.Code {
+	case proto.CodeNone, proto.CodeGroupFull, proto.CodeStaleEpoch: // a newer epoch knows the partition
+		s.advance()
+		s.Expire()
+	default:
+		s.retryLater()
+	}
+}
+
+func (s *groupStarter) retryLater() {
+	m := s.partition.shard
+	m.Wheel.Arm(&s.timer, s, m.Now+int64(startRetryDelay))
+}
+
+// Expire ends a wait.
+func (s *groupStarter) Expire() {
+	s.busy = false
+	s.proceed()
+}
+
+func (s *groupStarter) stop() {
+	if s.partition != nil {
+		s.rpc.Cancel()
+		s.partition.shard.Wheel.Disarm(&s.timer)
+		s.partition = nil
+	}
+}
+
+// Message handles mail.MessageStartQueue. If the group has been deleted meanwhile, the progress log
+// finds that out and deletes it here too.
+func (p *Partition) Message(r *mail.Message) {
+	b := &mail.Lease{Group: r.Group, Owner: r.Owner, Start: p.Replica.LogStartOffset()}
+	w := &startWrite{shard: p.shard, from: r.From, requestID: r.RequestID}
+	if err := p.leasable(b); err != nil {
+		w.Failed(nil, err)
+		return
+	}
+	if p.Offsets.Table.Window(r.Group) != nil {
+		w.Written(nil, offsetstate.Done)
+		return
+	}
+	w.Write = p.beginEntry(b)
+	w.Waiter = w
+	p.Offsets.Write(&w.Write)
+}
+
+// startWrite is the pending write that starts a group for another partition's groupStarter.
+type startWrite struct {
+	progress.Write
+	shard     *Shard
+	from      mail.Address
+	requestID uint64
+}
+
+// Written responds once the entry is durable.
+func (w *startWrite) Written(*progress.Write, offsetstate.Outcome) {
+	w.shard.RespondToRPC(w.from, w.requestID, mail.Message{})
+}
+
+// Failed responds with an error.
+func (w *startWrite) Failed(_ *progress.Write, err *proto.Error) {
+	w.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: err.Code})
+}

@@ -1,0 +1,42 @@
+package queue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestRetentionWaitsInAPartitionThatWasAddedWithoutWorkers(t *testing.T) {
+	n := shardtest.New(t, 2)
+	w := n.Worker(n.Create("jobs", 1, "retention.ms", "1m").Partitions[0].ID, 1)
+	w.Lease(0)
+	w.Disconnect()
+	if a := n.Admin(&proto.AlterTopicRequest{Name: "jobs", Partitions: 3}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	added := n.View.TopicByName("jobs").Partitions[1:]
+	for _, p := range added {
+		shardtest.ProduceN(n, p.ID, 1, 5, 10)
+	}
+	pass(n, 10*time.Second) // in a cluster, the new partitions first need a leader
+	shardtest.PowerLoss(n)
+	pass(n, 5*time.Minute)
+	for i, p := range added {
+		w := n.Worker(p.ID, uint32(i+2))
+		w.Lease(5) // a worker that would start a new group at the end
+		shardtest.WantRecords(t, "past the retention", w.Credit(5), shardtest.Records(1, 0, 5))
+	}
+}
+
+func TestRetentionWaitsForTheFirstWorkerOfAQueue(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m", "retention.unfinished", "reject-producers")
+	pass(n, 5*time.Minute)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	shardtest.WantRecords(t, "past the retention", w.Credit(5), shardtest.Records(1, 0, 5))
+	w.Ack(1, 0, 5)
+	pass(n, 5*time.Minute)
+	wantLogStart(n, id, "after the last ack", 5)
+}

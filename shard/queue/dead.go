@@ -1,0 +1,44 @@
+package queue
+
+import "github.com/pulsemq/pulsemq/shard/queue/window"
+
+// A job is dead if it has failed permanently and can't be dead-lettered. It stays in its window, and
+// keeps retention from deleting it, until an operator requeues or discards it (ADR 92).
+
+// discard queues the ops that settle the dead jobs in [from, next), and returns their number.
+func (v *level) discard(from, next int64) int64 {
+	return v.endDead(window.Settle, v.window.TakeDead, from, next)
+}
+
+// requeue queues the ops that run the dead jobs in [from, next) again, and returns their number.
+func (v *level) requeue(from, next int64) int64 {
+	if !v.window.Sparse {
+		return 0
+	}
+	return v.endDead(window.Requeue, v.window.TakeRequeueable, from, next)
+}
+
+func (v *level) endDead(kind window.OpKind, take func(from, next int64) (base, end int64),
+	from, next int64) (records int64) {
+	for base, end := take(from, next); base < end; base, end = take(end, next) {
+		v.add(window.Op{Kind: kind, Base: base, Next: end})
+		records += end - base
+	}
+	return records
+}
+
+func requeues(op window.Op) bool { return op.Kind == window.Requeue }
+
+// shedDead makes room in a window that is out of capacity by discarding its oldest dead jobs, unless the
+// topic keeps unfinished jobs.
+func (v *level) shedDead() {
+	w := v.window
+	if v.shedding || w.Dead() == 0 || !w.Sparse || v.queue.partition.Topic.Config.KeepsUnfinished() ||
+		!v.outOfCapacity() {
+		return
+	}
+	for _, r := range w.AppendDeadRanges(nil, w.Start(), queueGrantRecordsMax) {
+		v.shedding = true
+		v.discard(r.Base, r.Next)
+	}
+}
