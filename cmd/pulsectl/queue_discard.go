@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// queueDiscardFlags are the flags of queue discard.
+// queueDiscardFlags are the flags of queue discard and queue requeue.
 type queueDiscardFlags struct {
 	group, topic string
 	partition    uint32
@@ -17,6 +17,7 @@ type queueDiscardFlags struct {
 	change
 
 	partitionGiven, offsetGiven bool
+	requeue                     bool
 }
 
 // discardedPartition is a partition in JSON output of discard, with the number of requested records
@@ -30,12 +31,11 @@ type discardedPartition struct {
 }
 
 func newQueueDiscard(s *session) *cobra.Command {
-	var f queueDiscardFlags
-	cmd := &cobra.Command{
+	return s.deadJobsCommand(queueDiscardFlags{}, &cobra.Command{
 		Use:   "discard GROUP --topic TOPIC",
 		Short: "Discard a queue group's dead messages",
 		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
-of retries. Dead messages do not block the queue.
+of retries. Retention keeps dead messages until you discard or requeue them.
 
 This command shows how many there are. Add --execute to make the group stop tracking them.
 The messages themselves stay in the topic.
@@ -44,35 +44,55 @@ With --offset, the command fails if that message is not dead. A dry run can chec
 reliably only for messages that queue describe lists.`,
 		Example: `  pulsectl queue discard mailer --topic orders
   pulsectl queue discard mailer --topic orders -p 0 --offset 17 --execute`,
-		Args:              oneArgument("GROUP"),
-		ValidArgsFunction: s.groupNames,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			f.group = args[0]
-			f.partitionGiven, f.offsetGiven = cmd.Flags().Changed("partition"),
-				cmd.Flags().Changed("offset")
-			switch {
-			case f.topic == "":
-				return usagef("--topic is required")
-			case f.offsetGiven && !f.partitionGiven:
-				return usagef("--offset requires a partition: add -p PARTITION")
-			case f.offsetGiven && f.offset < 0:
-				return usagef("--offset %d: must be 0 or more", f.offset)
-			}
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				return s.discardDead(ctx, a, &f)
-			})
-		},
+	})
+}
+
+func newQueueRequeue(s *session) *cobra.Command {
+	return s.deadJobsCommand(queueDiscardFlags{requeue: true}, &cobra.Command{
+		Use:   "requeue GROUP --topic TOPIC",
+		Short: "Run a queue group's dead messages again",
+		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
+of retries. This command shows how many there are. Add --execute to deliver them again,
+with all of their attempts. Other groups are not affected.
+
+To run a dead-lettered job again, use pulsectl dlq replay.`,
+		Example: `  pulsectl queue requeue mailer --topic orders --execute
+  pulsectl queue requeue mailer --topic orders -p 0 --offset 17 --execute`,
+	})
+}
+
+// deadJobsCommand completes queue discard and queue requeue, which differ only in the outcome.
+func (s *session) deadJobsCommand(f queueDiscardFlags, cmd *cobra.Command) *cobra.Command {
+	cmd.Args, cmd.ValidArgsFunction = oneArgument("GROUP"), s.groupNames
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.group = args[0]
+		f.partitionGiven, f.offsetGiven = cmd.Flags().Changed("partition"), cmd.Flags().Changed("offset")
+		switch {
+		case f.topic == "":
+			return usagef("--topic is required")
+		case f.offsetGiven && !f.partitionGiven:
+			return usagef("--offset requires a partition: add -p PARTITION")
+		case f.offsetGiven && f.offset < 0:
+			return usagef("--offset %d: must be 0 or more", f.offset)
+		}
+		return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+			return s.endDead(ctx, a, &f)
+		})
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.topic, "topic", "", "topic that contains the dead messages (required)")
-	flags.Uint32VarP(&f.partition, "partition", "p", 0, "discard only from this partition (default: all)")
-	flags.Int64Var(&f.offset, "offset", 0, "discard only the message at this offset (default: all dead messages)")
+	flags.Uint32VarP(&f.partition, "partition", "p", 0, cmd.Name()+" only from this partition (default: all)")
+	flags.Int64Var(&f.offset, "offset", 0, cmd.Name()+" only the message at this offset (default: all dead messages)")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "topic", allTopics)
 	return cmd
 }
 
-func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscardFlags) error {
+func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscardFlags) error {
+	end, verb, done := a.DiscardDead, "discard", "discarded"
+	if f.requeue {
+		end, verb, done = a.RequeueDead, "requeue", "requeued"
+	}
 	if err := wantQueueGroup(ctx, a, f.group); err != nil {
 		return err
 	}
@@ -109,9 +129,13 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 			}
 		}
 		if f.execute {
-			n, err := a.DiscardDead(ctx, f.group, f.topic, p.Partition, base, next)
+			n, err := end(ctx, f.group, f.topic, p.Partition, base, next)
 			if err != nil {
 				return fmt.Errorf("partition %d: %w", p.Partition, err)
+			}
+			if f.requeue && uint64(n) < dead {
+				fmt.Fprintf(s.err, "pulsectl: partition %d: skipped %s; they are no longer dead, or failed before the upgrade to 0.4 was finalized\n",
+					p.Partition, counted(dead-uint64(n), "message"))
 			}
 			dead = uint64(n)
 		}
@@ -133,11 +157,11 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 	}
 	switch {
 	case total == 0:
-		fmt.Fprintf(s.out, "no dead messages to discard in topic %s\n", f.topic)
+		fmt.Fprintf(s.out, "no dead messages to %s in topic %s\n", verb, f.topic)
 	case f.execute:
-		fmt.Fprintf(s.out, "discarded %s\n", counted(total, "message"))
+		fmt.Fprintf(s.out, "%s %s\n", done, counted(total, "message"))
 	default:
-		fmt.Fprintln(s.out, "nothing was changed; add --execute to discard them")
+		fmt.Fprintf(s.out, "nothing was changed; add --execute to %s them\n", verb)
 	}
 	return nil
 }

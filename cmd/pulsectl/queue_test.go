@@ -61,7 +61,9 @@ func TestQueueDiscard(t *testing.T) {
 	check([]string{`"dead":1,"executed":true}`}, "queue", "discard", "g", "--topic", "t", "-p", "0",
 		"--offset", "1", "--execute", "-o", "json")
 	check([]string{`"dead":2,"window":0,`}, "queue", "describe", "g", "-o", "json")
-	check([]string{"partition 0: 2 dead messages\ndiscarded 2 messages\n"}, "queue", "discard", "g",
+	check([]string{"requeued 1 message\n"}, "queue", "requeue", "g", "--topic", "t", "-p", "0", "--offset", "2", "--execute")
+	check([]string{"c\n"}, "consume", "t", "-g", "g", "--queue", "-n", "1")
+	check([]string{"partition 0: 1 dead message\ndiscarded 1 message\n"}, "queue", "discard", "g",
 		"--topic", "t", "--execute")
 	restart()
 	check([]string{`"low":4,"high":4,"end":4,`, `"dead":0,"window":0,`}, "queue", "describe", "g",
