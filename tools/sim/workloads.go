@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/workload/messages"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/mirror"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/order"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/replays"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/requests"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/scheduled"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/tiering"
@@ -48,6 +49,7 @@ var workloadKinds = []workloadKind{
 	{"requests", true, adapt(requests.New)},
 	{"scheduled", true, adapt(scheduled.New)},
 	{"jobs", true, adapt(jobs.New)},
+	{"replays", false, adapt(replays.New)},
 	{"order", false, adapt(order.New)},
 	{"mirror", false, adapt(mirror.New)},
 	{"transactions", false, adapt(transactions.New)},

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/jobs"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/mirror"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/replays"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/tiering"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/transactions"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
@@ -41,7 +43,11 @@ func TestExpiryAndDeduplication(t *testing.T) { checkWorkload(t, "attributes", 3
 func TestRequestsAndReplies(t *testing.T) { checkWorkload(t, "requests", 2, 2, client.CountShown) }
 
 func TestJobsAreNeitherLostNorRerun(t *testing.T) {
-	checkWorkload(t, "jobs", 3, 1, client.CountSettled)
+	checkWorkload(t, "jobs", 3, 1, append(jobs.Events.Counters, client.CountSettled)...)
+}
+
+func TestDeadLettersAreReplayedOnce(t *testing.T) {
+	checkWorkload(t, "replays", 2, 2, replays.Events.Counters...)
 }
 
 func TestOrderLimitsAndPriorities(t *testing.T) { checkWorkload(t, "order", 4, 1, client.CountSettled) }

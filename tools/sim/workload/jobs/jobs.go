@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -18,7 +19,7 @@ import (
 // short retention, and idle groups expire quickly. The group "busy" works through the faults,
 // snoozes and nacks some jobs for an hour, and an operator retries some of them. The group "idle"
 // has no worker until the end, so its jobs keep the whole log on disk. The checks for each delivery
-// are in jobs_worker.go.
+// are in worker.go.
 type Run struct {
 	*client.Cluster
 	log        *client.History
@@ -32,7 +33,16 @@ const (
 	jobParkedMillis   = 3_600_000
 	jobIdleTime       = int64(4 * jobRetention)
 	jobSessionMillis  = 300_000
+	jobWindow         = 8
 	jobReplayedWithID = "the same ID every time"
+)
+
+// Events are what the workload's runs must have covered.
+var Events = world.NewCounterGroup("jobs")
+
+var (
+	eventPassed  = Events.Add("runs with more waiting jobs than the window")
+	eventCovered = Events.Add("responses that cover the group")
 )
 
 func New(c *client.Cluster, f *fault.Injector) *Run {
@@ -53,8 +63,10 @@ func (j *Run) Start() {
 	j.idle.stopWorker()
 	j.SendInTurn(j.log, j.nextBatch)
 	j.Every(300e6, j.busy.retrySome)
+	j.Every(200e6, j.busy.survey)
 }
 
+// Recover shows that the parked jobs block no others, even if they would fill the window.
 func (j *Run) Recover() {
 	j.Calm = true
 	j.Await(world.HealTime, func() string {
@@ -63,6 +75,10 @@ func (j *Run) Recover() {
 		}
 		return cmp.Or(j.Changed(), j.busy.notStarted())
 	})
+	waiting := slices.DeleteFunc(slices.Clone(j.busy.parked), func(job *jobState) bool { return job.retrySent })
+	if len(waiting) > jobWindow {
+		j.Count(eventPassed)
+	}
 }
 
 // Check shows that delays, last errors and retries all survive a kill, and so does both groups' progress.
@@ -91,6 +107,7 @@ func (j *Run) createTopic() {
 	t.Set("queue.max.deliveries", "unlimited")
 	t.Set("queue.ack.timeout.ms", 300)
 	t.Set("queue.backoff.ms", 50)
+	t.Set("queue.window.max", jobWindow)
 	j.CreateAll(t)
 }
 

@@ -322,9 +322,8 @@ func (s *partitionState) described(r *proto.QueuePartition, then snapshot) {
 		s.fail("it is described with a window from %d to %d of %d records: %d leased, %d delayed, %d dying, %d dead",
 			r.LowOffset, r.HighOffset, r.WindowRecords, r.Leased, r.Delayed, r.Dying, r.Dead)
 	}
-	if r.WindowRecords > uint64(s.log.Topic.Queue.Window) {
-		s.fail("a window of %d records is open, and allowed are %d", r.WindowRecords,
-			s.log.Topic.Queue.Window)
+	if n := s.inFlight(); n > s.log.Topic.Queue.Window {
+		s.fail("%d jobs are in flight, but the limit is %d", n, s.log.Topic.Queue.Window)
 	}
 	for i := range r.Blockers {
 		if b := &r.Blockers[i]; i == 0 && b.Offset != r.LowOffset || b.Offset < r.LowOffset ||
@@ -335,6 +334,19 @@ func (s *partitionState) described(r *proto.QueuePartition, then snapshot) {
 	if r.Dead == 0 { // otherwise it is a dead record's offset, and the group is further on
 		s.observeLow(r.LowOffset, then)
 	}
+}
+
+// inFlight counts the leases that are certainly valid. It leaves out those that were extended, because an
+// extension restores a lost lease even if the window is full.
+func (s *partitionState) inFlight() (leases int) {
+	for _, p := range s.records {
+		for _, d := range p.deliveries {
+			if d.extension == nil && d.sure() {
+				leases++
+			}
+		}
+	}
+	return leases
 }
 
 // audit checks each record of a topic that never loses records: it was acked, dead-lettered once,

@@ -305,7 +305,7 @@ func TestJobModelChecksDescriptions(t *testing.T) {
 		"a window backwards":       {false, func(r *proto.QueuePartition) { r.HighOffset = 1 }},
 		"of another size":          {false, func(r *proto.QueuePartition) { r.WindowRecords = 5 }},
 		"more records than it has": {false, func(r *proto.QueuePartition) { r.Delayed = 4 }},
-		"above its bound": {false,
+		"more ready than its bound": {true,
 			func(r *proto.QueuePartition) { r.HighOffset, r.WindowRecords = 13, 11 }},
 		"held by a record before": {false,
 			func(r *proto.QueuePartition) { r.Blockers[0].Offset = 1 }},
@@ -321,6 +321,18 @@ func TestJobModelChecksDescriptions(t *testing.T) {
 				t.Fatalf("it says: %v", r.world.Failed)
 			}
 		})
+	}
+}
+
+func TestJobModelLimitsJobsInFlight(t *testing.T) {
+	r := newFixture(client.QueueRules{Window: 2})
+	r.wait(1e6)
+	for offset := range int64(3) {
+		r.partition.delivered(r.members[0], offset, r.content, 1, r.world.Clock.Elapsed, 1e9)
+		r.partition.described(&proto.QueuePartition{HighOffset: 3, HighWatermark: 9}, r.partition.snapshot())
+		if (r.world.Failed != nil) != (offset == 2) {
+			t.Fatalf("with %d jobs in flight, the checker says: %v", offset+1, r.world.Failed)
+		}
 	}
 }
 
