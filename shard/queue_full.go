@@ -58,6 +58,10 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 	if p.room = (queueRoom{p.AppendedBytes + room, p.Shard.Now + int64(time.Second)}); room > 0 {
 		return nil
 	}
-	return proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; wait for the workers to catch up, or raise retention.bytes",
-		p.Number, p.Topic.Name, config.RetentionBytes, oldest)
+	remedy := "wait for the workers to catch up"
+	if p.awaitsQueueGroup() {
+		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
+	}
+	return proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; %s, or raise retention.bytes",
+		p.Number, p.Topic.Name, config.RetentionBytes, oldest, remedy)
 }

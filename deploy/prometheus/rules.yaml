@@ -107,7 +107,7 @@ groups:
           severity: critical
         annotations:
           summary: "Queue group {{ $labels.group }} has too many unfinished jobs"
-          description: "A partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them."
+          description: "A partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them. If they are dead, requeue or discard them."
       - alert: PulseMQJobsAtRisk
         expr: |
           sum by (job, group) (pulsemq_group_queue_at_risk_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -276,7 +276,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
-          description: "Jobs failed permanently and are not in a dead-letter topic. Review them with `pulsectl queue describe GROUP`. Set dead.letter.topic on the topic so that future failures can be replayed."
+          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP --topic TOPIC`, or drop them with `pulsectl queue discard GROUP --topic TOPIC`. Until then they hold back retention. If failed jobs never matter, run `pulsectl topic alter TOPIC --config retention.unfinished=delete`."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60

@@ -40,7 +40,7 @@ type deletion struct {
 	owner       int64        // the highest epoch that owns a partition
 	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
 	needed      bool         // some partition needs the progress of this queue group
-	busy        bool         // an open transaction has offsets or acks of the group
+	busy        *proto.Error // why the group can't be deleted now
 }
 
 var errOpenTransaction = &proto.Error{Code: proto.CodePartitionUnavailable,
@@ -117,18 +117,15 @@ func (d *deletion) OnResponse(response *mail.Message) {
 		return
 	}
 	m := c.shard()
-	if !d.deleting && response.Code == progress.ErrDeadLettering.Code {
-		d.cancelRPCs()
-		e.deletion = nil
-		if c.deleting--; d.request != nil {
-			m.Reject(d.request, progress.ErrDeadLettering)
-		}
-		return
-	}
 	if !d.deleting {
 		d.owner, d.latest = max(d.owner, response.Owner), progress.Later(m.Shard, d.latest, response.Time)
 		d.needed = d.needed || e.Kind == Queue && response.Records > 0
-		d.busy = d.busy || response.Code == proto.CodeTransactionBusy
+		switch response.Code {
+		case proto.CodeTransactionBusy:
+			d.busy = errOpenTransaction
+		case progress.ErrDeadLettering.Code:
+			d.busy = progress.ErrDeadLettering
+		}
 	}
 	if d.outstanding--; d.outstanding > 0 {
 		return
@@ -137,7 +134,7 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	expiring := d.request == nil && !d.deleting
 	kept := expiring && d.latest != 0 && m.SteadyOf(d.latest) > d.before
 	needed := expiring && d.needed
-	if !d.deleting && !kept && !needed && !d.busy {
+	if !d.deleting && !kept && !needed && d.busy == nil {
 		d.deleting = true
 		d.broadcast(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
 		return
@@ -153,9 +150,9 @@ func (d *deletion) OnResponse(response *mail.Message) {
 		e.neededAt = m.SteadyNow()
 		return
 	}
-	if d.busy {
+	if d.busy != nil {
 		if d.request != nil {
-			m.Reject(d.request, errOpenTransaction)
+			m.Reject(d.request, d.busy)
 		}
 		return
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 // FindOffsets responds with a summary of a group's commits to this shard's partitions. The
-// response has the code TRANSACTION_BUSY if the group has intents.
+// response has the code TRANSACTION_BUSY if the group has intents, and that of ErrDeadLettering if it has
+// jobs that are being dead-lettered.
 func (m *Shard) FindOffsets(r *mail.Message) {
 	response := mail.Message{Owner: -1}
 	for _, cs := range m.logs {
@@ -63,9 +64,6 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 	}) {
 		return // a retry; the response follows when the deletion is durable
 	}
-	if slices.ContainsFunc(m.logs, func(cs *Log) bool { return cs.deadLettering(r.Group) }) {
-		return // the coordinator asks again
-	}
 	d := &offsetDeletion{shard: m, from: r.From, requestID: r.RequestID}
 	m.deletions = append(m.deletions, d)
 	m.deleteOffsets(r.Group, r.Owner, d)
@@ -80,12 +78,12 @@ func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	d.done()
 }
 
-// deleteIn deletes a group's state in one partition, once the group has no intents there.
+// deleteIn deletes a group's state in one partition, once that loses nothing.
 func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
 	if _, ok := cs.Table.Get(of.group); !ok || cs.Retired || cs.hasNewerOwner(of.group, of.epoch) {
 		return
 	}
-	if d.outstanding++; !cs.hasIntents(of.group) {
+	if d.outstanding++; !cs.mustDelayChange(of.group) {
 		cs.Write(&Write{Entry: offsetstate.Entry{Kind: offsetstate.Delete, Group: of.group}, Waiter: d})
 		return
 	}
@@ -95,7 +93,7 @@ func (d *offsetDeletion) deleteIn(cs *Log, of claim) {
 			d.done()
 			return
 		}
-		if err == errIntentsOpen && d.requestID == 0 { // no coordinator will ask again
+		if (err == errIntentsOpen || err == ErrDeadLettering) && d.requestID == 0 { // no coordinator will ask again
 			d.shard.claims.Push(of)
 		}
 		d.Failed(nil, err)

@@ -36,13 +36,34 @@ func (cs *Log) hasIntents(group string) bool {
 	return len(cs.Table.Intents(group))+len(cs.staging.writes[group]) > 0
 }
 
-// delayChange calls proceed once the group has no intents. A reset or deletion would discard them, and
-// their transactions would commit without them.
+// mustDelayChange reports whether a reset or deletion of the group would lose something. It would discard
+// intents, whose transactions would commit without them, and forget jobs that are being dead-lettered.
+func (cs *Log) mustDelayChange(group string) bool {
+	return cs.hasIntents(group) || cs.deadLettering(group)
+}
+
+// delayChange calls proceed once mustDelayChange returns false.
 func (cs *Log) delayChange(group string, rpc *mail.Message, proceed func(*proto.Error)) {
-	if rpc == nil || !cs.isWaiting(rpc) {
-		cs.wait(&intentWait{group: group, rpc: rpc, takeover: true,
-			blocked: func() bool { return cs.hasIntents(group) }, proceed: proceed})
+	if rpc != nil && cs.isWaiting(rpc) {
+		return
 	}
+	cs.wait(&intentWait{group: group, rpc: rpc, takeover: true,
+		blocked: func() bool { return cs.mustDelayChange(group) },
+		proceed: func(err *proto.Error) {
+			if err == errIntentsOpen && cs.deadLettering(group) {
+				err = ErrDeadLettering
+			}
+			if proceed(err); cs.Queues != nil {
+				cs.Queues.Resume(group)
+			}
+		}})
+}
+
+// ChangeWaits reports whether a reset, deletion or takeover of the group is waiting. A queue group then
+// delivers no jobs, because a stream of failures could keep the request waiting forever.
+func (cs *Log) ChangeWaits(group string) bool {
+	return cs.staging.waiting > 0 &&
+		slices.ContainsFunc(cs.staging.waits[group], func(w *intentWait) bool { return w.takeover })
 }
 
 // isWaiting reports whether an RPC is a resent one that already waits for its group's intents.

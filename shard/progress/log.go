@@ -88,6 +88,8 @@ type QueueGroups interface {
 	Changed(*offsetstate.Entry)
 	// HoldEnded is called after a marker has acknowledged or released an intent's jobs.
 	HoldEnded(intent *offsetstate.Entry, commit bool)
+	// Resume is called after Log.ChangeWaits may have become false.
+	Resume(group string)
 	// GroupStats returns a group's metrics, or false if it is not a queue group.
 	GroupStats(group string) (QueueStats, bool)
 }
@@ -199,6 +201,9 @@ func (f *offsetFrame) Committed() {
 	var waiting []string // the frame's groups that have waiting requests
 	for _, w := range f.writes {
 		cs.writeDone(w)
+		if cs.staging.waiting > 0 && len(cs.staging.waits[w.Entry.Group]) > 0 {
+			waiting = append(waiting, w.Entry.Group)
+		}
 		if w.Ops != nil {
 			w.Waiter.Written(w, cs.Table.ApplyQueue(w.Entry.Group, w.Header, w.Ops))
 			continue
@@ -216,9 +221,6 @@ func (f *offsetFrame) Committed() {
 			}
 		}
 		w.Waiter.Written(w, outcome)
-		if len(cs.staging.waits[w.Entry.Group]) > 0 {
-			waiting = append(waiting, w.Entry.Group)
-		}
 	}
 	slices.Sort(waiting)
 	for _, group := range slices.Compact(waiting) {

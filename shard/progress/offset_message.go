@@ -84,14 +84,12 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
 		w.respond(proto.CodeGroupKindMismatch)
-	case reset && cs.hasIntents(r.Group):
+	case reset && cs.mustDelayChange(r.Group):
 		cs.delaySetOffset(*r)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, offsetstate.Done)
 	case cs.Writes >= WritesMax || m.claims.Len() >= claimsMax:
 		w.respond(proto.CodeOverloaded)
-	case cs.deadLettering(r.Group):
-		w.respond(ErrDeadLettering.Code)
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = offsetstate.Entry{Kind: offsetstate.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)

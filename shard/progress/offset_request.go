@@ -70,7 +70,7 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.stageCommit(*r, e)
 		return
 	}
-	if e.Kind == offsetstate.Seek && cs.hasIntents(c.Group) {
+	if e.Kind == offsetstate.Seek && cs.mustDelayChange(c.Group) {
 		cs.delayChange(c.Group, nil, cs.resume(*r))
 		return
 	}
@@ -94,10 +94,6 @@ func (cs *Log) Receive(request mail.Request) {
 	}
 	if cs.Writes >= WritesMax || e.Kind != offsetstate.Commit && m.claims.Len() >= claimsMax {
 		m.Reject(r, ErrOverloaded)
-		return
-	}
-	if cs.deadLettering(c.Group) {
-		m.Reject(r, ErrDeadLettering)
 		return
 	}
 	w := &offsetRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},

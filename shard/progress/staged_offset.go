@@ -2,7 +2,6 @@ package progress
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -69,7 +68,7 @@ func (cs *Log) stageOffset(transactionalID string, e *offsetstate.Entry, respond
 	case original != nil:
 		fresh, retried = nil, []*offsetstate.Entry{original}
 		original.RetryEpoch = max(original.RetryEpoch, e.Epoch)
-	case slices.ContainsFunc(cs.staging.waits[e.Group], func(w *intentWait) bool { return w.takeover }):
+	case cs.ChangeWaits(e.Group):
 		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition, or its offset is being reset; nothing was changed",
 			core.Quote(e.Group), cs.Number, cs.Topic.Name)
 	}

@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -135,7 +137,7 @@ func TestAGroupIsNotResetOrDeletedBeforeItsDeadLettersArrive(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1).Partitions[0].ID
 	id := n.Create("jobs", 1, "dead.letter.topic", "dead").Partitions[0].ID
-	shardtest.ProduceN(n, id, 1, 1, 10)
+	shardtest.ProduceN(n, id, 1, 2, 10)
 	n.Groups()
 	member := n.Join("g", "m", "", "jobs")
 	n.One(n.GroupRequest("g", &proto.LeaveGroupRequest{Group: "g", MemberID: "m", MemberEpoch: member.MemberEpoch}))
@@ -144,18 +146,28 @@ func TestAGroupIsNotResetOrDeletedBeforeItsDeadLettersArrive(t *testing.T) {
 	w.Credit(1)
 	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageAppendInternal }
 	w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, 1))
-	w.Disconnect()
 
-	seek := mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 3, Offset: 1}
 	remove := func() *proto.Error { return n.One(n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"})).Err }
-	_, err := n.CommittedOffset(id, seek)
-	shardtest.WantCode(t, err, proto.CodePartitionUnavailable)
 	shardtest.WantCode(t, remove(), proto.CodePartitionUnavailable)
+	seek := func(wait time.Duration) *proto.Error {
+		n.Send(&mail.Request{Kind: mail.RequestGroupOffset, Partition: id, LeaderEpoch: -1,
+			Body: &mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 3, Offset: 2}})
+		n.RunUntilIdle()
+		wantOffsets(t, "while the reset waits", w.Credit(1))
+		n.Clock.Advance(wait)
+		responses := w.RunUntilIdle()
+		if len(responses) != 1 {
+			t.Fatalf("the reset got the responses %+v", responses)
+		}
+		return responses[0].Err
+	}
+	if err := seek(2100 * time.Millisecond); err != progress.ErrDeadLettering {
+		t.Fatalf("the reset got %v, want %v", err, progress.ErrDeadLettering)
+	}
+	wantOffsets(t, "after the reset has failed", w.NewDeliveries(), 1)
 
 	n.Intercept = nil
-	w.Wait(time.Second)
-	n.MustCommittedOffset(id, seek)
-	if err, arrived := remove(), len(n.ReadAll(dead)); err != nil || arrived != 1 {
-		t.Errorf("got %v and %d dead letters, want the group deleted and 1", err, arrived)
+	if err := cmp.Or(seek(time.Second), remove()); err != nil || len(n.ReadAll(dead)) != 1 {
+		t.Errorf("got %v and %d dead letters, want the group deleted and 1", err, len(n.ReadAll(dead)))
 	}
 }

@@ -181,7 +181,8 @@ func (q *queueGroup) enqueue() {
 // onHold reports whether deliveries are blocked, even if records are available.
 func (q *queueGroup) onHold() bool {
 	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
-		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll()
+		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
+		q.partition.Offsets.ChangeWaits(q.name)
 }
 
 // claimable reports whether any record can be leased now.

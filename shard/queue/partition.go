@@ -89,6 +89,13 @@ func (p *Partition) Configured() {
 	p.LogAdvanced()
 }
 
+// Resume continues a group's deliveries after a reset or deletion has stopped waiting.
+func (p *Partition) Resume(group string) {
+	if q := p.byName[group]; q != nil && !p.Retired {
+		q.enqueue()
+	}
+}
+
 // Stop stops all of the partition's groups and sends their workers the error.
 func (p *Partition) Stop(why *proto.Error) {
 	m := p.shard
