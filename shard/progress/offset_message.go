@@ -84,7 +84,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		w.respond(proto.CodeOffsetOutOfRange)
 	case !queue && cs.Table.Window(r.Group) != nil:
 		w.respond(proto.CodeGroupKindMismatch)
-	case reset && cs.hasIntents(r.Group):
+	case reset && cs.mustDelayChange(r.Group):
 		cs.delaySetOffset(*r)
 	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, offsetstate.Done)

@@ -70,7 +70,7 @@ func (cs *Log) Receive(request mail.Request) {
 		cs.stageCommit(*r, e)
 		return
 	}
-	if e.Kind == offsetstate.Seek && cs.hasIntents(c.Group) {
+	if e.Kind == offsetstate.Seek && cs.mustDelayChange(c.Group) {
 		cs.delayChange(c.Group, nil, cs.resume(*r))
 		return
 	}

@@ -104,6 +104,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	}
 	if !p.registered {
 		p.registered, p.shard.partitions = true, append(p.shard.partitions, p)
+		p.starter.begin(p)
 	}
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)
@@ -180,7 +181,8 @@ func (q *queueGroup) enqueue() {
 // onHold reports whether deliveries are blocked, even if records are available.
 func (q *queueGroup) onHold() bool {
 	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
-		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll()
+		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
+		q.partition.Offsets.ChangeWaits(q.name)
 }
 
 // claimable reports whether any record can be leased now.

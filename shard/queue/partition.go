@@ -27,6 +27,7 @@ type Partition struct {
 	writing    int           // entries of ops that the progress log has not stored yet
 	settles    int           // ranges in pending SETTLE requests
 	registered bool          // in Shard.partitions
+	starter    groupStarter
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.
@@ -88,6 +89,13 @@ func (p *Partition) Configured() {
 	p.LogAdvanced()
 }
 
+// Resume continues a group's deliveries after a reset or deletion has stopped waiting.
+func (p *Partition) Resume(group string) {
+	if q := p.byName[group]; q != nil && !p.Retired {
+		q.enqueue()
+	}
+}
+
 // Stop stops all of the partition's groups and sends their workers the error.
 func (p *Partition) Stop(why *proto.Error) {
 	m := p.shard
@@ -104,6 +112,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		}
 	}
 	p.failPending(why)
+	p.starter.stop()
 	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)
 		m.partitions, p.registered = slices.Delete(m.partitions, i, i+1), false
