@@ -78,6 +78,8 @@ type expiryPoint struct {
 type logScrub struct {
 	at        int64 // wall clock at the start of its last complete scrub; 0 if unknown
 	requested bool  // Verify requested a scrub ahead of the other logs
+
+	remembered []CorruptRange // found before the last restart, and not checked since
 }
 
 // logCompaction is how far a log has been compacted. It belongs to the compactor.

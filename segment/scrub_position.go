@@ -22,6 +22,7 @@ const scrubSaveNanos = 60e9
 func (c *scrubber) resume() {
 	slices.Sort(c.ids)
 	c.savedAt = c.mono
+	c.loadCorruption()
 	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPositionPath(c.shard))
 	if err != nil || h.DirectoryID != c.dataDir.DirectoryID || h.Layout != c.dataDir.Layout() ||
 		len(b) != scrubPositionBytes {

@@ -315,6 +315,41 @@ func TestScrubResumesAfterARestart(t *testing.T) {
 	}
 }
 
+func TestCorruptionStaysListedAfterARestartUntilItIsRepaired(t *testing.T) {
+	r, owners, _ := scrubFixture(t, nil)
+	g := owners[1].log.segments[1]
+	r.flip(g.path, g.position/2)
+	owners[1].verify()
+	r.tick(1e6)
+	found := owners[1].log.CorruptRanges()[0]
+	var l *Log
+	restart := func(listed int) {
+		t.Helper()
+		r.stop()
+		r.start()
+		r.open(16)
+		l = r.open(17).log
+		r.store.Start()
+		got := l.ListedCorruption()
+		if len(got) != listed || listed > 0 && (got[0].Start != found.Start || got[0].Next != found.Next) {
+			t.Fatalf("listed after the restart: %+v, want %d like %+v", got, listed, found)
+		}
+		for range 100 {
+			r.tick(1e9)
+		}
+	}
+	restart(1)
+	if got := l.ListedCorruption(); len(got) != 1 || got[0].File != g.path {
+		t.Fatalf("the scrubber did not confirm the range: %+v", got)
+	}
+	r.flip(g.path, g.position/2) // as if the operator had restored the file
+	restart(1)
+	if got := l.ListedCorruption(); len(got) != 0 {
+		t.Fatalf("intact data is still listed: %+v", got)
+	}
+	restart(0)
+}
+
 // Deleting a topic does not wait for the scrubber to finish its segment.
 func TestScrubReleasesADroppedLog(t *testing.T) {
 	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.store.ScrubBytesPerSecond = 1 })

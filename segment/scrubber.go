@@ -52,6 +52,7 @@ type scrubber struct {
 
 	savedAt  int64 // monotonic
 	saveBusy bool
+	saved    savedCorruption
 }
 
 // scrubCursor is a position in the scrubber's walk over logs and segments.
@@ -94,6 +95,7 @@ func (c *scrubber) bytesLeft() int64 {
 
 // tick starts scrubbing the next range, if there is one and the rate limit allows it.
 func (c *scrubber) tick() {
+	c.saveCorruption()
 	if c.running || c.stopping {
 		return
 	}
@@ -205,6 +207,9 @@ func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 func (c *scrubber) finishLog(l *Log, at *scrubCursor) {
 	if !at.failed {
 		l.scrub.at = max(l.scrub.at, at.began)
+		if at == &c.request { // a resumed pass may have skipped some segments
+			l.scrub.remembered = nil
+		}
 	}
 }
 

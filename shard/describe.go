@@ -38,7 +38,7 @@ func partitionStorage(store *segment.Store, log *segment.Log) *proto.PartitionSt
 		s.VerifiedMs = v.Since / int64(time.Millisecond)
 	}
 	start := log.StartOffset()
-	for _, d := range log.CorruptRanges() {
+	for _, d := range log.ListedCorruption() {
 		if d.Next <= start || d.Start >= d.Next {
 			continue
 		}

@@ -130,7 +130,7 @@ func (p *partitionState) stats(now int64) PartitionSnapshot {
 	s.LogStartOffset, s.HighWatermark, s.LogEndOffset = p.Replica.LogStartOffset(),
 		p.HighWatermark(), p.Replica.LogEndOffset()
 	s.SizeBytes, s.UnsyncedBytes, s.CorruptRanges = p.Log.SizeBytes(), p.Log.UnsyncedBytes(),
-		len(p.Log.CorruptRanges())
+		len(p.Log.ListedCorruption())
 	if since := p.Log.UnsyncedSince(); since != 0 {
 		s.UnsyncedNanos = now - since
 	}

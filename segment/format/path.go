@@ -99,3 +99,8 @@ func ParseSegmentName(name string) (base core.Offset, segment core.SegmentNumber
 func ScrubPositionPath(shard core.ShardID) string {
 	return fmt.Sprintf("%s/scrub-%02d", MetaDir, shard)
 }
+
+// CorruptionPath returns the file in which a shard saves its list of corrupt offsets.
+func CorruptionPath(shard core.ShardID) string {
+	return fmt.Sprintf("%s/corrupt-%02d", MetaDir, shard)
+}

@@ -292,9 +292,11 @@ func (v *verifier) checkMeta() error {
 func isMetaFile(name string) bool {
 	name = strings.TrimSuffix(name, format.CopySuffix)
 	var shard core.ShardID
-	_, err := fmt.Sscanf(name, format.MetaDir+"/scrub-%d", &shard)
+	_, number, _ := strings.Cut(name, "-")
+	_, err := fmt.Sscanf(number, "%d", &shard)
 	return name == format.IdentityPath || name == format.LayoutPath || name == format.ClockPath ||
-		name == format.LevelPath || err == nil && name == format.ScrubPositionPath(shard)
+		name == format.LevelPath ||
+		err == nil && (name == format.ScrubPositionPath(shard) || name == format.CorruptionPath(shard))
 }
 
 // checkListedJournals checks that the listed journal files exist. A corrupt list has already been

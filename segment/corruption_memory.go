@@ -1,0 +1,130 @@
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// The scrubber saves the corrupt ranges, so that the data does not look healthy after a restart. The
+// next process only lists them: the operator may have restored the files in between, so reads and
+// repairs do not rely on them. It scrubs those logs first, and its findings then replace the list.
+//
+//	meta/corrupt-NN   for each range:   0 partition id u64 | 8 start i64 | 16 next i64 | 24 found i64
+const savedRangeBytes = 32
+
+const (
+	// savedRangesMax limits the ranges saved for one log. One is enough to have it scrubbed.
+	savedRangesMax = 16
+	// corruptionSaveNanos is how often the list is compared with the file. New ranges don't wait.
+	corruptionSaveNanos = 1e9
+)
+
+var errFoundEarlier = errors.New("found before the last restart; the partition is being scrubbed again")
+
+// savedCorruption is the state of a shard's file of corrupt ranges.
+type savedCorruption struct {
+	body      []byte // the file's contents
+	found     uint64 // Stats.Corruptions at checkedAt
+	checkedAt int64  // monotonic
+	busy      bool
+}
+
+// ListedCorruption returns the corrupt ranges to show to an operator, in ascending order: those of
+// CorruptRanges, and those from before a restart that have not been checked again. The caller must
+// not modify the result.
+func (l *Log) ListedCorruption() []CorruptRange {
+	all := l.corruptRanges
+	for _, d := range l.scrub.remembered {
+		at := 0
+		for at < len(all) && all[at].Next <= d.Start {
+			at++
+		}
+		if d.Next > l.start && (at == len(all) || all[at].Start >= d.Next) {
+			all = slices.Insert(slices.Clone(all), at, d)
+		}
+	}
+	return all
+}
+
+// loadCorruption restores the list that the previous process saved.
+func (c *scrubber) loadCorruption() {
+	h, b, err := format.LoadMetaFile(c.ports.FS, format.CorruptionPath(c.shard))
+	if err != nil || h.DirectoryID != c.dataDir.DirectoryID || h.Layout != c.dataDir.Layout() {
+		return
+	}
+	for c.saved.body = b; len(b) >= savedRangeBytes; b = b[savedRangeBytes:] {
+		at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
+		l := c.logs.byID[core.PartitionID(at(0))]
+		d := CorruptRange{Start: core.Offset(at(8)), Next: core.Offset(at(16)), FoundAt: int64(at(24)),
+			Cause: errFoundEarlier}
+		if l == nil || d.Start >= d.Next {
+			continue
+		}
+		l.scrub.remembered = append(l.scrub.remembered, d)
+		if !l.scrub.requested {
+			l.scrub.requested, c.requested = true, append(c.requested, l.id.Partition)
+		}
+	}
+}
+
+// saveCorruption rewrites the file if the list has changed.
+func (c *scrubber) saveCorruption() {
+	s := &c.saved
+	if !c.logs.sawCorruption && len(s.body) == 0 || s.busy || c.full || c.stopping ||
+		s.found == c.stats.Corruptions && c.mono-s.checkedAt < corruptionSaveNanos {
+		return
+	}
+	s.found, s.checkedAt = c.stats.Corruptions, c.mono
+	var b []byte
+	for _, id := range c.ids {
+		if l := c.logs.byID[id]; l != nil {
+			b = appendCorruption(b, l)
+		}
+	}
+	if !bytes.Equal(b, s.body) {
+		s.busy = true
+		c.jobs.submit(&saveCorruptionJob{scrubber: c, body: b})
+	}
+}
+
+// appendCorruption appends the ranges in which a log has lost records.
+func appendCorruption(b []byte, l *Log) []byte {
+	n := 0
+	for _, d := range l.ListedCorruption() {
+		if d.Start < d.Next && n < savedRangesMax {
+			n++
+			b = binary.BigEndian.AppendUint64(b, uint64(l.id.Partition))
+			b = binary.BigEndian.AppendUint64(b, uint64(d.Start))
+			b = binary.BigEndian.AppendUint64(b, uint64(d.Next))
+			b = binary.BigEndian.AppendUint64(b, uint64(d.FoundAt))
+		}
+	}
+	return b
+}
+
+// saveCorruptionJob is the job that writes the file.
+type saveCorruptionJob struct {
+	scrubber *scrubber
+	body     []byte
+	err      error
+}
+
+func (j *saveCorruptionJob) Run() {
+	d := j.scrubber.dataDir
+	j.err = d.PutFile(format.CorruptionPath(j.scrubber.shard),
+		format.MakeMetaFile(d.DirectoryID, d.Layout(), j.body))
+}
+
+func (j *saveCorruptionJob) Done() {
+	c := j.scrubber
+	if c.saved.busy = false; j.err != nil {
+		c.log.Debug("cannot save the list of corrupt offsets; retrying", "error", j.err)
+		return
+	}
+	c.saved.body = j.body
+}
