@@ -82,6 +82,9 @@ type Controller struct {
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
 	lost         []core.NodeID // down for that long
+	// Downtime is how long each node had already been down when this controller started. It counts
+	// toward RebuildAfter until the node is heard from.
+	Downtime map[core.NodeID]time.Duration
 
 	// CommandsPending is set while the metadata log has commands that are not applied yet. One of
 	// them may be an operator's move, which a plan based on the older metadata would overwrite.

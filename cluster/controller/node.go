@@ -44,6 +44,7 @@ func (c *Controller) Heartbeat(r NodeStatus, now int64) {
 	}
 	if r.Node == c.self || slices.Contains(r.Heard, c.self) {
 		n.lastContact, n.exited = now, false
+		delete(c.Downtime, r.Node)
 	}
 }
 

@@ -14,7 +14,7 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 	for _, n := range m.Nodes() {
 		before := slices.Contains(c.lost, n.ID)
 		switch {
-		case c.RebuildAfter > 0 && c.deadFor(n.ID, now, c.RebuildAfter):
+		case c.RebuildAfter > 0 && c.deadFor(n.ID, now, c.RebuildAfter-c.Downtime[n.ID]):
 			if lost = append(lost, n.ID); !before {
 				o.Lost = append(o.Lost, n.ID)
 			}

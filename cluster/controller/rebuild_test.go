@@ -36,3 +36,24 @@ func TestReplicasOfALostNodeAreRebuilt(t *testing.T) {
 		t.Errorf("node 4 has %d replicas after its return, want about %d", got, had)
 	}
 }
+
+func TestANewControllerContinuesTheRebuildTimeout(t *testing.T) {
+	w := steady(t, 5)
+	w.nodes[4].end()
+	w.c = New(1, w.now)
+	w.c.RebuildAfter = time.Hour
+	w.c.Downtime = map[core.NodeID]time.Duration{4: time.Hour - 10*time.Second, 5: time.Hour}
+	for range 50 {
+		w.step()
+	}
+	if len(w.c.lost) > 0 {
+		t.Fatalf("nodes %v are lost before the timeout", w.c.lost)
+	}
+	w.nodes[5].end() // it was up in between, so its count starts over
+	for range 100 {
+		w.step()
+	}
+	if !slices.Equal(w.c.lost, []core.NodeID{4}) {
+		t.Fatalf("nodes %v are lost, want node 4", w.c.lost)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
@@ -34,6 +35,7 @@ type control struct {
 	lastHeard    map[core.NodeID]int64         // when each node was last heard from
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
 	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
+	downtimes    downtimes
 
 	loggedDown []core.NodeID // nodes that the log has reported as down
 }
@@ -43,6 +45,7 @@ func (rn *raftNode) handleHeartbeat(r *mail.Message) {
 	node, now, hears := r.From.Node, rn.shard.Now, parseNodeIDs(r.Body)
 	rn.lastHeard[node], rn.peersHeardBy[node] = now, hears
 	delete(rn.exited, node)
+	rn.downtimes.heartbeat(node, hears, now, rn.group != nil && rn.group.Status().Leader != 0)
 	if rn.controller != nil {
 		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: hears}, now)
 	}
@@ -191,6 +194,10 @@ func (rn *raftNode) startController(term core.Term) {
 	}
 	for node := range rn.exited {
 		rn.controller.NodeExited(node)
+	}
+	rn.controller.Downtime = make(map[core.NodeID]time.Duration)
+	for _, n := range rn.service.state.Nodes() {
+		rn.controller.Downtime[n.ID] = rn.downtimes.of(n.ID)
 	}
 }
 
