@@ -31,6 +31,7 @@ type Job struct {
 	Copied atomic.Int64
 
 	gaveUpOn []string // the topics whose leaders the backup no longer waits for
+	skipped  []skippedTopic
 }
 
 // within runs one step with the job's timeout.
@@ -59,6 +60,9 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		m = &Manifest{Format: 1}
 		err = m.write(j.Dir)
+	}
+	if err == nil {
+		err = j.skipUnavailable(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -100,10 +104,11 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		_ = os.Remove(replaced) // the file may not exist
 		done = append(done, s)
 	}
-	return done, nil
+	return done, j.skippedError()
 }
 
-func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, err error) {
+// topicNames returns the topics that this run copies.
+func (j *Job) topicNames(ctx context.Context) ([]string, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(j.Topics)))
 	if len(names) == 0 {
 		listed, err := within(ctx, j, j.Client.Admin().ListTopics)
@@ -116,6 +121,13 @@ func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, 
 			}
 		}
 	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		return slices.ContainsFunc(j.skipped, func(t skippedTopic) bool { return t.name == name })
+	}), nil
+}
+
+func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, err error) {
+	names, err := j.topicNames(ctx)
 	for _, name := range names {
 		d, err := j.describeTopic(ctx, name)
 		if err != nil {
@@ -123,7 +135,7 @@ func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, 
 		}
 		topics = append(topics, d)
 	}
-	return topics, nil
+	return topics, err
 }
 
 // describeTopic waits for a topic's leaders. If a partition stays unavailable, its error is left in
@@ -138,6 +150,10 @@ func (j *Job) describeTopic(ctx context.Context, name string) (pulsemq.TopicDesc
 		}
 		j.gaveUpOn = append(j.gaveUpOn, name)
 	}
+	return j.describeNow(ctx, name)
+}
+
+func (j *Job) describeNow(ctx context.Context, name string) (pulsemq.TopicDescription, error) {
 	return within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
 		return j.Client.Admin().DescribeTopic(ctx, name)
 	})
@@ -155,11 +171,13 @@ func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, er
 
 func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
 	byTopic := map[pulsemq.TopicID][]Group{}
+	topics, err := j.topicNames(ctx)
+	if err != nil {
+		return nil, err
+	}
 	groups, err := within(ctx, j, j.listGroups)
 	for _, g := range groups {
-		offsets, err := within(ctx, j, func(ctx context.Context) ([]pulsemq.GroupOffset, error) {
-			return j.Client.Admin().GroupOffsets(ctx, g.Group)
-		})
+		offsets, err := j.groupOffsets(ctx, g.Group, topics, len(j.Topics)+len(j.skipped) == 0)
 		committed := map[pulsemq.TopicID]map[uint32]int64{}
 		for _, o := range offsets {
 			if err = cmp.Or(err, o.Err); o.Committed < 0 {
