@@ -37,6 +37,9 @@ type NodeSample struct {
 	DiskFreeBytes      int64      `metric:"pulsemq_disk_free_bytes Free space on the data directory's file system."`
 
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
+
+	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`
+	ReplicationStalledNanos int64 `metric:"pulsemq_replication_stalled_seconds Longest time since a replication thread was last responsive. 0 on a standalone broker."`
 }
 
 // SecuritySample holds the security counters that are kept outside the reactors.

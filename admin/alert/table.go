@@ -79,6 +79,20 @@ var Table = []*Alert{down, {
 	Next:    "Fix the volume, or stop the node and replace it.",
 	when:    positive("pulsemq_disk_stalled_shards"),
 }, {
+	Name: "ShardStalled", Severity: Act, Scope: Node, Page: "operations/monitoring.md",
+	Summary: "A shard on node %s is not responding",
+	Meaning: "its partitions are not being served, and its metrics keep their last values",
+	Check:   "Look for I/O errors in the kernel log, and for a lack of CPU or memory.",
+	Next:    "If the machine is healthy, save `/debug/pprof/goroutine?debug=2`, restart the node and report the bug.",
+	when:    []condition{{last, "pulsemq_shard_stalled_seconds", 0, ">", 10}},
+}, {
+	Name: "ReplicationStalled", Severity: Act, Scope: Node, Page: "operations/monitoring.md",
+	Summary: "A replication thread on node %s is not responding",
+	Meaning: "some of the node's partitions cannot replicate, even if the node appears to be up",
+	Check:   "Look for a lack of CPU, and for another process on the thread's pinned CPU.",
+	Next:    "If the machine is healthy, save `/debug/pprof/goroutine?debug=2`, restart the node and report the bug.",
+	when:    []condition{{last, "pulsemq_replication_stalled_seconds", 0, ">", 10}},
+}, {
 	Name: "ClockSkew", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "The clock on node %s differs from the other nodes' clocks",
 	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader",

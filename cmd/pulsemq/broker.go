@@ -236,7 +236,22 @@ func (b *broker) alive() error {
 	if !b.progress.isReady() {
 		return nil
 	}
-	return errors.Join(b.node.Err(), b.server.Alive())
+	err := errors.Join(b.node.Err(), b.server.Alive(), checkStall("shard", b.node.Stalled()))
+	if b.nodes != nil {
+		err = errors.Join(err, checkStall("replication thread", b.nodes.Stalled()))
+	}
+	return err
+}
+
+// stallTimeout is how long a shard or a replication thread may be unresponsive. It is generous
+// because a restart doesn't help a shard that waits for a slow disk.
+const stallTimeout = time.Minute
+
+func checkStall(thread string, stalled time.Duration) error {
+	if stalled < stallTimeout {
+		return nil
+	}
+	return fmt.Errorf("a %s has been unresponsive for %v", thread, stalled.Round(time.Second))
 }
 
 func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {

@@ -108,8 +108,9 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level
+	sample.ShardStalledNanos = int64(s.node.Stalled())
 	if s.nodes != nil {
-		sample.ReplicationNanos = int64(s.nodes.Busy())
+		sample.ReplicationNanos, sample.ReplicationStalledNanos = int64(s.nodes.Busy()), int64(s.nodes.Stalled())
 	}
 	if total, free, err := s.files.Space(); err == nil {
 		sample.DiskTotalBytes, sample.DiskFreeBytes = total, free

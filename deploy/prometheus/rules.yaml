@@ -68,6 +68,22 @@ groups:
         annotations:
           summary: "The disk of node {{ $labels.instance }} is not completing writes"
           description: "Writes have made no progress for several seconds, so the node hands its partitions to other nodes. Fix the volume, or stop the node and replace it."
+      - alert: PulseMQShardStalled
+        expr: |
+          max by (job, instance) (pulsemq_shard_stalled_seconds) > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: "A shard on node {{ $labels.instance }} is not responding"
+          description: "Its partitions are not being served, and its metrics keep their last values. If the machine is healthy, save `/debug/pprof/goroutine?debug=2`, restart the node and report the bug."
+      - alert: PulseMQReplicationStalled
+        expr: |
+          max by (job, instance) (pulsemq_replication_stalled_seconds) > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: "A replication thread on node {{ $labels.instance }} is not responding"
+          description: "Some of the node's partitions cannot replicate, even if the node appears to be up. If the machine is healthy, save `/debug/pprof/goroutine?debug=2`, restart the node and report the bug."
       - alert: PulseMQClockSkew
         expr: |
           max by (job, instance) (pulsemq_clock_skew_seconds) > 0

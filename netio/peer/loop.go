@@ -47,6 +47,7 @@ type Loop struct {
 
 	wake         *wake.Waker
 	tickDue      atomic.Bool
+	ticksMissed  atomic.Int64 // ticks since the last one that the loop handled
 	tasks        atomic.Int32 // submitted to gnet and not yet run
 	busy         atomic.Int64 // nanoseconds spent handling events
 	recentEvents int          // recent events, halved on each tick; loop thread only
@@ -155,6 +156,7 @@ func startTicks(loops ...*Loop) (stop func()) {
 				return
 			case <-ticker.C:
 				for _, l := range loops {
+					l.ticksMissed.Add(1)
 					l.tickDue.Store(true)
 					l.Kick()
 				}
@@ -169,6 +171,7 @@ func (l *Loop) kicked() {
 	defer l.busySince(l.options.Clock.Monotonic())
 	call(l.options.OnKick)
 	if l.tickDue.Swap(false) {
+		l.ticksMissed.Store(0)
 		l.recentEvents /= 2
 		call(l.options.OnTick)
 		l.peers.Tick(l.options.Clock.Monotonic(), l.dial)

@@ -120,6 +120,14 @@ func (n *Nodes) Busy() time.Duration {
 	return n.busy
 }
 
+// Stalled returns the longest time for which a thread has not handled a tick. Any thread may call it.
+func (n *Nodes) Stalled() (longest time.Duration) {
+	for _, l := range n.loops {
+		longest = max(longest, time.Duration(l.ticksMissed.Load())*link.PingInterval)
+	}
+	return longest
+}
+
 // Stop sends the messages that the shards have queued, and closes every connection. The control
 // links close last, because other nodes then consider this node down.
 func (n *Nodes) Stop() (err error) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -238,6 +239,17 @@ func TestBusyLinkThreadDelaysNeitherControlMessagesNorOtherLinkThreads(t *testin
 	if p[1].batches[0] != 0 {
 		t.Error("the blocked thread received a batch")
 	}
+}
+
+func TestAStuckLinkThreadIsNoticed(t *testing.T) {
+	p := connectPair(t, [2]int{1, 1}, [2]*secure.Store{})
+	release := make(chan struct{})
+	unblock := sync.OnceFunc(func() { close(release) })
+	defer unblock()
+	p[1].loopOf(0).Do(func() { <-release })
+	p.await("the stall", func() bool { return p[1].Stalled() >= 3*link.PingInterval })
+	unblock()
+	p.await("its end", func() bool { return p[1].Stalled() == 0 })
 }
 
 // A HELLO is followed by more data than the listener reads, all in one TLS record. No socket event

@@ -67,7 +67,8 @@ type Loop struct {
 	parked  atomic.Bool // other threads may run turns
 	wakesAt int64       // monotonic, the end of the park
 
-	workedAt int64 // monotonic, of the last turn with work
+	workedAt int64        // monotonic, of the last turn with work
+	turnedAt atomic.Int64 // monotonic, of the last turn, within turnedAtStep; 0 before the first
 
 	links    []*mail.Link // by reactor
 	nextLink int          // the reactor whose requests are taken next
@@ -120,6 +121,9 @@ func (l *Loop) step() (idle, ended bool, err error) {
 	return !worked && !l.machine.Busy(), false, nil
 }
 
+// turnedAtStep keeps an atomic store out of most turns.
+const turnedAtStep = int64(10 * time.Millisecond)
+
 // turn does all pending work, up to its limits, and reports whether there was any.
 func (l *Loop) turn() (worked bool, err error) {
 	m := l.machine
@@ -128,6 +132,9 @@ func (l *Loop) turn() (worked bool, err error) {
 		m.Stop()
 	}
 	m.Tick()
+	if m.Now-l.turnedAt.Load() >= turnedAtStep {
+		l.turnedAt.Store(m.Now)
+	}
 	l.handleTransferRequest()
 	for reactor, link := range l.links {
 		if link.Evict.Load() > 0 {

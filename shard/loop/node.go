@@ -93,6 +93,18 @@ func (n *Node) Err() error {
 	return n.failure
 }
 
+// Stalled returns the longest time since a shard began a turn. An idle shard takes one every second.
+// Any thread may call it.
+func (n *Node) Stalled() (longest time.Duration) {
+	now := n.options.Clock.Monotonic()
+	for _, l := range n.loops {
+		if at := l.turnedAt.Load(); at != 0 && !l.stopping.Load() {
+			longest = max(longest, time.Duration(now-at))
+		}
+	}
+	return longest
+}
+
 // Stop writes and fsyncs everything and ends the threads, within limit. The reactors must already
 // have stopped sending.
 func (n *Node) Stop(limit time.Duration) error {

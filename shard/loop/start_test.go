@@ -496,6 +496,25 @@ func TestSnapshotsArePublished(t *testing.T) {
 }
 
 // Memory from a burst is returned to the kernel, but not between two bursts.
+func TestAHungShardIsNoticed(t *testing.T) {
+	node, reactors := startNode(t, memDisks{mem.New()}, testConfig(1, 1), nil)
+	time.Sleep(time.Duration(turnedAtStep)) // the clock starts at 0
+	reactors[0].create("t", 1)
+	if stalled := node.Stalled(); node.loops[0].turnedAt.Load() == 0 || stalled > 10*time.Second {
+		t.Errorf("a working shard has been stalled for %v", stalled)
+	}
+	if err := node.Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	hung := &Node{loops: []*Loop{{}, {}, {}}} // the third is still starting
+	hung.options.Clock = &handClock{now: int64(time.Minute)}
+	hung.loops[0].turnedAt.Store(int64(59 * time.Second))
+	hung.loops[1].turnedAt.Store(int64(20 * time.Second))
+	if got := hung.Stalled(); got != 40*time.Second {
+		t.Errorf("stalled for %v, want 40s", got)
+	}
+}
+
 func TestIdleShardReturnsMemory(t *testing.T) {
 	memory, err := arena.NewLocal(8 << 20)
 	if err != nil {

@@ -69,6 +69,8 @@ var scenarios = map[string][]series{
 	"PartitionUnavailable": {steady("topic_partitions_unavailable", "topic=t", 1)},
 	"NoLeader":             {steady("leaderless_partitions", "", 1)},
 	"ReplicaSetAside":      {steady("set_aside_replicas", "", 1)},
+	"ShardStalled":         {steady("shard_stalled_seconds", "", 30)},
+	"ReplicationStalled":   {steady("replication_stalled_seconds", "", 30)},
 	"DiskStalled":          {steady("disk_stalled_shards", "", 1)},
 	"ClockSkew":            {steady("clock_skew_seconds", "", 3600)},
 	"UnderReplicated":      {steady("under_replicated_partitions", "", 1)},
