@@ -38,7 +38,7 @@ type skippedTopic struct {
 // skippedError names the topics that skipUnavailable took out. It is nil if there are none.
 func (j *Job) skippedError() (err error) {
 	for _, t := range j.skipped {
-		err = errors.Join(err, fmt.Errorf("topic %s was not backed up: %w", t.name, t.cause))
+		err = errors.Join(err, fmt.Errorf("skipped topic %s: %w", t.name, t.cause))
 	}
 	return err
 }
