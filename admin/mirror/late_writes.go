@@ -18,18 +18,20 @@ import (
 // number N modulo this limit. Any write still raises one of the sums.
 const promotedOffsetsMax = 200
 
-// promotedOffsets returns the value of keyPromoted for a topic, or "" if an end is unknown.
+// unknownEnd stands for the end of a partition that was unavailable during the promotion.
+const unknownEnd = "?"
+
+// promotedOffsets returns the value of keyPromoted for a topic.
 func promotedOffsets(d *pulsemq.TopicDescription) string {
-	sums := make([]int64, min(len(d.Partitions), promotedOffsetsMax))
-	for i, p := range d.Partitions {
-		if p.Err != nil {
-			return ""
+	var sums [promotedOffsetsMax]int64
+	texts := make([]string, min(len(d.Partitions), promotedOffsetsMax))
+	for number, p := range d.Partitions {
+		i := number % promotedOffsetsMax
+		if sums[i] += p.LogEndOffset; p.Err != nil || texts[i] == unknownEnd {
+			texts[i] = unknownEnd
+		} else {
+			texts[i] = strconv.FormatInt(sums[i], 10)
 		}
-		sums[i%promotedOffsetsMax] += p.LogEndOffset
-	}
-	texts := make([]string, len(sums))
-	for i, sum := range sums {
-		texts[i] = strconv.FormatInt(sum, 10)
 	}
 	return strings.Join(texts, ",")
 }
@@ -72,9 +74,11 @@ func (t *topic) compareEnds(marks map[partitionKey]int64) (complete bool, _ erro
 		return true, nil
 	}
 	var ends [promotedOffsetsMax]int64
+	var unknown [promotedOffsetsMax]bool
 	if id := t.stored.sourceID; id == "" || id == t.sourceID.String() { // all of a recreated topic is late
 		for i, text := range strings.SplitN(t.stored.promoted, ",", promotedOffsetsMax) {
 			ends[i], _ = strconv.ParseInt(text, 10, 64)
+			unknown[i] = text == unknownEnd
 		}
 	}
 	var now [promotedOffsetsMax]int64
@@ -87,6 +91,10 @@ func (t *topic) compareEnds(marks map[partitionKey]int64) (complete bool, _ erro
 	for i, end := range ends {
 		if now[i] <= end {
 			continue
+		}
+		if unknown[i] {
+			return complete, fmt.Errorf("the source may have messages that were not copied, because a partition here was unavailable during the promotion; compare the topics, and run pulsectl topic alter %s --unset %s",
+				core.Quote(t.name), keyPromoted)
 		}
 		where := fmt.Sprintf(", first in partition %d (offsets %d to %d)", i, end, now[i]-1)
 		if len(t.leaders) > promotedOffsetsMax {

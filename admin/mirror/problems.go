@@ -41,10 +41,19 @@ func storable(text string) string {
 // not destroy the evidence. stops is set if the divergence stops the partition.
 func (m *Mirror) noteDivergence(ctx context.Context, p *partition, text string, stops bool) error {
 	text = storable(fmt.Sprintf("partition %d: %s", p.key.number, text))
-	values := map[string]string{keyDivergence: text}
+	values := map[string]string{}
 	if stops && m.mode == modeRun {
 		values[keyProblem] = storable(stoppedPrefix + text)
 	}
+	m.mu.Lock()
+	earlier := p.topic.divergence()
+	m.mu.Unlock()
+	if strings.Contains(earlier, text) {
+		text = earlier
+	} else if earlier != "" { // removing the setting accepts all of them
+		text = storable(text + "; " + earlier)
+	}
+	values[keyDivergence] = text
 	err := m.store(ctx, p.key.topic, values)
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -299,6 +299,14 @@ func TestLateWritesAreFoundInATopicWithManyPartitions(t *testing.T) {
 	}
 }
 
+func TestPartitionThatWasUnavailableDuringThePromotionIsReported(t *testing.T) {
+	d := &pulsemq.TopicDescription{Partitions: []pulsemq.PartitionDescription{{LogEndOffset: 5}, {Err: pulsemq.ErrNotLeader}}}
+	promoted := &topic{name: "t", leaders: make([]leader, 2), checked: checked{stored: stored{promoted: promotedOffsets(d)}}}
+	if _, err := promoted.compareEnds(map[partitionKey]int64{{"t", 0}: 5, {"t", 1}: 3}); !strings.Contains(errorText(err), "was unavailable") {
+		t.Errorf("the ends are %q; want an error about the unavailable partition, got %v", promoted.stored.promoted, err)
+	}
+}
+
 func TestProblemWithoutATopicIsStoredWithAnother(t *testing.T) {
 	m := &Mirror{}
 	taken := &topic{name: "taken", state: StateSkipped, problem: errors.New("in\nuse")}

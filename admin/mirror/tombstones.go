@@ -75,7 +75,9 @@ func (m *Mirror) checkTombstones(ctx context.Context, p *partition, data []byte,
 	}
 	caughtUp, retention := p.progress.caughtUp, p.topic.tombstones
 	m.mu.Unlock()
-	if p.blank || retention == forever || time.Since(caughtUp) <= retention {
+	// The monotonic clock stops while the machine is suspended, and the wall clock can be set back.
+	behind := max(time.Since(caughtUp), time.Since(caughtUp.Round(0)))
+	if p.blank || retention == forever || behind <= retention {
 		p.warnedOfTombstones = false
 		return nil
 	}
