@@ -6,9 +6,9 @@ package core
 // MemoryBudget: a small guaranteed amount, and a maximum that it can reach by borrowing from a shared
 // pool. The maximums add up to more than the limit, but the guaranteed amounts and the pool do not.
 //
-// Message IDs are the exception. A shard always accepts up to Hold bytes of them, as release 0.2
-// does, and they stay until they expire. They count against the pool only up to IDs.Max, so that
-// they can't keep it empty.
+// State, such as partitions, producers and groups, cannot be given back on demand. It has a limit of
+// its own, and takes its memory first from the pool, then from the arenas for incoming batches, and
+// then from the pool again. See ADR 97.
 //
 // Invariant: Total() <= memory.limit, unless the minimum sizes alone exceed the limit.
 type MemoryPlan struct {
@@ -27,7 +27,10 @@ type MemoryPlan struct {
 	// IngestGuaranteed is the part of Ingest that other shards cannot borrow.
 	IngestGuaranteed int64
 
-	// Heap is the garbage collector's limit. It contains everything below.
+	// IngestLendable is how much of all reactors' arenas may go to the heap instead.
+	IngestLendable int
+
+	// Heap is the garbage collector's limit while the arenas lend nothing.
 	Heap int
 
 	// Budgets of each reactor.
@@ -37,8 +40,7 @@ type MemoryPlan struct {
 	Unsent        MemoryBudget // responses that clients have not read
 
 	// Budgets of each shard.
-	IDs       MemoryBudget // message IDs for deduplication
-	Scheduled int          // for sorting scheduled messages, and as much again for reading them
+	Compaction MemoryBudget // the keys of a compaction pass
 
 	// Budgets of the process.
 	Inspection       MemoryBudget // batches that workers decompress to check them
@@ -47,11 +49,20 @@ type MemoryPlan struct {
 	APIBatches       MemoryBudget // batches that the HTTP API decompresses
 	Pool             int
 
-	// Connections is network.max-connections, or fewer if TLS needs too much memory for that many.
-	Connections int
+	// Limits on state, which the pool and IngestLendable pay for.
+	State            int // everything that the shards' ledgers admit
+	TransactionalIDs int // in addition to State
+	Scheduled        int // per shard: for sorting scheduled messages, and as much again for reading them
+	Tiering          int // the part of remote.memory that counts toward the limit
+	TieringInState   int // the part of Tiering that is taken from State
+	StateInPool      int // what state takes from the pool before it turns to the arenas
 
-	connectionBytes, state, garbage int
-	shards, reactors                int
+	// Connections is network.max-connections, or fewer if TLS needs too much memory for that many.
+	// Each takes ConnectionBytes from the pool.
+	Connections, ConnectionBytes int
+
+	garbage          int
+	shards, reactors int
 }
 
 // MemoryBudget is the memory for one use of the heap, in bytes.
@@ -63,10 +74,12 @@ type MemoryBudget struct {
 const (
 	// programBytes covers the executable's pages, which the garbage collector does not count.
 	programBytes = 24 << 20
-	// stateBytesMin covers the runtime, the API's routes, metrics, and about 2,000 partitions.
-	stateBytesMin = 10 << 20
-	// poolBytesMin lets the API read its largest body.
-	poolBytesMin = 26 << 20
+	// runtimeBytes covers the runtime, the rings and the API's routes.
+	runtimeBytes = 6 << 20
+	// apiBytesMin lets the API read its largest body while a few connections are open.
+	apiBytesMin = 34 << 20
+	// compactionBytesMax holds about 800,000 keys, and the previous table while it grows.
+	compactionBytesMax = 36 << 20
 
 	// An idle connection uses plainConnectionBytes. One that has read a full TLS record uses
 	// tlsConnectionBytes.
@@ -93,12 +106,14 @@ const (
 
 // Total returns the most memory that the broker uses if every budget is full.
 func (p *MemoryPlan) Total() int {
-	return programBytes + p.arenas() + p.garbage + p.state + p.Connections*p.connectionBytes +
-		p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+
-			p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) +
-		p.shards*(p.IDs.Guaranteed+2*p.Scheduled) +
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.guaranteed() + p.Pool
+}
+
+func (p *MemoryPlan) guaranteed() int {
+	return p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+
+		p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) + p.shards*p.Compaction.Guaranteed +
 		p.Inspection.Guaranteed + p.AdminConnections.Guaranteed + p.API.Guaranteed +
-		p.APIBatches.Guaranteed + p.Pool
+		p.APIBatches.Guaranteed
 }
 
 func (p *MemoryPlan) arenas() int {
@@ -112,10 +127,10 @@ func PlanMemory(c *Config) *MemoryPlan {
 	p.planArenas(c)
 	limit := int(c.Memory.Limit)
 	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.shards*int(p.History))/4)
-	p.garbage, p.state = p.Heap/5, max(stateBytesMin, p.Heap/16)
-	p.Connections, p.connectionBytes = c.Network.MaxConnections, plainConnectionBytes
+	p.garbage = p.Heap / 8
+	p.Connections, p.ConnectionBytes = c.Network.MaxConnections, plainConnectionBytes
 	if c.ClientTLS() {
-		p.connectionBytes = tlsConnectionBytes
+		p.ConnectionBytes = tlsConnectionBytes
 		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
 	}
 	reactor, shard := limit/p.reactors, limit/p.shards
@@ -130,7 +145,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 		{&p.SmallRequests, 1 * mib, max(reactor/16, 16*mib)},
 		{&p.KafkaInput, 2 * mib, 64 * mib},
 		{&p.Unsent, 4 * mib, max(reactor/2, 4*int(c.Network.SendBufferMax))},
-		{&p.IDs, 1 * mib, int(p.Hold)},
+		{&p.Compaction, 2 * mib, compactionBytesMax},
 		{&p.Inspection, 4 * mib, DecompressedBytesMax},
 		{&p.AdminConnections, 4 * mib, 128 * mib},
 		{&p.API, 6 * mib, max(limit/8, 32*mib)},
@@ -139,12 +154,45 @@ func PlanMemory(c *Config) *MemoryPlan {
 	for _, row := range table {
 		row.budget.Guaranteed = max(row.min, row.max/64)
 	}
-	p.Pool = max(programBytes+p.arenas()+p.Heap-p.Total(), poolBytesMin, p.Heap/8)
+	// A small heap cannot afford all that, so the guaranteed amounts shrink, down to a quarter.
+	percent := min(max(100*(p.Heap/6)/p.guaranteed(), 25), 100)
+	for _, row := range table {
+		row.budget.Guaranteed = row.budget.Guaranteed * percent / 100
+	}
+	if p.planPool(c); p.Total() <= limit {
+		p.Heap = limit - programBytes - p.arenas() // the minimum is only for a plan that does not fit
+	}
 	for _, row := range table {
 		row.budget.Max = min(row.max, row.budget.Guaranteed+p.Pool)
 	}
-	p.IDs.Max = min(p.IDs.Max, p.IDs.Guaranteed+(p.Pool-max(poolBytesMin, p.Pool/4))/p.shards)
 	return p
+}
+
+// planPool gives the pool the memory that is left, and sets the limits on state. State gets 5/16 of
+// the limit if there is enough, and never less than 1/10.
+func (p *MemoryPlan) planPool(c *Config) {
+	limit, pairs := int(c.Memory.Limit), int64(p.shards*p.reactors)
+	poolMin := apiBytesMin - p.API.Guaranteed
+	spare := limit - p.Total()
+
+	// Incoming batches keep half of their memory in any case. What the pool's minimum needs of the
+	// other half is moved to the heap right away.
+	lendable := p.Ingest - max(p.Ingest/2, minIngestBytes(c, pairs))
+	moved := min(lendable, (int64(max(0, poolMin-spare))+pairs-1)/pairs)
+	p.Ingest, spare = p.Ingest-moved, spare+int(moved*pairs)
+	p.IngestGuaranteed = min(p.IngestGuaranteed, p.Ingest)
+	p.IngestLendable = int((lendable - moved) * pairs)
+
+	// However much state there is, the pool keeps a reserve for connections and requests.
+	reserve := max(limit/16, p.Connections*p.ConnectionBytes)
+	p.TransactionalIDs = limit / 32
+	needed := reserve + p.TransactionalIDs - p.IngestLendable
+	p.State = min(max(spare-needed, limit/10), limit/16*5)
+	p.Pool = max(spare, poolMin, needed+p.State)
+	p.StateInPool = max(0, p.Pool-max(poolMin, reserve, p.Pool/4))
+
+	p.Tiering = min(int(c.Remote.Memory), limit/16*3)
+	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/2)
 }
 
 // planArenas uses a quarter of the limit for incoming batches, the configured tail cache, an eighth

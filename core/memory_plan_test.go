@@ -37,6 +37,10 @@ func TestBudgetsFitTheLimitOrSuggestALargerOne(t *testing.T) {
 				}
 				checked++
 				p := PlanMemory(&c)
+				if all := p.State + p.TransactionalIDs + p.Connections*p.ConnectionBytes; all > p.Pool+p.IngestLendable ||
+					p.State < int(limit/10) {
+					t.Fatalf("%s%v: state and connections need %d bytes, and the plan is %+v", settings, limit, all, p)
+				}
 				needed := MemoryLimitNeeded(c)
 				if fits := p.Total() <= int(limit); fits != (needed == limit) {
 					t.Errorf("%s%v: the total is %d, but the limit needed is %v", settings, limit, p.Total(), needed)
@@ -60,8 +64,10 @@ func TestUsualLimitsAreHonored(t *testing.T) {
 			t.Errorf("%d CPUs, %s: accepted is %v, and the limit needed is %v", cpus, settings, accepted, needed)
 		}
 	}
-	check(2, "memory.limit=256MiB")
 	for _, variant := range memoryVariants {
+		for limit := memoryLimitMin; limit < 384*MiB; limit += 8 * MiB {
+			check(2, variant+" memory.limit="+limit.String())
+		}
 		for limit := 384 * MiB; limit < 1024*GiB; limit += limit / 8 / MiB * MiB {
 			for _, cpus := range []int{2, min(64, max(2, int(limit/(256*MiB))))} {
 				check(cpus, variant+" memory.limit="+limit.String())
@@ -117,7 +123,10 @@ func TestTotalCountsEveryBudget(t *testing.T) {
 	p := PlanMemory(&c)
 	for field, value := range reflect.ValueOf(p).Elem().Fields() {
 		if !field.IsExported() ||
-			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap"}, field.Name) {
+			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap",
+				// The pool and the arenas pay for these.
+				"IngestLendable", "State", "TransactionalIDs", "Scheduled", "Tiering", "TieringInState", "StateInPool",
+				"Connections", "ConnectionBytes"}, field.Name) {
 			continue
 		}
 		if field.Type == reflect.TypeFor[MemoryBudget]() {
@@ -178,5 +187,15 @@ func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
 		"[1 4 14] false"}
 	if !slices.Equal(got, want) || other.Limit() != 20<<20 {
 		t.Errorf("got %q, want %q and a repaid pool", got, want)
+	}
+}
+
+// These are the sizes that the sizing guide gives.
+func TestMemoryForState(t *testing.T) {
+	for settings, want := range map[string]int{"memory.limit=128MiB": 20, "memory.limit=256MiB": 80,
+		"memory.limit=256MiB cluster.listen=127.0.0.1:9091": 72, "memory.limit=1GiB": 320, "memory.limit=8GiB": 2560} {
+		if c, _ := planned(2, settings); PlanMemory(&c).State>>20 != want {
+			t.Errorf("%s: want %d MiB for state, but the plan is %+v", settings, want, PlanMemory(&c))
+		}
 	}
 }

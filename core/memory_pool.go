@@ -21,20 +21,13 @@ func NewMemoryPool(bytes int) *MemoryPool {
 }
 
 // Loan returns an empty loan for a budget that is guaranteed the given number of bytes.
-func (p *MemoryPool) Loan(guaranteed int) Loan {
-	return p.CappedLoan(MemoryBudget{Guaranteed: guaranteed, Max: math.MaxInt})
-}
-
-// CappedLoan is like Loan, but any use above b.Max takes nothing more from the pool.
-func (p *MemoryPool) CappedLoan(b MemoryBudget) Loan {
-	return Loan{pool: p, guaranteed: b.Guaranteed, max: b.Max}
-}
+func (p *MemoryPool) Loan(guaranteed int) Loan { return Loan{pool: p, guaranteed: guaranteed} }
 
 // Loan tracks how much one budget has borrowed from a pool. It never blocks, and is not safe for
 // concurrent use. The zero value is unlimited.
 type Loan struct {
-	pool                      *MemoryPool
-	guaranteed, max, borrowed int
+	pool                 *MemoryPool
+	guaranteed, borrowed int
 }
 
 // Limit returns the most that the budget could use now, including what it already uses. While
@@ -51,7 +44,7 @@ func (l *Loan) Limit() int {
 //
 // It borrows a little more than it needs, so that small changes don't write to the shared counter.
 func (l *Loan) Use(bytes int) {
-	needed, spare := max(0, min(bytes, l.max)-l.guaranteed), 0
+	needed, spare := max(0, bytes-l.guaranteed), 0
 	if needed > 0 {
 		spare = l.guaranteed / 32
 	}

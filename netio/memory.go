@@ -56,6 +56,13 @@ func (r *Reactor) ReservationMax() int { return r.large.max / 4 * 3 }
 // Reserved returns the size of all reservations.
 func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 
+// unreserved returns the memory of the small requests that have no reservation.
+func (r *Reactor) unreserved() int { return max(0, r.SmallRequestBytes-r.small.used) }
+
+// ManyUnreserved reports whether small requests without a reservation use so much memory that sessions
+// should allow fewer of them.
+func (r *Reactor) ManyUnreserved() bool { return r.unreserved() > r.small.max/4 }
+
 // Loan lets a protocol's memory budget borrow from the broker's memory pool. The own argument is
 // the number of bytes that the budget is guaranteed without borrowing.
 func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }

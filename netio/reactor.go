@@ -54,6 +54,10 @@ type Reactor struct {
 	pool         *core.MemoryPool
 	large, small requestBudget
 	unsentLoan   core.Loan
+	baseLoan     core.Loan // for connections, and for small requests without a reservation
+	// SmallRequestBytes is the memory of all small requests in flight, with or without a reservation.
+	// Sessions update it.
+	SmallRequestBytes int
 
 	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
 	unflushed int // bytes of heads queued since the last Flush
@@ -115,7 +119,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		return requestBudget{max: cmp.Or(b.Max, unlimited), loan: o.Memory.Loan(b.Guaranteed)}
 	}
 	r := &Reactor{
-		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Guaranteed),
+		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Guaranteed), baseLoan: o.Memory.Loan(0),
 		large: budget(o.Settings.Requests), small: budget(o.Settings.SmallRequests),
 
 		index:       uint8(o.Index),

@@ -25,6 +25,8 @@ type Settings struct {
 	// These are the reactor's memory budgets, from core.MemoryPlan. A budget whose Max is 0 is
 	// unlimited.
 	Requests, SmallRequests, Unsent core.MemoryBudget
+	// ConnectionBytes is what each connection takes from the memory pool.
+	ConnectionBytes int
 }
 
 // NewSettings extracts a reactor's settings from the configuration.
@@ -41,5 +43,6 @@ func NewSettings(c *core.Config) Settings {
 			max(unauthenticatedMin, unauthenticatedLimit(c)/max(1, c.Broker.Reactors))),
 		OverflowMax: overflowPerReactor(c),
 		Requests:    memory.Requests, SmallRequests: memory.SmallRequests, Unsent: memory.Unsent,
+		ConnectionBytes: memory.ConnectionBytes,
 	}
 }

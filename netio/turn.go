@@ -102,6 +102,7 @@ func (r *Reactor) Tick() (wait int64) {
 			c.tick()
 		}
 	}
+	r.baseLoan.Use(int(r.Stats.Connections)*r.settings.ConnectionBytes + r.unreserved())
 	r.shedUnsent(r.unsentLimit()/2, unsentStallMax, nil)
 	r.trimmer.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()

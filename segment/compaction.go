@@ -17,8 +17,10 @@ const (
 	// uncompacted to start a pass. A pass also rewrites the compacted part, which is not worthwhile
 	// for less.
 	compactDirtyPercent = 50
-	// compactMapBytes bounds the memory for the keys of a pass; a shard runs one at a time.
-	compactMapBytes = 32 << 20
+	// These bound the memory for the keys of a pass; a shard runs one at a time. A pass with less memory
+	// compacts less of the log.
+	compactMapBytesMin = 384 << 10
+	compactMapBytesMax = 24 << 20
 )
 
 // compactor runs a store's compactions one at a time. A pass runs on a worker, and then its outputs
@@ -127,7 +129,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 		return false
 	}
 	l.compaction.dropped = droppable
-	job := &compact.Pass{Segments: segments, MapBytes: compactMapBytes, KeepState: keepState,
+	job := &compact.Pass{Segments: segments, MapBytes: c.reserveKeys(), KeepState: keepState,
 		TombstoneRetention: l.tombstoneNanos()}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono
@@ -135,6 +137,17 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	}
 	c.submitPass(l, job)
 	return true
+}
+
+// reserveKeys reserves up to half of the memory that is available, and returns the size of the key table
+// that fits. While the table doubles, it needs half as much again.
+func (c *compactor) reserveKeys() int64 {
+	loan, bytes := &c.options.CompactionLoan, compactMapBytesMax
+	for bytes > compactMapBytesMin && 3*bytes > loan.Limit() {
+		bytes /= 2
+	}
+	loan.Use(bytes / 2 * 3)
+	return int64(bytes)
 }
 
 // withoutRecent returns the segments before the first one that is known to be newer than the
@@ -232,6 +245,7 @@ func (c *compactor) swapNext() {
 	// Remaining outputs are discarded: the log is gone, or retention removed the inputs first.
 	c.discard(c.swaps)
 	c.swaps, c.job, c.target, c.running = nil, nil, nil, false
+	c.options.CompactionLoan.Use(0)
 }
 
 func (c *compactor) discard(outputs []*compact.Output) {

@@ -39,6 +39,8 @@ type Replicas interface {
 
 // Options configures a shard's store. Zero fields use their defaults.
 type Options struct {
+	// CompactionLoan limits the memory for the keys of a compaction pass.
+	CompactionLoan core.Loan
 	// CacheBytes bounds the slabs that keep written frames for readers.
 	CacheBytes int64
 	// HistoryBytes is additional memory for older frames, once they are durable in their segments.

@@ -120,6 +120,9 @@ func (p *appender) admit(batch proto.Batch, b *port.Batch) *proto.Error {
 			err = gate.AdmitBatch(batch, b)
 		}
 	}
+	if err == nil && int64(b.Producer) != proto.ProducerIDNone {
+		return p.producers.Reserve(b)
+	}
 	return err
 }
 

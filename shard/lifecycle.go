@@ -34,7 +34,9 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
 			Options: r.logOptions(), Owner: r.newLogOwner()}
 	}
+	m.census.opening = true
 	m.Store.OpenLogs(logs)
+	m.census.opening = false
 	for i, r := range replicas {
 		p := r.applied
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
@@ -60,6 +62,7 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return fmt.Errorf("cannot quarantine data of unknown partitions: %w", err)
 	}
 	m.Store.Start()
+	m.EndDowntime()
 	if m.clustered() {
 		m.replicas.start()
 	}

@@ -18,7 +18,7 @@ type Machine struct {
 
 	storeTickedAt int64 // monotonic, when the store was last ticked
 	requests      int   // since the last Tick
-	countMemoryAt int64 // monotonic
+	census        census
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas

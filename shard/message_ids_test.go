@@ -40,21 +40,22 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 }
 
 func TestIDsBorrowFromTheMemoryPool(t *testing.T) {
-	pool := core.NewMemoryPool(8000)
-	n := shardtest.New(t, 1, func(o *port.Options) { o.IDLoan = pool.Loan(0) })
+	const poolBytes = 1 << 20
+	pool := core.NewMemoryPool(poolBytes)
+	n := shardtest.New(t, 1, shardtest.LimitState(poolBytes, pool))
 	partition, other := n.Create("t", 1, "dedup.window.ms", "1m").Partitions[0].ID, pool.Loan(0)
-	other.Use(8000)
+	other.Use(poolBytes)
 	if a := n.ProduceAttributes(partition, proto.Attributes{ID: []byte("a")}); a.Err != nil {
 		t.Fatalf("an ID was rejected because others use the pool: %v", a.Err)
 	}
 	other.Use(0)
-	n.Clock.Advance(2 * time.Second)
-	if n.RunUntilIdle(); other.Limit() == 8000 {
-		t.Fatal("the ID doesn't count against the pool")
+	counted := stateOf(n)
+	if counted.MessageIDMemory == 0 || other.Limit() != poolBytes-counted.PartitionMemory-counted.MessageIDMemory {
+		t.Fatalf("the pool has %d bytes left, and the state is %+v", other.Limit(), counted)
 	}
 	n.Clock.Advance(61 * time.Second)
-	if n.RunUntilIdle(); other.Limit() != 8000 {
-		t.Errorf("the pool has %d bytes after the window, want all 8000", other.Limit())
+	if counted = stateOf(n); other.Limit() != poolBytes-counted.PartitionMemory {
+		t.Errorf("after the window, the pool has %d bytes left, and the state is %+v", other.Limit(), counted)
 	}
 }
 

@@ -43,6 +43,7 @@ func (s *partitionState) reset() {
 	s.parts, s.replayErr, s.AttributesEnd, s.Manifest = nil, nil, 0, nil
 	s.Transactions, s.CorruptUntil = nil, 0
 	s.producers = producer.NewTable(s.Shard.Options.ProducerExpiry)
+	s.producers.Shard = s.Shard
 	s.ids = producer.NewIDs(&s.Partition, &s.machine.idUsage)
 	types := s.types()
 	for i := range types {
@@ -160,16 +161,6 @@ func (s *partitionState) RetentionHold() core.Offset {
 		hold = min(hold, holder.RetentionHold())
 	}
 	return hold
-}
-
-// countMemory returns the bytes that the parts hold.
-func (s *partitionState) countMemory() (bytes int64) {
-	for _, p := range s.parts {
-		if user, ok := p.Part.(port.MemoryUser); ok {
-			bytes += user.CountMemory()
-		}
-	}
-	return bytes
 }
 
 // The stored state is a list of sections, one for each part that has state:

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
@@ -90,10 +89,8 @@ func (r *rpc) OnResponse(response *mail.Message) { r.response = *response }
 
 func TestANewPartHoldsBackRetentionAndReportsItsMemory(t *testing.T) {
 	shard.RegisterCounter(t)
-	const poolBytes = 1 << 30
-	pool := core.NewMemoryPool(poolBytes)
-	n := shardtest.New(t, 1, func(o *port.Options) { o.IDLoan = pool.Loan(0) })
-	id, others := n.Create("t", 1, "retention.ms", "10m").Partitions[0].ID, pool.Loan(0)
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "retention.ms", "10m").Partitions[0].ID
 	for increments := 1; increments <= 2; increments++ {
 		shardtest.ProduceN(n, id, 3, 1, 10)
 		if a := n.One(mail.Request{Kind: counter.RequestIncrement, Partition: id, LeaderEpoch: -1}); a.Err != nil {
@@ -110,8 +107,8 @@ func TestANewPartHoldsBackRetentionAndReportsItsMemory(t *testing.T) {
 			t.Errorf("the log starts at %d after the retention time, want %d", start, held)
 		}
 		// The committed state and the serving copy each have an instance.
-		if used, want := poolBytes-others.Limit(), 2*increments*counter.IncrementBytes; used != want {
-			t.Errorf("the part takes %d bytes from the pool, want %d", used, want)
+		if used, want := n.Owner(id).Ledger.Used(port.Groups), 2*increments*counter.IncrementBytes; used != want {
+			t.Errorf("the part is counted with %d bytes, want %d", used, want)
 		}
 	}
 }

@@ -100,6 +100,7 @@ func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 func (r *localReplica) configure(topic *core.Topic) {
 	changed := topic.Config != r.applied.Topic.Config
 	r.applied.Topic = topic
+	r.machine().TrackMemory()
 	if changed && r.applied.Log != nil {
 		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
 	}
@@ -188,6 +189,7 @@ func (r *localReplica) Restore(state []byte) error {
 	err := r.applied.Restore(state)
 	r.limitFollowerReads()
 	r.shareManifest()
+	r.machine().stateChanged(len(state), r.applied.producers.LastAppend())
 	return err
 }
 
@@ -206,6 +208,7 @@ func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	if h.Kind == format.FrameManifest {
 		r.shareManifest()
 	}
+	r.machine().stateChanged(len(excerpt), h.AppendTime)
 }
 
 // shareManifest passes the committed manifest to the copies that serve reads. They need it as soon as

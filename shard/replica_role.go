@@ -73,6 +73,7 @@ func (r *localReplica) remove() {
 	r.stopFollowerReads()
 	r.endScrubs(func(*followerScrub) bool { return true })
 	delete(s.byID, r.applied.ID)
+	s.machine.TrackMemory()
 	if log := r.log; log != nil {
 		log.Remove()
 		s.bySlot[log.Slot], r.log = nil, nil

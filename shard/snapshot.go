@@ -59,6 +59,7 @@ type Snapshot struct {
 	QueueOthers progress.QueueStats   // the sum of the remaining queue groups
 
 	PartStats
+	StateMemory
 
 	Readers   map[progress.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                     `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -112,7 +113,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
-	s.PartStats = m.partStats(serving)
+	s.PartStats, s.StateMemory = m.partStats(serving), m.stateMemory()
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lags()
 	s.Readers = m.progress.Lag.DoneReaders

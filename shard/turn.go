@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"time"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -28,32 +26,7 @@ func (m *Machine) Tick() {
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
-	if m.MemoryTracked.Load() && m.Now >= m.countMemoryAt {
-		m.countMemory()
-	}
-}
-
-// countMemoryInterval is how often a shard asks its parts for their memory.
-const countMemoryInterval = int64(time.Second)
-
-// countMemory reports the memory of all parts, both committed and serving, to the node's pool.
-func (m *Machine) countMemory() {
-	m.countMemoryAt = m.Now + countMemoryInterval
-	m.MemoryTracked.Store(false)
-	for _, recount := range m.registry.recounts {
-		recount()
-	}
-	var bytes int64
-	for _, p := range m.partitions {
-		bytes += p.countMemory()
-	}
-	for _, r := range m.replicas.byID {
-		bytes += r.applied.countMemory()
-	}
-	if bytes > 0 {
-		m.TrackMemory()
-	}
-	m.Options.IDLoan.Use(int(bytes))
+	m.tickMemory()
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to

@@ -368,6 +368,13 @@ var Table = []*Alert{down, {
 	when:    []condition{{last, "pulsemq_scheduled_late_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
 }, {
+	Name: "MemoryFull", Severity: Watch, Scope: Node, Page: "operations/sizing.md",
+	Summary: "Node %s has reached its memory limit",
+	Meaning: "the node has no memory for more partitions, producers, transactions, groups, message IDs or unfinished jobs, or rejected some in the last 5 minutes",
+	Check:   "The metric `pulsemq_state_memory_bytes` shows what uses the memory. The error text that clients receive says what was rejected.",
+	Next:    "Raise memory.limit, or delete unused topics and groups. Look for a client that keeps creating producers, groups or transactional IDs.",
+	when:    positive("pulsemq_state_memory_full"),
+}, {
 	Name: "Overloaded", Severity: Watch, Scope: Node, Page: "operations/sizing.md",
 	Summary: "Node %s is overloaded",
 	Meaning: "clients got OVERLOADED errors in the last 5 minutes",

@@ -145,7 +145,7 @@ func (b *broker) start(ctx context.Context) error {
 		Config: b.config, Disks: loop.NewDirDisks(b.dir, b.log), Clock: b.clock,
 		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
-		Cluster: cluster, Memory: b.memory.pool,
+		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
 	}
 	if b.bucket != nil {
@@ -159,6 +159,7 @@ func (b *broker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	b.memory.node.Store(node)
 	if b.node = node; directory == origin.Unrecorded {
 		b.recordOrigin()
 	}

@@ -5,18 +5,26 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/loop"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // heapCheckEvery is how often the garbage collector's limit is compared with the live heap.
-const heapCheckEvery = 2 * time.Second
+const heapCheckEvery = time.Second
 
 // memory is the division of memory.limit, and the pool that its budgets share.
 type memory struct {
-	plan *core.MemoryPlan
-	pool *core.MemoryPool
+	plan  *core.MemoryPlan
+	pool  *core.MemoryPool
+	state *port.StateMemory
+
+	arenaBytes    int                        // the planned size of all arenas
+	spareBytesMax int                        // the most of it that garbage may use
+	node          *atomic.Pointer[loop.Node] // holds nil until the shards have started
 }
 
 // limitMemory divides memory.limit and sets the garbage collector's limit.
@@ -24,12 +32,27 @@ func limitMemory(c *core.Config, log *slog.Logger) memory {
 	warnOfSmallMemory(c, log)
 	plan := core.PlanMemory(c)
 	debug.SetMemoryLimit(int64(plan.Heap))
-	return memory{plan, core.NewMemoryPool(plan.Pool)}
+	pool := core.NewMemoryPool(plan.Pool)
+	return memory{plan: plan, pool: pool, state: port.NewStateMemory(plan, c.Broker.Shards, pool),
+		arenaBytes:    c.Broker.Shards * (c.Broker.Reactors*int(plan.Ingest) + int(plan.Local+plan.Reads+plan.Links)),
+		spareBytesMax: int(c.Memory.Limit / 12), node: new(atomic.Pointer[loop.Node])}
 }
 
-// keepHeadroom raises the garbage collector's limit while the live heap is close to it or above it,
-// which many partitions or message IDs can cause. The collector would otherwise run all the time
-// without freeing anything. It returns when ctx ends.
+// heapMax returns the memory that the heap can have now. A heap that is full of state would be collected
+// all the time, so its garbage may use some of what the arenas have not touched. That is only a small part
+// of the limit, because the arenas can grow before the next check.
+func (m memory) heapMax() int {
+	heap := m.state.HeapMax()
+	untouched := m.arenaBytes + m.plan.Heap - heap
+	if node := m.node.Load(); node != nil {
+		untouched -= int(node.Memory().ResidentBytes)
+	}
+	return heap + min(max(0, untouched/2), m.spareBytesMax)
+}
+
+// keepHeadroom adjusts the garbage collector's limit to the memory that the heap has now. It also raises
+// that limit while the live heap is close to it or above it, as after a restart with a lower memory.limit.
+// The collector would otherwise run all the time without freeing anything. It returns when ctx ends.
 func (m memory) keepHeadroom(ctx context.Context) {
 	ticker := time.NewTicker(heapCheckEvery)
 	defer ticker.Stop()
@@ -40,7 +63,7 @@ func (m memory) keepHeadroom(ctx context.Context) {
 		case <-ticker.C:
 		}
 		needed := heapNeeded()
-		debug.SetMemoryLimit(int64(max(m.plan.Heap, min(previous, needed)))) // ignore a brief peak
+		debug.SetMemoryLimit(int64(max(m.heapMax(), min(previous, needed)))) // ignore a brief peak
 		previous = needed
 	}
 }

@@ -5,20 +5,24 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/loop"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestASmallMemoryLimitIsReported(t *testing.T) {
-	for machine, want := range map[core.Size]string{
-		256 * core.MiB: "memory_limit=128MiB needed=240MiB",
-		512 * core.MiB: "",
+	for machine, want := range map[core.Machine]string{
+		{CPUs: 2, MemoryBytes: 256 * core.MiB}: "",
+		{CPUs: 2, MemoryBytes: 512 * core.MiB}: "",
+		{CPUs: 32, MemoryBytes: 2 * core.GiB}:  "memory_limit=1GiB needed=",
 	} {
 		var out strings.Builder
-		c := core.DefaultConfig(core.Machine{CPUs: 2, MemoryBytes: machine})
+		c := core.DefaultConfig(machine)
 		warnOfSmallMemory(&c, slog.New(slog.NewTextHandler(&out, nil)))
 		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("memory.limit=%v: got %q, want %q", c.Memory.Limit, got, want)
@@ -33,7 +37,9 @@ func TestTheCollectorKeepsHeadroomAboveTheLiveHeap(t *testing.T) {
 	for planned, least := range map[int]int64{1 << 20: 36 << 20, 1 << 40: 1 << 40} {
 		debug.SetMemoryLimit(1 << 50)
 		synctest.Test(t, func(t *testing.T) {
-			go memory{plan: &core.MemoryPlan{Heap: planned}}.keepHeadroom(t.Context())
+			plan := &core.MemoryPlan{Heap: planned}
+			m := memory{plan: plan, state: port.NewStateMemory(plan, 1, nil), node: new(atomic.Pointer[loop.Node])}
+			go m.keepHeadroom(t.Context())
 			time.Sleep(2 * heapCheckEvery)
 			synctest.Wait()
 		})

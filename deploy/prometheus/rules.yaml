@@ -334,6 +334,14 @@ groups:
         annotations:
           summary: "Scheduled messages for topic {{ $labels.topic }} are late"
           description: "A scheduled message is more than a minute overdue. Check for a full disk or a partition without a leader: `pulsectl health` reports both."
+      - alert: PulseMQMemoryFull
+        expr: |
+          sum by (job, instance) (pulsemq_state_memory_full) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} has reached its memory limit"
+          description: "The node has no memory for more partitions, producers, transactions, groups, message IDs or unfinished jobs, or rejected some in the last 5 minutes. Raise memory.limit, or delete unused topics and groups. Look for a client that keeps creating producers, groups or transactional IDs."
       - alert: PulseMQOverloaded
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="OVERLOADED"}[5m])) > 0

@@ -14,8 +14,9 @@ const (
 	smallPayloadBytesMax = 4 << 10
 	// freeItemsMax is how many items (list elements) a connection's small requests can have in
 	// flight without reserving memory. Heartbeats and most fetches are therefore never rejected for
-	// memory.
+	// memory. While many connections use that allowance, it is only freeItemsMin.
 	freeItemsMax = 32
+	freeItemsMin = 8
 	// frequentItemBytes is the minimum encoded size of an item in a frequent request, such as FETCH
 	// or HEARTBEAT. smallItems uses it to estimate the number of items.
 	frequentItemBytes = 12
@@ -105,8 +106,11 @@ func (s *session) reserveSmall(p []byte) bool {
 	if entry == nil || !rules[h.Command&0x7f].window || len(p) > smallPayloadBytesMax {
 		return true
 	}
-	items := smallItems(h.Command, p)
-	if more := max(0, s.smallItems+items-freeItemsMax)*itemBytes - s.small.Bytes(); more > 0 {
+	items, free := smallItems(h.Command, p), freeItemsMax
+	if s.reactor.ManyUnreserved() {
+		free = freeItemsMin
+	}
+	if more := max(0, s.smallItems+items-free)*itemBytes - s.small.Bytes(); more > 0 {
 		if !s.conn.CanReserveSmall(more) {
 			s.rejectUnread(netio.ErrOverloaded)
 			return false
@@ -116,6 +120,7 @@ func (s *session) reserveSmall(p []byte) bool {
 	}
 	entry.items = uint16(items)
 	s.smallItems += items
+	s.reactor.SmallRequestBytes += items * itemBytes
 	return true
 }
 
@@ -132,7 +137,9 @@ func smallItems(command proto.Command, p []byte) int {
 
 // releaseSmall frees the memory of a small request that has been answered.
 func (s *session) releaseSmall(items int) {
+	items = min(items, s.smallItems) // a closed session has released them all
 	s.smallItems -= items
+	s.reactor.SmallRequestBytes -= items * itemBytes
 	if less := min(items*itemBytes, s.small.Bytes()); less > 0 {
 		s.reactor.Shrink(&s.small, less)
 	}

@@ -188,3 +188,17 @@ func TestLargeRequestsShareABudget(t *testing.T) {
 		t.Errorf("%d bytes and %d requests are left", b.reactor.Reserved(), s.inFlight.count)
 	}
 }
+
+func TestManyConnectionsShareTheAllowanceForSmallRequests(t *testing.T) {
+	b := newMemoryBench(t)
+	small := &proto.AlterTopicRequest{Name: "alpha", Unset: slices.Repeat([]string{"key"}, freeItemsMax-1)}
+	const connections = testRequestMemory / 2 / (freeItemsMax * itemBytes)
+	for range connections {
+		s, _ := b.connect()
+		b.receive(s, proto.AppendFrame(nil, 2, small))
+	}
+	unreserved := b.reactor.SmallRequestBytes - b.reactor.Reserved()
+	if most := testRequestMemory/4 + connections*freeItemsMin*itemBytes; unreserved == 0 || unreserved > most {
+		t.Errorf("%d bytes have no reservation, want some, but at most %d", unreserved, most)
+	}
+}

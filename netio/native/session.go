@@ -148,7 +148,7 @@ func (s *session) OnClose() {
 	for id := range s.reserved {
 		s.release(id)
 	}
-	r.Release(&s.small)
+	s.releaseSmall(s.smallItems)
 }
 
 // reject ends a pending request with an error.

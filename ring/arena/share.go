@@ -39,8 +39,12 @@ type division struct {
 	pool       int64 // guaranteed to no share
 	reserved   int   // free blocks that cannot be borrowed
 
+	toLend func() int64 // see Share.Lend; may be nil
+	owed   int          // blocks that the arena should lend
+	lent   []int32      // blocks that it has lent
+
 	_        [cacheLinePadBytes]byte
-	borrowed atomic.Int64 // from the pool, by all shares
+	borrowed atomic.Int64 // from the pool, by all shares and by the heap
 	_        [cacheLinePadBytes]byte
 }
 
@@ -134,7 +138,11 @@ func (s *Share) Excess() int64 {
 func (s *Share) Trim(bytesMax int64) int64 { return s.arena.Trim(bytesMax) }
 
 // Shrink shrinks the whole arena.
-func (s *Share) Shrink(now int64) { s.arena.Shrink(now) }
+func (s *Share) Shrink(now int64) {
+	if s.arena.Shrink(now); s.toLend != nil {
+		s.lend()
+	}
+}
 
 // quota returns the most that the share can hold, given what it and the others hold now.
 func (s *Share) quota(held int64) int64 {

@@ -63,3 +63,9 @@ func ParseGroupCount(body []byte) (group string, s Scope) {
 	}
 	return group, s
 }
+
+// IDOwner is a principal that uses transactional IDs. It is zero if authentication is off.
+type IDOwner struct {
+	Principal string
+	IDsMax    int // its quota for the whole cluster; 0 is unlimited
+}

@@ -46,6 +46,8 @@ type TransactionCommand struct {
 	// Native marks an SDK's request. The coordinator ends the ID when the request's connection
 	// closes.
 	Native bool
+	// Owner is the principal that sent the command.
+	Owner IDOwner
 	// View is the reactor's newest View. The coordinator uses it to name partitions.
 	View core.View
 

@@ -31,6 +31,19 @@ func (t *Table) Add(r format.AbortedRange) {
 	}
 }
 
+// Shrink evicts the oldest ranges until at most keep are left, and frees their memory.
+func (t *Table) Shrink(keep int) {
+	ranges := t.ranges.Ranges()
+	if len(ranges) <= keep {
+		return
+	}
+	for _, r := range ranges[:len(ranges)-keep] {
+		t.completeFrom = max(t.completeFrom, r.Next)
+	}
+	t.ranges = format.RangeSet{}
+	t.ranges.Add(ranges[len(ranges)-keep:]...)
+}
+
 // CompleteFrom returns the offset from which the table has every aborted range.
 func (t *Table) CompleteFrom() core.Offset { return t.completeFrom }
 

@@ -7,6 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// RangeMemoryBytes estimates the heap that a RangeSet uses for each range.
+const RangeMemoryBytes = 130
+
 // RangeSet is a set of aborted ranges with lookups in logarithmic time. The zero value is empty.
 type RangeSet struct {
 	ranges     []AbortedRange // in the order in which they were added

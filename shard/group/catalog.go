@@ -18,10 +18,11 @@ const topicScanInterval = 1e9
 // are still reading. That can happen because each command carries the catalog of the reactor
 // (network thread) that received it, and reactors learn of changes at different times.
 func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
+	moreRoom := g.LeftOut > 0 && g.SizeMax > g.catalogSizeMax // as when a memory shortage has ended
 	switch {
 	case len(g.Members) == 0 || catalog.Epoch() < g.catalogEpoch:
 		return 0
-	case !g.unresolved && (catalog.Epoch() == g.catalogEpoch ||
+	case !g.unresolved && (catalog.Epoch() == g.catalogEpoch && !moreRoom ||
 		g.catalogEpoch != 0 && now-g.catalogAt < topicScanInterval):
 		return 0
 	}
@@ -35,6 +36,7 @@ func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
 // resolveTopics resolves the members' subscriptions, and reports whether the topics changed.
 func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	g.catalogEpoch, g.catalogAt, g.unresolved = catalog.Epoch(), now, false
+	g.catalogSizeMax = g.SizeMax
 	found := make(map[string]*core.Topic)
 	patterns := make(map[string]*regexp.Regexp)
 	for _, m := range g.Members {

@@ -48,7 +48,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 		c.reply(r, nil, joinError(b.MemberID, kafkaUnknownMember), nil)
 		return nil
 	}
-	e, err := c.groupToJoin(b.Group, Stream)
+	e, err := c.groupToJoin(b.Group, Stream, b.MemberID, textOf(b.InstanceID))
 	if err != nil {
 		return err
 	}

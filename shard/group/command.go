@@ -84,6 +84,9 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		err.Limit = core.GroupsBytesMax
 		return nil, err
 	}
+	if err := c.reserveGroup(name); err != nil {
+		return nil, err
+	}
 	return c.add(New(name, kind, c.epochFloor, c.stampMillis())), nil
 }
 
@@ -153,7 +156,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := validateJoin(b); err != nil {
 		return err
 	}
-	e, err := c.groupToJoin(b.Group, Kind(b.Kind))
+	e, err := c.groupToJoin(b.Group, Kind(b.Kind), b.MemberID, b.InstanceID)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type Coordinator struct {
 	Tally      tally
 	epochFloor int64
 
+	patternMemory int // the total of ByName
+
 	// groups whose record must be stored, in the order in which they changed
 	dirty          []*groupState
 	flushScheduled bool          // in Shard.groupsDirty
@@ -57,6 +59,7 @@ type groupState struct {
 	timer       port.Timer
 	record      []byte     // as last appended; nil: it is not in the log
 	size        int        // in coordinator.size
+	patterns    int        // in coordinator.patternMemory
 	tally       tally      // in coordinator.tally
 	stored      core.Index // index of the last frame about this group
 	dirty       bool       // in coordinator.dirty
@@ -141,7 +144,7 @@ func (c *Coordinator) stampMillis() int64 { return c.shard().StampMillis() }
 func (c *Coordinator) add(g *Group) *groupState {
 	e := &groupState{Group: g, coordinator: c}
 	if old := c.ByName[g.Name]; old != nil {
-		c.size -= old.size
+		c.size, c.patternMemory = c.size-old.size, c.patternMemory-old.patterns
 		c.Tally.subtract(&old.tally)
 	} else {
 		i, _ := slices.BinarySearch(c.sorted, g.Name)
@@ -160,7 +163,7 @@ func (c *Coordinator) remove(e *groupState) {
 	}
 	delete(c.ByName, e.Name)
 	c.ByName = core.ShrinkMap(c.ByName, &c.peak)
-	c.size -= e.size
+	c.size, c.patternMemory = c.size-e.size, c.patternMemory-e.patterns
 	c.Tally.subtract(&e.tally)
 	i, _ := slices.BinarySearch(c.sorted, e.Name)
 	c.sorted = core.ShrinkSlice(slices.Delete(c.sorted, i, i+1))
@@ -174,6 +177,9 @@ func (c *Coordinator) updateSize(e *groupState) {
 	size := e.Size() + len(e.Name) + groupEntryOverhead
 	c.size += size - e.size
 	e.size = size
+	patterns := e.patternMemory()
+	c.patternMemory += patterns - e.patterns
+	e.patterns = patterns
 }
 
 // tally holds totals over groups for metrics. It is updated incrementally, because there may be a
@@ -221,7 +227,7 @@ func (c *Coordinator) Check() error {
 
 // setSizeLimit sets a group's size limit.
 func (c *Coordinator) setSizeLimit(e *groupState) {
-	left := core.GroupsBytesMax - (c.size - e.size) - len(e.Name) - groupEntryOverhead
+	left := e.size + min(core.GroupsBytesMax-c.size, c.growthMax()) - len(e.Name) - groupEntryOverhead
 	e.SizeMax = min(left, core.GroupRecordBytesMax)
 }
 

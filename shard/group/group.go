@@ -58,10 +58,11 @@ type Group struct {
 	// LeftOut counts the new or grown topics that did not fit in the last scan.
 	LeftOut int
 
-	catalogEpoch uint64 // epoch of the view that Topics came from; 0 if none
-	catalogAt    int64  // monotonic time of that scan
-	unresolved   bool   // a subscription has not been resolved yet
-	scanned      int    // topics checked against patterns in this scan
+	catalogEpoch   uint64 // epoch of the view that Topics came from; 0 if none
+	catalogAt      int64  // monotonic time of that scan
+	catalogSizeMax int    // SizeMax at that scan
+	unresolved     bool   // a subscription has not been resolved yet
+	scanned        int    // topics checked against patterns in this scan
 }
 
 // Topic is a topic whose partitions the group assigns.

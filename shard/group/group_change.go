@@ -3,6 +3,8 @@ package group
 import (
 	"slices"
 	"time"
+
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Commands, timeouts and metadata updates change a group. This file handles the consequences,
@@ -13,7 +15,9 @@ import (
 func (c *Coordinator) Changed(e *groupState) {
 	m := c.shard()
 	if e.Dirty && c.ByName[e.Name] == e {
+		before := c.memory()
 		c.updateSize(e)
+		m.Ledger.Add(port.Groups, c.memory()-before)
 	}
 	if e.Dirty && !e.dirty {
 		e.dirty = true

@@ -83,7 +83,7 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 	e := c.ByName[b.Group]
 	if b.MemberEpoch == joinEpoch {
 		var err *proto.Error
-		if e, err = c.groupToJoin(b.Group, kind); err != nil {
+		if e, err = c.groupToJoin(b.Group, kind, b.MemberID, textOf(b.InstanceID)); err != nil {
 			return err
 		}
 		if e.Kind != kind {

@@ -31,10 +31,6 @@ const (
 	// creditMax is the most data in flight on one link. It is enough for 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
 
-	// transactionalIDShare is the fraction of memory.limit that transactional IDs can use. They count
-	// against the memory pool together with message IDs.
-	transactionalIDShare = 32
-
 	// readsMin is enough address space for the largest possible batch, which may have been stored
 	// when the limit was higher. It uses no memory until such a batch is read.
 	readsMin = core.SlabBytesMax + core.SlabClassBytesMax
@@ -63,6 +59,10 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 		}
 		n.arenas = append(n.arenas, memory)
 		shares = append(shares, memory.Divide(sharing, n.budget.guaranteed, slabOrigin(reactor))...)
+		if state := n.options.StateMemory; state != nil {
+			arenas := int64(n.options.Config.Broker.Reactors * shards / sharing)
+			shares[len(shares)-1].Lend(func() int64 { return state.Lent() / arenas })
+		}
 	}
 	return shares, nil
 }
@@ -73,10 +73,10 @@ func slabOrigin(reactor int) uint8 { return uint8(reactor + 1) }
 // limitHeap sets a shard's budgets for heap memory. Without a memory pool, as in a simulation, the
 // shard derives its budgets from MemoryBytes.
 func (n *Node) limitHeap(o *port.Options) {
-	if pool := n.options.Memory; pool != nil {
+	if n.options.Memory != nil {
 		p := core.PlanMemory(n.options.Config)
-		o.IDLoan, o.ScheduleMemoryBytes = pool.CappedLoan(p.IDs), int64(p.Scheduled)
+		o.StateMemory, o.ScheduleMemoryBytes = n.options.StateMemory, int64(p.Scheduled)
 		o.DecompressBudget = n.options.DecompressBudget
-		o.TransactionalIDMemoryBytes = int(n.options.Config.Memory.Limit / transactionalIDShare)
+		o.TransactionalIDMemoryBytes = p.TransactionalIDs
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
@@ -17,7 +18,7 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	plan := core.PlanMemory(c)
 	pool := core.NewMemoryPool(plan.Pool)
 	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir),
-		options: Options{Config: c, Memory: pool,
+		options: Options{Config: c, Memory: pool, StateMemory: port.NewStateMemory(plan, 2, pool),
 			DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
 	for id := range core.ShardID(2) {
 		o := n.machineOptions(id)
@@ -28,11 +29,13 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 		if want := int(256 * core.MiB); o.TransactionalIDMemoryBytes != want {
 			t.Errorf("shard %d has %d bytes for transactional IDs, want %d", id, o.TransactionalIDMemoryBytes, want)
 		}
-		o.IDLoan.Use(int(o.MemoryBytes))
+		var ledger port.Ledger
+		ledger.Limit(o.StateMemory)
+		ledger.Set(&port.Usage{port.MessageIDs: plan.State / 2, port.TransactionalIDs: plan.TransactionalIDs / 2})
 	}
 	requests := pool.Loan(0)
-	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4 {
-		t.Errorf("message IDs leave %d bytes of the pool's %d, want about a quarter", free, plan.Pool)
+	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4+1 || n.options.StateMemory.Lent() == 0 {
+		t.Errorf("state leaves %d bytes of the pool's %d, want about a quarter", free, plan.Pool)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/metadata"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Disks provides the data directory's blocking file system and the shards' disk drivers.
@@ -40,9 +41,10 @@ type Options struct {
 	Progress func(Progress)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
 	SegmentFiles int
-	// Memory is the pool that shards borrow from, and DecompressBudget limits their workers' memory
-	// for decompression. Both may be nil.
+	// Memory is the pool that shards borrow from. StateMemory limits their state, and DecompressBudget
+	// their workers' memory for decompression. All three may be nil.
 	Memory           *core.MemoryPool
+	StateMemory      *port.StateMemory
 	DecompressBudget *core.DecompressBudget
 	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.
 	BootID string

@@ -165,7 +165,8 @@ func (n *Node) storeOptions() segment.Options {
 			n.options.Config.Broker.ShutdownTimeout/4)),
 		BootID: n.options.BootID,
 
-		HistoryBytes: n.budget.history,
+		HistoryBytes:   n.budget.history,
+		CompactionLoan: n.options.Memory.Loan(core.PlanMemory(n.options.Config).Compaction.Guaranteed),
 	}
 }
 

@@ -73,7 +73,7 @@ func (s *Service) handle(r *mail.Request) {
 func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
 	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
 	if err == nil {
-		err = s.checkTopicQuota(command.Name, command.Partitions)
+		err = s.checkGrowth(command, command.Name, command.Partitions)
 	}
 	if err != nil {
 		return err
@@ -86,6 +86,14 @@ func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto
 	}
 	response.TopicID = command.Topic
 	return s.submit(newChange(s, r, command, response, body.TimeoutMs))
+}
+
+// checkGrowth rejects a command that gives a topic more partitions than the quota or the memory allows.
+func (s *Service) checkGrowth(command cluster.Command, topic string, partitions uint32) *proto.Error {
+	if err := s.checkTopicQuota(topic, partitions); err != nil {
+		return err
+	}
+	return s.checkMemory(command)
 }
 
 // validate responds to a dry run.
@@ -109,7 +117,7 @@ func (s *Service) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto
 func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Error {
 	command, topic, err := s.state.PlanAlter(body, s.shard.Options.Rules)
 	if err == nil {
-		err = s.checkTopicQuota(topic.Name, command.Partitions)
+		err = s.checkGrowth(command, topic.Name, command.Partitions)
 	}
 	if err != nil {
 		return err
@@ -142,7 +150,7 @@ func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	for _, name := range body.Names {
 		command, err := s.state.PlanAutoCreate(name, s.shard.Ports.TopicIDs(),
 			s.shard.Options.Rules)
-		if err != nil || s.checkTopicQuota(command.Name, command.Partitions) != nil {
+		if err != nil || s.checkGrowth(command, command.Name, command.Partitions) != nil {
 			continue
 		}
 		c := &change{service: s, command: command, group: group}

@@ -37,3 +37,27 @@ func (s *Shard) Due(steadyWall int64) int64 {
 
 // Age returns the nanoseconds since a stored Stamp.
 func (s *Shard) Age(stamp int64) int64 { return s.store.SteadyClock().Age(stamp, s.Now) }
+
+// uptime records when the shard stopped and started, so that the time in between can be left out.
+type uptime struct {
+	lastStamp int64 // the newest that recovery has found
+	since     int64 // monotonic; valid once up is set
+	up        bool
+}
+
+// RecoveredStamp records that the shard was running at the time of a stored Stamp.
+func (s *Shard) RecoveredStamp(stamp int64) { s.uptime.lastStamp = max(s.uptime.lastStamp, stamp) }
+
+// EndDowntime is called when recovery has finished.
+func (s *Shard) EndDowntime() { s.uptime.since, s.uptime.up = s.Ports.Clock.Monotonic(), true }
+
+// IdleTime is like Age, but excludes the last downtime, during which no client could reach the shard.
+func (s *Shard) IdleTime(stamp int64) time.Duration {
+	u, idle := &s.uptime, s.Age(stamp)
+	if stamp <= u.lastStamp {
+		if idle -= s.Age(u.lastStamp); u.up {
+			idle += max(0, s.Now-u.since)
+		}
+	}
+	return time.Duration(idle)
+}

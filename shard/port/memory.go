@@ -21,8 +21,13 @@ type Memory struct {
 	waiting core.Queue[Reader] // readers waiting for the shard's memory
 }
 
-// TrackMemory makes the shard ask every MemoryUser for its memory. A part may call it before Start.
-func (s *Shard) TrackMemory() { s.MemoryTracked.Store(true) }
+// TrackMemory makes the shard ask every MemoryUser for its memory within about a second. The shard does
+// that anyway after a change to a log. A part may call it before Start.
+func (s *Shard) TrackMemory() {
+	if !s.MemoryTracked.Load() {
+		s.MemoryTracked.Store(true)
+	}
+}
 
 // Reader reads records, and waits when the shard has no memory for them.
 type Reader interface {

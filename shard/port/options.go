@@ -27,9 +27,8 @@ type Options struct {
 	// ScheduleMemoryBytes limits the memory for sorting scheduled messages, and the memory for
 	// reading them. 0 means a quarter of MemoryBytes.
 	ScheduleMemoryBytes int64
-	// IDLoan reports to the node's memory pool how much memory the parts use (see MemoryUser). It
-	// limits nothing: MemoryBytes and TransactionalIDMemoryBytes do.
-	IDLoan core.Loan
+	// StateMemory limits the shard's Ledger. If it is nil, there is no limit.
+	StateMemory *StateMemory
 	// TransactionalIDMemoryBytes limits the memory for transactional IDs on a node that leads all
 	// coordinators. Each coordinator gets an equal part. 0 means no limit.
 	TransactionalIDMemoryBytes int

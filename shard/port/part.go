@@ -2,6 +2,7 @@ package port
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -82,12 +83,21 @@ type RetentionHolder interface {
 	RetentionHold() core.Offset
 }
 
-// MemoryUser is a part whose memory is reported to the node's pool. Counting visits every partition,
-// so a shard starts only when a part calls Shard.TrackMemory, and stops when the sum is 0.
+// MemoryUser is a part whose memory counts toward the shard's Ledger. Its serving instance also asks the
+// ledger before it accepts a request that makes it grow.
 type MemoryUser interface {
-	// CountMemory returns the bytes that this instance holds. It is called once a second, and may
-	// first drop data that has expired.
-	CountMemory() int64
+	// CountMemory adds the memory that the part needs on a leader, for both of its instances. A follower is
+	// charged the same, because it must be able to take over. CountMemory is called about once a second
+	// and must be quick. It may first drop data that has expired.
+	CountMemory(to *Usage)
+}
+
+// Evicter is a part with state that it can safely do without. Each instance evicts on its own, and nothing
+// is logged, so no replica may rely on another to have that state.
+type Evicter interface {
+	// EvictMemory drops the state of a kind that has been unused for at least idle, if that is long enough to be
+	// safe. It returns the memory that this frees, as CountMemory would count it.
+	EvictMemory(kind StateKind, idle time.Duration) (bytes int)
 }
 
 // GapWatcher is a part that must know when log entries are missing, because of compaction or

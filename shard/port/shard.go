@@ -25,17 +25,19 @@ type Shard struct {
 	// wallBase is the time that core.SteadyClock.Schedule gives for monotonic time 0, in
 	// milliseconds.
 	wallBase int64
+	uptime   uptime
 
 	Wheel    Wheel
 	Response mail.Response // passed by reference; a Response on the stack would escape
 	outboxes []outbox      // per reactor
 	messages messages
 	Memory   Memory
+	Ledger   Ledger
 	Cold     ColdReader
 	Stats    Stats
 	Stopping bool
 
-	// MemoryTracked is set while parts may hold memory. Concurrent recoveries set it.
+	// MemoryTracked is set if the memory of a part may have changed since it was counted. Concurrent recoveries set it.
 	MemoryTracked atomic.Bool
 	// SawUnreadable is set once a read on this shard has found corrupt records. Until then, no
 	// partition can have its Unreadable field set.
@@ -67,6 +69,7 @@ func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
 		s.Ports.RemoteStatus = new(SharedRemoteStatus)
 	}
 	s.Options.Metadata.NoBucket = ports.Bucket == nil
+	s.Ledger.Limit(options.StateMemory)
 	s.freeLists = make([]any, pools)
 	s.connections = make(map[connectionKey]*Connection)
 	s.outboxes = make([]outbox, max(1, s.Options.Reactors))

@@ -77,13 +77,12 @@ func (d *IDs) ShareTable(with *IDs) {
 
 // CountMemory drops the expired IDs, and adds the others to the shard's usage. A shared table is
 // counted once.
-func (d *IDs) CountMemory() int64 {
-	n := d.evictExpired()
-	if n == 0 || d.shared {
-		return 0
+func (d *IDs) CountMemory(to *port.Usage) {
+	if n := d.evictExpired(); n > 0 && !d.shared {
+		d.usage.Add(d.partition.Topic.ID, n)
+		to[port.MessageIDs] += n * d.copies() * idMemoryBytes
+		d.partition.Shard.TrackMemory() // they expire without a change to the log
 	}
-	d.usage.Add(d.partition.Topic.ID, n)
-	return int64(n) * idMemoryBytes
 }
 
 // copies returns how many copies of an ID a leader keeps. In a cluster, the committed state holds a
@@ -117,7 +116,9 @@ func (d *IDs) Append(batch proto.Batch, e *segment.Entry, b *port.Batch) (err er
 	}
 	p.AttributesEnd = p.Replica.LogEndOffset()
 	p.Stats.Deduplicated += int64(len(b.Dropped))
-	d.usage.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
+	added := (d.table.Len() - before) * d.copies()
+	d.usage.Add(p.Topic.ID, added)
+	p.Shard.Ledger.Add(port.MessageIDs, added*idMemoryBytes)
 	p.Shard.TrackMemory()
 	return nil
 }
@@ -142,10 +143,14 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	room := d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
+	free := m.Ledger.Room(port.MessageIDs)/idMemoryBytes - port.Headroom(d.table.Len()*d.copies())
+	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
+		if room < int(batch.Count()) { // otherwise it is the partition's limit
+			m.Ledger.Reject(int(batch.Count()) * d.copies() * idMemoryBytes)
+		}
 		err := proto.CodeOverloaded.Errorf(
 			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit",
 			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room)
@@ -205,7 +210,6 @@ func (d *IDs) Replay(h *format.FrameHeader, excerpt []byte) error {
 		batch, ids, rest := port.NextBatchExcerpt(excerpt)
 		if excerpt = rest; batch.HasAttributes() {
 			d.partition.AttributesEnd = core.Offset(batch.NextOffset())
-			d.partition.Shard.TrackMemory()
 			// A transaction may have IDs only while deduplication is off, and may have been aborted.
 			if d.partition.Transactions == nil || !core.ProducerID(batch.ProducerID()).Transactional() {
 				d.table.Replay(ids, h.AppendTime)
@@ -242,6 +246,5 @@ func (d *IDs) Restore(state []byte) error {
 		return errors.New("the stored deduplication state is truncated")
 	}
 	d.partition.AttributesEnd = core.Offset(binary.BigEndian.Uint64(state))
-	d.partition.Shard.TrackMemory()
 	return d.table.Restore(state[8:])
 }

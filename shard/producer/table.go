@@ -12,7 +12,8 @@ import (
 )
 
 // Table is the port.Part for idempotent producers. It is derived entirely from the log's
-// batches and frame append times, so every replay and replica builds the same table.
+// batches and frame append times, so every replay and replica builds the same table, except for
+// the idle producers that it evicts when memory is short.
 //
 // Invariants: byID and the list from oldest to newest hold the same producers. The list is ordered
 // by last append. There are at most core.ProducersPerPartitionMax producers.
@@ -21,6 +22,8 @@ type Table struct {
 	oldest, newest *producer
 	expiry         int64 // idle nanoseconds after which a producer may be evicted
 	Runs           Runs  // nil until the partition has transaction state
+	Shard          *port.Shard
+	evicted        int // producers that EvictMemory has deleted from byID
 }
 
 // Runs is a partition's transaction state. A run is a transaction's batches in one partition.

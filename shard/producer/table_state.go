@@ -8,7 +8,7 @@ import (
 )
 
 // reset forgets everything.
-func (t *Table) reset() { *t = Table{expiry: t.expiry, Runs: t.Runs} }
+func (t *Table) reset() { *t = Table{expiry: t.expiry, Runs: t.Runs, Shard: t.Shard} }
 
 // stateVersion is the version of the snapshot's layout:
 //

@@ -163,7 +163,7 @@ func (cs *Log) admitMarks(e *offsetstate.Entry) *proto.Error {
 		err.Limit = MarksMax
 		return err
 	}
-	return cs.checkRoom(cs.Table.Growth(e))
+	return cs.checkRoom(e.Group, cs.Table.Growth(e))
 }
 
 // markRequest is a MARK_DEAD_LETTERS whose entry is being written.

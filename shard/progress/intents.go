@@ -106,7 +106,7 @@ func (cs *Log) AdmitIntent(e *offsetstate.Entry) *proto.Error {
 		return proto.CodeUnknownTransaction.Errorf("producer ID %d does not belong to a transactional ID",
 			e.Intent.Producer.ID)
 	}
-	if err := cs.checkRoom(cs.Table.Growth(e)); err != nil {
+	if err := cs.checkRoom(e.Group, cs.Table.Growth(e)); err != nil {
 		return err
 	}
 	return cs.staging.intents().Admit(cs.staging.pending + 1)

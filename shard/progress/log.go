@@ -94,11 +94,14 @@ type QueueGroups interface {
 	GroupStats(group string) (QueueStats, bool)
 }
 
-// checkRoom returns an error if the table cannot grow by the given number of bytes.
-func (cs *Log) checkRoom(growth int) *proto.Error {
-	held := cs.Table.Bytes() + cs.Growth
-	if growth <= 0 || held+growth <= cs.Table.BytesMax() {
+// checkRoom returns an error if the table cannot grow by the given number of bytes for a group.
+func (cs *Log) checkRoom(group string, growth int) *proto.Error {
+	if growth <= 0 {
 		return nil
+	}
+	held := cs.Table.Bytes() + cs.Growth
+	if held+growth <= cs.Table.BytesMax() {
+		return cs.reserve(group, growth)
 	}
 	err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
 		cs.Number, cs.Topic.Name, cs.Table.Groups(), held, cs.Table.BytesMax())

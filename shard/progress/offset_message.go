@@ -93,9 +93,11 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	case queue && e.Offset < 0:
 		w.Entry, w.Growth = offsetstate.Entry{Kind: offsetstate.Delete, Group: r.Group}, 0
 		cs.Write(&w.Write)
-	case cs.checkRoom(w.Growth) != nil:
-		w.respond(proto.CodeGroupFull)
 	default:
+		if err := cs.checkRoom(e.Group, w.Growth); err != nil {
+			w.respond(err.Code)
+			return
+		}
 		cs.Write(&w.Write)
 	}
 }
@@ -160,9 +162,11 @@ func (cs *Log) claimForFetch(r *mail.Message) bool {
 	w := &fetchClaim{log: cs, fetch: *r}
 	w.Entry = offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.Owner}
 	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
-	switch {
-	case cs.checkRoom(w.Growth) != nil: // the group has no owner here, and no room for one
+	switch err := cs.checkRoom(r.Group, w.Growth); {
+	case err != nil && err.Code == proto.CodeGroupFull: // the group has no owner here, and no room for one
 		return false
+	case err != nil:
+		w.Failed(nil, err)
 	case cs.Writes >= WritesMax || cs.shard.claims.Len() >= claimsMax:
 		w.Failed(nil, ErrOverloaded)
 	default:

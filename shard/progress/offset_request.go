@@ -98,7 +98,7 @@ func (cs *Log) Receive(request mail.Request) {
 	}
 	w := &offsetRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},
 		log: cs}
-	if err := cs.checkRoom(w.Growth); err != nil {
+	if err := cs.checkRoom(e.Group, w.Growth); err != nil {
 		m.Reject(r, err)
 		return
 	}

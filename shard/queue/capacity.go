@@ -40,7 +40,10 @@ func (v *level) windowMax() int {
 }
 
 // capacity returns how many more unfinished jobs the window can store.
-func (v *level) capacity() int {
+func (v *level) capacity() int { return min(v.ownCapacity(), v.memoryCapacity()) }
+
+// ownCapacity is capacity without regard to the memory that other kinds of state use.
+func (v *level) ownCapacity() int {
 	q, m, log := v.queue, v.queue.shard(), v.queue.partition.Offsets
 	room := log.Table.QueueRoom(log.Growth)
 	if !v.window.Sparse {
@@ -58,6 +61,8 @@ func (v *level) charge() {
 	size := v.window.Size()
 	if v.removed || v.queue.partition.Retired {
 		size = 0
+	} else {
+		v.chargeMemory()
 	}
 	v.queue.shard().jobs += size - v.charged
 	v.charged = size

@@ -30,11 +30,11 @@ func (v *level) endDead(kind window.OpKind, take func(from, next int64) (base, e
 func requeues(op window.Op) bool { return op.Kind == window.Requeue }
 
 // shedDead makes room in a window that is out of capacity by discarding its oldest dead jobs, unless the
-// topic keeps unfinished jobs.
+// topic keeps unfinished jobs. A shortage of memory, which anyone can cause and which may pass, discards none.
 func (v *level) shedDead() {
 	w := v.window
 	if v.shedding || w.Dead() == 0 || !w.Sparse || v.queue.partition.Topic.Config.KeepsUnfinished() ||
-		!v.outOfCapacity() {
+		v.ownCapacity() > 0 {
 		return
 	}
 	for _, r := range w.AppendDeadRanges(nil, w.Start(), queueGrantRecordsMax) {

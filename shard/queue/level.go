@@ -33,6 +33,7 @@ type level struct {
 	served      int64             // records delivered in the current round of levels
 	charged     int               // its share of Shard.jobs
 	shedding    bool              // ops in flight discard dead jobs to make room
+	memory      int               // the window's memory when it was last charged
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries

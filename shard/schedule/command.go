@@ -32,6 +32,9 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 	if w.table.Cancels.Bytes+size+len(matches)*state.CancelBytesExtra > cancelBytesMax {
 		return errCancels
 	}
+	if err := w.reserve(len(matches)*cancelMemoryBytes + 2*size); err != nil {
+		return err
+	}
 	var ops state.Ops
 	for _, m := range matches {
 		ops.Cancel(m, w.Replica.LogEndOffset())
@@ -134,6 +137,11 @@ func set(w *writer, r *mail.Request, s proto.RecurringSchedule, e *cron.Expressi
 	if count > schedulesMax || size > schedulesBytesMax {
 		return proto.CodeInvalidRequest.Errorf("the topic would have %d recurring schedules totaling %d bytes, but the limits are %d schedules and %d bytes: delete some first",
 			count, size, schedulesMax, schedulesBytesMax)
+	}
+	if old == nil || len(ops) > old.Bytes {
+		if err := w.reserve(scheduleMemoryBytes + 2*len(ops)); err != nil {
+			return err
+		}
 	}
 	return submit(w, r, ops,
 		&proto.AlterScheduleResponse{Existed: old != nil, NextDueMs: s.Message.DueMs})

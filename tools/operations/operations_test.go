@@ -89,6 +89,7 @@ var scenarios = map[string][]series{
 		steady("certificate_expires_seconds", "", 0)},
 	"ClockJumped":     {steady("clock_jumped", "", 1)},
 	"UringRefused":    {steady("disk_io_uring_refused", "", 1)},
+	"MemoryFull":      {steady("state_memory_full", "", 1)},
 	"ScrubLate":       {steady("scrub_late", "", 1)},
 	"UpgradeNotFinal": {steady("feature_levels_ahead", "", 1)},
 	"NodeDown":        {{2, "info", "", 1, 0, 0}},

@@ -27,6 +27,11 @@ func (t *Table) Windows(group string) []*window.Window {
 	return nil
 }
 
+// AllWindows iterates over the windows of all queue groups.
+func (t *Table) AllWindows(each func(*window.Window) bool) {
+	t.allWindows(func(_ *groupEntry, w *window.Window) bool { return each(w) })
+}
+
 // allWindows iterates over the windows of all queue groups, at every priority level.
 func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 	for _, p := range t.windows {

@@ -70,7 +70,6 @@ func (c *Counter) flush() {
 
 func (c *Counter) increment(by int, at core.Offset) {
 	c.value, c.incrementedAt = c.value+uint64(by), at
-	c.Shard.TrackMemory()
 }
 
 // Receive queues an increment.
@@ -99,8 +98,8 @@ func (c *Counter) Replay(h *format.FrameHeader, excerpt []byte) error {
 // RetentionHold returns the offset of the first record after the last increment.
 func (c *Counter) RetentionHold() core.Offset { return c.incrementedAt }
 
-// CountMemory returns IncrementBytes for each increment.
-func (c *Counter) CountMemory() int64 { return int64(c.value) * IncrementBytes }
+// CountMemory counts IncrementBytes for each increment in each of a leader's two instances.
+func (c *Counter) CountMemory(to *port.Usage) { to[port.Groups] += 2 * int(c.value) * IncrementBytes }
 
 // AppendState appends the counter's state.
 func (c *Counter) AppendState(b []byte) []byte {
@@ -109,7 +108,6 @@ func (c *Counter) AppendState(b []byte) []byte {
 
 // Restore loads the output of AppendState.
 func (c *Counter) Restore(state []byte) error {
-	c.Shard.TrackMemory()
 	_, err := fmt.Sscan(string(state), &c.value, &c.offsets, &c.incrementedAt)
 	return err
 }

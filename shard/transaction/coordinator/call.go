@@ -85,6 +85,7 @@ func (k *call) run() {
 	default:
 		core.Assert(false, "reactors send transaction commands of known kinds")
 	}
+	c.claim(k)
 }
 
 // respond sends the result once the state that it reports can no longer be lost. Errors wait too,

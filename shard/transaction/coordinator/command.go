@@ -76,9 +76,13 @@ func (c *Coordinator) initialize(k *call) {
 	key, growth := c.counter, identityBytes+len(k.ID)+len(client)
 	if id != nil {
 		key, growth = id.key, len(client)-len(id.client)
+	} else if err := c.admitOwner(k.Owner, idMemoryBytes(k.ID, client)); err != nil {
+		k.Failed(err)
+		return
 	}
 	if !c.makeRoom(growth, id) || id == nil && !c.makeRoomForID(k.ID, client) {
 		if id == nil {
+			c.shard.Ledger.Reject(0)
 			k.Failed(errFull)
 			return
 		}
@@ -137,6 +141,10 @@ func (c *Coordinator) add(k *call) {
 	}
 	if len(added)+fresh > core.IntentsPerTransactionMax {
 		k.respond(mail.JoinTooLarge.Err())
+		return
+	}
+	if err := c.reserve(id, fresh); err != nil {
+		k.Failed(err)
 		return
 	}
 	if !c.makeRoom(growth+fresh*addEntryBytes, id) {

@@ -121,12 +121,6 @@ func (c *Coordinator) makeRoom(bytes int, keep *identity) bool {
 // idMemoryBytes estimates the heap that an ID uses in one instance of a coordinator.
 func idMemoryBytes(name, client string) int { return 600 + len(name) + len(client) }
 
-// CountMemory returns the estimated heap size of the transactional IDs.
-func (c *Coordinator) CountMemory() int64 {
-	c.shard.TrackMemory() // even without IDs, because adding one does not restart the count
-	return int64(c.idMemory + cap(c.forgottenCommits.bits))
-}
-
 // idMemoryMax returns the limit for idMemory. A leader has two instances of the coordinator.
 func (c *Coordinator) idMemoryMax() int {
 	return cmp.Or(c.shard.Options.TransactionalIDMemoryBytes, math.MaxInt) / core.TransactionsPartitions / 2

@@ -86,16 +86,15 @@ func (w *world) initializeAll(ids []string, c command) (overloaded int) {
 }
 
 func TestIDsStayWithinTheirMemory(t *testing.T) {
-	const poolBytes, perCoordinator = 1 << 30, 128 << 10
+	const perCoordinator = 128 << 10
 	w := newWorld(t, "app")
-	pool, options := core.NewMemoryPool(poolBytes), &w.machine().Options
-	options.IDLoan, options.TransactionalIDMemoryBytes = pool.Loan(0), perCoordinator*core.TransactionsPartitions
+	options := &w.machine().Options
+	options.TransactionalIDMemoryBytes = perCoordinator * core.TransactionsPartitions
 	expectMemory := func(limit int) {
 		t.Helper()
 		w.wait(2 * time.Second)
-		others := pool.Loan(0)
-		if used := poolBytes - others.Limit(); used > limit || used < limit*9/10 {
-			t.Fatalf("%d IDs take %d bytes from the pool, want just under %d", w.stats().IDs, used, limit)
+		if used := w.machine().Snapshot().TransactionalIDMemory; used > limit || used < limit*9/10 {
+			t.Fatalf("%d IDs take %d bytes, want just under %d", w.stats().IDs, used, limit)
 		}
 	}
 	w.join(mail.JoinGranted, w.run(w.a, 1))

@@ -26,7 +26,6 @@ type Shard struct {
 
 // NewCoordinator returns the part for a partition of core.TransactionsTopic.
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
-	m.TrackMemory()
 	return &Coordinator{state: newState(), partition: p, shard: m}
 }
 

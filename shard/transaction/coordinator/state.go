@@ -46,6 +46,7 @@ type identity struct {
 	class            useClass
 	session          *session // nil unless a connection uses the ID
 	inSession        *list.Element
+	owner            string // the principal that last used it, or ""
 }
 
 // status is the part of an ID that changes with every transaction.

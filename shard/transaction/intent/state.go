@@ -43,6 +43,7 @@ type State struct {
 	runCounts  map[core.ProducerID]int
 	open, runs list.List // of *intent
 	tail       logTail
+	slots      int // the most intents that the maps have held
 
 	// These reflect only committed markers.
 	aborted          aborted.Table
@@ -100,6 +101,7 @@ func (s *State) Activate(at core.Offset) {
 
 func (s *State) add(in *intent) {
 	in.state, in.inOpen, s.byID[in.ID] = s, s.open.PushBack(in), in
+	s.slots = max(s.slots, len(s.byID))
 	if in.Kind == core.IntentRun {
 		in.inRuns, s.byProducer[in.ID.Producer] = s.runs.PushBack(in), in
 		s.runCounts[in.ID.Producer.ID]++
@@ -143,6 +145,9 @@ func (s *State) Admit(n int) *proto.Error {
 	}
 	if s.waiters >= waitersMax {
 		return errTooManyWaiters
+	}
+	if n > 0 {
+		return s.reserve()
 	}
 	return nil
 }

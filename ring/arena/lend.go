@@ -1,0 +1,33 @@
+package arena
+
+// lendBlocksMax limits the blocks that one call takes away, because returning their memory to the kernel
+// blocks the owner.
+const lendBlocksMax = 16
+
+// Lend makes the share's arena do without some of its memory, so that the heap can use it. The function
+// returns how many bytes, which must be at most half of the arena. Shrink calls it, and takes blocks away
+// as they become free. Call Lend before the first Get.
+func (s *Share) Lend(bytes func() int64) { s.toLend = bytes }
+
+// lend adjusts the arena to the amount that it should lend. The shares' quotas fall at once, which makes
+// their threads release cached slabs.
+func (d *division) lend() {
+	s, blocks := d.arena.space, int((d.toLend()+blockBytes/2)/blockBytes)
+	if change := int64(blocks-d.owed) * blockBytes; change != 0 {
+		d.owed = blocks
+		d.borrowed.Add(change)
+	}
+	for n := 0; n < lendBlocksMax && len(d.lent) < blocks && s.dropLarges(1); n++ {
+		number := s.popNonresident()
+		if number == blockNone {
+			return
+		}
+		d.lent = append(d.lent, number)
+		s.usedBlocks++
+	}
+	if len(d.lent) > blocks {
+		s.freeNonresident = append(s.freeNonresident, d.lent[blocks:]...)
+		s.usedBlocks -= len(d.lent) - blocks
+		d.lent = d.lent[:blocks]
+	}
+}

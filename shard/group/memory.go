@@ -1,0 +1,59 @@
+package group
+
+import (
+	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// These estimate the heap of both of a leader's instances.
+const (
+	groupMemoryBytes    = 1000
+	memoryPerStoredByte = 12
+	memberMemoryBytes   = 2000 // a typical one; Coordinator.Changed records the rest
+	// A compiled pattern grows with its length, unless it has a count such as {100}.
+	patternMemoryPerByte      = 400
+	countedPatternMemoryBytes = 200 << 10
+)
+
+// CountMemory implements port.MemoryUser.
+func (c *Coordinator) CountMemory(to *port.Usage) { to[port.Groups] += c.memory() }
+
+func (c *Coordinator) memory() int {
+	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.patternMemory
+}
+
+// patternMemory returns the memory of the members' compiled patterns.
+func (g *Group) patternMemory() (bytes int) {
+	for _, m := range g.Members {
+		if bytes += len(m.Pattern) * patternMemoryPerByte; strings.Contains(m.Pattern, "{") {
+			bytes += countedPatternMemoryBytes
+		}
+	}
+	return bytes
+}
+
+// When memory is full, new groups are rejected first, then new members, and only then the growth of a
+// group that rebalances. The first two errors are retriable, but the last is not.
+
+// reserveGroup returns an error if there is no memory for a new group and its first member.
+func (c *Coordinator) reserveGroup(name string) *proto.Error {
+	return c.shard().Ledger.Reserve(port.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
+		memberMemoryBytes)
+}
+
+// reserveMember returns an error if a member is new to a group, and there is no memory for it.
+func (c *Coordinator) reserveMember(e *groupState, id, instance string) *proto.Error {
+	if e.Member(id) != nil || e.StaticMember(instance) != nil {
+		return nil
+	}
+	ledger := &c.shard().Ledger
+	return ledger.Reserve(port.Groups, 0, memberMemoryBytes-ledger.Overdraft()/2)
+}
+
+// growthMax returns how many bytes a group's record can grow before the memory runs out.
+func (c *Coordinator) growthMax() int {
+	ledger := &c.shard().Ledger
+	return max(0, ledger.Room(port.Groups)+ledger.Overdraft()) / memoryPerStoredByte
+}

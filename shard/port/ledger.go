@@ -1,0 +1,194 @@
+package port
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// StateKind is a kind of state that clients can make grow.
+type StateKind uint8
+
+// The ledger admits the kinds up to Schedules. The others have limits of their own, and are only counted.
+const (
+	Partitions   StateKind = iota // with their topics, segments and indexes
+	Producers                     // the sequence numbers of idempotent and transactional producers
+	MessageIDs                    // for deduplication
+	Transactions                  // open ones, and recently aborted ranges
+	Groups                        // with their members and committed offsets
+	Jobs                          // the windows of queue groups
+	Schedules                     // scheduled messages, recurring schedules and cancellations
+	TransactionalIDs
+	Tiering
+	stateKinds
+
+	admittedKinds = Schedules + 1
+)
+
+// shortages says for each kind what has no room, and what helps.
+var shortages = [admittedKinds]string{
+	Partitions:   "more partitions: use fewer partitions, delete unused topics",
+	Producers:    "more producers until the current ones have been idle for 5 minutes: reuse producers and transactional IDs",
+	MessageIDs:   "more message IDs: shorten dedup.window.ms",
+	Transactions: "more open transactions: keep fewer open, write to fewer partitions in each",
+	Groups:       "more groups, consumers or committed offsets: delete unused groups",
+	Jobs:         "more queue groups: finish outstanding jobs, delete unused groups",
+	Schedules:    "more recurring schedules or cancellations: delete unused schedules",
+}
+
+// Usage is the memory of each kind of state, in bytes.
+type Usage [stateKinds]int
+
+// Total returns the memory of all kinds.
+func (u *Usage) Total() (bytes int) {
+	for _, n := range u {
+		bytes += n
+	}
+	return bytes
+}
+
+// Ledger accounts for the memory of a shard's state. See ADR 97.
+//
+// Only a leader asks the ledger, and only before it appends. What is in a log is counted, but never
+// rejected. Nothing is ever released: the shard regularly counts what its parts hold, and that count
+// replaces all earlier reservations.
+//
+// The zero value admits everything.
+type Ledger struct {
+	node   *StateMemory
+	used   Usage
+	loans  [stateKinds]core.Loan
+	errors [admittedKinds]*proto.Error
+
+	heap          core.Loan
+	lent, tiering int // this shard's part of the node's counters
+
+	added    int  // since the last count
+	wanted   int  // the largest request that was rejected since the last count
+	urgent   bool // the next count should not wait for its usual time
+	rejected bool // since the last count
+	// fullUntil is the monotonic time until which the last rejection is reported.
+	fullUntil int64
+}
+
+const (
+	// The memory is short once less than 1/shortShare of it is free. Eviction then frees twice as much.
+	shortShare = 16
+	// overdraftShare is the fraction of the memory that Overdraft returns.
+	overdraftShare = 32
+	// fullTime is how long Full is true after a rejection.
+	fullTime = 5 * time.Minute
+)
+
+// Limit makes the ledger use a node's memory. With nil, it stays unlimited.
+func (l *Ledger) Limit(node *StateMemory) {
+	if l.node = node; node == nil {
+		return
+	}
+	for kind, text := range shortages {
+		l.loans[kind] = node.shared.Loan(l.guaranteed())
+		l.errors[kind] = Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
+		l.errors[kind].Limit = uint64(node.plan.State) // so that a batch is rejected instead of delayed
+	}
+	l.loans[Tiering] = node.shared.Loan((node.plan.Tiering - node.plan.TieringInState) / node.shards)
+	l.heap = node.heap.Loan(0)
+}
+
+func (l *Ledger) guaranteed() int { return l.node.plan.State / guaranteedShare / l.node.shards }
+
+// Share returns this shard's even part of the node's memory for state, or 0 if there is no limit.
+func (l *Ledger) Share() int {
+	if l.node == nil {
+		return 0
+	}
+	return l.node.plan.State / l.node.shards
+}
+
+// TieringBytes returns what a shard is charged while it has a tiered partition.
+func (l *Ledger) TieringBytes() int {
+	if l.node == nil {
+		return 0
+	}
+	return l.node.plan.Tiering / l.node.shards
+}
+
+// Used returns the memory of a kind.
+func (l *Ledger) Used(kind StateKind) int { return l.used[kind] }
+
+// Room returns how much a kind can still grow. It is negative while the node has too much state.
+func (l *Ledger) Room(kind StateKind) int { return l.loans[kind].Limit() - l.used[kind] }
+
+// Overdraft returns how far state that was admitted earlier may grow beyond the limit. Without that, a
+// full broker would stop the groups that it already has.
+func (l *Ledger) Overdraft() int { return l.Share() / overdraftShare }
+
+// Headroom returns what a partition or topic that holds some memory must leave free when it takes more.
+// One that holds little can therefore still grow after the large ones have stopped.
+func Headroom(held int) int { return held / 8 }
+
+// Reserve admits new state, unless that would leave less than keepFree of room. A negative keepFree allows
+// an overdraft.
+func (l *Ledger) Reserve(kind StateKind, bytes, keepFree int) *proto.Error {
+	if l.Room(kind) < bytes+keepFree {
+		l.Reject(bytes + keepFree)
+		return l.errors[kind]
+	}
+	l.Add(kind, bytes)
+	return nil
+}
+
+// Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
+func (l *Ledger) Reject(bytes int) { l.wanted, l.urgent, l.rejected = max(l.wanted, bytes), true, true }
+
+// Add records growth that cannot be rejected, or that the caller has checked against Room.
+func (l *Ledger) Add(kind StateKind, bytes int) {
+	l.used[kind] += bytes
+	l.loans[kind].Use(l.used[kind])
+	// Much of the growth may be over already, and other leaders may be using the same room.
+	l.added += bytes
+	l.urgent = l.urgent || l.added > l.Room(kind)/4
+}
+
+// Urgent reports whether the shard should count its state as soon as it can afford to.
+func (l *Ledger) Urgent() bool { return l.urgent }
+
+// Short reports whether the node's shards should evict what they can.
+func (l *Ledger) Short() bool {
+	return l.node != nil && l.node.free() < max(l.node.plan.State/shortShare, min(l.wanted, l.node.plan.State/2))
+}
+
+// Excess returns how much of a kind the shard should evict to end a shortage.
+func (l *Ledger) Excess(kind StateKind) int {
+	state := l.node.plan.State
+	return min(l.used[kind]-l.guaranteed(), max(2*state/shortShare, l.wanted)-l.node.free())
+}
+
+// Set replaces the usage of all kinds with a new count.
+func (l *Ledger) Set(counted *Usage) {
+	if l.used = *counted; l.node == nil {
+		return
+	}
+	for kind := range l.loans {
+		l.loans[kind].Use(l.used[kind])
+	}
+	n, total := l.node, l.used.Total()
+	lent := min(max(0, total-n.plan.StateInPool/n.shards), n.plan.IngestLendable/n.shards)
+	l.heap.Use(total - lent)
+	n.lent.Add(int64(lent - l.lent))
+	n.tiering.Add(int64(l.used[Tiering] - l.tiering))
+	l.lent, l.tiering = lent, l.used[Tiering]
+}
+
+// EndCount is called when the shard has counted and evicted, at a monotonic time.
+func (l *Ledger) EndCount(now int64) {
+	if l.rejected {
+		l.fullUntil = now + int64(fullTime)
+	}
+	l.added, l.wanted, l.urgent, l.rejected = 0, 0, false, false
+}
+
+// Full reports whether the ledger has recently rejected something, or holds more than it would admit.
+func (l *Ledger) Full(now int64) bool {
+	return l.rejected || l.fullUntil != 0 && now < l.fullUntil || l.node != nil && l.node.free() == 0
+}

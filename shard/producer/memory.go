@@ -1,0 +1,68 @@
+package producer
+
+import (
+	"maps"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+const (
+	// producerMemoryBytes estimates the heap for one producer in both of a leader's tables.
+	producerMemoryBytes = 380
+
+	// A producer can be evicted once it no longer retries its last batch. librdkafka, the most patient of
+	// the usual clients, gives up after evictionAge. A transactional producer without an open run has no
+	// batch left to retry, and only a request that the network has delayed can still arrive.
+	evictionAge              = 5 * time.Minute
+	transactionalEvictionAge = time.Minute
+)
+
+// Reserve returns an error if a client's batch has a new producer, and there is no memory for it.
+func (t *Table) Reserve(b *port.Batch) *proto.Error {
+	if b.Source != port.FromProducer && b.Source != port.FromTransaction || t.Has(b.Producer) {
+		return nil
+	}
+	return t.Shard.Ledger.Reserve(port.Producers, producerMemoryBytes, port.Headroom(t.Len()*producerMemoryBytes))
+}
+
+// LastAppend returns the time of the newest batch that the table remembers, or 0.
+func (t *Table) LastAppend() int64 {
+	if t.newest == nil {
+		return 0
+	}
+	return t.newest.appended
+}
+
+// CountMemory implements port.MemoryUser.
+func (t *Table) CountMemory(to *port.Usage) { to[port.Producers] += t.Len() * producerMemoryBytes }
+
+// EvictMemory forgets idle producers, just as their expiry would. It keeps those with an open run, and
+// the broker's own, which retry without a deadline.
+func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int) {
+	if kind != port.Producers || idle < evictionAge && t.Runs == nil {
+		return 0
+	}
+	before := t.Len()
+	for p, next := t.oldest, t.oldest; p != nil; p = next {
+		next = p.next
+		age := t.Shard.IdleTime(p.appended)
+		if age < max(idle, transactionalEvictionAge) {
+			break
+		}
+		evict := age >= evictionAge && p.id < core.DeadLetterProducerMin
+		if p.id.Transactional() && t.Runs != nil {
+			evict = t.Runs.Evict(p.id)
+		}
+		if evict {
+			delete(t.byID, p.id)
+			t.unlink(p)
+		}
+	}
+	if t.evicted += before - t.Len(); t.evicted > t.Len() {
+		t.byID, t.evicted = maps.Collect(maps.All(t.byID)), 0 // a map never shrinks
+	}
+	return (before - t.Len()) * producerMemoryBytes
+}

@@ -1,0 +1,32 @@
+package progress
+
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// These estimate the heap of both of a leader's instances.
+const (
+	logMemoryBytes      = 1200
+	offsetMemoryBytes   = 340 // for each group
+	memoryPerStoredByte = 3
+)
+
+// CountMemory implements port.MemoryUser.
+func (cs *Log) CountMemory(to *port.Usage) { to[port.Groups] += logMemoryBytes + cs.memory() }
+
+// memory includes the entries that are being written, as if each were a new group's.
+func (cs *Log) memory() int {
+	return (cs.Table.Groups()+min(cs.Writes, cs.Growth))*offsetMemoryBytes +
+		(cs.Table.Bytes()+cs.Growth)*memoryPerStoredByte
+}
+
+// reserve returns an error if there is no memory for a group's entry. A group that the partition knows
+// may overdraw the memory a little, so that its commits continue.
+func (cs *Log) reserve(group string, growth int) *proto.Error {
+	ledger, bytes := &cs.Shard.Ledger, growth*memoryPerStoredByte
+	if _, known := cs.Table.Get(group); known {
+		return ledger.Reserve(port.Groups, bytes, -ledger.Overdraft()/2)
+	}
+	return ledger.Reserve(port.Groups, offsetMemoryBytes+bytes, port.Headroom(cs.memory()))
+}

@@ -1,0 +1,27 @@
+package window
+
+// These estimate the heap of both of a leader's copies of a window. Only the serving copy has a gate.
+const (
+	// MemoryBytesMin is what even an empty window counts as. It pays for the blocks that SlotsMin records
+	// can spread over, so a window can always hold that many.
+	MemoryBytesMin = 16 << 10
+	SlotsMin       = 32
+
+	blockMemoryBytes     = 2 * (blockSlots*24 + 128)
+	gateMemoryBytes      = blockSlots * 8 // for each block
+	keyMemoryBytes       = 110
+	waitingMemoryBytes   = 16 // for each record that its key blocks
+	deadRangeMemoryBytes = 2 * 32
+)
+
+// MemoryBytes estimates the heap that a leader needs for the window.
+func (w *Window) MemoryBytes() int {
+	bytes := len(w.blocks)*blockMemoryBytes + len(w.deadRanges)*deadRangeMemoryBytes + 2*w.TextBytes()
+	if g := w.gate; g != nil {
+		bytes += len(w.blocks)*gateMemoryBytes + len(g.list)*keyMemoryBytes + g.waiting*waitingMemoryBytes
+	}
+	return max(bytes, MemoryBytesMin)
+}
+
+// SpareSlots returns how many records the window can add without more memory.
+func (w *Window) SpareSlots() int { return len(w.blocks)*blockSlots - int(w.high) }

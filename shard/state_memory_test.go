@@ -1,0 +1,267 @@
+package shard_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+const stateBytes = 256 << 10
+
+// stateOf waits for the next count, and returns the first shard's.
+func stateOf(n *shardtest.Node) shard.StateMemory {
+	n.Clock.Advance(2 * time.Second)
+	n.RunUntilIdle()
+	return n.Machines[0].Snapshot().StateMemory
+}
+
+func total(s shard.StateMemory) int {
+	return s.PartitionMemory + s.ProducerMemory + s.MessageIDMemory + s.TransactionMemory + s.GroupMemory +
+		s.JobMemory + s.ScheduleMemory
+}
+
+// fillState calls grow until it is rejected for lack of memory, and returns how often it succeeded.
+func fillState(n *shardtest.Node, grow func(i int) *proto.Error) int {
+	n.T.Helper()
+	for i := range 10_000 {
+		n.Clock.Advance(20 * time.Millisecond)
+		if err := grow(i); err != nil {
+			if shardtest.WantCode(n.T, err, proto.CodeOverloaded); !strings.Contains(err.Text, "memory.limit") {
+				n.T.Fatalf("the error does not name the limit: %v", err)
+			}
+			if s := stateOf(n); !s.StateMemoryFull || total(s) > stateBytes*21/20 || total(s) < stateBytes*2/3 {
+				n.T.Fatalf("request %d was rejected with %+v, want nearly %d bytes, and a report", i, s, stateBytes)
+			}
+			return i
+		}
+	}
+	n.T.Fatal("nothing was rejected")
+	return 0
+}
+
+func produceAs(n *shardtest.Node, id core.PartitionID, producer int, sequence int32) mail.Response {
+	return n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: int64(producer), Sequence: sequence}))
+}
+
+func restartWith(n *shardtest.Node, bytes int) {
+	n.Restart(n.Disks[0].Dir.FS.Crash(7, mem.CrashOptions{}), shardtest.LimitState(bytes, nil))
+}
+
+func TestProducersAreEvictedOnlyOnceTheyNoLongerRetry(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	partitions := n.Create("t", 2, "producer.overload", "delay").Partitions
+	flooded, other := partitions[0].ID, partitions[1].ID
+	fit := fillState(n, func(i int) *proto.Error { return produceAs(n, flooded, 1+i, 0).Err })
+	if a := produceAs(n, other, 1, 0); a.Err != nil {
+		t.Errorf("a partition without producers has no room for one: %v", a.Err)
+	}
+	n.Clock.Advance(4 * time.Minute)
+	shardtest.WantCode(t, produceAs(n, flooded, 1+fit, 0).Err, proto.CodeOverloaded)
+	stateOf(n)
+	if a := produceAs(n, flooded, 1, 0); a.Err != nil || a.Offset != 0 {
+		t.Errorf("a retry after 4 minutes got %+v, want its first offset", a)
+	}
+	if a := produceAs(n, flooded, 2, 1); a.Err != nil {
+		t.Errorf("a known producer cannot continue: %v", a.Err)
+	}
+
+	n.Clock.Advance(2 * time.Minute)
+	shardtest.WantCode(t, produceAs(n, flooded, 1+fit, 0).Err, proto.CodeOverloaded)
+	stateOf(n)
+	for producer, sequence := range map[int]int32{1 + fit: 0, 2: 2} {
+		if a := produceAs(n, flooded, producer, sequence); a.Err != nil {
+			t.Errorf("producer %d, after the idle ones were evicted: %v", producer, a.Err)
+		}
+	}
+}
+
+// The log still has the evicted producers, so recovery must evict them again. A producer that the restart has
+// interrupted must stay, however long the broker was down.
+func TestARestartStaysWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1)
+	partitions := n.Create("t", 2).Partitions
+	const producers = 5000
+	for _, p := range partitions {
+		n.Clock.Advance(10 * time.Minute)
+		n.RunUntilIdle()
+		for i := range producers {
+			r := n.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Producer: int64(1 + i)})
+			if n.Send(&r); i%100 == 99 {
+				n.RunUntilIdle()
+			}
+		}
+		n.Responses()
+	}
+	n.Clock.Advance(30 * time.Minute)
+	restartWith(n, stateBytes)
+	if s, list := stateOf(n), n.Machines[0].Snapshot().Partitions; list[0].Producers != 0 ||
+		list[1].Producers != producers || !s.StateMemoryFull {
+		t.Errorf("got %+v and %+v, want only the producers of the second partition, and a report", list, s)
+	}
+	if a := produceAs(n, partitions[1].ID, 1, 0); a.Err != nil || a.Offset != 0 {
+		t.Errorf("a retry after the restart got %+v, want its first offset", a)
+	}
+	n.Clock.Advance(5 * time.Minute)
+	if s := stateOf(n); total(s) > stateBytes {
+		t.Errorf("the state is %+v, want at most %d bytes", s, stateBytes)
+	}
+}
+
+func TestOpenTransactionsStayWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	var open []*shardtest.TransactionalProducer
+	write := func(int) *proto.Error {
+		p := n.NewKafkaTransactionalProducer(fmt.Sprint("sink-", len(open)))
+		open = append(open, p)
+		return n.One(p.ProduceRequest(id, shardtest.BatchSpec{Records: 1})).Err
+	}
+	fit := fillState(n, write)
+	for i, p := range open[:fit] {
+		if p.Produce(id, 1); i%2 == 0 {
+			p.Commit()
+		} else {
+			p.Abort()
+		}
+	}
+	// Flink takes a new ID for each checkpoint. Its old ones are evicted, and so are the aborted ranges.
+	for range 10 * fit {
+		n.Clock.Advance(time.Second)
+		if err := write(0); err != nil {
+			t.Fatalf("transaction %d: %v", len(open), err)
+		}
+		open[len(open)-1].Abort()
+	}
+	if s := stateOf(n); total(s) > stateBytes {
+		t.Errorf("the state is %+v, want at most %d bytes", s, stateBytes)
+	}
+	if got, want := len(n.ReadAll(id)), 2*((fit+1)/2); got != want {
+		t.Errorf("a consumer gets %d records, want the %d committed ones", got, want)
+	}
+}
+
+func TestPartitionsStayWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	create := func(i int) *proto.Error {
+		return n.Admin(&proto.CreateTopicRequest{Name: fmt.Sprint("t", i), Partitions: 4}).Err
+	}
+	fit := fillState(n, create)
+	shardtest.WantCode(t, n.Admin(&proto.AlterTopicRequest{Name: "t0", Partitions: 20}).Err, proto.CodeOverloaded)
+	if a := produceAs(n, n.View.TopicByName("t0").Partitions[0].ID, 1, 0); a.Err != nil {
+		t.Errorf("the partitions leave no memory for a producer: %v", a.Err)
+	}
+	for _, name := range []string{"t0", "t1"} {
+		if err := n.Admin(&proto.DeleteTopicRequest{Name: name}).Err; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if stateOf(n); create(fit) != nil {
+		t.Error("deleted topics did not free their memory")
+	}
+}
+
+func TestConcurrentCreationsShareTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 2, shardtest.LimitState(stateBytes, nil))
+	for i := range 10 {
+		n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: fmt.Sprint("t", i), Partitions: 40}})
+	}
+	n.RunUntilIdle()
+	created := 0
+	for _, a := range n.Responses() {
+		if a.Err == nil {
+			created++
+		}
+	}
+	if created != 1 {
+		t.Errorf("%d topics were created, want the one that fits", created)
+	}
+}
+
+func TestGroupsStayWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	n.Create("t", 1)
+	n.Groups()
+	join := func(group, member string) *proto.Error {
+		return n.One(n.GroupRequest(group, &proto.JoinGroupRequest{Group: group, MemberID: member,
+			SessionTimeoutMs: 600_000, RebalanceTimeoutMs: 600_000, Topics: []string{"t"}})).Err
+	}
+	fillState(n, func(i int) *proto.Error { return join(fmt.Sprint("g", i), "m") })
+	if fillState(n, func(i int) *proto.Error { return join("g0", fmt.Sprint("m", i)) }) == 0 {
+		t.Error("an existing group has no room for one more member")
+	}
+	if err := join("g1", "m"); err != nil {
+		t.Errorf("a member cannot join again: %v", err)
+	}
+}
+
+func TestCommittedOffsetsStayWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 1, 1)
+	fillState(n, func(i int) *proto.Error {
+		_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: fmt.Sprint("g", i), Owner: 1})
+		return err
+	})
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g0", Owner: 1, Offset: 1, Metadata: "more"})
+}
+
+func TestMessageIDsStayWithinTheMemoryForState(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1, "dedup.window.ms", "1h").Partitions[0].ID
+	fillState(n, func(i int) *proto.Error {
+		ids := make([]proto.Attributes, 50)
+		for k := range ids {
+			ids[k].ID = fmt.Appendln(nil, i, k)
+		}
+		return n.ProduceAttributes(id, ids...).Err
+	})
+}
+
+func TestAWindowStopsGrowingButKeepsDelivering(t *testing.T) {
+	const jobs = 20_000
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1, "queue.window.max", fmt.Sprint(jobs)).Partitions[0].ID
+	shardtest.ProduceN(n, id, jobs/100, 100, 1)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	leased := len(w.Credit(jobs))
+	if s := stateOf(n); leased == jobs || total(s) > stateBytes || total(s) < stateBytes/2 || !s.StateMemoryFull {
+		t.Fatalf("%d jobs are leased, and the state is %+v, want nearly %d bytes, and a report", leased, s, stateBytes)
+	}
+	for done := 0; done < jobs; leased = len(w.Wait(2 * time.Second)) {
+		if leased == 0 {
+			t.Fatalf("the queue stalls after %d jobs", done)
+		}
+		w.Ack(1, int64(done), int64(done+leased))
+		done += leased
+	}
+}
+
+func TestAGroupGetsItsTopicOnceThereIsMemory(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(4*stateBytes, nil))
+	n.Groups()
+	epoch := n.Join("g", "m", "", "late").MemberEpoch
+	n.Create("late", 4)
+	m := n.Machines[0]
+	heartbeat := func(shortage int) (leftOut int) {
+		n.Clock.Advance(3 * time.Second)
+		n.RunUntilIdle()
+		m.Ledger.Add(port.Groups, shortage) // until the next count
+		if _, err := n.Heartbeat("g", "m", epoch, 0); err != nil {
+			t.Fatal(err)
+		}
+		return m.Snapshot().GroupTopicsLeftOut
+	}
+	if during, after := heartbeat(8*stateBytes), heartbeat(0); during != 1 || after != 0 {
+		t.Errorf("%d topics are left out during the shortage and %d after it, want 1 and 0", during, after)
+	}
+}
