@@ -16,6 +16,7 @@ func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
 		want      core.Level
 	}{{"cert:a", proto.AccessQuota{Connections: 1}, core.LevelCluster},
 		{"cert:a", proto.AccessQuota{Groups: 1}, core.LevelSafeguards},
+		{"cert:a", proto.AccessQuota{TransactionalIDs: 1}, core.LevelJobs},
 		{access.Default, proto.AccessQuota{Connections: 1}, core.LevelSafeguards}} {
 		command := &AccessAlter{access.Alteration{Changes: []proto.AccessChange{
 			{Op: proto.AccessOpSetQuota, Principal: test.principal, Quota: &test.quota}}}}

@@ -32,3 +32,11 @@ func attachQuota(r *mail.Request, q *mail.Quota) {
 		}
 	}
 }
+
+// IDOwner returns the principal in the form that a transaction coordinator needs to enforce its quota.
+func (c *Conn) IDOwner() mail.IDOwner {
+	if p := c.Principal; p.identity != nil {
+		return mail.IDOwner{Principal: p.Name, IDsMax: int(p.quota.TransactionalIDs)}
+	}
+	return mail.IDOwner{}
+}

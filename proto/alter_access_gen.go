@@ -32,17 +32,20 @@ const (
 	AccessOpAssign AccessOp = 8
 	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
-	// Replaces the quota. To set the default quota, use the principal name `default` (feature level 5).
+	// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don't erase it.
+	// To set the default quota, use the principal name `default` (feature level 5).
 	AccessOpSetQuota AccessOp = 10
 	// Sets a user's password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it
 	// is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.
 	AccessOpSetVerifier AccessOp = 11
+	// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
+	AccessOpSetTransactionQuota AccessOp = 12
 )
 
 // Valid reports whether the value is defined.
 func (v AccessOp) Valid() bool {
 	switch v {
-	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota, AccessOpSetVerifier:
+	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota, AccessOpSetVerifier, AccessOpSetTransactionQuota:
 		return true
 	}
 	return false
@@ -75,6 +78,8 @@ func (v AccessOp) String() string {
 		return "set_quota"
 	case AccessOpSetVerifier:
 		return "set_verifier"
+	case AccessOpSetTransactionQuota:
+		return "set_transaction_quota"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -317,7 +322,7 @@ type AccessChange struct {
 	Secret *AccessSecret
 	// For set_secret: how long the old password stays valid. At most one year. (Tag 3; omitted if 0.)
 	KeepOldMs uint64
-	// For set_quota. (Tag 4; omitted if nil.)
+	// For set_quota and set_transaction_quota. (Tag 4; omitted if nil.)
 	Quota *AccessQuota
 	// For set_verifier. (Tag 5; omitted if nil.)
 	Verifier *AccessVerifier
@@ -696,6 +701,9 @@ type AccessQuota struct {
 	// Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.
 	// (Tag 2; omitted if 0.)
 	Groups uint32
+	// Maximum number of transactional IDs that the principal can have, across the cluster. Each of the 16
+	// coordinators allows a sixteenth, rounded up. Needs feature level 9. (Tag 3; omitted if 0.)
+	TransactionalIDs uint32
 }
 
 // size is the number of bytes that append writes.
@@ -713,6 +721,10 @@ func (m *AccessQuota) size() int {
 	if m.Groups != 0 {
 		tags++
 		n += sizeTag(2, 4)
+	}
+	if m.TransactionalIDs != 0 {
+		tags++
+		n += sizeTag(3, 4)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -733,6 +745,9 @@ func (m *AccessQuota) append(b []byte) []byte {
 	if m.Groups != 0 {
 		tags++
 	}
+	if m.TransactionalIDs != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Topics != 0 {
 		b = appendTag(b, 0, 4)
@@ -746,6 +761,10 @@ func (m *AccessQuota) append(b []byte) []byte {
 		b = appendTag(b, 2, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Groups))
 	}
+	if m.TransactionalIDs != 0 {
+		b = appendTag(b, 3, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.TransactionalIDs))
+	}
 	return b
 }
 
@@ -757,6 +776,7 @@ func (m *AccessQuota) decode(r *reader) {
 	m.Topics = 0
 	m.Partitions = 0
 	m.Groups = 0
+	m.TransactionalIDs = 0
 	tags := r.tags("access_quota")
 	for tags.next(r) {
 		switch tags.tag {
@@ -766,6 +786,8 @@ func (m *AccessQuota) decode(r *reader) {
 			m.Partitions = r.u32("access_quota.partitions")
 		case 2:
 			m.Groups = r.u32("access_quota.groups")
+		case 3:
+			m.TransactionalIDs = r.u32("access_quota.transactional_ids")
 		default:
 			tags.skip(r)
 		}

@@ -15,6 +15,17 @@ type Quota struct {
 	Topics       uint32 `json:"topics,omitempty" doc:"Topics that the principal can manage."`
 	Partitions   uint32 `json:"partitions,omitempty" doc:"Partitions of those topics."`
 	Groups       uint32 `json:"groups,omitempty" doc:"Groups that the principal can join or manage."`
+
+	TransactionalIDs *uint32 `json:"transactional_ids,omitempty" doc:"Transactional IDs. A PUT without this field keeps the current limit, and 0 removes it."`
+}
+
+func quotaOf(q pulsemq.Quota) Quota {
+	quota := Quota{ProduceBytes: q.ProduceBytes, FetchBytes: q.FetchBytes, Connections: q.Connections,
+		Topics: q.Topics, Partitions: q.Partitions, Groups: q.Groups}
+	if q.TransactionalIDs != 0 {
+		quota.TransactionalIDs = &q.TransactionalIDs
+	}
+	return quota
 }
 
 // PrincipalQuota is the quota of a principal, or the default quota.
@@ -38,7 +49,7 @@ func listQuotas(ctx context.Context, c *caller, _ *struct{}) (List[PrincipalQuot
 	}
 	for _, p := range described.Principals {
 		if p.Quota != (pulsemq.Quota{}) {
-			quotas.Items = append(quotas.Items, PrincipalQuota{p.Name, Quota(p.Quota)})
+			quotas.Items = append(quotas.Items, PrincipalQuota{p.Name, quotaOf(p.Quota)})
 		}
 	}
 	return quotas, nil
@@ -48,6 +59,13 @@ func setQuota(ctx context.Context, c *caller, in *struct {
 	Principal string `path:"principal" doc:"The name with its prefix (user:, cert: or token:), or default."`
 	Body      Quota
 }) (*struct{}, error) {
-	return nil, c.Admin().AlterAccess(ctx, pulsemq.AccessChange{Op: proto.AccessOpSetQuota,
-		Principal: in.Principal, Quota: new(pulsemq.Quota(in.Body))})
+	q := in.Body
+	changes := []pulsemq.AccessChange{{Op: proto.AccessOpSetQuota, Principal: in.Principal,
+		Quota: &pulsemq.Quota{ProduceBytes: q.ProduceBytes, FetchBytes: q.FetchBytes, Connections: q.Connections,
+			Topics: q.Topics, Partitions: q.Partitions, Groups: q.Groups}}}
+	if q.TransactionalIDs != nil {
+		changes = append(changes, pulsemq.AccessChange{Op: proto.AccessOpSetTransactionQuota, Principal: in.Principal,
+			Quota: &pulsemq.Quota{TransactionalIDs: *q.TransactionalIDs}})
+	}
+	return nil, c.Admin().AlterAccess(ctx, changes...)
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -39,15 +40,18 @@ type Alteration struct {
 func (a *Alteration) Level() core.Level {
 	level := core.LevelCluster
 	for _, c := range a.Changes {
+		if c.Op == proto.AccessOpSetTransactionQuota || c.Quota != nil && c.Quota.TransactionalIDs != 0 {
+			return core.LevelJobs
+		}
 		if c.Grant != nil && c.Grant.Resource == proto.ResourceTransaction {
-			return core.LevelTransactions
+			level = max(level, core.LevelTransactions)
 		}
 		newVerifier := c.Op == proto.AccessOpSetVerifier || c.Verifier != nil ||
 			c.Secret != nil && len(c.Secret.Verifiers) > 0
 		newQuota := c.Principal == Default ||
 			c.Quota != nil && c.Quota.Topics|c.Quota.Partitions|c.Quota.Groups != 0
 		if newVerifier || newQuota {
-			level = core.LevelSafeguards
+			level = max(level, core.LevelSafeguards)
 		}
 	}
 	return level
@@ -133,13 +137,14 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	exists, create := d.Entry(name) != nil, c.Op == proto.AccessOpCreate
+	quota := c.Op == proto.AccessOpSetQuota || c.Op == proto.AccessOpSetTransactionQuota
 	switch {
 	case !c.Op.Valid():
 		return invalid("unknown operation %d", uint8(c.Op))
 	case BuiltIn(name):
 		return invalid("%s is built in and cannot be changed; create another role", name)
 	case name == Default:
-		if c.Op != proto.AccessOpSetQuota && c.Op != proto.AccessOpDelete {
+		if !quota && c.Op != proto.AccessOpDelete {
 			return invalid("%s is the name of the default quota, not a principal: you can only set or delete that quota", Default)
 		}
 	case create && !MustBeCreated(name):
@@ -148,7 +153,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("%s already exists; nothing was changed", name)
 	case !create && !exists && (MustBeCreated(name) || c.Op == proto.AccessOpDelete):
 		return invalid("%s does not exist", name)
-	case !canAuthenticate(Kind(name)) && (c.Op == proto.AccessOpDisable || c.Op == proto.AccessOpSetQuota):
+	case !canAuthenticate(Kind(name)) && (c.Op == proto.AccessOpDisable || quota):
 		return invalid("%v applies to users, certificates and tokens, not to %s", c.Op, name)
 	}
 	return nil
@@ -179,8 +184,8 @@ func (d *draft) apply(c *proto.AccessChange) *proto.Error {
 		return d.changeGrant(e, c)
 	case proto.AccessOpAssign, proto.AccessOpUnassign:
 		return d.changeRole(e, c)
-	case proto.AccessOpSetQuota:
-		return setQuota(e, c.Quota)
+	case proto.AccessOpSetQuota, proto.AccessOpSetTransactionQuota:
+		return setQuota(e, c.Op, c.Quota)
 	}
 	return nil
 }
@@ -244,15 +249,21 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 	return nil
 }
 
-func setQuota(e *Entry, q *proto.AccessQuota) *proto.Error {
+func setQuota(e *Entry, op proto.AccessOp, q *proto.AccessQuota) *proto.Error {
 	if q == nil {
-		return invalid("set_quota requires the quota field")
+		return invalid("%v requires the quota field", op)
+	}
+	if op == proto.AccessOpSetTransactionQuota {
+		e.Quota.TransactionalIDs = q.TransactionalIDs
+		return nil
 	}
 	for _, rate := range []uint64{q.ProduceBytes, q.FetchBytes} {
 		if rate != 0 && (rate < quotaBytesMin || rate > quotaBytesMax) {
 			return invalid("invalid quota of %d bytes per second: must be 1KiB to 1TiB", rate)
 		}
 	}
+	ids := cmp.Or(q.TransactionalIDs, e.Quota.TransactionalIDs) // clients of release 0.3 always send 0
 	e.Quota = *q
+	e.Quota.TransactionalIDs = ids
 	return nil
 }

@@ -28,7 +28,22 @@ func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQ
 		Topics:       cmp.Or(q.Topics, e.Quota.Topics),
 		Partitions:   cmp.Or(q.Partitions, e.Quota.Partitions),
 		Groups:       cmp.Or(q.Groups, e.Quota.Groups),
+
+		TransactionalIDs: cmp.Or(q.TransactionalIDs, e.Quota.TransactionalIDs),
 	}
+}
+
+// QuotaChanges returns the changes that replace a principal's quota. The limit on transactional IDs gets
+// a change of its own, which can remove that limit, and which a broker of release 0.3 does not ignore.
+func QuotaChanges(principal string, has, wanted proto.AccessQuota) []proto.AccessChange {
+	others := wanted
+	others.TransactionalIDs = 0
+	changes := []proto.AccessChange{{Op: proto.AccessOpSetQuota, Principal: principal, Quota: &others}}
+	if has.TransactionalIDs != wanted.TransactionalIDs {
+		changes = append(changes, proto.AccessChange{Op: proto.AccessOpSetTransactionQuota, Principal: principal,
+			Quota: &proto.AccessQuota{TransactionalIDs: wanted.TransactionalIDs}})
+	}
+	return changes
 }
 
 // IsAdmin reports whether the permissions include secure on the cluster.

@@ -97,6 +97,13 @@ func ChangeText(c *proto.AccessChange) string {
 			if q.Topics|q.Partitions|q.Groups != 0 {
 				text += fmt.Sprintf(" topics=%d partitions=%d groups=%d", q.Topics, q.Partitions, q.Groups)
 			}
+			if q.TransactionalIDs != 0 {
+				text += fmt.Sprintf(" transactional-ids=%d", q.TransactionalIDs)
+			}
+		}
+	case proto.AccessOpSetTransactionQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" transactional-ids=%d", c.Quota.TransactionalIDs)
 		}
 	}
 	return text

@@ -189,7 +189,9 @@ func planPrincipal(has, wanted *access.Entry) (changes []proto.AccessChange) {
 	onlyIn(has, wanted, proto.AccessOpRevoke, proto.AccessOpUnassign)
 	onlyIn(wanted, has, proto.AccessOpGrant, proto.AccessOpAssign)
 	if has.Quota != wanted.Quota {
-		add(proto.AccessChange{Op: proto.AccessOpSetQuota, Quota: &wanted.Quota})
+		for _, c := range access.QuotaChanges(wanted.Name, has.Quota, wanted.Quota) {
+			add(c)
+		}
 	}
 	if wanted.Disabled && !has.Disabled {
 		add(proto.AccessChange{Op: proto.AccessOpDisable})

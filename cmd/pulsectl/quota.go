@@ -28,6 +28,8 @@ type quotaText struct {
 	Topics      string `yaml:"topics,omitempty" json:"topics,omitempty"`
 	Partitions  string `yaml:"partitions,omitempty" json:"partitions,omitempty"`
 	Groups      string `yaml:"groups,omitempty" json:"groups,omitempty"`
+
+	TransactionalIDs string `yaml:"transactional_ids,omitempty" json:"transactional_ids,omitempty"`
 }
 
 func quotaTextOf(q proto.AccessQuota) (t quotaText) {
@@ -45,14 +47,15 @@ func quotaTextOf(q proto.AccessQuota) (t quotaText) {
 	}
 	t.Connections, t.Topics = count(q.Connections), count(q.Topics)
 	t.Partitions, t.Groups = count(q.Partitions), count(q.Groups)
+	t.TransactionalIDs = count(q.TransactionalIDs)
 	return t
 }
 
 // quotaNames are the limits in the order of quotaText.values.
-var quotaNames = []string{"produce", "fetch", "connections", "topics", "partitions", "groups"}
+var quotaNames = []string{"produce", "fetch", "connections", "topics", "partitions", "groups", "transactional-ids"}
 
 func (t quotaText) values() []string {
-	return []string{t.Produce, t.Fetch, t.Connections, t.Topics, t.Partitions, t.Groups}
+	return []string{t.Produce, t.Fetch, t.Connections, t.Topics, t.Partitions, t.Groups, t.TransactionalIDs}
 }
 
 // summary lists only the limits that are set.
@@ -93,7 +96,8 @@ func (t quotaText) applyTo(q *proto.AccessQuota) error {
 		parseQuota(&q.Connections, "connections", t.Connections, count),
 		parseQuota(&q.Topics, "topics", t.Topics, count),
 		parseQuota(&q.Partitions, "partitions", t.Partitions, count),
-		parseQuota(&q.Groups, "groups", t.Groups, count))
+		parseQuota(&q.Groups, "groups", t.Groups, count),
+		parseQuota(&q.TransactionalIDs, "transactional-ids", t.TransactionalIDs, count))
 }
 
 func parseQuota[T uint32 | uint64, N ~int64](to *T, name, text string,
@@ -122,8 +126,8 @@ func newQuotaSet(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set PRINCIPAL",
 		Short: "Set a principal's quota, or the default quota",
-		Long: `Limits on rates and connections apply per broker. Limits on topics, partitions and groups
-are cluster-wide. To remove a limit, set it to unlimited or default.
+		Long: `Limits on rates and connections apply per broker. Limits on topics, partitions, groups
+and transactional IDs are cluster-wide. To remove a limit, set it to unlimited or default.
 
 Any limit that you don't set comes from the default quota. Administrators are exempt
 from the default quota.`,
@@ -147,12 +151,12 @@ from the default quota.`,
 			if !isDefault {
 				name = principalOf(access.User, args[0])
 			}
-			quota := cmp.Or(p.Entry(name), new(access.Entry)).Quota
+			has := cmp.Or(p.Entry(name), new(access.Entry)).Quota
+			quota := has
 			if err := cmp.Or(text.applyTo(&quota), text.checkUnlimited(defaultsFor(p, name))); err != nil {
 				return usageError{err}
 			}
-			err = s.alterAccess(cmd.Context(),
-				proto.AccessChange{Op: proto.AccessOpSetQuota, Principal: name, Quota: &quota})
+			err = s.alterAccess(cmd.Context(), access.QuotaChanges(name, has, quota)...)
 			if err != nil && name == access.User+access.Default && p.Entry(name) == nil {
 				return fmt.Errorf("%w; to set the default quota, use pulsectl quota set --default", err)
 			}
@@ -165,6 +169,7 @@ from the default quota.`,
 	cmd.Flags().StringVar(&text.Topics, "topics", "", "maximum `number` of topics that the principal can manage")
 	cmd.Flags().StringVar(&text.Partitions, "partitions", "", "maximum `number` of partitions in the topics that the principal can manage")
 	cmd.Flags().StringVar(&text.Groups, "groups", "", "maximum `number` of groups that the principal can join or manage")
+	cmd.Flags().StringVar(&text.TransactionalIDs, "transactional-ids", "", "maximum `number` of transactional IDs; each of the 16 coordinators allows a sixteenth")
 	cmd.Flags().BoolVar(&isDefault, "default", false, "set the default quota instead of a principal's")
 	cmd.MarkFlagsOneRequired(quotaNames...)
 	return cmd
@@ -192,7 +197,7 @@ func newQuotaList(s *session) *cobra.Command {
 				}
 			}
 			return printList(s, lines, []string{"NAME", "PRODUCE", "FETCH", "CONNECTIONS", "TOPICS",
-				"PARTITIONS", "GROUPS"},
+				"PARTITIONS", "GROUPS", "TRANSACTIONAL IDS"},
 				func(l line) []string {
 					row, defaults := []string{l.Name}, defaultsFor(p, l.Name).values()
 					for i, limit := range l.values() {

@@ -2192,6 +2192,11 @@ components:
           format: int32
           minimum: 0
           type: integer
+        transactional_ids:
+          description: Transactional IDs. A PUT without this field keeps the current limit, and 0 removes it.
+          format: int32
+          minimum: 0
+          type: integer
       required:
         - principal
       type: object
@@ -2440,6 +2445,11 @@ components:
           type: integer
         topics:
           description: Topics that the principal can manage.
+          format: int32
+          minimum: 0
+          type: integer
+        transactional_ids:
+          description: Transactional IDs. A PUT without this field keeps the current limit, and 0 removes it.
           format: int32
           minimum: 0
           type: integer

@@ -85,7 +85,7 @@ func (p *plan) transaction(command *mail.TransactionCommand, done transactionFun
 }
 
 func (s *session) transactionRequest(command *mail.TransactionCommand) mail.Request {
-	command.View = s.reactor.View()
+	command.View, command.Owner = s.reactor.View(), s.conn.IDOwner()
 	return mail.Request{Kind: mail.RequestTransaction, LeaderEpoch: -1, Body: command}
 }
 
@@ -115,7 +115,7 @@ func (s *session) coordinate(command *mail.TransactionCommand, denied *proto.Err
 func (s *session) logTransactionError(id string, e *proto.Error) {
 	switch e.Code {
 	case proto.CodeInvalidRequest, proto.CodeUnsupportedVersion, proto.CodeInvalidTimeout,
-		proto.CodeTransactionAborted:
+		proto.CodeTransactionAborted, proto.CodeOverloaded:
 		s.reactor.logRateLimited(slog.LevelWarn, "a Kafka client's transactional request was rejected",
 			[]any{"remote", s.conn.Remote(), "transactional_id", core.Quote(id), "error", e.Error()})
 	}

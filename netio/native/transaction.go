@@ -55,7 +55,7 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 		s.reject(id, e)
 		return
 	}
-	command.View = r.View()
+	command.View, command.Owner = r.View(), s.conn.IDOwner()
 	if !s.send(r.Shard(partition.ID), &mail.Request{Kind: mail.RequestTransaction, Version: 1, ID: id,
 		Partition: partition.ID, LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(),
 		Body: command}) {

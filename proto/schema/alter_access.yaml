@@ -23,8 +23,9 @@ enums:
       - {name: revoke, value: 7, doc: 'Removes the grant that matches exactly.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
-      - {name: set_quota, value: 10, doc: 'Replaces the quota. To set the default quota, use the principal name `default` (feature level 5).'}
+      - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5).'}
       - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.'}
+      - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit. Needs feature level 9.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -67,7 +68,7 @@ structs:
       - {tag: 1, name: role, type: string, doc: 'For assign and unassign, as role:NAME.'}
       - {tag: 2, name: secret, type: access_secret, doc: 'For set_secret.'}
       - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret: how long the old password stays valid. At most one year.'}
-      - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota.'}
+      - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota and set_transaction_quota.'}
       - {tag: 5, name: verifier, type: access_verifier, doc: 'For set_verifier.'}
   - name: access_grant
     doc: A permission on one name, or on all names with a prefix.
@@ -107,3 +108,4 @@ structs:
       - {tag: 0, name: topics, type: u32, doc: 'Maximum number of topics that the principal can manage, across the cluster. Needs feature level 5.'}
       - {tag: 1, name: partitions, type: u32, doc: 'Maximum total number of partitions in those topics. Needs feature level 5.'}
       - {tag: 2, name: groups, type: u32, doc: 'Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.'}
+      - {tag: 3, name: transactional_ids, type: u32, doc: 'Maximum number of transactional IDs that the principal can have, across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.'}

@@ -698,6 +698,7 @@ export interface PrincipalQuota {
   principal: string;
   produce_bytes?: number;
   topics?: number;
+  transactional_ids?: number;
 }
 
 export interface Problem {
@@ -765,6 +766,7 @@ export interface Quota {
   partitions?: number;
   produce_bytes?: number;
   topics?: number;
+  transactional_ids?: number;
 }
 
 export interface Reason {

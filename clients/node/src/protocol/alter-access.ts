@@ -30,7 +30,8 @@ export const AccessOp = {
   /** Unassigns a role. */
   unassign: 9,
   /**
-   * Replaces the quota. To set the default quota, use the principal name `default` (feature
+   * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
+   * clients don't erase it. To set the default quota, use the principal name `default` (feature
    * level 5).
    */
   setQuota: 10,
@@ -40,6 +41,8 @@ export const AccessOp = {
    * set. Needs feature level 5.
    */
   setVerifier: 11,
+  /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
+  setTransactionQuota: 12,
 } as const;
 
 /** The type of resource that a permission applies to. Unknown values are preserved as numbers. */
@@ -162,7 +165,7 @@ export interface AccessChange {
   secret?: AccessSecret;
   /** For set_secret: how long the old password stays valid. At most one year. */
   keepOldMs?: bigint;
-  /** For set_quota. */
+  /** For set_quota and set_transaction_quota. */
   quota?: AccessQuota;
   /** For set_verifier. */
   verifier?: AccessVerifier;
@@ -435,6 +438,11 @@ export interface AccessQuota {
    * feature level 5.
    */
   groups?: number;
+  /**
+   * Maximum number of transactional IDs that the principal can have, across the cluster. Each of
+   * the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+   */
+  transactionalIds?: number;
 }
 
 export function readAccessQuota(r: Reader): AccessQuota {
@@ -453,6 +461,9 @@ export function readAccessQuota(r: Reader): AccessQuota {
         return true;
       case 2:
         m.groups = r.u32('access_quota.groups');
+        return true;
+      case 3:
+        m.transactionalIds = r.u32('access_quota.transactional_ids');
         return true;
       default:
         return false;
@@ -482,6 +493,12 @@ export function writeAccessQuota(w: Writer, m: AccessQuota): void {
   if (groups !== undefined && groups !== 0) {
     tags.add(2, (t) => {
       t.u32(groups);
+    });
+  }
+  const transactionalIds = m.transactionalIds;
+  if (transactionalIds !== undefined && transactionalIds !== 0) {
+    tags.add(3, (t) => {
+      t.u32(transactionalIds);
     });
   }
   w.tags(tags);

@@ -27,7 +27,7 @@ public sealed record AccessChange : IStructure<AccessChange>
     /// </summary>
     public ulong KeepOldMs { get; set; }
 
-    /// <summary>For set_quota.</summary>
+    /// <summary>For set_quota and set_transaction_quota.</summary>
     public AccessQuota? Quota { get; set; }
 
     /// <summary>For set_verifier.</summary>

@@ -44,8 +44,9 @@ public enum AccessOp : byte
     Unassign = 9,
 
     /// <summary>
-    /// Replaces the quota. To set the default quota, use the principal name `default` (feature
-    /// level 5).
+    /// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
+    /// clients don't erase it. To set the default quota, use the principal name `default`
+    /// (feature level 5).
     /// </summary>
     SetQuota = 10,
 
@@ -55,4 +56,9 @@ public enum AccessOp : byte
     /// `mechanism` set. Needs feature level 5.
     /// </summary>
     SetVerifier = 11,
+
+    /// <summary>
+    /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
+    /// </summary>
+    SetTransactionQuota = 12,
 }

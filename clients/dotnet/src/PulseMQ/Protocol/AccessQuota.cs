@@ -37,6 +37,12 @@ public sealed record AccessQuota : IStructure<AccessQuota>
     /// </summary>
     public uint Groups { get; set; }
 
+    /// <summary>
+    /// Maximum number of transactional IDs that the principal can have, across the cluster. Each
+    /// of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+    /// </summary>
+    public uint TransactionalIds { get; set; }
+
     /// <inheritdoc/>
     public static AccessQuota Read(Reader r)
     {
@@ -58,6 +64,9 @@ public sealed record AccessQuota : IStructure<AccessQuota>
                     break;
                 case 2:
                     m.Groups = r.U32("access_quota.groups");
+                    break;
+                case 3:
+                    m.TransactionalIds = r.U32("access_quota.transactional_ids");
                     break;
                 default:
                     r.Skip();
@@ -85,6 +94,10 @@ public sealed record AccessQuota : IStructure<AccessQuota>
         if (Groups != 0)
         {
             tags.Add(2, t => t.U32(Groups));
+        }
+        if (TransactionalIds != 0)
+        {
+            tags.Add(3, t => t.U32(TransactionalIds));
         }
         w.Tags(tags);
     }

@@ -28,11 +28,14 @@ class AccessOp:
     REVOKE: Removes the grant that matches exactly.
     ASSIGN: Assigns a role.
     UNASSIGN: Unassigns a role.
-    SET_QUOTA: Replaces the quota. To set the default quota, use the principal name
-        `default` (feature level 5).
+    SET_QUOTA: Replaces the quota, but keeps its transactional_ids if that field is 0,
+        so that older clients don't erase it. To set the default quota, use the principal
+        name `default` (feature level 5).
     SET_VERIFIER: Sets a user's password for one SCRAM mechanism. If an old password is
         still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a
         verifier with only `mechanism` set. Needs feature level 5.
+    SET_TRANSACTION_QUOTA: Sets only the quota's transactional_ids. 0 removes that
+        limit. Needs feature level 9.
     """
 
     CREATE = 0
@@ -47,6 +50,7 @@ class AccessOp:
     UNASSIGN = 9
     SET_QUOTA = 10
     SET_VERIFIER = 11
+    SET_TRANSACTION_QUOTA = 12
 
 
 class Resource:
@@ -186,7 +190,7 @@ class AccessChange(Structure):
     secret: For set_secret.
     keep_old_ms: For set_secret: how long the old password stays valid. At most one
         year.
-    quota: For set_quota.
+    quota: For set_quota and set_transaction_quota.
     verifier: For set_verifier.
     """
 
@@ -520,6 +524,9 @@ class AccessQuota(Structure):
         5.
     groups: Maximum number of groups that the principal can join or manage, across the
         cluster. Needs feature level 5.
+    transactional_ids: Maximum number of transactional IDs that the principal can have,
+        across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up.
+        Needs feature level 9.
     """
 
     __slots__ = (
@@ -529,6 +536,7 @@ class AccessQuota(Structure):
         "topics",
         "partitions",
         "groups",
+        "transactional_ids",
     )
 
     def __init__(
@@ -539,6 +547,7 @@ class AccessQuota(Structure):
         topics: int = 0,
         partitions: int = 0,
         groups: int = 0,
+        transactional_ids: int = 0,
     ) -> None:
         self.produce_bytes = produce_bytes
         self.fetch_bytes = fetch_bytes
@@ -546,6 +555,7 @@ class AccessQuota(Structure):
         self.topics = topics
         self.partitions = partitions
         self.groups = groups
+        self.transactional_ids = transactional_ids
 
     @classmethod
     def read(cls, r: Reader) -> AccessQuota:
@@ -553,6 +563,7 @@ class AccessQuota(Structure):
         topics: int = 0
         partitions: int = 0
         groups: int = 0
+        transactional_ids: int = 0
         for tag in r.tags("access_quota"):
             if tag == 0:
                 topics = r.one(_L0, "access_quota.topics")
@@ -560,6 +571,8 @@ class AccessQuota(Structure):
                 partitions = r.one(_L0, "access_quota.partitions")
             elif tag == 2:
                 groups = r.one(_L0, "access_quota.groups")
+            elif tag == 3:
+                transactional_ids = r.one(_L0, "access_quota.transactional_ids")
             else:
                 r.skip_value()
         return cls(
@@ -569,6 +582,7 @@ class AccessQuota(Structure):
             topics,
             partitions,
             groups,
+            transactional_ids,
         )
 
     def write(self, b: bytearray) -> None:
@@ -586,4 +600,8 @@ class AccessQuota(Structure):
             value = bytearray()
             value += _L0.pack(self.groups)
             tags.add(2, value)
+        if self.transactional_ids:
+            value = bytearray()
+            value += _L0.pack(self.transactional_ids)
+            tags.add(3, value)
         tags.end(b)

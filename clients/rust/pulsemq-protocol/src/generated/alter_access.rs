@@ -33,13 +33,16 @@ impl AccessOp {
     pub const ASSIGN: Self = Self(8);
     /// Unassigns a role.
     pub const UNASSIGN: Self = Self(9);
-    /// Replaces the quota. To set the default quota, use the principal name `default` (feature
-    /// level 5).
+    /// Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
+    /// clients don't erase it. To set the default quota, use the principal name `default`
+    /// (feature level 5).
     pub const SET_QUOTA: Self = Self(10);
     /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
     /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
     /// `mechanism` set. Needs feature level 5.
     pub const SET_VERIFIER: Self = Self(11);
+    /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
+    pub const SET_TRANSACTION_QUOTA: Self = Self(12);
 }
 
 /// The type of resource that a permission applies to. Unknown values are preserved.
@@ -177,7 +180,7 @@ pub struct AccessChange {
     pub secret: Option<AccessSecret>,
     /// For set_secret: how long the old password stays valid. At most one year.
     pub keep_old_ms: u64,
-    /// For set_quota.
+    /// For set_quota and set_transaction_quota.
     pub quota: Option<AccessQuota>,
     /// For set_verifier.
     pub verifier: Option<AccessVerifier>,
@@ -398,6 +401,9 @@ pub struct AccessQuota {
     /// Maximum number of groups that the principal can join or manage, across the cluster. Needs
     /// feature level 5.
     pub groups: u32,
+    /// Maximum number of transactional IDs that the principal can have, across the cluster. Each
+    /// of the 16 coordinators allows a sixteenth, rounded up. Needs feature level 9.
+    pub transactional_ids: u32,
 }
 
 impl Structure for AccessQuota {
@@ -413,6 +419,7 @@ impl Structure for AccessQuota {
                 0 => m.topics = r.u32("access_quota.topics")?,
                 1 => m.partitions = r.u32("access_quota.partitions")?,
                 2 => m.groups = r.u32("access_quota.groups")?,
+                3 => m.transactional_ids = r.u32("access_quota.transactional_ids")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -433,6 +440,9 @@ impl Structure for AccessQuota {
         }
         if self.groups != u32::default() {
             tags.add(2, |b| b.put_number(self.groups));
+        }
+        if self.transactional_ids != u32::default() {
+            tags.add(3, |b| b.put_number(self.transactional_ids));
         }
         b.put_tags(&tags);
     }

@@ -14,7 +14,7 @@ import io.pulsemq.wire.Writer;
  * @param role For assign and unassign, as role:NAME.
  * @param secret For set_secret.
  * @param keepOldMs For set_secret: how long the old password stays valid. At most one year.
- * @param quota For set_quota.
+ * @param quota For set_quota and set_transaction_quota.
  * @param verifier For set_verifier.
  */
 public record AccessChange(

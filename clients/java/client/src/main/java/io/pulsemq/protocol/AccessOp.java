@@ -44,7 +44,8 @@ public final class AccessOp {
   public static final int UNASSIGN = 9;
 
   /**
-   * Replaces the quota. To set the default quota, use the principal name `default` (feature
+   * Replaces the quota, but keeps its transactional_ids if that field is 0, so that older
+   * clients don't erase it. To set the default quota, use the principal name `default` (feature
    * level 5).
    */
   public static final int SET_QUOTA = 10;
@@ -55,4 +56,7 @@ public final class AccessOp {
    * set. Needs feature level 5.
    */
   public static final int SET_VERIFIER = 11;
+
+  /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
+  public static final int SET_TRANSACTION_QUOTA = 12;
 }

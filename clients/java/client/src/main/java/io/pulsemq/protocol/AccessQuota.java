@@ -19,6 +19,9 @@ import io.pulsemq.wire.Writer;
  *     5.
  * @param groups Maximum number of groups that the principal can join or manage, across the
  *     cluster. Needs feature level 5.
+ * @param transactionalIds Maximum number of transactional IDs that the principal can have,
+ *     across the cluster. Each of the 16 coordinators allows a sixteenth, rounded up. Needs
+ *     feature level 9.
  */
 public record AccessQuota(
     long produceBytes,
@@ -26,13 +29,14 @@ public record AccessQuota(
     long connections,
     long topics,
     long partitions,
-    long groups) {
+    long groups,
+    long transactionalIds) {
   /** Omits the tagged fields. */
   public AccessQuota(
       long produceBytes,
       long fetchBytes,
       long connections) {
-    this(produceBytes, fetchBytes, connections, 0, 0, 0);
+    this(produceBytes, fetchBytes, connections, 0, 0, 0, 0);
   }
 
   /** Omits the tagged fields after {@code topics}. */
@@ -41,7 +45,7 @@ public record AccessQuota(
       long fetchBytes,
       long connections,
       long topics) {
-    this(produceBytes, fetchBytes, connections, topics, 0, 0);
+    this(produceBytes, fetchBytes, connections, topics, 0, 0, 0);
   }
 
   /** Omits the tagged fields after {@code partitions}. */
@@ -51,22 +55,38 @@ public record AccessQuota(
       long connections,
       long topics,
       long partitions) {
-    this(produceBytes, fetchBytes, connections, topics, partitions, 0);
+    this(produceBytes, fetchBytes, connections, topics, partitions, 0, 0);
+  }
+
+  /** Omits the tagged fields after {@code groups}. */
+  public AccessQuota(
+      long produceBytes,
+      long fetchBytes,
+      long connections,
+      long topics,
+      long partitions,
+      long groups) {
+    this(produceBytes, fetchBytes, connections, topics, partitions, groups, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessQuota withTopics(long topics) {
-    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups, transactionalIds);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessQuota withPartitions(long partitions) {
-    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups, transactionalIds);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessQuota withGroups(long groups) {
-    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups, transactionalIds);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessQuota withTransactionalIds(long transactionalIds) {
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups, transactionalIds);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -77,15 +97,17 @@ public record AccessQuota(
     long topics = 0;
     long partitions = 0;
     long groups = 0;
+    long transactionalIds = 0;
     for (Reader.TaggedFields tags = r.tags("access_quota"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> topics = r.u32("access_quota.topics");
         case 1 -> partitions = r.u32("access_quota.partitions");
         case 2 -> groups = r.u32("access_quota.groups");
+        case 3 -> transactionalIds = r.u32("access_quota.transactional_ids");
         default -> tags.skip();
       }
     }
-    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups, transactionalIds);
   }
 
   /** Writes the structure. */
@@ -102,6 +124,9 @@ public record AccessQuota(
     }
     if (groups != 0) {
       tags.add(2, t -> t.u32(groups));
+    }
+    if (transactionalIds != 0) {
+      tags.add(3, t -> t.u32(transactionalIds));
     }
     w.tags(tags);
   }
