@@ -94,6 +94,14 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
 
+# The values of memory.limit to test, in MiB.
+LIMITS ?= 256 1024
+
+.PHONY: memory-limit
+memory-limit: ## Overload each use of a broker's memory tenfold, under a watchdog: make memory-limit LIMITS=256 ONLY=together
+	@cd "$(ROOT)" && $(AS_BUILT) MEMORY_LIMITS="$(LIMITS)" \
+		go test -count=1 -v -timeout 3h -run 'TestMemoryLimit//$(ONLY)' ./tools/abuse/memory
+
 # Where SeaweedFS and rclone are kept between runs.
 SEAWEEDFS ?= $(ROOT)/bin/seaweedfs
 

@@ -1,0 +1,147 @@
+package memory
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/bench/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// client is a connection to each port. It never retries.
+type client struct {
+	*link.Link
+	kafka net.Conn
+}
+
+func (s *scenario) dial() (*client, error) {
+	l, err := link.Dial(s.ctx, s.Clients, core.Version)
+	if err != nil {
+		return nil, err
+	}
+	s.t.Cleanup(func() { l.Close() })
+	return &client{Link: l}, nil
+}
+
+// attempt calls try n times from several clients, and counts the outcomes. It stops at an error that a
+// client would not retry.
+func (s *scenario) attempt(n, clients int, try func(c *client, i int) error) (accepted, rejected int, _ error) {
+	var next, failed atomic.Int64
+	var running sync.WaitGroup
+	errs := make([]error, clients)
+	for k := range errs {
+		running.Go(func() {
+			c, err := s.dial()
+			for i := int(next.Add(1)) - 1; i < n && err == nil; i = int(next.Add(1)) - 1 {
+				if err = try(c, i); errors.Is(err, proto.CodeOverloaded) || errors.Is(err, kerr.NotEnoughReplicas) ||
+					errors.Is(err, kerr.CoordinatorLoadInProgress) {
+					failed.Add(1)
+					err = nil
+				}
+			}
+			errs[k] = err
+		})
+	}
+	running.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return 0, 0, err
+		}
+	}
+	return n - int(failed.Load()), int(failed.Load()), nil
+}
+
+// ask sends a Kafka request of a version without tagged fields, and returns its response.
+func ask[Response kmsg.Response](s *scenario, c *client, request kmsg.Request) (_ Response, err error) {
+	response := request.ResponseKind().(Response)
+	if c.kafka == nil {
+		if c.kafka, err = net.Dial("tcp", s.Kafka); err != nil {
+			return response, err
+		}
+		s.t.Cleanup(func() { c.kafka.Close() })
+	}
+	_ = c.kafka.SetDeadline(time.Now().Add(processtest.Patience))
+	if _, err := c.kafka.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)); err != nil {
+		return response, err
+	}
+	var head [8]byte
+	if _, err := io.ReadFull(c.kafka, head[:]); err != nil {
+		return response, err
+	}
+	body := make([]byte, binary.BigEndian.Uint32(head[:])-4)
+	if _, err := io.ReadFull(c.kafka, body); err != nil {
+		return response, err
+	}
+	return response, response.ReadFrom(body)
+}
+
+// findCoordinator makes the broker create the topic for groups (0) or transactions (1).
+func (s *scenario) findCoordinator(kind int8) error {
+	c := new(client)
+	for began := time.Now(); time.Since(began) < processtest.Patience; time.Sleep(50 * time.Millisecond) {
+		r, err := ask[*kmsg.FindCoordinatorResponse](s, c, &kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: "any", CoordinatorType: kind})
+		if err != nil || r.ErrorCode != kerr.CoordinatorNotAvailable.Code {
+			return errors.Join(err, kerr.ErrorForCode(r.ErrorCode))
+		}
+	}
+	return errors.New("there is no coordinator")
+}
+
+// produceToAll sends a batch to a topic's first partitions on the Kafka port. The transaction may be nil.
+func (s *scenario) produceToAll(c *client, transaction *string, topic string, partitions int, batch []byte) error {
+	to := kmsg.ProduceRequestTopic{Topic: topic}
+	for p := range int32(partitions) {
+		to.Partitions = append(to.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	}
+	r, err := ask[*kmsg.ProduceResponse](s, c, &kmsg.ProduceRequest{Version: 7, TransactionID: transaction, Acks: -1,
+		TimeoutMillis: 100_000, Topics: []kmsg.ProduceRequestTopic{to}})
+	for i := 0; err == nil && i < partitions; i++ {
+		err = kerr.ErrorForCode(r.Topics[0].Partitions[i].ErrorCode)
+	}
+	return err
+}
+
+// batchOf builds a batch of n records. If attributes is set, their headers are the broker's attributes.
+func batchOf(n int, attributes bool, record func(i int) proto.Record) proto.Batch {
+	var b proto.BatchBuilder
+	if b.Reset(proto.CodecNone); attributes {
+		b.UseAttributes()
+	}
+	now := time.Now().UnixMilli()
+	for i := range n {
+		r := record(i)
+		if r.Timestamp = now; b.Append(&r) != nil {
+			panic(fmt.Sprint("cannot append record ", i))
+		}
+	}
+	batch, err := b.Build()
+	if err != nil {
+		panic(err)
+	}
+	return batch
+}
+
+func tiny(int) proto.Record { return proto.Record{Value: []byte("x")} }
+
+// batchFrom builds a producer's first batch.
+func batchFrom(producer int64, epoch int16, transactional bool) proto.Batch {
+	batch := batchOf(1, false, tiny)
+	if transactional {
+		const attributesLow, transactionalBit, checksumAt, checksummedFrom = 22, 0x10, 17, 21
+		batch[attributesLow] |= transactionalBit
+		binary.BigEndian.PutUint32(batch[checksumAt:], proto.CRC(batch[checksummedFrom:]))
+	}
+	batch.SetProducer(producer, epoch, 0)
+	return batch
+}

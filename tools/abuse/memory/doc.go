@@ -1,0 +1,7 @@
+// Package memory checks that a real broker stays within memory.limit. Its test asks for ten times as much
+// of each kind of state as fits, first alone and then all together, and restarts the broker after a crash.
+// A watchdog kills the broker at 110% of the limit.
+//
+// The test takes many minutes, so it runs only if MEMORY_LIMITS lists limits in MiB, as make memory-limit
+// does. MEMORY_FACTOR replaces the factor of ten.
+package memory

@@ -1,0 +1,139 @@
+package memory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+func TestMemoryLimit(t *testing.T) {
+	limits := strings.Fields(os.Getenv("MEMORY_LIMITS"))
+	if len(limits) == 0 {
+		t.Skip("make memory-limit runs this test")
+	}
+	for _, limit := range limits {
+		for _, l := range loads {
+			t.Run(limit+"MiB/"+l.name, func(t *testing.T) { newScenario(t, limit, l).run([]load{l}) })
+		}
+		// Batches fill the arenas a second time once the state is at its largest.
+		t.Run(limit+"MiB/together", func(t *testing.T) { newScenario(t, limit, loads...).run(loads, traffic) })
+	}
+}
+
+// scenario is one broker with the topics that some loads need.
+type scenario struct {
+	*processtest.Node
+	t      *testing.T
+	ctx    context.Context
+	limit  int
+	factor int
+	plan   *core.MemoryPlan
+	topics map[string]pulsemq.TopicID
+}
+
+func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
+	config, errs := core.ParseConfig([]core.Setting{{Key: "memory.limit", Value: limitMiB + "MiB"}},
+		core.Machine{CPUs: 2, MemoryBytes: core.GiB})
+	factor, err := strconv.Atoi(cmp.Or(os.Getenv("MEMORY_FACTOR"), "10"))
+	if errs != nil || err != nil {
+		t.Fatal(errs, err)
+	}
+	s := &scenario{t: t, ctx: t.Context(), limit: int(config.Memory.Limit), factor: factor,
+		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
+	s.Node = processtest.Start(t, "memory.limit="+limitMiB+"MiB", "kafka.port=0", "storage.compaction-interval=1s",
+		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
+	admin := s.Connect().Admin()
+	for _, l := range loads {
+		if l.partitions > 0 {
+			topic, err := admin.CreateTopic(s.ctx, pulsemq.TopicSpec{Name: l.name, Partitions: l.partitions, Config: l.config})
+			processtest.Must(t, err)
+			s.topics[l.name] = topic.ID
+		}
+	}
+	return s
+}
+
+// times returns how many items of a size make the factor times some memory.
+func (s *scenario) times(memory, itemBytes int) int { return s.factor * memory / itemBytes }
+
+// run runs each list of loads concurrently, and then crashes and restarts the broker.
+func (s *scenario) run(phases ...[]load) {
+	peak := s.watch()
+	for _, phase := range phases {
+		var running sync.WaitGroup
+		for _, l := range phase {
+			running.Go(func() {
+				began := time.Now()
+				accepted, rejected, err := l.run(s, l.name)
+				s.t.Logf("%s: %d accepted, %d rejected, in %v", l.name, accepted, rejected, time.Since(began).Round(time.Second))
+				if err != nil || l.fills && rejected == 0 {
+					s.t.Errorf("%s: want some to be rejected, but only with a retriable error: %v", l.name, err)
+				}
+			})
+		}
+		running.Wait()
+	}
+	if s.Alive() == nil {
+		s.t.Logf("%.0f MiB of state, %.0f MiB of arenas", s.Sum("pulsemq_state_memory_bytes")/(1<<20),
+			s.Sum("pulsemq_arena_touched_bytes")/(1<<20))
+		if phases[0][0].fills {
+			processtest.Eventually(s.t, func() bool { return strings.Contains(s.Ctl.Try("health -o json").Output, "MemoryFull") })
+		}
+	}
+	s.report("under load", peak())
+
+	s.Crash()
+	s.Start()
+	peak = s.watch()
+	time.Sleep(3 * time.Second) // the first counts and metrics take memory too
+	s.report("after a restart", peak())
+	s.Crash() // a clean shutdown would write every partition's segment
+}
+
+func (s *scenario) report(when string, peak int) {
+	s.t.Logf("peak %s: %d MiB, %d%% of the limit", when, peak>>20, 100*peak/s.limit)
+	if peak > s.limit/10*11 {
+		s.t.Fatalf("the peak exceeds 110%% of the limit")
+	}
+	processtest.Must(s.t, s.Alive())
+}
+
+var peakPattern = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
+
+// watch starts the watchdog. The function that it returns stops it, and returns the most memory that was
+// resident since the process started.
+func (s *scenario) watch() (stop func() int) {
+	pid, stopped, peak := s.PID(), make(chan struct{}), make(chan int)
+	go func() {
+		most := 0
+		for last := false; !last; {
+			select {
+			case <-stopped:
+				last = true
+			case <-time.After(50 * time.Millisecond):
+			}
+			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+			if match := peakPattern.FindSubmatch(status); match != nil {
+				kib, _ := strconv.Atoi(string(match[1]))
+				most = kib << 10
+			}
+			if most > s.limit/10*11 {
+				_ = s.Kill()
+				break
+			}
+		}
+		peak <- most
+	}()
+	return func() int { close(stopped); return <-peak }
+}

@@ -1,0 +1,268 @@
+package memory
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// load makes one use of memory grow. It has a topic with its name, unless partitions is 0. The sizes that
+// the loads pass to scenario.times are the measured heap for one item.
+type load struct {
+	name       string
+	run        func(s *scenario, topic string) (accepted, rejected int, err error)
+	fills      bool // it exhausts the memory for state
+	partitions uint32
+	config     map[string]string
+}
+
+// wide is the number of partitions that a producer, transaction or group uses.
+const wide = 200
+
+var loads = append([]load{
+	{"partitions", (*scenario).partitions, true, 0, nil},
+	{"producers", (*scenario).producers, true, wide, nil},
+	{"finished-transactions", (*scenario).finishedTransactions, true, wide, nil},
+	{"open-transactions", (*scenario).openTransactions, true, wide, nil},
+	{"transactional-ids", (*scenario).transactionalIDs, true, 0, nil},
+	{"groups", (*scenario).groups, true, 4, nil},
+	{"offsets", (*scenario).offsets, true, wide, nil},
+	{"message-ids", (*scenario).messageIDs, true, 16, map[string]string{"dedup.window.ms": "1h"}},
+	{"windows", (*scenario).windows, true, queuePartitions, map[string]string{"queue.window.max": strconv.Itoa(jobs)}},
+	{"compaction", (*scenario).compaction, false, 1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16MiB"}},
+	{"small-requests", (*scenario).smallRequests, false, 1, nil},
+}, traffic...)
+
+// traffic fills the arenas, the memory for tiered storage, and the budget for unread responses.
+var traffic = []load{
+	{"batches", (*scenario).batches, false, 2, map[string]string{"segment.bytes": "16MiB", "retention.bytes": "256MiB"}},
+	{"tiering", (*scenario).batches, false, 2, map[string]string{"segment.bytes": "16MiB", "retention.bytes": "256MiB",
+		"remote.storage.enable": "true", "local.retention.bytes": "16MiB"}},
+}
+
+// partitions creates topics of 1,000 partitions, and writes to the first two. More would take too much disk.
+func (s *scenario) partitions(string) (int, int, error) {
+	const each = 1000
+	return s.attempt(s.times(s.plan.State, each*3300), 2, func(c *client, i int) error {
+		name := fmt.Sprint("wide-", i)
+		err := c.Call(s.ctx, &proto.CreateTopicRequest{Name: name, Partitions: each, TimeoutMs: 100_000}, new(proto.CreateTopicResponse))
+		if err == nil && i < 2 {
+			err = s.produceToAll(c, nil, name, each, batchOf(1, false, tiny))
+		}
+		return err
+	})
+}
+
+func (s *scenario) producers(topic string) (int, int, error) {
+	return s.attempt(s.times(s.plan.State, wide*330), 32, func(c *client, i int) error {
+		return s.produceToAll(c, nil, topic, wide, batchFrom(int64(1_000_000+i), 0, false))
+	})
+}
+
+func (s *scenario) finishedTransactions(topic string) (int, int, error) {
+	return s.transactions(topic, s.times(s.plan.State, wide*330), wide, true)
+}
+
+func (s *scenario) openTransactions(topic string) (int, int, error) {
+	return s.transactions(topic, s.times(s.plan.State, wide*1500), wide, false)
+}
+
+func (s *scenario) transactionalIDs(prefix string) (int, int, error) {
+	return s.transactions(prefix, s.times(s.plan.TransactionalIDs, 1200), 0, false)
+}
+
+// transactions writes to some partitions under a new transactional ID each time. If end is set, it commits
+// three quarters of the transactions whose writes succeed, and aborts the others.
+func (s *scenario) transactions(topic string, n, partitions int, end bool) (int, int, error) {
+	if err := s.findCoordinator(1); err != nil {
+		return 0, 0, err
+	}
+	all := make([]int32, partitions)
+	for p := range all {
+		all[p] = int32(p)
+	}
+	return s.attempt(n, 16, func(c *client, i int) error {
+		id := fmt.Sprint(topic, "-", i)
+		p, err := ask[*kmsg.InitProducerIDResponse](s, c,
+			&kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &id, TransactionTimeoutMillis: 3_600_000})
+		if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); err != nil || partitions == 0 {
+			return err
+		}
+		added, err := ask[*kmsg.AddPartitionsToTxnResponse](s, c, &kmsg.AddPartitionsToTxnRequest{Version: 2, TransactionalID: id,
+			ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: all}}})
+		if err == nil {
+			err = kerr.ErrorForCode(added.Topics[0].Partitions[0].ErrorCode)
+		}
+		if err != nil {
+			return err
+		}
+		written := s.produceToAll(c, &id, topic, partitions, batchFrom(p.ProducerID, p.ProducerEpoch, true))
+		if !end {
+			return written
+		}
+		ended, err := ask[*kmsg.EndTxnResponse](s, c, &kmsg.EndTxnRequest{Version: 2, TransactionalID: id,
+			ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: written == nil && i%4 > 0})
+		return cmp.Or(err, kerr.ErrorForCode(ended.ErrorCode), written)
+	})
+}
+
+func (s *scenario) join(c *client, group string, kind proto.GroupKind, topic string) (epoch int64, err error) {
+	var r proto.JoinGroupResponse
+	err = c.Call(s.ctx, &proto.JoinGroupRequest{Group: group, Kind: kind, MemberID: "m", Topics: []string{topic},
+		SessionTimeoutMs: 1_800_000, RebalanceTimeoutMs: 1_800_000}, &r)
+	return r.MemberEpoch, err
+}
+
+func (s *scenario) groups(topic string) (int, int, error) {
+	if err := s.findCoordinator(0); err != nil {
+		return 0, 0, err
+	}
+	return s.attempt(s.times(s.plan.State, 3000), 64, func(c *client, i int) error {
+		_, err := s.join(c, fmt.Sprint("group-", i), proto.GroupKindStream, topic)
+		return err
+	})
+}
+
+func (s *scenario) offsets(topic string) (int, int, error) {
+	if err := s.findCoordinator(0); err != nil {
+		return 0, 0, err
+	}
+	in := kmsg.OffsetCommitRequestTopic{Topic: topic}
+	for p := range int32(wide) {
+		in.Partitions = append(in.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, LeaderEpoch: -1})
+	}
+	return s.attempt(s.times(s.plan.State, wide*400), 8, func(c *client, i int) error {
+		r, err := ask[*kmsg.OffsetCommitResponse](s, c, &kmsg.OffsetCommitRequest{Version: 7, Group: fmt.Sprint("reader-", i),
+			Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{in}})
+		for p := 0; err == nil && p < wide; p++ {
+			err = kerr.ErrorForCode(r.Topics[0].Partitions[p].ErrorCode)
+		}
+		return err
+	})
+}
+
+// produce sends a batch on the client port. A new connection's window allows one of 16 KiB.
+func (s *scenario) produce(c *client, topic string, partition int, batch proto.Batch) error {
+	return c.Call(s.ctx, &proto.ProduceRequest{TopicID: s.topics[topic], Partition: uint32(partition), LeaderEpoch: -1,
+		Acks: proto.AcksDurable, TimeoutMs: 100_000, Batch: batch}, new(proto.ProduceResponse))
+}
+
+func (s *scenario) messageIDs(topic string) (int, int, error) {
+	const each = 400
+	return s.attempt(s.times(s.plan.State, each*80), 16, func(c *client, i int) error {
+		return s.produce(c, topic, i%16, batchOf(each, true, func(k int) proto.Record {
+			a := proto.Attributes{ID: strconv.AppendInt(nil, int64(i*each+k), 36)}
+			return proto.Record{Headers: a.AppendHeaders(nil, nil)}
+		}))
+	})
+}
+
+const (
+	// jobs is the length of each partition of the queue, and the most that a window can have in flight.
+	jobs = 100_000
+	// queuePartitions is enough that memory runs out before the space in the partitions' state files.
+	queuePartitions = 8
+)
+
+// windows starts queue groups that lease all jobs of a partition and finish none. A group that does not get
+// them all counts as rejected.
+func (s *scenario) windows(topic string) (int, int, error) {
+	_, _, err := s.attempt(jobs/1000, 1, func(c *client, _ int) error {
+		return s.produceToAll(c, nil, topic, queuePartitions, batchOf(1000, false, tiny))
+	})
+	if err = cmp.Or(err, s.findCoordinator(0)); err != nil {
+		return 0, 0, err
+	}
+	groups := s.times(s.plan.State, jobs*55)
+	return s.attempt(groups, groups, func(c *client, i int) error {
+		group := fmt.Sprint("workers-", i)
+		epoch, err := s.join(c, group, proto.GroupKindQueue, topic)
+		if err != nil {
+			return err
+		}
+		c.Append(c.NextID(), &proto.LeaseRequest{Group: group, MemberID: "m", CreditRecords: jobs, AckTimeoutMs: 3_600_000,
+			Add: []proto.LeasePartition{{TopicID: s.topics[topic], Partition: uint32(i % queuePartitions),
+				LeaderEpoch: -1, OwnerEpoch: epoch}}})
+		leased := 0
+		for err = c.Flush(); err == nil && leased < jobs; {
+			f, ok, next := c.Next()
+			var push proto.LeasedPush
+			if err = next; !ok && err == nil {
+				err = cmp.Or(c.SetReadDeadline(time.Now().Add(5*time.Second)), c.Fill())
+			} else if f.Command == proto.CommandLeased && push.Decode(f.Payload) == nil {
+				for _, r := range push.Leases {
+					leased += int(r.NextOffset - r.BaseOffset)
+				}
+			}
+		}
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return cmp.Or(c.SetReadDeadline(time.Time{}), error(proto.CodeOverloaded))
+		}
+		return err
+	})
+}
+
+// compaction writes distinct keys, and waits for a pass.
+func (s *scenario) compaction(topic string) (accepted, rejected int, err error) {
+	const each = 20_000
+	padding := make([]byte, 32) // so that a few segments end
+	accepted, rejected, err = s.attempt(s.times(s.plan.Compaction.Max, each*48), 2, func(c *client, i int) error {
+		return s.produceToAll(c, nil, topic, 1, batchOf(each, false, func(k int) proto.Record {
+			return proto.Record{Key: strconv.AppendInt(nil, int64(i*each+k), 36), Value: padding}
+		}))
+	})
+	for passes := 0.0; err == nil && passes == 0; time.Sleep(time.Second) {
+		passes, err = s.Metric("pulsemq_compactions_total")
+	}
+	return accepted, rejected, err
+}
+
+// smallRequests leaves 32 fetches waiting on each of many connections.
+func (s *scenario) smallRequests(topic string) (int, int, error) {
+	const each = 32
+	return s.attempt(min(s.times(s.plan.SmallRequests.Max, each*512), s.plan.Connections/2), 8, func(*client, int) error {
+		c, err := s.dial()
+		if err != nil {
+			return err
+		}
+		for range each {
+			c.Append(c.NextID(), &proto.FetchRequest{TopicID: s.topics[topic], LeaderEpoch: -1, LastEpoch: -1,
+				MinBytes: 1, MaxWaitMs: 60_000})
+		}
+		return c.Flush()
+	})
+}
+
+// batches produces large batches, while other connections fetch from the start and never read a response.
+func (s *scenario) batches(topic string) (int, int, error) {
+	value := bytes.Repeat([]byte("x"), 450_000)
+	batch := batchOf(1, false, func(int) proto.Record { return proto.Record{Value: value} })
+	const partitions = 2
+	n := s.times(int(s.plan.Ingest), partitions*len(batch))
+	return s.attempt(n, 64, func(c *client, i int) error {
+		if i%max(1, n/100) == 0 {
+			reader, err := s.dial()
+			if err != nil {
+				return err
+			}
+			for k := range 16 {
+				reader.Append(reader.NextID(), &proto.FetchRequest{TopicID: s.topics[topic], LeaderEpoch: -1, LastEpoch: -1,
+					Offset: int64(max(0, i-32*k)), MaxBytes: 1 << 20, MinBytes: 1, MaxWaitMs: 1000})
+			}
+			if err := reader.Flush(); err != nil {
+				return err
+			}
+		}
+		return s.produceToAll(c, nil, topic, partitions, batch)
+	})
+}
