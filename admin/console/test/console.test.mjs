@@ -549,7 +549,10 @@ test("a tiered topic is flushed and verified, and a missing object is reported",
   rmSync(`${broker.data}/remote/${keys.find((key) => key.includes("/data/"))}`);
   await press("Verify objects");
   await press("Verify");
-  await page.getByRole("dialog").getByText("has 1 missing or corrupt object in the bucket").waitFor();
+  await page
+    .getByRole("dialog")
+    .getByText("has 1 missing or corrupt object in the bucket")
+    .waitFor();
   await press("Close");
   await go("nodes");
   await page.getByRole("row", { name: /^events missing objects/ }).waitFor();
