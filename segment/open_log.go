@@ -55,6 +55,11 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 		return nil, fmt.Errorf("%s: cannot quarantine its files: %w", id, err)
 	}
 	s.log.Error("quarantined the files of a log that cannot be opened", "log", id.String(), "to", to)
+	return s.openAgain(id, o, owner)
+}
+
+// openAgain is OpenLog for a log that has already failed to open.
+func (s *Store) openAgain(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
 	s.replay.Partitions[id.Partition].OpenFailed = false
 	s.failedToOpen = slices.DeleteFunc(s.failedToOpen,
 		func(other *LogIdentity) bool { return *other == id })

@@ -139,6 +139,7 @@ func (r *recovery) finishReplica() error {
 	}
 	l.replica.suspect = l.replica.suspect || s.replay.suspectAll
 	l.replica.setAside = c.Flags&format.CheckpointSetAside != 0
+	s.applySuspectMarker(l)
 	if len(held) == 0 || l.chunks.len() > 0 {
 		s.logs.checkpointFirst(l, nil)
 		return nil

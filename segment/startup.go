@@ -18,6 +18,7 @@ type startup struct {
 	scanners    scannerPool                             // for logs that are opened concurrently
 
 	suspectAll bool
+	marked     map[core.PartitionID]bool // replicas that have a suspect marker
 }
 
 // scannerPool reuses scanners and their buffers during startup. It is safe for concurrent use.
