@@ -53,3 +53,41 @@ func TestFailedSyncIsNotTrustedAfterARestart(t *testing.T) {
 		})
 	}
 }
+
+// An fsync fails while acknowledged entries are copied from the journal to a segment, and the process
+// is killed before it sees the error. The next process finds the entries in the segment's cached
+// pages. They must survive a power failure after the journal has dropped them.
+func TestFailedSyncOfJournaledEntriesIsNotTrustedAfterAKill(t *testing.T) {
+	for skip := range 4 {
+		r := newFixture(t, nil)
+		owners := r.serve(16, 17)
+		o := owners[0]
+		failed := r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: fixtureIdentity(16).dir() + "/*.log*", Skip: skip})
+		r.until("the failed fsync", func() bool {
+			if failed.Hits() == 0 {
+				_ = o.tryAppend(2, 3000, core.DurabilitySync) // rejected while the journal is full
+			}
+			return failed.Hits() > 0
+		})
+		acked := o.log.DurableOffset()
+		r.kill(0)
+		r.open(16)
+		driver := r.open(17)
+		r.store.Start()
+		r.recycleAll(driver)
+		r.crash(1, dropAll)
+		o = r.open(16)
+		if end := o.log.EndOffset(); acked == 0 || end < acked {
+			t.Fatalf("fsync %d failed: the log ends at %d, and %d records were acknowledged", skip, end, acked)
+		}
+		r.store.Start()
+		for at := core.Offset(0); at < acked; at += 2 {
+			if _, err := o.read(at, at+2, 1); err != nil {
+				t.Fatalf("fsync %d failed: read offset %d: %v", skip, at, err)
+			}
+		}
+		if n := r.store.stats.Corruptions; n > 0 {
+			t.Errorf("fsync %d failed: recovery found %d corruptions, want none", skip, n)
+		}
+	}
+}
