@@ -104,3 +104,29 @@ func TestMetaFileCopyNeedsNoFreeSpace(t *testing.T) {
 		t.Error("a copy of another time stays beside the file")
 	}
 }
+
+// On a full disk, startup uses the copy of a corrupt file. It doesn't if the file is only unreadable,
+// because a later startup could then go back to that file.
+func TestCorruptMetaFileNeedsNoFreeSpace(t *testing.T) {
+	r := newFixture(t, nil)
+	r.serve(16)[0].append(1, 10)
+	r.settle()
+	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
+		for _, corrupt := range []bool{true, false} {
+			c := *r
+			c.ops, c.fs = nil, r.fs.Kill(0)
+			if corrupt {
+				c.patch(name, 50, []byte("damage"))
+			} else {
+				c.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: name, Count: -1})
+			}
+			full := c.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: name + "*", Count: -1, Err: core.ErrDiskFull})
+			if err := c.tryStart(); (err == nil) != corrupt || full.Hits() == 0 {
+				t.Fatalf("%s, corrupt %t: startup returned %v after %d failed writes", name, corrupt, err, full.Hits())
+			}
+			if corrupt && c.open(16).log.EndOffset() != 1 {
+				t.Errorf("%s: the record is lost", name)
+			}
+		}
+	}
+}

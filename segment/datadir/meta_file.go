@@ -55,7 +55,10 @@ func (d *Dir) repairMeta() error {
 		if bad != nil {
 			d.log.Error("a file in meta/ was corrupt; restoring it from its copy", "file",
 				name, "error", bad)
-			if err := d.PutFile(name, b); err != nil {
+			err := d.PutFile(name, b)
+			if errors.Is(err, core.ErrDiskFull) && d.staysCorrupt(name) {
+				d.log.Warn(msgMetaDiskFull, "file", name)
+			} else if err != nil {
 				return err
 			}
 		}
@@ -70,9 +73,17 @@ func (d *Dir) repairMeta() error {
 			if format.CheckMetaFile(copied) == nil || !errors.Is(err, core.ErrDiskFull) {
 				return err
 			}
-			d.log.Warn("cannot write a file in meta/ because the disk is full; will retry at the next startup",
-				"file", name+format.CopySuffix)
+			d.log.Warn(msgMetaDiskFull, "file", name+format.CopySuffix)
 		}
 	}
 	return nil
+}
+
+const msgMetaDiskFull = "cannot write a file in meta/ because the disk is full; will retry at the next startup"
+
+// staysCorrupt reports whether a file of meta/ can be read and is corrupt, so that later startups
+// also use its copy. A file that can't be read may turn out to be intact and older than its copy.
+func (d *Dir) staysCorrupt(name string) bool {
+	b, err := format.ReadFile(d.fs, name, format.MetaFileBytesMax)
+	return err == nil && format.CheckMetaFile(b) != nil
 }
