@@ -118,7 +118,8 @@ func (s *replicas) Diverged(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	if s.bySlot[slot].log.SetAside() {
 		s.machine.Ports.Log.Error("a replica has acknowledged messages that its leader lacks; it stops replicating so that they are kept",
-			"topic", p.Topic.Name, "partition", int(p.Number))
+			"topic", p.Topic.Name, "partition", int(p.Number), "partition_id", uint64(p.ID),
+			"offset", int64(s.bySlot[slot].log.DivergedAt()))
 		return
 	}
 	s.machine.Ports.Log.Error("this replica has messages that its leader has discarded, so it will be replaced by a copy from the leader",

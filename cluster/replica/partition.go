@@ -43,6 +43,8 @@ type partition struct {
 	// log contradicts entries that the replica has committed and fsynced. It is the last epoch in
 	// which that happened. See replaceDiverged.
 	setAsideIn core.Term
+	// divergedAt is the offset at which the leader's log was last found to contradict this one.
+	divergedAt core.Offset
 
 	// awaitedIndex is the index that was waiting to become durable at the last periodic check.
 	// stalledChecks counts the checks for which it has been waiting.

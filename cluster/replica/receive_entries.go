@@ -67,6 +67,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Prev: previous, At: Position{h.Term, h.Index}}
 	if p.diverges(&entry) && p.acceptsLeader(e.Epoch, c.Node) {
 		if e.Epoch == p.Promise.Epoch {
+			p.divergedAt = h.BaseOffset
 			r.replaceDiverged(s, p, c)
 		}
 		r.sendResponse(c, &response{partition: p.id, epoch: e.Epoch, flags: responseRetry})

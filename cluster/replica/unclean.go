@@ -71,3 +71,6 @@ func (p *partition) awaitsCopy() bool {
 
 // SetAside reports whether the replica has stopped following to protect committed entries.
 func (l *Replicated) SetAside() bool { return l.partition().setAsideIn != 0 }
+
+// DivergedAt returns the first offset that the leader lacks. It is valid during Owner.Diverged.
+func (l *Replicated) DivergedAt() core.Offset { return l.partition().divergedAt }

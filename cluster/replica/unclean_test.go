@@ -53,7 +53,11 @@ func diverge(t *testing.T, level core.Durability) (s *stored, returned, leader *
 func TestDivergedSyncReplicaIsSetAside(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilitySync)
 	last, end := returned.Last(), returned.log.EndOffset()
+	returned.partition().divergedAt = -1
 	s.until("the contradiction", returned.SetAside)
+	if got, want := returned.DivergedAt(), leader.log.EndOffset(); got != want {
+		t.Errorf("the logs diverge at offset %d, want %d", got, want)
+	}
 	s.pass(10e9)
 	if !returned.SetAside() || leader.InSync(1) || returned.Last() != last ||
 		returned.log.EndOffset() != end || end == 0 {

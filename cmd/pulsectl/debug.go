@@ -21,13 +21,13 @@ func newDebug(s *session) *cobra.Command {
 		Use:   "debug",
 		Short: "Inspect a data directory offline",
 		Long: `Reads the files of a local data directory without a broker. These commands never change a
-file or print message payloads.`,
+file, and only export prints message payloads.`,
 		Args: noArgument,
 		RunE: func(*cobra.Command, []string) error {
 			return usagef("missing subcommand, such as debug verify")
 		},
 	}
-	cmd.AddCommand(newDebugDump(s), newDebugVerify(s))
+	cmd.AddCommand(newDebugDump(s), newDebugExport(s), newDebugVerify(s))
 	return cmd
 }
 

@@ -46,6 +46,11 @@ func appendRecord(b []byte, r *pulsemq.Record) []byte {
 	b = strconv.AppendUint(append(b, `,"partition":`...), uint64(r.Partition), 10)
 	b = strconv.AppendInt(append(b, `,"offset":`...), r.Offset, 10)
 	b = strconv.AppendInt(append(b, `,"epoch":`...), int64(r.LeaderEpoch), 10)
+	return appendContent(b, r)
+}
+
+// appendContent appends the fields that don't depend on where the record is stored.
+func appendContent(b []byte, r *pulsemq.Record) []byte {
 	b = strconv.AppendInt(append(b, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
 	b = appendJSONBytes(append(b, ','), "key", r.Key)
 	b = appendJSONBytes(append(b, ','), "value", r.Value)

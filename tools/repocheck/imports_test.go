@@ -47,7 +47,7 @@ var dirRules = []dirRule{
 	{"segment/replay", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/scrub", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/transfer", []string{"core", "proto", "segment/format"}, nil},
-	{"segment/inspect", []string{"core", "proto", "segment/format", "segment/object"}, nil},
+	{"segment/inspect", []string{"core", "proto", "segment/format", "segment/object", "segment/replay"}, nil},
 	{"segment/disk", []string{"core", "ring", "segment/disk/..."}, []string{"golang.org/x/sys"}},
 	{"segment/disk/disktest", []string{"core", "ring", "segment/disk/..."},
 		[]string{"pgregory.net/rapid"}},
