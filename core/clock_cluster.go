@@ -16,6 +16,9 @@ type ClusterClock struct {
 	SkewMax time.Duration
 
 	base atomic.Int64 // the agreed time when the monotonic clock was 0; 0 if there is none yet
+	// Disputed is how far the machine's clock is from the farthest peer's, in nanoseconds, while the
+	// nodes have no agreed time. It is 0 if they have one, or if the difference is within SkewMax.
+	Disputed atomic.Int64
 }
 
 // Agree sets the agreed time, as of the moment when the monotonic clock was 0.
@@ -30,6 +33,13 @@ func (c *ClusterClock) Now() int64 {
 // Correction returns how far the machine's clock is ahead of the agreed time, in nanoseconds. It
 // returns 0 while the difference is within SkewMax.
 func (c *ClusterClock) Correction() int64 { return c.correction(c.Machine.Now()) }
+
+// Skew returns how far the machine's clock is from the agreed time, or from the peers' clocks if
+// there is no agreed time. It returns 0 while the difference is within SkewMax.
+func (c *ClusterClock) Skew() int64 {
+	ahead := c.Correction()
+	return max(ahead, -ahead, c.Disputed.Load())
+}
 
 func (c *ClusterClock) correction(wall int64) int64 {
 	base := c.base.Load()

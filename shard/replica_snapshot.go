@@ -42,8 +42,7 @@ func (s *replicas) snapshot(to *Snapshot) {
 // addReplication adds the metrics that only a cluster has.
 func (s *replicas) addReplication(to *Snapshot) {
 	to.Replicas = len(s.byID)
-	ahead := s.machine.Ports.ClusterClock.Correction()
-	to.ClockSkewNanos = max(ahead, -ahead)
+	to.ClockSkewNanos = s.machine.Ports.ClusterClock.Skew()
 	if m := s.machine.metadata; s.replicator.Stalled() || m != nil && m.Status().DiskStalled {
 		to.StalledShards = 1
 	}

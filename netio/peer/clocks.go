@@ -111,6 +111,12 @@ func (c *clockMonitor) chooseTime() {
 		fallback = c.sorted[i]
 	}
 	c.clock.Agree(cmp.Or(c.confirmed, adopted, fallback))
+
+	disputed := max(own-c.sorted[0], c.sorted[len(c.sorted)-1]-own)
+	if c.confirmed != 0 || adopted != 0 || time.Duration(disputed) <= c.clock.SkewMax {
+		disputed = 0
+	}
+	c.clock.Disputed.Store(disputed)
 }
 
 // tick drops the readings of nodes that are not members, and logs when the clock's state changes.

@@ -78,6 +78,23 @@ func TestClocksWithoutAMajority(t *testing.T) {
 	}
 }
 
+// After a full restart, two nodes can't tell whose clock is wrong, so both must report the skew.
+func TestClockSkewIsReportedWithoutAMajority(t *testing.T) {
+	for _, ahead := range []int64{month, -month} {
+		clock := &core.ClusterClock{Machine: &testClock{}, SkewMax: time.Minute}
+		c := clockMonitor{clock: clock, members: make([]core.Broker, 3)}
+		c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime + ahead})
+		if clock.Skew() != month || clock.Now() != trueTime {
+			t.Errorf("the skew is %v and the time is off by %v, want a month and 0",
+				time.Duration(clock.Skew()), time.Duration(clock.Now()-trueTime))
+		}
+		c.Reported(&link.Hello{Node: 3}, link.Time{Wall: trueTime})
+		if clock.Skew() != 0 {
+			t.Errorf("the skew is %v although a majority agrees with this node", time.Duration(clock.Skew()))
+		}
+	}
+}
+
 func TestClockStepIsCaughtAtOnce(t *testing.T) {
 	machine := &testClock{}
 	clock := &core.ClusterClock{Machine: machine, SkewMax: time.Minute}
