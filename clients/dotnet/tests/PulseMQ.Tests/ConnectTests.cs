@@ -20,7 +20,8 @@ internal static class ConnectTests
 
     public static void DialErrorsStartWithTheCause()
     {
-        const string Hint = ": check network.advertised-host on that node";
+        const string Hint =
+            ": check network.advertised-host (or listeners.NAME.advertised-host) on that node";
         Address local = new("127.0.0.1", 9290), remote = new("mq3", 9090);
         Assert.Equal(
             "node 3 is down (connection refused at 127.0.0.1:9290)",

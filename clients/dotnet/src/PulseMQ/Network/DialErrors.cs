@@ -36,7 +36,9 @@ internal static class DialErrors
         var misadvertised = unproven is { } address
             && (IsUnresolved(cause) || (IsLoopback(address) && !seeds.Any(IsLoopback)));
         var state = IsRefused(cause) && !misadvertised ? "down" : "unreachable";
-        var hint = misadvertised ? ": check network.advertised-host on that node" : "";
+        var hint = misadvertised
+            ? ": check network.advertised-host (or listeners.NAME.advertised-host) on that node"
+            : "";
         return MqException.Unreachable($"node {node} is {state} ({failure.Message}){hint}", cause);
     }
 

@@ -30,7 +30,11 @@ pub fn of_node(node: u32, e: Error, unproven: Option<&Address>, seeds: &[Address
         cause == NotFound || (is_loopback(address) && !seeds.iter().any(is_loopback))
     });
     let state = if cause == ConnectionRefused && !misadvertised { "down" } else { "unreachable" };
-    let hint = if misadvertised { ": check network.advertised-host on that node" } else { "" };
+    let hint = if misadvertised {
+        ": check network.advertised-host (or listeners.NAME.advertised-host) on that node"
+    } else {
+        ""
+    };
     ErrorKind::Unreachable.because(format!("node {node} is {state} ({e}){hint}"))
 }
 
@@ -44,7 +48,7 @@ fn only_a_suspect_address_gets_the_hint() {
     let never_reached = |address: &Address, cause: io::ErrorKind, seed: &Address| {
         of_node(3, at(address, cause.into()), Some(address), std::slice::from_ref(seed)).to_string()
     };
-    let hint = "check network.advertised-host on that node";
+    let hint = "check network.advertised-host (or listeners.NAME.advertised-host) on that node";
     assert_eq!(
         never_reached(&local, ConnectionRefused, &local),
         "node 3 is down (connection refused at 127.0.0.1:9290)"

@@ -40,7 +40,10 @@ final class DialErrors {
             && (cause instanceof UnknownHostException
                 || (isLoopback(unproven) && seeds.stream().noneMatch(DialErrors::isLoopback)));
     String state = cause instanceof ConnectException && !misadvertised ? "down" : "unreachable";
-    String hint = misadvertised ? ": check network.advertised-host on that node" : "";
+    String hint =
+        misadvertised
+            ? ": check network.advertised-host (or listeners.NAME.advertised-host) on that node"
+            : "";
     return withCause(
         "node " + node + " is " + state + " (" + failure.getMessage() + ")" + hint, cause);
   }

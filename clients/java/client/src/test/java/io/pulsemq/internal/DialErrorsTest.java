@@ -12,7 +12,8 @@ import org.junit.jupiter.api.Test;
 class DialErrorsTest {
   private static final Address LOCAL = new Address("127.0.0.1", 9290);
   private static final Address REMOTE = new Address("mq3", 9090);
-  private static final String HINT = ": check network.advertised-host on that node";
+  private static final String HINT =
+      ": check network.advertised-host (or listeners.NAME.advertised-host) on that node";
 
   private static MqException neverReached(Address address, IOException cause, Address seed) {
     return DialErrors.ofNode(3, DialErrors.at(address, cause), address, List.of(seed));
