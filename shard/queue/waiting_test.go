@@ -3,6 +3,7 @@ package queue_test
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -99,6 +100,26 @@ func TestAbortedJobsAfterASlowJobTakeNoRoom(t *testing.T) {
 		w.Lease(0)
 		wantOffsets(t, "while the first job runs", w.Credit(4), 0, 1202, 1203, 1204)
 	})
+}
+
+func TestExpiredJobsAfterASlowJobTakeNoRoom(t *testing.T) {
+	for _, policy := range []string{"drop", "dead-letter"} { // without a dead-letter topic, they become dead
+		t.Run(policy, func(t *testing.T) {
+			eachQueueKind(t, func(t *testing.T, settings ...string) {
+				n, id := shardtest.NewQueue(t, 0, append(settings, "queue.window.max", "10", "queue.expired", policy)...)
+				shardtest.ProduceN(n, id, 1, 1, 10)
+				n.ProduceAttributes(id, slices.Repeat([]proto.Attributes{{ExpiresAt: n.Clock.Wall/1e6 + 1000}}, 120)...)
+				shardtest.ProduceN(n, id, 1, 3, 10)
+				w := n.Worker(id, 1)
+				w.Wait(2 * time.Second)
+				w.Lease(0)
+				wantOffsets(t, "while the first job runs", append(w.Credit(4), w.Wait(2*time.Second)...), 0, 121, 122, 123)
+				if g := queueMetrics(n, id); g.Expired != 120 || g.Leased != 4 || g.WindowsFull != 0 {
+					t.Errorf("got %+v, want 120 expired jobs and 4 in flight", g)
+				}
+			})
+		})
+	}
 }
 
 // Waiting jobs are bounded by the shard's memory. A group that has none left still gets a window's
