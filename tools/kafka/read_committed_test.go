@@ -49,8 +49,10 @@ func TestNativeToolsReadOnlyCommittedRecords(t *testing.T) {
 	b.pulsectl("plain\n", "produce", "orders")
 	must(t, producer.BeginTransaction())
 	sendTo(t, producer, 0, "one", "two")
-	expectOutput("plain\n", "consume", "orders")
-	expectOutput("", "consume", "orders", "--from", "2")
+	const warning = "pulsectl: orders partition 0: an open transaction at offset 1 blocks 2 records\n" +
+		"pulsectl: find it with: pulsectl transaction list --topic orders\n"
+	expectOutput("plain\n"+warning, "consume", "orders")
+	expectOutput(warning, "consume", "orders", "--from", "2")
 
 	directory := t.TempDir()
 	b.Ctl.Expect("--timeout 2s backup "+directory, "1 transaction") // it waits for the transaction
