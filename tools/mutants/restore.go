@@ -68,8 +68,8 @@ var restore = []mutant{
 	{
 		Name:  "remote-restore-frame",
 		Rule:  "Every restored log ends with a restored frame.",
-		Find:  "[]core.NodeID{x.options.Config.Broker.NodeID}, true)",
-		Put:   "[]core.NodeID{x.options.Config.Broker.NodeID}, false)",
+		Find:  "[]core.NodeID{p.options.Config.Broker.NodeID}, true)",
+		Put:   "[]core.NodeID{p.options.Config.Broker.NodeID}, false)",
 		Tests: []string{"TestCountersNeverRepeatAfterRestores"},
 	},
 	{

@@ -241,7 +241,7 @@ var transactions = []mutant{
 	{
 		Name:  "reset-waits-for-intents",
 		Rule:  "A reset of a group waits for its staged offsets and reserved jobs.",
-		Find:  "if e.Kind == offsetstate.Seek && cs.hasIntents(c.Group) {",
+		Find:  "if e.Kind == offsetstate.Seek && cs.mustDelayChange(c.Group) {",
 		Put:   "if false {",
 		Tests: []string{"TestResetWaitsForStagedOffsets"},
 	},
