@@ -27,7 +27,6 @@ jobs:
           - lint
           - kafka-check
           - sdks
-          - tutorial-check
           - console-check
           - deploy-check
           - upgrade-check

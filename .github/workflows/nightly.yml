@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, deploy-check]
+        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, deploy-check]
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
