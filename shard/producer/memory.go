@@ -46,7 +46,8 @@ func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int)
 		return 0
 	}
 	before := t.Len()
-	for p, next := t.oldest, t.oldest; p != nil; p = next {
+	for next := t.oldest; next != nil; {
+		p := next
 		next = p.next
 		age := t.Shard.IdleTime(p.appended)
 		if age < max(idle, transactionalEvictionAge) {
