@@ -90,13 +90,14 @@ func (b *tieredBroker) wantCorruptObjectReported() {
 		b.Errorf("a consumer says %q about a corrupt header, want the object's key", said)
 	}
 	b.Ctl.Run("remote flush --wait")
-	b.Ctl.Run("remote verify " + topic)
+	b.Ctl.Expect("remote verify "+topic, "3 "+filepath.Base(objects[0].Key))
 	if got := b.objects(); !slices.Equal(got, objects) {
 		b.Fatalf("the objects have changed from\n%v\nto\n%v", objects, got)
 	}
 
 	replace(intact)
 	b.wantRecords(0)
+	b.Ctl.Run("remote verify " + topic)
 }
 
 // consumersComplaint returns the first line that pulsectl consume prints, on either of its outputs.
