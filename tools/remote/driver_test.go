@@ -50,7 +50,10 @@ func TestDriver(t *testing.T) {
 func TestDriverWithRclone(t *testing.T) {
 	server := s3test.StartRclone(t)
 	t.Run("Conformance", func(t *testing.T) {
-		buckettest.Conformance(t, func(t *testing.T) bucket.Store { return open(t, server.Config(t.Name())) })
+		// If keys in one directory are written and deleted concurrently, rclone responds with
+		// InternalError, or reports a new object as empty. TestDriver covers that case.
+		buckettest.Conformance(t, func(t *testing.T) bucket.Store { return open(t, server.Config(t.Name())) },
+			"Concurrent")
 	})
 	t.Run("WrongSettings", func(t *testing.T) { wrongSettings(t, server) })
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bucket"
 )
 
-// Conformance runs the tests. open must return an empty bucket each time.
-func Conformance(t *testing.T, open func(*testing.T) bucket.Store) {
+// Conformance runs the tests, except for those that are named. open must return an empty bucket each time.
+func Conformance(t *testing.T, open func(*testing.T) bucket.Store, except ...string) {
 	for _, test := range []struct {
 		name string
 		run  func(client)
@@ -24,7 +24,9 @@ func Conformance(t *testing.T, open func(*testing.T) bucket.Store) {
 		{"Ranges", ranges}, {"LargeObject", largeObject}, {"Missing", missing}, {"Lists", lists},
 		{"ShallowLists", shallowLists}, {"LongList", longList}, {"Concurrent", concurrent}, {"Check", check},
 	} {
-		t.Run(test.name, func(t *testing.T) { test.run(client{t, open(t)}) })
+		if !slices.Contains(except, test.name) {
+			t.Run(test.name, func(t *testing.T) { test.run(client{t, open(t)}) })
+		}
 	}
 }
 
