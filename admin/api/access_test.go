@@ -31,7 +31,7 @@ func everyRequest() map[string]string {
 		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
 		"retryNow": `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
-		"{schedule}", "s", "{user}", "viewer", "{principal}", "user:viewer",
+		"{schedule}", "s", "{alert}", "JobsDeleted", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
 		"/history?series=pulsemq_connections")
 	requests := map[string]string{}
