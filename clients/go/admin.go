@@ -105,7 +105,7 @@ func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescriptio
 
 // AwaitLeaders is like [Admin.DescribeTopic], but fails unless the leaders of the given partitions
 // respond. If no partitions are given, it needs all of them. It waits up to the request timeout for
-// an election, but not for a partition with one replica, which cannot have another leader.
+// an election, but not for a partition whose only replica is down.
 // Partition numbers that the topic doesn't have are ignored.
 func (a *Admin) AwaitLeaders(ctx context.Context, name string,
 	partitions ...uint32) (TopicDescription, error) {
@@ -139,10 +139,12 @@ func firstFailure(d *TopicDescription, selected []uint32) error {
 	return nil
 }
 
-// pendingElection returns the error of a selected partition that may get a new leader, or nil.
+// pendingElection returns the error of a selected partition that may soon have a leader, or nil. That
+// includes an only replica that responds but is not serving yet, as it does just after a restart.
 func pendingElection(partitions []PartitionDescription, selected []uint32) error {
 	for _, p := range partitions {
-		if electable(&p) && (len(selected) == 0 || slices.Contains(selected, p.Number)) {
+		pending := electable(&p) || errors.Is(p.Err, ErrNotLeader)
+		if pending && (len(selected) == 0 || slices.Contains(selected, p.Number)) {
 			return p.Err
 		}
 	}

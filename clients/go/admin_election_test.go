@@ -71,6 +71,22 @@ func TestAwaitLeadersDoesNotWaitForAnOnlyReplica(t *testing.T) {
 	}
 }
 
+func TestAwaitLeadersWaitsForAnOnlyReplicaThatIsStarting(t *testing.T) {
+	c := fake(t, 3)
+	c.Create("t", 3)
+	c.Partition("t", 1, func(l *fakebroker.Log) { l.Starting = true })
+	c.SetFault(func(proto.Message) fakebroker.Fault {
+		// An attempt sends at most three requests, so the first attempt fails.
+		if c.Requests(proto.CommandDescribeTopic) > 6 {
+			c.Partition("t", 1, func(l *fakebroker.Log) { l.Starting = false })
+		}
+		return fakebroker.Fault{}
+	})
+	if d, err := connect(t, c).Admin().AwaitLeaders(within(t), "t"); err != nil || d.Partitions[1].Leader != 2 {
+		t.Errorf("got %+v, %v; want node 2 as the leader of partition 1", d, err)
+	}
+}
+
 func TestAwaitLeadersReportsWhyItWaited(t *testing.T) {
 	c, a := withDeadLeader(t, true)
 	ctx, cancel := context.WithCancel(within(t))

@@ -254,6 +254,8 @@ func (c *Cluster) find(node uint32, id [16]byte, number uint32, epoch int32) (*p
 	switch {
 	case p.leader != node:
 		return nil, &proto.Error{Code: proto.CodeNotLeader, Text: "not the leader", Leader: hint}
+	case p.Starting:
+		return nil, proto.CodeNotLeader.Errorf("partition %d has no leader yet", number)
 	case epoch >= 0 && epoch < p.leaderEpoch:
 		return nil, &proto.Error{Code: proto.CodeFencedLeaderEpoch, Text: "an old epoch",
 			Leader: hint}

@@ -19,6 +19,8 @@ type Log struct {
 	Corruption []proto.DamagedRange
 	// ActualEnd is reported as the actual high watermark, as if a transaction were open at End.
 	ActualEnd int64
+	// Starting makes the leader respond as if it had just started and were not serving yet.
+	Starting bool
 
 	producers map[int64]*producer
 }
