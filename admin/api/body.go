@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
@@ -22,8 +23,11 @@ func marshalEscaped(w io.Writer, v any) error {
 }
 
 func unmarshalBounded(body []byte, into any) error {
-	if !isDense(body) { // far below the limit
+	if denseCost(body) == 0 { // far below the limit
 		return json.Unmarshal(body, into)
+	}
+	if hasOverlongList(body, into) {
+		return errors.New("a list has too many items")
 	}
 	tokens := json.NewDecoder(bytes.NewReader(body))
 	tokens.UseNumber() // a number out of range must not end the count
@@ -36,16 +40,33 @@ func unmarshalBounded(body []byte, into any) error {
 		bodyTokensMax)
 }
 
-// A body with more objects or values than these is dense. Validating it takes up to 400 times its
-// size for a moment, so dense bodies are decoded one at a time.
+// listItemsMax is the maxItems of the lists whose items are large.
+const listItemsMax = 1000
+
+// hasOverlongList reports whether a body has more messages or jobs than its schema allows. Such a body has
+// already failed validation, but huma still decodes it, which would take 400 bytes for each item.
+func hasOverlongList(body []byte, into any) bool {
+	switch into.(type) {
+	case *NewMessages, *Outcomes:
+		var lists struct{ Messages, Jobs []struct{} }
+		return json.Unmarshal(body, &lists) == nil && max(len(lists.Messages), len(lists.Jobs)) > listItemsMax
+	}
+	return false
+}
+
+// A body with more objects or values than these is dense. Validating it takes many times its size, so
+// dense bodies are charged by their contents, and decoded one at a time.
 const (
 	sparseObjectsMax = 2 << 10
 	sparseValuesMax  = 16 << 10
+
+	objectCost = 160
+	valueCost  = 64
 )
 
-// isDense reports whether a JSON body is dense. It counts objects, arrays and values outside
-// strings.
-func isDense(body []byte) bool {
+// denseCost estimates the memory for decoding a JSON body, and returns 0 if the body is not dense. It
+// counts objects, arrays and values outside strings.
+func denseCost(body []byte) int {
 	objects, values, quoted := 0, 0, false
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
@@ -60,5 +81,8 @@ func isDense(body []byte) bool {
 			values++
 		}
 	}
-	return objects > sparseObjectsMax || values > sparseValuesMax
+	if objects <= sparseObjectsMax && values <= sparseValuesMax {
+		return 0
+	}
+	return min(objectCost*objects+valueCost*values, (objectCost+valueCost)*bodyTokensMax/2)
 }

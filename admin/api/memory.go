@@ -258,7 +258,7 @@ func bodyProblem(err error) error {
 }
 
 // receiveBody reads a request's body ahead of its handler. For a dense body, it then waits for the
-// turn to decode, which the account keeps until decoded is called.
+// memory and the turn to decode. The account keeps the turn until decoded is called.
 func (a *account) receiveBody(r *http.Request) error {
 	if r.ContentLength >= 0 && r.ContentLength <= 2*sparseObjectsMax {
 		return nil
@@ -269,7 +269,13 @@ func (a *account) receiveBody(r *http.Request) error {
 	}
 	a.keep(bodyCost(int64(body.Len()))) // a chunked body was charged as the largest possible
 	r.Body = io.NopCloser(body)
-	if isDense(body.Bytes()) {
+	if cost := denseCost(body.Bytes()); cost > 0 {
+		if cost > a.bytes {
+			a.keep(body.Len()) // so that waiting requests don't block each other
+			if err := a.charge(r.Context(), cost-a.bytes, memoryWait); err != nil {
+				return err
+			}
+		}
 		a.memory.decoding.Lock()
 		a.decoding = true
 	}

@@ -90,6 +90,7 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 		t.Fatal("a dense body did not take the turn to decode")
 	}
 	dense.decoded()
+	dense.release()
 	for range 2 { // each returns the turn
 		a.expect(newRequest(t.Context(), "POST", "/topics/t/messages", body), http.StatusUnprocessableEntity)
 	}
@@ -128,6 +129,22 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	}
 	if a.memory.total != 0 {
 		t.Errorf("%d bytes stay charged", a.memory.total)
+	}
+}
+
+func TestADenseBodyIsChargedForWhatItAllocates(t *testing.T) {
+	body := `{"messages":[{}` + strings.Repeat(",{}", 45_000) + "]}"
+	a := &account{memory: &memory{max: 32 << 20, byPrincipal: map[string]int{}}}
+	must(0, a.receiveBody(newRequest(t.Context(), "POST", "/", body)))
+	a.decoded()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_ = unmarshalBounded([]byte(body), new(any))
+	_ = unmarshalBounded([]byte(body), new(NewMessages))
+	runtime.ReadMemStats(&after)
+	if used := int(after.TotalAlloc - before.TotalAlloc); used > a.bytes {
+		t.Errorf("decoding allocated %d bytes, but %d were charged", used, a.bytes)
 	}
 }
 
