@@ -216,7 +216,7 @@ bench: build ## Run the benchmarks: make bench RUNS=3 ROWS=batch-sync,single-syn
 ifeq ($(ROWS),sdks)
 	@$(call PEERS_RUN,sdks) $(if $(ONLY),-only "$(ONLY)")
 else
-	@cd "$(ROOT)" && bin/pulsebench table --dir "$(DIR)" --runs $(RUNS) --out "$(OUT)" $(if $(ROWS),--rows $(ROWS))
+	@cd "$(ROOT)" && bin/pulsebench table --check --dir "$(DIR)" --runs $(RUNS) --out "$(OUT)" $(if $(ROWS),--rows $(ROWS))
 endif
 
 .PHONY: bench-peers

@@ -128,10 +128,27 @@ func (s *Server) RestartCold() error {
 }
 
 // DropCaches evicts the broker's files from the page cache, so that reads go to the disk.
-func (s *Server) DropCaches() error {
+func (s *Server) DropCaches() error { return s.eachFile(dropCache) }
+
+// StoredBytes returns the size of the broker's files, or 0 if its data directory is unknown.
+func (s *Server) StoredBytes() (total int64, err error) {
+	if s.Data == "" {
+		return 0, nil
+	}
+	err = s.eachFile(func(name string) error {
+		info, err := os.Stat(name)
+		if err == nil {
+			total += info.Size()
+		}
+		return err
+	})
+	return total, err
+}
+
+func (s *Server) eachFile(do func(name string) error) error {
 	return filepath.WalkDir(s.Data, func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
-			err = dropCache(name)
+			err = do(name)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // a running broker has removed or renamed it
 			return nil

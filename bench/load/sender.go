@@ -84,6 +84,7 @@ type Sender struct {
 	inFlight int
 	turn     int // selects the next partition
 	paused   int64
+	fullAt   int64 // when the window last had no room
 	// rejections holds the original due times of rejected batches. Retries are sent before new
 	// requests.
 	rejections core.Queue[int64]
@@ -103,7 +104,7 @@ type Sender struct {
 // NewSender creates a sender. Run starts it.
 func NewSender(spec SenderSpec) *Sender {
 	s := &Sender{spec: spec, tally: NewTally(), slots: make([]slot, spec.InFlight),
-		turn: spec.Producer, due: make(chan struct{}, 1)}
+		turn: spec.Producer, fullAt: -1, due: make(chan struct{}, 1)}
 	s.afterFunc = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
 	for i := spec.InFlight - 1; i >= 0; i-- {
 		s.free = append(s.free, uint16(i))
@@ -273,6 +274,7 @@ func (s *Sender) sendNext(now int64) bool {
 	}
 	responded := s.spec.Acks != proto.AcksNone
 	if responded && (len(s.free) == 0 || !s.spec.Link.Admits(s.payload)) {
+		s.fullAt = now
 		return false
 	}
 	switch {
@@ -283,6 +285,7 @@ func (s *Sender) sendNext(now int64) bool {
 		return false
 	default:
 		s.spec.Schedule.Sent()
+		s.delayed(due, now)
 	}
 	partition := &s.spec.Share.Partitions[s.turn%len(s.spec.Share.Partitions)]
 	s.turn++
@@ -303,6 +306,11 @@ func (s *Sender) sendNext(now int64) bool {
 	s.appendRequest((counter+1)<<slotBits|uint64(index), partition,
 		payload.Mark{Producer: uint32(s.spec.Producer), Counter: counter, Sent: due})
 	return true
+}
+
+// delayed counts how late a request is. A pause that the broker has asked for is not the sender's delay.
+func (s *Sender) delayed(due, now int64) {
+	s.tally.Delayed(min(max(due, s.paused), now), now, s.fullAt)
 }
 
 // appendRequest buffers a PRODUCE frame.
@@ -352,6 +360,9 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	waiting := &s.slots[index]
 	waiting.used = false
 	s.free = append(s.free, uint16(index))
+	if s.inFlight == len(s.slots) {
+		s.fullAt = now
+	}
 	s.inFlight--
 	s.spec.Link.Release(s.payload)
 	if f.Command == proto.CommandError {
@@ -416,6 +427,7 @@ func (s *Sender) finish() {
 	}
 	s.spec.Schedule.Late(now, func(due int64) {
 		s.tally.Unsent++
+		s.delayed(due, now)
 		Record(s.tally.Latency, now-due)
 	})
 }

@@ -25,6 +25,9 @@ type Tally struct {
 	// requests that were due before the end and could not be sent
 	Unsent     int64
 	Durability proto.Durability // the lowest in any acknowledgment
+
+	// WindowDelay and CPUDelay add up how late requests were sent, in nanoseconds, by cause.
+	WindowDelay, CPUDelay float64
 }
 
 // NewTally returns an empty tally.
@@ -39,6 +42,16 @@ func (t *Tally) Reject(code proto.Code) {
 	t.ByCode[code]++
 }
 
+// Delayed counts the time for which a request has been overdue. fullAt is when the sender last had no
+// room for a request.
+func (t *Tally) Delayed(due, now, fullAt int64) {
+	if fullAt >= due {
+		t.WindowDelay += float64(now - due)
+	} else {
+		t.CPUDelay += float64(now - due)
+	}
+}
+
 // Merge combines the tallies of several connections.
 func Merge(tallies []*Tally) *Tally {
 	sum := NewTally()
@@ -49,6 +62,8 @@ func Merge(tallies []*Tally) *Tally {
 		sum.Bytes += t.Bytes
 		sum.Batches += t.Batches
 		sum.Unsent += t.Unsent
+		sum.WindowDelay += t.WindowDelay
+		sum.CPUDelay += t.CPUDelay
 		sum.Last = max(sum.Last, t.Last)
 		sum.Durability = min(sum.Durability, t.Durability)
 		sum.Latency.Merge(t.Latency)

@@ -48,6 +48,29 @@ func (s *Sweep) WriteChart(w io.Writer) error {
 	return writeSVG(w, p, 450)
 }
 
+// WriteChart draws the latencies of the sustained steps by their rate, as SVG.
+func (l *Ladder) WriteChart(w io.Writer) error {
+	p := newPlot("Latency by load, durability sync", "records/s")
+	p.Y.Label.Text = "latency in ms, from the scheduled send time"
+	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
+	p.Y.Scale, p.Y.Tick.Marker = plot.LogScale{}, plot.LogTicks{Prec: -1}
+	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = l.Steps[0].Offered/2, l.Steps[0].Offered*2, 0.1, 100
+	var lines [5]plotter.XYs
+	for _, s := range l.Steps {
+		if s.Sustained() && s.Disk != nil {
+			broker := s.Broker.Latency
+			for i, ms := range []float64{broker.P999, broker.P99, broker.P50, s.NoOp.Latency.P99, s.Disk.P99} {
+				lines[i] = append(lines[i], plotter.XY{X: s.Offered, Y: max(ms, latencyLowest)})
+			}
+		}
+	}
+	if err := plotutil.AddLinePoints(p, "p99.9", lines[0], "p99", lines[1], "p50", lines[2],
+		"no-op server, p99", lines[3], "raw disk, p99", lines[4]); err != nil {
+		return err
+	}
+	return writeSVG(w, p, 450)
+}
+
 // WriteChart draws every ratio as a bar with its range, as SVG.
 func (c *Comparison) WriteChart(w io.Writer) error {
 	p := newPlot("Ratio to the baseline in the same run", "ratio (bar: median; line: range)")

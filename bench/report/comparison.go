@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -77,6 +78,20 @@ func (c *Comparison) Row(name string) *Row {
 		at, c.Rows = len(c.Rows), append(c.Rows, Row{Name: name})
 	}
 	return &c.Rows[at]
+}
+
+// MissedThresholds returns an error that lists the figures that miss their regression thresholds.
+func (c *Comparison) MissedThresholds() error {
+	var missed []error
+	for _, row := range c.Rows {
+		for _, f := range row.Figures {
+			if f.Held != nil && !*f.Held {
+				missed = append(missed, fmt.Errorf("row %s: %s is %s, but must be %s", row.Name, f.label(), f.value(),
+					f.Floor.Text(f.Unit)))
+			}
+		}
+	}
+	return errors.Join(missed...)
 }
 
 // WriteJSON writes the table as one object.

@@ -115,3 +115,18 @@ func TestSweepStepsAreEvaluated(t *testing.T) {
 		t.Errorf("%v, the table is\n%s", err, table.String())
 	}
 }
+
+func TestMissedThresholdsNamesEachFigure(t *testing.T) {
+	var c Comparison
+	row := c.Row("queue")
+	row.Record("p50", UnitMillis, 1)
+	row.Record("p99", UnitMillis, 30)
+	row.Figure("p99").Check(AtMost(40))
+	if err := c.MissedThresholds(); err != nil {
+		t.Errorf("the threshold is met, but %v", err)
+	}
+	row.Figure("p99").Check(AtMost(20))
+	if err := c.MissedThresholds(); err == nil || err.Error() != "row queue: p99 is 30.00 ms, but must be at most 20 ms" {
+		t.Errorf("got %v", err)
+	}
+}

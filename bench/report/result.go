@@ -55,6 +55,8 @@ type Result struct {
 	Requests    int64    `json:"requests,omitempty"`
 	// requests that were due and could not be sent in time
 	Unsent int64 `json:"unsent"`
+	// set if most of the latency passed before the requests were sent
+	Limited *Limit `json:"limited,omitempty"`
 	// records that were read but not sent by pulsebench
 	ForeignRecords int64   `json:"foreign_records"`
 	Seconds        float64 `json:"seconds"`

@@ -45,6 +45,9 @@ func (s *Sweep) Judge(offered, seconds float64, result *Result) *Step {
 	case result.Latency.P99 >= s.P99Max:
 		step.Good, step.Why = false, "p99 of "+millis(result.Latency.P99)+" ms"
 	}
+	if !step.Good && result.Limited != nil {
+		step.Why += ", limited by " + result.Limited.cause()
+	}
 	s.Steps = append(s.Steps, step)
 	if step.Good && seconds >= s.StepSeconds {
 		s.Knee = max(s.Knee, offered)

@@ -42,6 +42,9 @@ func (r *Result) WriteTable(w io.Writer) error {
 		r.latencyRow(row, "from a batch's scheduled send time to its acknowledgment",
 			r.ProduceLatency)
 	}
+	if r.Limited != nil {
+		row("limited", "%s", r.Limited)
+	}
 	if r.ReadBack != nil {
 		row("read back", "%s records in %.2f s: %s records/s, %.1f MB/s",
 			Grouped(r.ReadBack.Records), r.ReadBack.Seconds,

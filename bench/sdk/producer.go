@@ -17,6 +17,9 @@ import (
 // closeTimeout limits the wait for outstanding results.
 const closeTimeout = 60 * time.Second
 
+// blockedAbove is how long SendAsync must take to count as waiting for room in the SDK's buffer.
+const blockedAbove = int64(time.Millisecond)
+
 // producer sends records from one goroutine. The SDK reports their results on other goroutines.
 type producer struct {
 	spec     ProducersSpec
@@ -26,8 +29,9 @@ type producer struct {
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 	tally    *load.Tally
+	fullAt   int64 // when SendAsync last waited for room
 
-	mu   sync.Mutex // guards idle, and the tally except for its atomic counters
+	mu   sync.Mutex // guards idle, and the tally except for its atomic counters and delays
 	idle []*pending
 	err  error
 }
@@ -54,7 +58,7 @@ func connectProducer(ctx context.Context, spec ProducersSpec, number int, budget
 		options = append(options, pulsemq.ProducerInFlight(spec.InFlight))
 	}
 	p := &producer{spec: spec, number: number, stream: spec.Ledger.Stream(number), budget: budget,
-		client: client, tally: load.NewTally()}
+		client: client, tally: load.NewTally(), fullAt: -1}
 	if p.producer, err = client.NewProducer(options...); err != nil {
 		client.Close()
 		return nil, err
@@ -77,6 +81,7 @@ func (p *producer) run(ctx context.Context, pace load.Pace) error {
 	now := p.spec.Clock()
 	schedule.Late(now, func(due int64) {
 		p.tally.Unsent++
+		p.tally.Delayed(due, now, p.fullAt)
 		load.Record(p.tally.Latency, now-due)
 	})
 	return errors.Join(p.err, sendErr, closeErr)
@@ -84,8 +89,12 @@ func (p *producer) run(ctx context.Context, pace load.Pace) error {
 
 func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	message := pulsemq.Message{Topic: p.spec.Topic, Value: payload.NewValue(p.spec.RecordBytes, 0)}
-	for {
+	for sentAt := int64(-1); ; {
 		now := schedule.Clamp(p.spec.Clock())
+		if sentAt >= 0 && now-sentAt > blockedAbove {
+			p.fullAt = now
+		}
+		sentAt = -1
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -105,6 +114,8 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 			return nil
 		}
 		schedule.Sent()
+		p.tally.Delayed(due, now, p.fullAt)
+		sentAt = now
 		waiting, err := p.take()
 		if err != nil {
 			return nil // run reports it

@@ -8,6 +8,7 @@
 //	fill.go        fills topics before a run
 //	ceiling.go     what the machine does without a broker
 //	sweep.go       the highest rate that lasts
+//	ladder.go      long runs at fixed rates
 package table
 
 import (

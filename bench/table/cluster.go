@@ -39,6 +39,9 @@ func clusterRows() []Row {
 		{Name: "cluster-one",
 			workload: "1 in flight, 256 B, `sync`, factor 3, compared with a raw write+fdatasync",
 			measure:  onCluster(measureClusterOne)},
+		{Name: "cluster-clients",
+			workload: "100 Go SDK producers and a group of 100 consumers, 10,000 messages a second, 100 partitions, factor 3",
+			measure:  onCluster(measureManyClients)},
 		{Name: "cluster-failover",
 			workload: "Go SDK producer, 128 partitions, factor 3: longest wait for a message",
 			measure:  onCluster(measureFailover)},
@@ -179,6 +182,23 @@ func (c *cluster) spec(t *Table, args []string, partitions uint32, replicas uint
 
 func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 	return t.againstRaw(ctx, row, c.servers(), with(oneArgs, "--replicas=3"))
+}
+
+// measureManyClients measures end-to-end latency with a connection from each client to each node.
+func measureManyClients(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+	const clients = 100
+	args := []string{"e2e", "--sdk", "--record-size=256", "--rate=10000", "--group=pulsebench",
+		fmt.Sprint("--producers=", clients), fmt.Sprint("--consumers=", clients)}
+	all, err := t.alternateTimed(ctx, row, c.spec(t, args, clients, clusterNodes))
+	if err != nil {
+		return err
+	}
+	all[0].add(row, figureQueue, recordRate)
+	all[0].addLatencies(row)
+	all[0].addCores(row)
+	all[0].addMemory(row)
+	brokerCPU(row, all[0])
+	return nil
 }
 
 // measureClusterIdle measures one node per run, in rotation.

@@ -53,6 +53,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 		broker.add(row, "client's processors beside the broker", clientCores)
 		noOp.add(row, "echo's processors", serverCores)
 		noOp.add(row, "client's processors beside the echo", clientCores)
+		broker.addMemory(row)
 		brokerCPU(row, broker)
 		return echo.Stop()
 	})

@@ -60,6 +60,7 @@ func measureQueue(ctx context.Context, t *Table, broker *host.Server, row *repor
 	live.add(row, figureQueue, recordRate)
 	live.addLatencies(row)
 	live.addCores(row)
+	live.addMemory(row)
 	late.add(row, "catching up", recordRate)
 	brokerCPU(row, live)
 	row.Notes = append(row.Notes,

@@ -57,12 +57,26 @@ func (rs runs) addLatencies(row *report.Row) {
 		rs.add(row, figureP99, p99)
 		rs.add(row, figureP999, p999)
 	}
+	for i, r := range rs {
+		if r.Limited != nil {
+			row.Notes = append(row.Notes, fmt.Sprintf("in run %d, %s", i+1, r.Limited))
+		}
+	}
 }
 
 // addCores adds the CPU use of the broker and the client.
 func (rs runs) addCores(row *report.Row) {
 	rs.add(row, figureCPU, serverCores)
 	rs.add(row, "client's processors", clientCores)
+}
+
+// addMemory adds the broker's memory at the end of each run, if its admin port is known.
+func (rs runs) addMemory(row *report.Row) {
+	for _, r := range rs {
+		if r.BrokerResources != nil {
+			row.Record(figureResident, report.UnitMemory, megabytes(r.BrokerResources.Resident))
+		}
+	}
 }
 
 // repeat calls run --runs times, and logs the figures that it records. If a run fails, the figures of

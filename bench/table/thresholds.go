@@ -104,6 +104,7 @@ var thresholds = []threshold{
 	{"cluster-wide", figureFactor, report.AtLeast(0.35)},
 	{"cluster-one", figureAbove, report.AtMost(0.45)},
 	{"cluster-one", figureAbove99, report.AtMost(2)},
+	{"cluster-clients", figureQueue, report.AtLeast(9500)},
 	{"cluster-failover", figureKill, report.AtMost(1000)},
 	{"cluster-failover", figureSilent, report.AtMost(5000)},
 	{"cluster-failover", figureTransfer, report.AtMost(50)},

@@ -42,6 +42,7 @@ func rejections(result *report.Result, t *load.Tally) {
 func (r *Run) sent(result *report.Result, t *load.Tally) {
 	rejections(result, t)
 	result.Requests = t.Requests
+	result.Limited = report.LimitOf(t.Latency, t.WindowDelay, t.CPUDelay)
 	result.Workload.Acks = r.Acks.String()
 	if t.Requests > 0 && r.Acks != proto.AcksNone {
 		result.Workload.Reached = t.Durability.String()

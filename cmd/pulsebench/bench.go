@@ -29,6 +29,12 @@ func newBench(s *session) table.Bench { return table.Bench{Log: s.err, Workload:
 
 // addBench declares the flags of commands that measure a broker.
 func addBench(cmd *cobra.Command, b *table.Bench) {
+	addBroker(cmd, b)
+	addRuns(cmd, b)
+}
+
+// addBroker declares the flags that select the broker and warm it up.
+func addBroker(cmd *cobra.Command, b *table.Bench) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.Program, "program", "",
 		"`path` of the broker binary to start (default: pulsemq next to pulsebench)")
@@ -38,18 +44,20 @@ func addBench(cmd *cobra.Command, b *table.Bench) {
 		"`HOST:PORT` of the running broker's admin port, used to read the broker's CPU time")
 	flags.StringArrayVar(&b.Settings, "set", nil,
 		"a `key=value` setting for the broker that pulsebench starts; repeatable")
-	addRuns(cmd, b)
 	flags.DurationVar(&b.Warmup, "warmup", warmupDefault,
 		"duration of the untimed warmup run")
 }
 
 // addRuns declares the flags of everything that takes a median.
 func addRuns(cmd *cobra.Command, b *table.Bench) {
+	addDir(cmd, b)
 	flags := cmd.Flags()
-	flags.StringVar(&b.Dir, "dir", ".",
-		"`directory` on the disk to measure; test data is removed afterward")
 	flags.IntVar(&b.Runs, "runs", runsDefault, "number of runs; the median is reported")
 	flags.DurationVar(&b.Duration, "duration", benchDurationDefault, "duration of each run")
+}
+
+func addDir(cmd *cobra.Command, b *table.Bench) {
+	cmd.Flags().StringVar(&b.Dir, "dir", ".", "`directory` on the disk to measure; test data is removed afterward")
 }
 
 // validateBench reports all invalid flags at once.

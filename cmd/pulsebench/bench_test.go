@@ -169,7 +169,7 @@ func TestEveryRowMeasures(t *testing.T) {
 	}
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
-			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry",
+			"cluster-batch", "cluster-wide", "cluster-replication", "cluster-clients", "group-expiry",
 			"group-change", "group-lives", "group-scrape", "scheduled-backlog"}, name)
 	})
 	// The cluster rows mostly wait for elections, so they run alongside the others.
@@ -269,6 +269,10 @@ func TestBenchRejectsImpossibleSettings(t *testing.T) {
 		{[]string{"ceiling", "--file-size", "1KiB"}, "--file-size"},
 		{[]string{"sweep", "--from", "0"}, "--from"},
 		{[]string{"sweep", "--p99-max", "0s"}, "--p99-max"},
+		{[]string{"ladder", "--rates", "10,1"}, "--rates"},
+		{[]string{"ladder", "--step-duration", "0s"}, "--step-duration"},
+		{[]string{"soak", "--steps", "2"}, "--steps"},
+		{[]string{"soak", "--brokers", b.address()}, "--admin"},
 		{[]string{"echo", "--loops", "0"}, "--loops"},
 	} {
 		if code, stdout, stderr := call(t, c.args...); code != exitUsage ||

@@ -77,12 +77,12 @@ Exit codes: 0 success, 1 the run or its verification failed, 2 invalid arguments
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usagef("a command is required: produce, consume, e2e, sweep, ceiling, compare or table")
+			return usagef("a command is required: produce, consume, e2e, sweep, ladder, soak, ceiling, compare or table")
 		},
 		PersistentPreRun: func(*cobra.Command, []string) { call.started = true },
 	}
 	root.AddCommand(withLogin(newProduce(call)), withLogin(newConsume(call)),
 		withLogin(newEndToEnd(call)), withLogin(newSweep(call)),
-		newCeiling(call), newCompare(call), newTable(call), newEcho(call), newVersion())
+		newLadder(call), newSoak(call), newCeiling(call), newCompare(call), newTable(call), newEcho(call), newVersion())
 	return root
 }

@@ -45,6 +45,7 @@ type tableFlags struct {
 	tailSize    string
 	restartSize string
 	fileSize    string
+	check       bool
 }
 
 func newTable(s *session) *cobra.Command {
@@ -64,7 +65,8 @@ With --out, it writes table.md, table.json, shares.svg, open-loop.svg and open-l
 files are updated after each row and contain no local paths or addresses. The flags shared
 with sweep control the open-loop row.
 
-If a row fails, the exit code is 1. Missing a regression threshold is not an error.
+If a row fails, the exit code is 1. With --check, it is also 1 if a figure misses its
+regression threshold.
 
 Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 		Example: `  pulsebench table --out results
@@ -81,6 +83,9 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 			if page == nil {
 				return err
 			}
+			if t.check {
+				err = errors.Join(err, page.MissedThresholds())
+			}
 			return errors.Join(page.WriteTable(s.out), err)
 		},
 	}
@@ -88,6 +93,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&t.rows, "rows", nil,
 		"comma-separated `names` of the rows to run (default: all)")
+	flags.BoolVar(&t.check, "check", false, "fail if a figure misses its regression threshold")
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
@@ -183,7 +189,7 @@ func (t *tableFlags) command(cmd *cobra.Command) string {
 	makes := []string{"make", "bench"}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch f.Name {
-		case "dir", "out", "program", "brokers", "admin":
+		case "check", "dir", "out", "program", "brokers", "admin":
 			return
 		case "runs":
 			makes = append(makes, "RUNS="+f.Value.String())

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// runLadder runs ladder or soak against a real broker.
+func runLadder(t *testing.T, args ...string) (code int, ladder report.Ladder, stderr string) {
+	if runtime.GOOS != "linux" {
+		t.Skip("processes and disks are measured on Linux only")
+	}
+	t.Parallel()
+	dir := t.TempDir()
+	code, stdout, stderr := call(t, append(args, "--program", processtest.Broker(t), "--dir", dir, "--json", "-",
+		"--step-duration", "200ms", "--warmup", "0s",
+		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB")...)
+	if strings.Contains(stderr, "direct I/O: invalid argument") {
+		t.Skip("this file system has no direct I/O")
+	}
+	if err := json.Unmarshal([]byte(stdout), &ladder); err != nil {
+		t.Fatalf("exit code %d, %v: %s", code, err, stderr)
+	}
+	empty(t, dir)
+	return code, ladder, stderr
+}
+
+func TestLadderEndsAtARateThatCannotBeSustained(t *testing.T) {
+	picture := filepath.Join(t.TempDir(), "ladder.svg")
+	code, ladder, stderr := runLadder(t, "ladder", "--rates", "999999999,1000000000", "--svg", picture)
+	if code != exitOK || len(ladder.Steps) != 1 || !strings.Contains(stderr, "achieved only") {
+		t.Fatalf("exit code %d after %d steps: %s", code, len(ladder.Steps), stderr)
+	}
+	step := ladder.Steps[0]
+	if step.Broker.Latency == nil || step.NoOp.Latency == nil || step.Disk == nil || step.Stored == 0 ||
+		step.Broker.BrokerResources.Resident == 0 || !step.Broker.Verified.Clean() {
+		t.Errorf("the step is incomplete: %+v", step)
+	}
+	if chart, err := os.ReadFile(picture); err != nil || !strings.Contains(string(chart), "no-op server") {
+		t.Errorf("the chart lacks the baseline: %v", err)
+	}
+}
+
+func TestSoakFailsAtARateThatCannotBeSustained(t *testing.T) {
+	code, soak, stderr := runLadder(t, "soak", "--rate", "1000000000", "--steps", "3")
+	if code != exitFailure || len(soak.Steps) != 1 || !strings.Contains(stderr, "step 1 achieved only") {
+		t.Errorf("exit code %d after %d steps: %s", code, len(soak.Steps), stderr)
+	}
+}
