@@ -86,7 +86,7 @@ func (l *Ladder) Soak(ctx context.Context, rate float64, steps int) (*report.Lad
 // run measures the rates on one topic. After an error, it also returns the steps so far.
 func (l *Ladder) run(ctx context.Context, rates []float64, addBaselines func(*report.LadderStep) error) (*report.Ladder, error) {
 	out := &report.Ladder{Environment: report.NewEnvironment(core.Version, l.Dir)}
-	return out, l.withClient(ctx, nil, func(broker *host.Server, client *pulsemq.Client) (err error) {
+	return out, l.withClient(ctx, []string{"--set", "storage.retention-interval=1s"}, func(broker *host.Server, client *pulsemq.Client) (err error) {
 		period := strconv.FormatInt(max(l.Duration/ladderRolls, time.Second).Milliseconds(), 10)
 		topic := pulsemq.TopicSpec{Name: l.newTopic(), Partitions: ladderPartitions, Config: map[string]string{
 			proto.TopicConfigDurability: "sync",
