@@ -159,11 +159,14 @@ func (f *shareFetch) finish() kmsg.Response {
 	limit, bytes := f.session.responseBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
 		fits := bytes == 0 || bytes+d.batches.Bytes <= limit
-		// Records leased from a forgotten partition are redelivered when their lease expires.
-		if d.part.wanted && (!f.fetches() || !fits || !f.add(d)) {
+		switch {
+		case !d.part.wanted:
+			f.release(d)
+		case !f.fetches() || !fits || !f.add(d):
 			return false
+		default:
+			bytes += d.batches.Bytes
 		}
-		bytes += d.batches.Bytes
 		f.session.reactor.Return(d.shard, d.batches)
 		return true
 	})

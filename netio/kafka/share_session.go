@@ -119,6 +119,20 @@ func (h *shareSession) forget(p *sharePart) {
 	p.wanted, p.leasing, p.err = false, false, nil
 }
 
+// release gives back a delivery that will never be sent. Otherwise its records would wait for their
+// lease to expire, and lose an attempt.
+func (h *shareSession) release(d delivery) {
+	settle := &mail.Settle{Group: h.group, Member: h.member}
+	for _, r := range d.ranges {
+		settle.Ranges = append(settle.Ranges, proto.SettledRange{BaseOffset: r.BaseOffset,
+			NextOffset: r.NextOffset, Attempt: r.Attempt, Outcome: proto.SettlementRelease})
+	}
+	// No session has this ID, so the response is dropped.
+	r := h.session.reactor
+	h.session.conn.Submit(d.shard, &mail.Request{Kind: mail.RequestSettle, ID: shareIDBit, Partition: d.part.id(),
+		LeaderEpoch: -1, Received: r.Now(), Wait: r.settings.RequestTimeout, Body: settle})
+}
+
 // lease adds a partition to the subscription. A group with no offset there begins at start.
 func (h *shareSession) lease(p *sharePart, start int64) {
 	shard := h.session.reactor.Shard(p.id())

@@ -1,0 +1,32 @@
+package kafka
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// A delivery that did not fit in one response waits for the next, and a rebalance can come first.
+func TestUnsentRecordsOfAForgottenPartitionAreReleased(t *testing.T) {
+	b := newBench(t)
+	h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)
+	part, _ := h.part(core.TopicID{1}, 2)
+	part.wanted = true
+	h.deliveries = []delivery{{part: part, batches: &mail.Batches{},
+		ranges: []proto.LeasedRange{{BaseOffset: 5, NextOffset: 8, Attempt: 2}}}}
+	ask(b, &kmsg.ShareFetchRequest{Version: 1, GroupID: new("g"), MemberID: new("m"), ShareSessionEpoch: 1,
+		ForgottenTopicsData: []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: core.TopicID{1}, Partitions: []int32{2}}},
+	}, &kmsg.ShareFetchResponse{})
+	want := []proto.SettledRange{{BaseOffset: 5, NextOffset: 8, Attempt: 2, Outcome: proto.SettlementRelease}}
+	if !slices.ContainsFunc(b.seen, func(r mail.Request) bool {
+		settle, ok := r.Body.(*mail.Settle)
+		return ok && r.Partition == part.id() && settle.Member == "m" && slices.Equal(settle.Ranges, want)
+	}) {
+		t.Errorf("the shard got %+v, want the release %+v", b.seen, want)
+	}
+}
