@@ -336,13 +336,17 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 	if in.mirrored { // the source may have stored the batch before its limit was lowered
 		limit = core.BatchBytesMax
 	}
+	room := 0
+	if in.named != nil { // it may be a replayed job, which the shard checks
+		room = proto.ReplayRoomBytes
+	}
 	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size > node &&
-		node < limit {
+		node < limit+room {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),
 			Text: fmt.Sprintf("the batch is %d bytes, but this node has memory for at most %d; send smaller batches, or raise producer.max-batch-bytes",
 				size, node)}
 	}
-	if size <= limit {
+	if size <= limit+room {
 		return nil
 	}
 	return &proto.Error{

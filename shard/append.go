@@ -203,7 +203,8 @@ func (p *appender) validate(batch proto.Batch) *proto.Error {
 
 // checkSize enforces max.message.bytes.
 func (p *appender) checkSize(batch proto.Batch) *proto.Error {
-	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) {
+	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
+		(int64(len(batch)) > int64(limit)+proto.ReplayRoomBytes || !batch.IsReplay()) {
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.TopicLabel(), limit)
 		err.Limit = uint64(limit)

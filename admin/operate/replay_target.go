@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -30,6 +31,7 @@ type destination struct {
 	records   int64
 	rejected  bool // it does not use this dead-letter topic
 	blocked   int64
+	bytesMax  core.Size // its max.message.bytes
 	allGroups bool
 	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
 }
@@ -58,6 +60,9 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 	case to.rejected:
 		return block("came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[2]s on that topic, name a destination with --to, or discard the message",
 			m.Topic, o.Topic)
+	case batchBytes(m) > to.bytesMax:
+		return block("is %d bytes without compression, but topic %s allows %d; raise its max.message.bytes, or discard the message",
+			batchBytes(m), m.Topic, to.bytesMax)
 	}
 	// Only a message for one group is exempt from deduplication. With its ID, any other could be
 	// dropped as a duplicate of its original.
@@ -78,6 +83,17 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 		m.Partition = pulsemq.PartitionNumber(p.Partition)
 	}
 	return m, nil
+}
+
+// batchBytes returns the size of a batch with only this message, excluding the headers that a replay adds.
+func batchBytes(m *pulsemq.Message) core.Size {
+	r := proto.Record{Key: m.Key, Value: m.Value}
+	for _, h := range m.Headers {
+		r.Headers = append(r.Headers, proto.Header{Key: []byte(h.Key), Value: h.Value})
+	}
+	var b proto.BatchBuilder
+	_ = b.Append(&r) // it was read from a batch, so it fits in one
+	return core.Size(b.Bytes())
 }
 
 // consumes reports whether a queue group would run a job that is replayed to a topic. It assumes so if the
@@ -105,15 +121,20 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		return to, nil
 	}
 	to := &destination{allGroups: true, failedIn: map[string]bool{}}
-	if _, exists := r.topics[topic]; exists && r.options.To == "" {
+	if _, exists := r.topics[topic]; exists {
 		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 		defer cancel()
 		d, err := r.client.Admin().DescribeTopic(ctx, topic)
 		if err != nil {
 			return nil, err
 		}
-		to.rejected = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
-		to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
+		if to.bytesMax, err = core.ParseSize(settingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
+			return nil, fmt.Errorf("read max.message.bytes of topic %s: %w", topic, err)
+		}
+		if r.options.To == "" {
+			to.rejected = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
+			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
+		}
 	}
 	r.destinations[topic] = to
 	return to, nil
