@@ -23,16 +23,20 @@ const (
 	JobStateRetrying JobState = 4
 	// The group has finished or skipped the job, and there is no dead-lettered message for it.
 	JobStateDone JobState = 5
-	// The job has failed permanently.
+	// The job has failed permanently, and has not been replayed or discarded.
 	JobStateDead JobState = 6
 	// Retention or a trim has deleted the job, and there is no dead-lettered message for it.
 	JobStateDeleted JobState = 7
+	// The job was dead-lettered, and a replay has sent it again as a new job.
+	JobStateReplayed JobState = 8
+	// The job was dead-lettered, and its dead letter was discarded.
+	JobStateDiscarded JobState = 9
 )
 
 // Valid reports whether the value is defined.
 func (v JobState) Valid() bool {
 	switch v {
-	case JobStateUnknown, JobStateScheduled, JobStateReady, JobStateInFlight, JobStateRetrying, JobStateDone, JobStateDead, JobStateDeleted:
+	case JobStateUnknown, JobStateScheduled, JobStateReady, JobStateInFlight, JobStateRetrying, JobStateDone, JobStateDead, JobStateDeleted, JobStateReplayed, JobStateDiscarded:
 		return true
 	}
 	return false
@@ -57,6 +61,10 @@ func (v JobState) String() string {
 		return "dead"
 	case JobStateDeleted:
 		return "deleted"
+	case JobStateReplayed:
+		return "replayed"
+	case JobStateDiscarded:
+		return "discarded"
 	}
 	return strconv.Itoa(int(v))
 }

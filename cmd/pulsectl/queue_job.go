@@ -25,6 +25,8 @@ func newQueueJob(s *session) *cobra.Command {
   retrying    waiting for a retry delay or a snooze to end
   done        acked, skipped or expired
   dead        failed permanently
+  replayed    dead-lettered, and then sent again as a new job
+  discarded   dead-lettered, and then discarded
   deleted     removed by retention or a trim
 
 The broker knows a job's ID while the job is scheduled, and for the topic's dedup.window.ms

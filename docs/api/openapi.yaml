@@ -1144,7 +1144,7 @@ components:
           description: The stack trace of the last error.
           type: string
         state:
-          description: A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it.
+          description: A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it. A dead job becomes replayed or discarded with its dead letter.
           enum:
             - scheduled
             - ready
@@ -1153,6 +1153,8 @@ components:
             - done
             - dead
             - deleted
+            - replayed
+            - discarded
           type: string
         until:
           description: When the job is due, or when its lease ends.

@@ -8,6 +8,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
+var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
+	proto.DeadLetterStateWaiting:   proto.JobStateDead,
+	proto.DeadLetterStateReplayed:  proto.JobStateReplayed,
+	proto.DeadLetterStateDiscarded: proto.JobStateDiscarded,
+}
+
 // finished responds for a job that has left the window. A window doesn't remember whether such a job
 // was acked or dead-lettered, so the lookup continues in the dead-letter topic.
 func (l *lookup) finished(offset, timestamp int64) {
@@ -44,13 +50,16 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 			p.Group != l.body.Group || l.Timestamp >= 0 && p.Timestamp != l.Timestamp {
 			return false
 		}
-		job.State, job.Attempts, job.DeadLetterOffset = proto.JobStateDead, p.Attempts, r.Offset
+		job.Attempts, job.DeadLetterOffset = p.Attempts, r.Offset
 		job.Reason, job.Stack = cmp.Or(p.Text, p.Reason), p.Stack
 		return true
 	}, func(found bool, next core.Offset) {
 		if found {
 			job.DeadLetterTopic, job.DeadLetterPartition = l.Topic.Name, uint32(l.Number)
-			l.reply(result(job))
+			l.Queue.Offsets.DeadLetterState(&l.request, job.DeadLetterOffset, func(state proto.DeadLetterState) {
+				job.State = deadLetterStates[state]
+				l.reply(result(job))
+			})
 		} else {
 			l.deadLettersSearched(max(next, from+1))
 		}

@@ -34,11 +34,7 @@ var errMarksOpen = &proto.Error{Code: proto.CodePartitionUnavailable,
 func (cs *Log) receiveDeadLetters(r mail.Request) {
 	switch m := r.Body.(*mail.CommittedOffset).Message.(type) {
 	case *proto.DescribeDeadLettersRequest:
-		// A client that has committed a replay must see its effect, although the marker arrives later.
-		open := slices.Clone(cs.Table.StagedMarks())
-		cs.afterMarks(&r, func() bool {
-			return slices.ContainsFunc(open, func(e *offsetstate.Entry) bool { return slices.Contains(cs.Table.StagedMarks(), e) })
-		}, func() { cs.shard.Reply(&r, cs.describeDeadLetters(m.FromOffset)) })
+		cs.afterOpenReplays(&r, func() { cs.shard.Reply(&r, cs.describeDeadLetters(m.FromOffset)) })
 	case *proto.MarkDeadLettersRequest:
 		switch n := len(m.Ranges); {
 		case n == 0 || n > markRangesMax || !offsetstate.ValidMarks(m.Ranges):
@@ -52,6 +48,23 @@ func (cs *Log) receiveDeadLetters(r mail.Request) {
 				func() { cs.mark(&r, m) })
 		}
 	}
+}
+
+// DeadLetterState calls done with the state of the message at an offset, or else fails the request.
+func (cs *Log) DeadLetterState(r *mail.Request, offset int64, done func(proto.DeadLetterState)) {
+	cs.afterOpenReplays(r, func() {
+		marks, _ := cs.deadLetterStates()
+		done(marks.State(offset))
+	})
+}
+
+// afterOpenReplays is afterMarks for the transactions that are open now. A client that has committed a
+// replay must see its effect, although the marker arrives later.
+func (cs *Log) afterOpenReplays(r *mail.Request, proceed func()) {
+	open := slices.Clone(cs.Table.StagedMarks())
+	cs.afterMarks(r, func() bool {
+		return slices.ContainsFunc(open, func(e *offsetstate.Entry) bool { return slices.Contains(cs.Table.StagedMarks(), e) })
+	}, proceed)
 }
 
 // afterMarks calls proceed once blocked returns false, or else fails the request.

@@ -365,7 +365,7 @@ export interface JobStatus {
   group: string;
   job?: JobRef;
   stack?: string;
-  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted";
+  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted" | "replayed" | "discarded";
   until?: string;
   worker?: string;
 }

@@ -18,7 +18,11 @@ const states: Record<JobStatus["state"], string> = {
   done: "Done",
   dead: "Failed",
   deleted: "Deleted",
+  replayed: "Replayed",
+  discarded: "Discarded",
 };
+
+const unfinished = ["scheduled", "ready", "in_flight", "retrying"];
 
 interface Source {
   group: string;
@@ -116,7 +120,7 @@ export function jobPage(route: Route): Page {
   let found: Found[] | undefined;
   return async () => {
     // A lookup can read a whole topic, so only an unfinished job is looked up again.
-    if (!found || found.some((j) => !["done", "dead", "deleted"].includes(j.state))) {
+    if (!found || found.some((j) => unfinished.includes(j.state))) {
       const latest = await load();
       if (!found || latest.length > 0) found = latest; // an ID is unknown while its job comes due
     }

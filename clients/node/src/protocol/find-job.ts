@@ -15,10 +15,14 @@ export const JobState = {
   retrying: 4,
   /** The group has finished or skipped the job, and there is no dead-lettered message for it. */
   done: 5,
-  /** The job has failed permanently. */
+  /** The job has failed permanently, and has not been replayed or discarded. */
   dead: 6,
   /** Retention or a trim has deleted the job, and there is no dead-lettered message for it. */
   deleted: 7,
+  /** The job was dead-lettered, and a replay has sent it again as a new job. */
+  replayed: 8,
+  /** The job was dead-lettered, and its dead letter was discarded. */
+  discarded: 9,
 } as const;
 
 /** Identifies the job. */

@@ -15,6 +15,8 @@ const states = [
   'done',
   'dead',
   'deleted',
+  'replayed',
+  'discarded',
 ] as const;
 
 /** Identifies a job by its position, as in the result of `send`, or by its ID. */

@@ -12,7 +12,16 @@ from pulsemq._protocol.find_job import FindJobRequest, FindJobResponse
 
 # The states are in the order of their numbers.
 JobState = Literal[
-    "unknown", "scheduled", "ready", "in_flight", "retrying", "done", "dead", "deleted"
+    "unknown",
+    "scheduled",
+    "ready",
+    "in_flight",
+    "retrying",
+    "done",
+    "dead",
+    "deleted",
+    "replayed",
+    "discarded",
 ]
 
 

@@ -25,11 +25,21 @@ public enum JobState : byte
     /// </summary>
     Done = 5,
 
-    /// <summary>The job has failed permanently.</summary>
+    /// <summary>
+    /// The job has failed permanently, and has not been replayed or discarded.
+    /// </summary>
     Dead = 6,
 
     /// <summary>
     /// Retention or a trim has deleted the job, and there is no dead-lettered message for it.
     /// </summary>
     Deleted = 7,
+
+    /// <summary>
+    /// The job was dead-lettered, and a replay has sent it again as a new job.
+    /// </summary>
+    Replayed = 8,
+
+    /// <summary>The job was dead-lettered, and its dead letter was discarded.</summary>
+    Discarded = 9,
 }

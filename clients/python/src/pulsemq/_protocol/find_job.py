@@ -22,9 +22,11 @@ class JobState:
     RETRYING: The job is waiting for a retry delay or a snooze to end.
     DONE: The group has finished or skipped the job, and there is no dead-lettered
         message for it.
-    DEAD: The job has failed permanently.
+    DEAD: The job has failed permanently, and has not been replayed or discarded.
     DELETED: Retention or a trim has deleted the job, and there is no dead-lettered
         message for it.
+    REPLAYED: The job was dead-lettered, and a replay has sent it again as a new job.
+    DISCARDED: The job was dead-lettered, and its dead letter was discarded.
     """
 
     UNKNOWN = 0
@@ -35,6 +37,8 @@ class JobState:
     DONE = 5
     DEAD = 6
     DELETED = 7
+    REPLAYED = 8
+    DISCARDED = 9
 
 
 class FindJobRequest(Message):

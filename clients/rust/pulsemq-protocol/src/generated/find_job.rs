@@ -23,10 +23,14 @@ impl JobState {
     pub const RETRYING: Self = Self(4);
     /// The group has finished or skipped the job, and there is no dead-lettered message for it.
     pub const DONE: Self = Self(5);
-    /// The job has failed permanently.
+    /// The job has failed permanently, and has not been replayed or discarded.
     pub const DEAD: Self = Self(6);
     /// Retention or a trim has deleted the job, and there is no dead-lettered message for it.
     pub const DELETED: Self = Self(7);
+    /// The job was dead-lettered, and a replay has sent it again as a new job.
+    pub const REPLAYED: Self = Self(8);
+    /// The job was dead-lettered, and its dead letter was discarded.
+    pub const DISCARDED: Self = Self(9);
 }
 
 /// Identifies the job.

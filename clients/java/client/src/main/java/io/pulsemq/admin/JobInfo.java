@@ -36,7 +36,9 @@ public record JobInfo(
     RETRYING,
     DONE,
     DEAD,
-    DELETED
+    DELETED,
+    REPLAYED,
+    DISCARDED
   }
 
   static JobInfo of(String topic, JobStatus job) {

@@ -23,9 +23,15 @@ public final class JobState {
   /** The group has finished or skipped the job, and there is no dead-lettered message for it. */
   public static final int DONE = 5;
 
-  /** The job has failed permanently. */
+  /** The job has failed permanently, and has not been replayed or discarded. */
   public static final int DEAD = 6;
 
   /** Retention or a trim has deleted the job, and there is no dead-lettered message for it. */
   public static final int DELETED = 7;
+
+  /** The job was dead-lettered, and a replay has sent it again as a new job. */
+  public static final int REPLAYED = 8;
+
+  /** The job was dead-lettered, and its dead letter was discarded. */
+  public static final int DISCARDED = 9;
 }
