@@ -101,8 +101,8 @@ const (
 	CodeUnknownProducer Code = 76
 	// The batch is a duplicate, and its original offset is no longer known. It was not stored again.
 	CodeDuplicateSequence Code = 77
-	// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
-	// Reads, trims and deletes still work.
+	// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes. Only then is the limit
+	// set, to that size. Nothing was stored. Reads, trims and deletes still work.
 	CodeStorageFull Code = 90
 	// The disk failed. Nothing was acknowledged.
 	CodeStorageError Code = 91

@@ -62,6 +62,8 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 	if p.awaitsQueueGroup() {
 		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
 	}
-	return proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; %s, or raise retention.bytes",
+	err := proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; %s, or raise retention.bytes",
 		p.Number, p.Topic.Name, config.RetentionBytes, oldest, remedy)
+	err.Limit = uint64(config.RetentionBytes)
+	return err
 }

@@ -162,7 +162,7 @@ func (p *callers) newCaller(ctx context.Context, login Login, address string) (_
 	}
 	c.producer = sync.OnceValues(func() (*pulsemq.Producer, error) {
 		return c.NewProducer(pulsemq.ProducerBufferBytes(4*bodyBytesMax),
-			pulsemq.ProducerDeliveryTimeout(requestTime/3))
+			pulsemq.ProducerDeliveryTimeout(requestTime/3), pulsemq.ProducerQueueFullBlock(false))
 	})
 	return c, nil
 }

@@ -77,6 +77,19 @@ func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 	small.expect("GET /topics/t/messages/0/0", "413")
 }
 
+func TestAJobInABatchThatIsTooLargeKeepsItsAttempt(t *testing.T) {
+	t.Parallel()
+	u := newUserWith(t, processtest.Start(t).Address,
+		pulsemq.ClientDecompressor(NewDecompressor(core.MemoryBudget{Max: 128 << 10}, nil).Decompress))
+	produceCompressed(u)
+	u.produce("t", "small")
+	if job := u.lease("g", "t", 1)[0]; job.Offset != 1 {
+		t.Errorf("got job %d, want the one after the large batch", job.Offset)
+	}
+	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":1}`, `413 .*t/0@0 was snoozed.*raise memory.limit`)
+	u.await("GET /groups/g/jobs/t/0/0", `200 "state":"retrying".*"attempts":0,`, `200 "state":"in_flight"`)
+}
+
 func TestAJobKeepsItsAttemptWhenMemoryIsShort(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int32

@@ -96,6 +96,9 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 	defer cancel()
 	messages, err := m.consumer.PollBatch(wait, in.Body.Max)
 	if wait.Err() != nil && len(messages) == 0 {
+		if tooLarge := m.tooLarge.Swap(nil); tooLarge != nil {
+			return jobs, *tooLarge
+		}
 		return jobs, ctx.Err()
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -245,4 +246,18 @@ func TestAMessageReplayedOnItsOwnIsNotReplayedAgain(t *testing.T) {
 	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,`)
 	u.expect(replay+`{"filters":{"text":"a"},"again":true}`, `200 .*"repeats":1`)
 	u.expect("GET /topics/t", `200 .*"records":6,`)
+}
+
+func TestAFullQueueRejectsASendWithoutRetrying(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /queues {"name":"t","partitions":1,"settings":{"retention.bytes":"1MiB"}}`, "201")
+	for range 2 {
+		u.produce("t", strings.Repeat("a", 600<<10))
+	}
+	for range 3 { // an error after retries would begin with the delivery timeout
+		u.expect(`POST /topics/t/messages {"messages":[{"value":"a"}]}`,
+			`507 .*"detail":"topic ..t.. partition 0: STORAGE_FULL: the queue is full`)
+	}
+	u.expect(`POST /topics/t/trim {"before":"2","execute":true}`, "200")
+	u.produce("t", "a")
 }

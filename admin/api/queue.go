@@ -3,8 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -38,6 +40,7 @@ type queueMember struct {
 	users    int // requests and held jobs; -1 once it has left
 	idle     *time.Timer
 	receipts map[*pulsemq.QueueMessage]string // of its held jobs
+	tooLarge atomic.Pointer[error]            // why a job was passed over; nil once a worker has been told
 }
 
 type heldJob struct {
@@ -73,7 +76,7 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 	m = &queueMember{queueKey: key, caller: c, users: 1, receipts: map[*pulsemq.QueueMessage]string{}}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
 		pulsemq.QueueOnDemand(),
-		pulsemq.QueueOnError(func(message *pulsemq.QueueMessage, _ error) { m.dropIfLost(message) }))
+		pulsemq.QueueOnError(m.onError))
 	if err != nil {
 		return nil, operate.Inputf("%w", err)
 	}
@@ -131,6 +134,13 @@ func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) s
 	q.mu.Unlock()
 	m.dropIfLost(message) // the loss may have been reported already
 	return receipt
+}
+
+func (m *queueMember) onError(message *pulsemq.QueueMessage, err error) {
+	if message == nil && errors.Is(err, pulsemq.ErrBatchTooLarge) {
+		m.tooLarge.Store(&err)
+	}
+	m.dropIfLost(message)
 }
 
 func (m *queueMember) dropIfLost(message *pulsemq.QueueMessage) {

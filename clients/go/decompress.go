@@ -8,7 +8,8 @@ import "github.com/pulsemq/pulsemq/proto"
 // and may be called from several goroutines at once. [ConsumerRecordBytesMax] does not apply to it.
 //
 // If f returns [ErrBatchTooLarge] or [ErrOverloaded], a consumer stops the partition, even with
-// [ConsumerSkipCorrupt]. A queue consumer releases the batch's jobs after ErrOverloaded, and nacks
+// [ConsumerSkipCorrupt]. A queue consumer releases the batch's jobs after ErrOverloaded. After
+// ErrBatchTooLarge, it snoozes them for 10 minutes and calls [QueueOnError] without a message. It nacks
 // them after any other error.
 func ClientDecompressor(f func(proto.Batch) ([]byte, error)) ClientOption {
 	return func(c *clientConfig) { c.decompress = f }

@@ -27,6 +27,7 @@ type producerConfig struct {
 	bufferBytes     int
 	bufferMessages  int
 	bufferBlock     bool
+	queueFullBlock  bool
 	deliveryTimeout time.Duration
 	retryMin        time.Duration
 	retryMax        time.Duration
@@ -44,6 +45,7 @@ func producerConfigDefault() producerConfig {
 		bufferBytes:     64 << 20,
 		bufferMessages:  1 << 20,
 		bufferBlock:     true,
+		queueFullBlock:  true,
 		deliveryTimeout: 30 * time.Second,
 		retryMin:        20 * time.Millisecond,
 		retryMax:        time.Second,
@@ -101,6 +103,13 @@ func ProducerBufferMessages(n int) ProducerOption {
 // [ErrBufferFull] immediately.
 func ProducerBufferBlock(block bool) ProducerOption {
 	return func(c *producerConfig) { c.bufferBlock = block }
+}
+
+// ProducerQueueFullBlock sets what happens to a message for a queue that has reached its size limit.
+// If block is true (the default), the producer retries until the delivery timeout. Otherwise the
+// message fails with [ErrStorageFull] immediately.
+func ProducerQueueFullBlock(block bool) ProducerOption {
+	return func(c *producerConfig) { c.queueFullBlock = block }
 }
 
 // ProducerDeliveryTimeout limits the time from when a message is buffered until its result,

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -9,6 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
+
+// tooLargeSnooze is long enough for a worker to get past all jobs of a batch that it can't decompress.
+const tooLargeSnooze = 10 * time.Minute
 
 // leasing is a subscription made with LEASE. Records arrive in LEASED frames, and credit is counted
 // in records.
@@ -224,7 +228,7 @@ func (l *leasing) push(payload []byte) {
 	q.mu.Lock()
 	name := l.names[tp]
 	q.mu.Unlock()
-	messages, others := unpack(&d, name, q.decompress) // decompression is slow
+	messages, others, tooLarge := unpack(&d, name, q.decompress) // decompression is slow
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i := range d.Leases {
@@ -236,6 +240,9 @@ func (l *leasing) push(payload []byte) {
 	}
 	if p := q.parts[partKey{name, tp.Partition}]; p != nil && len(d.Leases) > 0 {
 		p.storageErrors = 0
+	}
+	if tooLarge != nil {
+		q.report(nil, tooLarge)
 	}
 	for i := range others {
 		others[i].consumer = q
@@ -261,9 +268,10 @@ func (l *leasing) push(payload []byte) {
 
 // unpack decodes the leased records of a push into messages. It also returns outcomes for leased
 // offsets that are in none of the batches: records removed by compaction are acknowledged, and
-// corrupt ones are given back.
+// corrupt ones are given back. If a custom decompressor rejects a batch for its size, the records are
+// snoozed, and tooLarge says so.
 func unpack(d *proto.LeasedPush, topic string,
-	decompress decompressor) (messages []*QueueMessage, others []QueueOutcome) {
+	decompress decompressor) (messages []*QueueMessage, others []QueueOutcome, tooLarge error) {
 	ranges := d.Leases
 	// other settles everything up to an offset.
 	other := func(up int64, outcome proto.Settlement, reason string) {
@@ -309,6 +317,14 @@ func unpack(d *proto.LeasedPush, topic string,
 		}
 		if errors.Is(err, ErrOverloaded) {
 			other(b.NextOffset(), proto.SettlementRelease, "")
+		} else if decompress.isRejected(err) {
+			first := len(others)
+			other(b.NextOffset(), proto.SettlementRelease, "")
+			for i := first; i < len(others); i++ {
+				others[i].delay = millis(tooLargeSnooze)
+				tooLarge = fmt.Errorf("job %s/%d@%d was snoozed for %v: %w", topic, d.Partition, others[i].base,
+					tooLargeSnooze, err)
+			}
 		} else if err = errors.Join(err, it.Err()); err != nil {
 			other(b.NextOffset(), proto.SettlementNack,
 				"the batch could not be decoded: "+err.Error())
@@ -317,7 +333,7 @@ func unpack(d *proto.LeasedPush, topic string,
 	if len(ranges) > 0 {
 		other(ranges[len(ranges)-1].NextOffset, proto.SettlementAck, "")
 	}
-	return messages, others
+	return messages, others, tooLarge
 }
 
 // retire stops leasing and releases the prefetched messages. The subscription ends once the

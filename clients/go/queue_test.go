@@ -761,7 +761,7 @@ func TestQueueUnpack(t *testing.T) {
 	}
 	proto.Batch(batch).SetBaseOffset(10)
 	push := func(bytes []byte, leases ...proto.LeasedRange) (string, string) {
-		messages, others := unpack(&proto.LeasedPush{Leases: leases, Batches: bytes}, "jobs", nil)
+		messages, others, _ := unpack(&proto.LeasedPush{Leases: leases, Batches: bytes}, "jobs", nil)
 		var m, o []string
 		for _, x := range messages {
 			m = append(m, fmt.Sprintf("%d.%d", x.Offset, x.Attempt))

@@ -111,13 +111,20 @@ func (q *queue) onRejected(b *batch, err error) {
 		q.giveUp(b, err)
 		q.renew()
 	default:
-		if code.Retriable() {
+		if code.Retriable() && !q.failsFast(b, err) {
 			q.again(b, err, !nothingDone(code))
 			q.learn(err)
 			return
 		}
 		q.giveUp(b, err)
 	}
+}
+
+// failsFast reports whether a batch was rejected by a full queue, and must not wait for room.
+func (q *queue) failsFast(b *batch, err error) bool {
+	rejection, ok := errors.AsType[*proto.Error](err)
+	return ok && rejection.Code == ErrStorageFull && rejection.Limit > 0 && !b.maybeStored &&
+		!q.producer.config.queueFullBlock
 }
 
 // nothingDone reports whether an error code guarantees that the broker stored nothing.

@@ -223,8 +223,8 @@ export const codes = {
   /** It was not stored again. */
   DUPLICATE_SEQUENCE: { number: 77, retriable: false, text: "the batch is a duplicate, and its original offset is no longer known" },
   /**
-   * Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
-   * Reads, trims and deletes still work.
+   * Also returned when a queue's unfinished jobs reach retention.bytes. Only then is the limit
+   * set, to that size. Nothing was stored. Reads, trims and deletes still work.
    */
   STORAGE_FULL: { number: 90, retriable: true, text: "the disk is full" },
   /** Nothing was acknowledged. */

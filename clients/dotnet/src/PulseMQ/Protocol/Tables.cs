@@ -228,8 +228,9 @@ public enum Code : ushort
     DuplicateSequence = 77,
 
     /// <summary>
-    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
-    /// Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes. Only
+    /// then is the limit set, to that size. Nothing was stored. Reads, trims and deletes still
+    /// work.
     /// </summary>
     StorageFull = 90,
 

@@ -204,7 +204,8 @@ class Code:
     DUPLICATE_SEQUENCE: The batch is a duplicate, and its original offset is no longer
         known. It was not stored again.
     STORAGE_FULL: The disk is full. Also returned when a queue's unfinished jobs reach
-        retention.bytes. Nothing was stored. Reads, trims and deletes still work.
+        retention.bytes. Only then is the limit set, to that size. Nothing was stored.
+        Reads, trims and deletes still work.
     STORAGE_ERROR: The disk failed. Nothing was acknowledged.
     UNKNOWN_GROUP: The group does not exist. It was never created, was deleted, or had
         no members or commits for offsets.retention.

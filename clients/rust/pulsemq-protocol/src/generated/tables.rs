@@ -190,8 +190,9 @@ impl Code {
     /// The batch is a duplicate, and its original offset is no longer known. It was not stored
     /// again.
     pub const DUPLICATE_SEQUENCE: Self = Self(77);
-    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes.
-    /// Nothing was stored. Reads, trims and deletes still work.
+    /// The disk is full. Also returned when a queue's unfinished jobs reach retention.bytes. Only
+    /// then is the limit set, to that size. Nothing was stored. Reads, trims and deletes still
+    /// work.
     pub const STORAGE_FULL: Self = Self(90);
     /// The disk failed. Nothing was acknowledged.
     pub const STORAGE_ERROR: Self = Self(91);

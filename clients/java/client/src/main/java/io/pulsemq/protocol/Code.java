@@ -156,8 +156,8 @@ public enum Code {
   DUPLICATE_SEQUENCE(77, false, "the batch is a duplicate, and its original offset is no longer known"),
 
   /**
-   * Also returned when a queue's unfinished jobs reach retention.bytes. Nothing was stored.
-   * Reads, trims and deletes still work.
+   * Also returned when a queue's unfinished jobs reach retention.bytes. Only then is the limit
+   * set, to that size. Nothing was stored. Reads, trims and deletes still work.
    */
   STORAGE_FULL(90, true, "the disk is full"),
 
