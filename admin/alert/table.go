@@ -151,7 +151,7 @@ var Table = []*Alert{down, {
 	Summary: "The unfinished jobs of queue group %s are close to a retention limit",
 	Meaning: "the group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
-	Next:    "Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers.",
+	Next:    "Start or add workers, or raise the topic's retention. At the limit, a topic with retention.unfinished=reject-producers rejects new jobs, and any other topic deletes unfinished ones.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, untilAcknowledged(Loss{
 	Counter: "pulsemq_group_queue_trimmed_total", Gauge: "pulsemq_group_unacknowledged_deleted_jobs",
@@ -332,7 +332,7 @@ var Table = []*Alert{down, {
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
 	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. Retention keeps them and all later messages, and a partition stops at about a million of them. Set dead.letter.topic on the topic to move future failures out of the way.",
-	Next:    "Run them again with `pulsectl queue requeue %s --topic TOPIC`, or drop them with `pulsectl queue discard %s --topic TOPIC`. Until then they hold back retention. If failed jobs never matter, run `pulsectl topic alter TOPIC --config retention.unfinished=delete`.",
+	Next:    "Run them again with `pulsectl queue requeue %s`, or drop them with `pulsectl queue discard %s`. Until then they hold back retention. If failed jobs never matter, set retention.unfinished=delete on the topic.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {

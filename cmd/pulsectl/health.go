@@ -90,8 +90,8 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 			counted(len(o.Topics), "topic"), counted(len(o.Groups), "group"))
 	default:
 		for _, f := range o.Findings {
-			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (%s)\n", severityName(f.Severity),
-				printable(f.Summary), printable(f.Detail), printable(f.Next), f.Page)
+			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (alert %s, see %s)\n", severityName(f.Severity),
+				printable(f.Summary), printable(f.Detail), printable(f.Next), printable(f.Alert), f.Page)
 		}
 	}
 	if err == nil && s.output != outputJSON {

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +34,7 @@ type discardedPartition struct {
 
 func newQueueDiscard(s *session) *cobra.Command {
 	return s.deadJobsCommand(queueDiscardFlags{}, &cobra.Command{
-		Use:   "discard GROUP --topic TOPIC",
+		Use:   "discard GROUP",
 		Short: "Discard a queue group's dead messages",
 		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
 of retries. Retention keeps dead messages until you discard or requeue them.
@@ -42,21 +44,21 @@ The messages themselves stay in the topic.
 
 With --offset, the command fails if that message is not dead. A dry run can check this
 reliably only for messages that queue describe lists.`,
-		Example: `  pulsectl queue discard mailer --topic orders
+		Example: `  pulsectl queue discard mailer
   pulsectl queue discard mailer --topic orders -p 0 --offset 17 --execute`,
 	})
 }
 
 func newQueueRequeue(s *session) *cobra.Command {
 	return s.deadJobsCommand(queueDiscardFlags{requeue: true}, &cobra.Command{
-		Use:   "requeue GROUP --topic TOPIC",
+		Use:   "requeue GROUP",
 		Short: "Run a queue group's dead messages again",
 		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
 of retries. This command shows how many there are. Add --execute to deliver them again,
 with all of their attempts. Other groups are not affected.
 
 To run a dead-lettered job again, use pulsectl dlq replay.`,
-		Example: `  pulsectl queue requeue mailer --topic orders --execute
+		Example: `  pulsectl queue requeue mailer --execute
   pulsectl queue requeue mailer --topic orders -p 0 --offset 17 --execute`,
 	})
 }
@@ -68,8 +70,6 @@ func (s *session) deadJobsCommand(f queueDiscardFlags, cmd *cobra.Command) *cobr
 		f.group = args[0]
 		f.partitionGiven, f.offsetGiven = cmd.Flags().Changed("partition"), cmd.Flags().Changed("offset")
 		switch {
-		case f.topic == "":
-			return usagef("--topic is required")
 		case f.offsetGiven && !f.partitionGiven:
 			return usagef("--offset requires a partition: add -p PARTITION")
 		case f.offsetGiven && f.offset < 0:
@@ -80,7 +80,7 @@ func (s *session) deadJobsCommand(f queueDiscardFlags, cmd *cobra.Command) *cobr
 		})
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.topic, "topic", "", "topic that contains the dead messages (required)")
+	flags.StringVar(&f.topic, "topic", "", "topic that contains the dead messages (needed if the group consumes several)")
 	flags.Uint32VarP(&f.partition, "partition", "p", 0, cmd.Name()+" only from this partition (default: all)")
 	flags.Int64Var(&f.offset, "offset", 0, cmd.Name()+" only the message at this offset (default: all dead messages)")
 	f.change.flags(cmd)
@@ -95,6 +95,11 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 	}
 	if err := wantQueueGroup(ctx, a, f.group); err != nil {
 		return err
+	}
+	if f.topic == "" {
+		if err := f.chooseTopic(ctx, a); err != nil {
+			return err
+		}
 	}
 	var selected []uint32
 	if f.partitionGiven {
@@ -164,6 +169,28 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 		fmt.Fprintf(s.out, "nothing was changed; add --execute to %s them\n", verb)
 	}
 	return nil
+}
+
+// chooseTopic sets the topic to the only one that the group consumes.
+func (f *queueDiscardFlags) chooseTopic(ctx context.Context, a *pulsemq.Admin) error {
+	list, err := a.DescribeQueue(ctx, f.group)
+	if err != nil {
+		return err
+	}
+	var topics []string
+	for _, p := range list {
+		topics = append(topics, p.Topic)
+	}
+	slices.Sort(topics)
+	switch topics = slices.Compact(topics); len(topics) {
+	case 0:
+		return usagef("group %q consumes no topic yet, so it has no dead messages", f.group)
+	case 1:
+		f.topic = topics[0]
+		return nil
+	}
+	return usagef("--topic is required, because group %q consumes several topics: %s", f.group,
+		printable(strings.Join(topics, ", ")))
 }
 
 // knownNotDead reports whether the description proves that a record is not dead: it is outside the

@@ -131,7 +131,7 @@ groups:
           severity: critical
         annotations:
           summary: "The unfinished jobs of queue group {{ $labels.group }} are close to a retention limit"
-          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. To keep unfinished jobs at any age and size, set retention.unfinished=reject-producers."
+          description: "The group's unfinished jobs have reached 75% of a retention limit (size or age), and at 100% they will be deleted or producers will be rejected. Start or add workers, or raise the topic's retention. At the limit, a topic with retention.unfinished=reject-producers rejects new jobs, and any other topic deletes unfinished ones."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (pulsemq_group_unacknowledged_deleted_jobs{group!~"dlq-replay\\..*"}) > 0
@@ -300,7 +300,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
-          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP --topic TOPIC`, or drop them with `pulsectl queue discard GROUP --topic TOPIC`. Until then they hold back retention. If failed jobs never matter, run `pulsectl topic alter TOPIC --config retention.unfinished=delete`."
+          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP`, or drop them with `pulsectl queue discard GROUP`. Until then they hold back retention. If failed jobs never matter, set retention.unfinished=delete on the topic."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60
