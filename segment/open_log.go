@@ -21,6 +21,8 @@ type LogRequest struct {
 
 	Log *Log
 	Err error
+	// Corrupt is set along with Err if a copy of another replica may replace the log.
+	Corrupt *CorruptReplica
 
 	recovery *recovery
 	tries    int
@@ -55,11 +57,6 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 		return nil, fmt.Errorf("%s: cannot quarantine its files: %w", id, err)
 	}
 	s.log.Error("quarantined the files of a log that cannot be opened", "log", id.String(), "to", to)
-	return s.openAgain(id, o, owner)
-}
-
-// openAgain is OpenLog for a log that has already failed to open.
-func (s *Store) openAgain(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
 	s.replay.Partitions[id.Partition].OpenFailed = false
 	s.failedToOpen = slices.DeleteFunc(s.failedToOpen,
 		func(other *LogIdentity) bool { return *other == id })
@@ -157,6 +154,7 @@ func (s *Store) retryOpen(q *LogRequest, err error) bool {
 		found.OpenFailed = true
 		s.failedToOpen = append(s.failedToOpen, &q.Identity)
 		q.Err = fmt.Errorf("%s: %w", q.Identity, err)
+		q.Corrupt = s.corruptReplica(q, found)
 		return false
 	}
 	s.log.Warn("reopening a partition after a disk error", "partition", q.Identity.String(),

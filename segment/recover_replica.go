@@ -139,7 +139,9 @@ func (r *recovery) finishReplica() error {
 	}
 	l.replica.suspect = l.replica.suspect || s.replay.suspectAll
 	l.replica.setAside = c.Flags&format.CheckpointSetAside != 0
-	s.applySuspectMarker(l)
+	if s.replay.marked[l.id.Partition] {
+		s.applySuspectMarker(l)
+	}
 	if len(held) == 0 || l.chunks.len() > 0 {
 		s.logs.checkpointFirst(l, nil)
 		return nil

@@ -5,73 +5,135 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
+	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// A replica whose files are too corrupt to open starts over without them, and copies the log from
-// its leader (ADR 101). It must be suspect from the moment that the files are gone. The journal
-// can't show that, because it may know nothing about entries that went directly to a segment. An
-// empty marker file therefore exists from before the move until a checkpoint has the suspect flag:
+// A replica whose files are too corrupt to open starts over without them, once a leader is known to
+// have all committed entries (ADR 100). It must be suspect from the moment that the files are gone.
+// The journal can't show that, because it may know nothing about entries that went directly to a
+// segment. An empty marker file therefore exists from before the move until a checkpoint has the
+// suspect flag:
 //
 //	quarantine/partition-<id>.suspect
 
 const suspectMarkerFormat = "partition-%d.suspect"
 
+// corruptFileErrors are the reasons for a failure to open a log that a copy can repair.
+var corruptFileErrors = []error{format.ErrFileHeader, format.ErrFileForeign, format.ErrFrameForeign,
+	format.ErrUnreadable, syscall.EIO, ErrStateMissing, ErrFramesInconsistent}
+
 func suspectMarkerPath(id core.PartitionID) string {
 	return path.Join(datadir.QuarantineDir, fmt.Sprintf(suspectMarkerFormat, id))
 }
 
-// ReplaceReplica is for a replicated log that OpenLogs has rejected. If a segment's header is beyond
-// repair, it moves the log's files into quarantine and opens the log without them, as a suspect replica
-// that keeps its promise. It updates q. The caller must know that other replicas have the log's entries.
-//
-// Other errors are left to the operator, because one mistake can cause them on every node while the
-// segments stay intact. Replacing all replicas would restart the partition empty.
-//
-// A replica that was set aside is left alone, because it may have the only copy of some messages.
-func (s *Store) ReplaceReplica(q *LogRequest) {
-	id := q.Identity.Partition
-	if !errors.Is(q.Err, format.ErrFileHeader) ||
-		s.replay.Partitions[id].Checkpoint.Flags&format.CheckpointSetAside != 0 {
-		return
+// CorruptReplica is a replicated log that could not be opened, and that a copy may replace.
+type CorruptReplica struct {
+	// Promised is the newest epoch that the replica has promised.
+	Promised core.Term
+
+	id LogIdentity
+}
+
+// corruptReplica returns nil if a log that failed to open must be left to the operator. A replica that
+// was set aside may have the only copy of some messages, and only its journal data can rule that out.
+func (s *Store) corruptReplica(q *LogRequest, found *replay.Partition) *CorruptReplica {
+	if !q.Options.Replicated || found.Checkpoint.Flags&format.CheckpointSetAside != 0 ||
+		!slices.ContainsFunc(corruptFileErrors, func(err error) bool { return errors.Is(q.Err, err) }) ||
+		slices.ContainsFunc(s.replay.quarantined[q.Identity.Partition], func(f *quarantinedFile) bool { return !f.read }) {
+		return nil
 	}
-	to, err := "", s.markSuspect(id)
-	if err == nil {
-		to, err = s.dataDir.QuarantineLog(q.Identity.dir(), id, s.journal.sequence)
+	return &CorruptReplica{Promised: found.Checkpoint.Term, id: q.Identity}
+}
+
+// QuarantineReplica moves a corrupt replica's files into quarantine, and then calls done with their new
+// directory. After an error it may be called again, and otherwise CreateReplacement must follow. The
+// caller must know that another replica has all committed entries, and that the node's metadata has
+// the promised epoch or a later one.
+func (s *Store) QuarantineReplica(c *CorruptReplica, done func(to string, err error)) {
+	to, sequence := "", s.journal.sequence
+	s.jobs.submit(&copyJob{
+		run: func() (err error) {
+			to, err = s.quarantineReplica(c.id, sequence)
+			return err
+		},
+		done: func(err error) { done(to, err) }})
+}
+
+// quarantineReplica runs on a worker.
+func (s *Store) quarantineReplica(id LogIdentity, sequence uint64) (to string, err error) {
+	files := s.ports.FS
+	if err := files.MakeDir(id.dir()); err != nil { // an earlier attempt may have moved it
+		return "", err
 	}
+	if err := checkRoomForReplacement(files, id.dir()); err != nil {
+		return "", err
+	}
+	if err := markSuspect(files, id.Partition); err != nil {
+		return "", err
+	}
+	if to, err = s.dataDir.QuarantineLog(id.dir(), id.Partition, sequence); err != nil {
+		return "", err
+	}
+	held, err := files.List(format.QuarantinedFramesDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return to, nil
+	}
+	for _, e := range held {
+		if of, _, ok := format.ParseQuarantinedName(e.Name); ok && of == id.Partition {
+			err = errors.Join(err, files.Rename(path.Join(format.QuarantinedFramesDir, e.Name), path.Join(to, e.Name)))
+		}
+	}
+	return to, errors.Join(err, files.SyncDir(to), files.SyncDir(format.QuarantinedFramesDir))
+}
+
+// checkRoomForReplacement returns an error if a copy next to the quarantined files would fill the disk.
+func checkRoomForReplacement(files core.FS, dir string) error {
+	entries, err := files.List(dir)
 	if err != nil {
-		q.Err = fmt.Errorf("%w; its files cannot be quarantined: %w", q.Err, err)
-		return
+		return err
 	}
+	var need int64
+	for _, e := range entries {
+		need += e.Size + e.Size/4
+	}
+	_, free, err := files.Space()
+	if err == nil && free < need {
+		err = fmt.Errorf("its copy needs %d bytes of free disk space, but only %d are free", need, free)
+	}
+	return err
+}
+
+// CreateReplacement creates an empty, suspect log in place of one that QuarantineReplica has moved.
+func (s *Store) CreateReplacement(c *CorruptReplica, o LogOptions, owner LogOwner) *Log {
+	s.failedToOpen = slices.DeleteFunc(s.failedToOpen, func(id *LogIdentity) bool { return *id == c.id })
 	s.stats.Corruptions++
-	s.log.Error("quarantined a replica that cannot be opened; it will be copied from its leader",
-		"log", q.Identity.String(), "to", to, "error", q.Err)
-	q.Log, q.Err = s.openAgain(q.Identity, q.Options, q.Owner)
+	l := s.CreateLog(c.id, o, owner)
+	s.applySuspectMarker(l)
+	return l
 }
 
 // markSuspect durably creates a replica's marker.
-func (s *Store) markSuspect(id core.PartitionID) error {
-	files := s.ports.FS
-	if !s.replay.marked[id] {
-		if err := files.MakeDir(datadir.QuarantineDir); err != nil {
-			return err
-		}
-		f, err := files.Create(suspectMarkerPath(id))
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			return err
-		}
-		s.replay.marked[id] = true
+func markSuspect(files core.FS, id core.PartitionID) error {
+	if err := files.MakeDir(datadir.QuarantineDir); err != nil {
+		return err
 	}
-	return errors.Join(files.SyncDir(datadir.QuarantineDir), files.SyncDir("."))
+	f, err := files.Create(suspectMarkerPath(id))
+	if errors.Is(err, fs.ErrExist) {
+		f, err = files.Open(suspectMarkerPath(id))
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), files.SyncDir(datadir.QuarantineDir), files.SyncDir("."))
 }
 
-// listSuspectMarkers finds the markers that earlier startups have left. It is called once, before
+// listSuspectMarkers finds the markers that earlier processes have left. It is called once, before
 // the first log is opened.
 func (s *Store) listSuspectMarkers() error {
 	s.replay.marked = make(map[core.PartitionID]bool)
@@ -91,9 +153,6 @@ func (s *Store) listSuspectMarkers() error {
 // applySuspectMarker makes a marked replica suspect. It removes the marker once the journal has the
 // suspect flag.
 func (s *Store) applySuspectMarker(l *Log) {
-	if !s.replay.marked[l.id.Partition] {
-		return
-	}
 	l.replica.suspect = true
 	remove := &removeFilesJob{environment: s.environment, dir: datadir.QuarantineDir,
 		names: []string{suspectMarkerPath(l.id.Partition)}}

@@ -13,16 +13,19 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// openOrReplace opens the replicated log as a cluster node does, without starting the store.
-func (r *fixtureReplica) openOrReplace() error {
+// failToOpen starts the store as a cluster node does when it cannot open the replicated log.
+func (r *fixtureReplica) failToOpen(want error) *CorruptReplica {
 	r.t.Helper()
 	q := []LogRequest{{Identity: fixtureIdentity(replicaID), Options: r.logOptions(), Owner: r}}
-	if r.store.OpenLogs(q); q[0].Err == nil {
-		r.t.Fatal("the corrupt log opens")
+	if r.store.OpenLogs(q); !errors.Is(q[0].Err, want) {
+		r.t.Fatalf("opening the log returned %v, want %v", q[0].Err, want)
 	}
-	r.store.ReplaceReplica(&q[0])
-	r.log = q[0].Log
-	return q[0].Err
+	r.filler = r.open(fillerID)
+	if err := r.store.HoldFailedLogs(func(core.PartitionID) bool { return true }); err != nil {
+		r.t.Fatal(err)
+	}
+	r.store.Start()
+	return q[0].Corrupt
 }
 
 // killWithCorruptSegment kills the process, and overwrites the first segment's header and first write.
@@ -42,24 +45,26 @@ func TestAReplicaThatCannotBeOpenedStartsOverAsSuspect(t *testing.T) {
 		r.promise(1)
 		r.catchUp(leader)
 		segment := r.killWithCorruptSegment()
-		if err := r.openOrReplace(); err != nil {
-			t.Fatal(err)
+		corrupt, moved := r.failToOpen(format.ErrFileHeader), errors.New("the files were not moved")
+		r.store.QuarantineReplica(corrupt, func(_ string, err error) { moved = err })
+		if r.settle(); moved != nil || corrupt.Promised != 1 {
+			t.Fatalf("error %v, promised epoch %d; want epoch 1", moved, corrupt.Promised)
 		}
 		if interrupted { // the power fails before the journal has the suspect flag
 			r.powerCut()
 		} else {
-			r.filler = r.open(fillerID)
-			r.store.Start()
+			r.log = r.store.CreateReplacement(corrupt, r.logOptions(), r)
 		}
+		r.promise(1)
 		r.settle()
 		entries, err := r.fs.List(datadir.QuarantineDir)
 		if err != nil || len(entries) != 1 || !entries[0].IsDir {
 			t.Fatalf("quarantine has %+v (%v), want only the replica's directory", entries, err)
 		}
 		r.readAll(path.Join(datadir.QuarantineDir, entries[0].Name, path.Base(segment)))
-		if r.powerCut(); !r.log.Suspect() || r.log.Promise().Epoch != 1 || r.log.LastIndex() >= leader.log.LastIndex() {
-			t.Fatalf("interrupted %t: suspect %t, promise %+v, index %d; want a suspect replica that lacks entries and keeps its promise",
-				interrupted, r.log.Suspect(), r.log.Promise(), r.log.LastIndex())
+		if r.powerCut(); !r.log.Suspect() || r.log.LastIndex() >= leader.log.LastIndex() {
+			t.Fatalf("interrupted %t: suspect %t, index %d; want a suspect replica that lacks entries",
+				interrupted, r.log.Suspect(), r.log.LastIndex())
 		}
 		r.catchUp(leader)
 		r.store.ClearSuspect(r.log)
@@ -77,23 +82,21 @@ func TestAReplicaThatIsSetAsideIsNotReplaced(t *testing.T) {
 	r.write(4, 70<<10)
 	r.store.SetAside(r.log, true)
 	r.settle()
-	segment := r.killWithCorruptSegment()
-	if err := r.openOrReplace(); !errors.Is(err, format.ErrFileHeader) {
-		t.Fatalf("got %v, want the error about the header", err)
+	if r.killWithCorruptSegment(); r.failToOpen(format.ErrFileHeader) != nil {
+		t.Fatal("the replica may be replaced")
 	}
-	r.readAll(segment)
 }
 
-func TestAReplicaWithReadErrorsIsNotReplaced(t *testing.T) {
-	r := newReplica(t, nil)
-	r.lead(1)
-	r.write(4, 70<<10)
-	segment := r.log.segments[0].path
-	r.kill(1)
-	r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: segment, Count: -1, Err: syscall.EIO})
-	if err := r.openOrReplace(); !errors.Is(err, syscall.EIO) {
-		t.Fatalf("got %v, want the read error", err)
+func TestOnlyCorruptionAllowsReplacingAReplica(t *testing.T) {
+	for err, want := range map[error]bool{syscall.EIO: true, syscall.EACCES: false} {
+		r := newReplica(t, nil)
+		r.lead(1)
+		r.write(4, 70<<10)
+		segment := r.log.segments[0].path
+		r.kill(1)
+		r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: segment, Count: -1, Err: err})
+		if got := r.failToOpen(err) != nil; got != want {
+			t.Errorf("after %v, the replica may be replaced: %t, want %t", err, got, want)
+		}
 	}
-	r.fs.ClearFaults()
-	r.readAll(segment)
 }

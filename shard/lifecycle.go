@@ -25,8 +25,8 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 }
 
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
-// partition returns PARTITION_UNAVAILABLE, and the others are unaffected. A corrupt replica that
-// other nodes can restore starts over instead. Open blocks.
+// partition returns PARTITION_UNAVAILABLE, and the others are unaffected. A corrupt replica starts
+// over later, if its leader allows that. Open blocks.
 func (m *Machine) Open(placements []Placement, failed func(error)) {
 	replicas, logs := make([]*localReplica, len(placements)), make([]segment.LogRequest, len(placements))
 	for i, at := range placements {
@@ -40,8 +40,8 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 	m.census.opening = false
 	for i, r := range replicas {
 		p := r.applied
-		if logs[i].Err != nil && m.clustered() && r.assignment.HasOtherCopy(m.Options.Rules.Node) {
-			m.Store.ReplaceReplica(&logs[i])
+		if logs[i].Corrupt != nil {
+			r.awaitReplacement(logs[i].Corrupt)
 		}
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable = err

@@ -82,6 +82,7 @@ func (r *localReplica) remove() {
 		s.machine.Store.DropLog(log, func() {})
 	}
 	if s.machine.clustered() {
+		s.replicator.AwaitReplacement(r.applied.ID, nil)
 		r.scheduleAdvance()
 	}
 }

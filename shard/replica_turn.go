@@ -36,7 +36,8 @@ func (s *replicas) start() {
 }
 
 func (s *replicas) readLevel() {
-	s.replicator.Safeguards = s.machine.Ports.Members.Load().Level() >= core.LevelSafeguards
+	level := s.machine.Ports.Members.Load().Level()
+	s.replicator.Safeguards, s.replicator.SelfRepair = level >= core.LevelSafeguards, level >= core.LevelJobs
 }
 
 // assign updates this shard's replica of a partition to match the metadata.

@@ -49,6 +49,7 @@ func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 	s, known := r.slots[a.partition]
 	if !known {
 		r.sendResponse(c, &response{partition: a.partition, epoch: a.epoch, flags: responseRetry})
+		r.reportUnopened(c, a)
 		return
 	}
 	p := &r.partitions[s]

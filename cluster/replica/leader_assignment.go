@@ -37,16 +37,6 @@ func (a *LeaderAssignment) IsOnlyReplica(node core.NodeID) bool {
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
 
-// HasOtherCopy reports whether a node other than the given one was a voter in the last active
-// epoch. Nodes that are still being added don't count, because they may have no entries yet.
-func (a *LeaderAssignment) HasOtherCopy(node core.NodeID) bool {
-	voters := a.Base
-	if a.Active {
-		voters = a.Voters
-	}
-	return voters.Count() > 1 || voters.Count() == 1 && !voters.Has(node)
-}
-
 // AssignLeader accepts a leader assignment of this node as leader. On success, the node has made
 // the same promise that it will ask of the other replicas: to reject leaders of earlier epochs. Its
 // own promise must be durable before it asks them.

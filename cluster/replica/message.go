@@ -53,6 +53,12 @@ const (
 	// messageRemoteEnd follows messageLogStart if the leader offloads. It has the same fields, with the
 	// remote end as the offset. No log offloads below core.LevelTiering.
 	messageRemoteEnd
+	// messageUnopened says that a replica could not be opened. It has the fields of the
+	// messagePromiseRequest that it responds to, and is sent only from core.LevelJobs on.
+	messageUnopened
+	// messageReplace responds that the leader has all committed entries, so the replica may start over.
+	// It has the same fields.
+	messageReplace
 )
 
 const (

@@ -50,6 +50,10 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parseLogStart, func(s logStart) { r.handleLogStart(c, s) })
 	case messageRemoteEnd:
 		return each(m.Body, parseLogStart, func(s logStart) { r.handleRemoteEnd(c, s) })
+	case messageUnopened:
+		return each(m.Body, parsePromiseRequest, func(a promiseRequest) { r.handleUnopened(c, a) })
+	case messageReplace:
+		return each(m.Body, parsePromiseRequest, func(a promiseRequest) { r.handleReplace(c.Node, a) })
 	case messageConfirm:
 		return each(m.Body, parseConfirm, func(q confirm) { r.handleConfirmRequest(c, q) })
 	case messageConfirmed:
@@ -60,7 +64,7 @@ func (r *Replicator) Message(m *link.Message) error {
 
 // HandlesKind reports whether a kind of message is meant for a replicator.
 func HandlesKind(kind link.MessageKind) bool {
-	return kind >= messagePromiseRequest && kind <= messageRemoteEnd
+	return kind >= messagePromiseRequest && kind <= messageReplace
 }
 
 // each calls handle for every item of a list.

@@ -17,6 +17,8 @@ type Replicator struct {
 	Limits Limits
 	// Safeguards is set once the cluster has finalized core.LevelSafeguards. The owner updates it.
 	Safeguards bool
+	// SelfRepair is the same for core.LevelJobs.
+	SelfRepair bool
 
 	id    core.NodeID
 	ports Ports
@@ -27,6 +29,8 @@ type Replicator struct {
 	free       []Slot
 	slots      map[core.PartitionID]Slot
 	dirty      []Slot // to be processed by the next Flush
+
+	unopened map[core.PartitionID]func(core.NodeID, core.Term) // see AwaitReplacement
 
 	nodes      []*peerNode
 	flushQueue []*peer
@@ -69,7 +73,8 @@ type Limits struct {
 // NewReplicator returns a replicator with no partitions, links or limits.
 func NewReplicator(node core.NodeID, ports Ports) *Replicator {
 	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot),
-		Limits: Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
+		unopened: make(map[core.PartitionID]func(core.NodeID, core.Term)),
+		Limits:   Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 
 // Options describe a replica at startup.

@@ -7,8 +7,11 @@ import (
 )
 
 // UnreadablePartition is logged at startup for a partition whose files cannot be read. The node serves
-// its other partitions, and only a restart recovers this one.
+// its other partitions, and a restart or a replacement recovers this one.
 const UnreadablePartition = "a partition cannot serve"
+
+// ReplacedReplica is logged when such a partition's replica starts over.
+const ReplacedReplica = "quarantined a replica that cannot be opened; it will be copied from its leader"
 
 // CopiedReplica is logged by a follower that has installed a copy.
 const CopiedReplica = "a replica was filled by a copy"
@@ -37,6 +40,9 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	}
 	if r.Message == UnreadablePartition {
 		l.RejectedIn = l.Life
+	}
+	if r.Message == ReplacedReplica {
+		l.World.Losses++ // like a replaced disk
 	}
 	if event, ok := loggedEvents[r.Message]; ok {
 		l.World.Count(event)

@@ -1,0 +1,198 @@
+package main
+
+import (
+	"bytes"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/fault"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// repairScene is a cluster of three nodes with one partition, whose replicas a test corrupts.
+type repairScene struct {
+	deposedScene
+	batches []proto.Batch // acknowledged; each has one record, so its index is its offset
+	logged  []string
+}
+
+func withRepairScene(t *testing.T, replicas int, test func(*repairScene)) {
+	withHealthyCluster(t, 3, func(c *client.Cluster) {
+		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t}}
+		s.OnLog = append(s.OnLog, func(_ *world.Node, r slog.Record) { s.logged = append(s.logged, r.Message) })
+		s.topic = c.NewTopic()
+		s.topic.Factor = replicas
+		s.topic.Resize(1)
+		s.CreateAll(s.topic)
+		s.Sleep(5e9) // all nodes become voters of the metadata
+		test(s)
+	})
+}
+
+// count returns how many log lines have begun with a prefix.
+func (s *repairScene) count(prefix string) (n int) {
+	for _, line := range s.logged {
+		if strings.HasPrefix(line, prefix) {
+			n++
+		}
+	}
+	return n
+}
+
+// replicas returns the partition's nodes, starting with its leader.
+func (s *repairScene) replicas() []*world.Node {
+	p := s.NewestView().TopicByName(s.topic.Name).Partitions[0]
+	nodes := []*world.Node{s.Nodes[p.Leader-1]}
+	for _, id := range p.Voters {
+		if id != p.Leader {
+			nodes = append(nodes, s.Nodes[id-1])
+		}
+	}
+	return nodes
+}
+
+// try sends a request to the leader, and repeats it for up to 10 seconds. It returns nil if that fails.
+func (s *repairScene) try(m proto.Message) (response proto.Message) {
+	busy := false
+	for end := s.Clock.Elapsed + 10e9; response == nil && s.Failed == nil && s.Clock.Elapsed < end; s.Sleep(20e6) {
+		if conn := s.Admin.ConnTo(s.replicas()[0]); conn != nil && !busy && conn.HasRoom(m.Size()+64) {
+			busy = true
+			conn.Request(m, func(m proto.Message, _ *proto.Error) { busy, response = false, m })
+		}
+	}
+	return response
+}
+
+func (s *repairScene) produceRequest(b proto.Batch) proto.Message {
+	return &proto.ProduceRequest{TopicID: s.topic.ID, LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: b}
+}
+
+func (s *repairScene) produce(batches int) {
+	s.t.Helper()
+	for range batches {
+		s.Builder.Reset(proto.CodecNone)
+		s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6,
+			Value: bytes.Repeat([]byte{byte(1 + len(s.batches))}, 100<<10)})
+		s.batches = append(s.batches, s.BuildBatch())
+		if s.try(s.produceRequest(s.batches[len(s.batches)-1])) == nil {
+			s.t.Fatalf("batch %d was not acknowledged (%v): %s", len(s.batches), s.Failed, s.Describe())
+		}
+	}
+}
+
+// expectAll waits until all replicas are in sync, and reads all acknowledged batches from each.
+func (s *repairScene) expectAll() {
+	s.t.Helper()
+	s.Sleep(2e9) // leaders notice the followers that have restarted
+	s.Await(world.HealTime, s.Settled)
+	for _, n := range s.replicas() {
+		for offset, want := range s.batches {
+			got := s.call(n, &proto.FetchRequest{TopicID: s.topic.ID, LeaderEpoch: proto.LeaderEpochAnyReplica,
+				Offset: int64(offset), LastEpoch: -1, MaxBytes: 1}).(*proto.FetchResponse).Batches
+			if !bytes.HasSuffix(got, want.Records()) {
+				s.t.Fatalf("%v has lost the batch at offset %d", n, offset)
+			}
+		}
+	}
+}
+
+func (s *repairScene) stop(nodes ...*world.Node) {
+	for _, n := range nodes {
+		n.KeptDown = true
+		n.Stop()
+	}
+	s.wait("the nodes to stop", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *world.Node) bool { return n.State != world.NodeDown })
+	})
+}
+
+func (s *repairScene) start(nodes ...*world.Node) {
+	for _, n := range nodes {
+		n.KeptDown = false
+	}
+	s.wait("the nodes to start", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *world.Node) bool { return n.State != world.NodeUp })
+	})
+}
+
+// files returns the paths of a replica's files that have an extension.
+func (s *repairScene) files(n *world.Node, extension string) (names []string) {
+	dir := format.PartitionDir(core.TopicID(s.topic.ID), 0)
+	entries, err := n.Files.List(dir)
+	s.must(err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name, extension) {
+			names = append(names, path.Join(dir, e.Name))
+		}
+	}
+	return names
+}
+
+func (s *repairScene) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// ruinHeaders makes a stopped replica impossible to open, and returns a function that undoes that.
+func (s *repairScene) ruinHeaders(n *world.Node) (undo func()) {
+	contents := map[string][]byte{}
+	for _, name := range s.files(n, "") {
+		b, err := format.ReadFile(n.Files, name, 32<<20)
+		s.must(err)
+		contents[name] = b
+		s.must(fault.Overwrite(n.Files, name, 0, bytes.Repeat([]byte{0xff}, min(len(b), 8<<10))...))
+	}
+	return func() {
+		for name, b := range contents {
+			s.must(fault.Overwrite(n.Files, name, 0, b...))
+		}
+	}
+}
+
+func TestAReplicaThatCannotBeOpenedIsReplaced(t *testing.T) {
+	for _, replicas := range []int{2, 3} {
+		withRepairScene(t, replicas, func(s *repairScene) {
+			s.produce(3)
+			n := s.replicas()[0]
+			s.stop(n)
+			s.ruinHeaders(n)
+			s.start(n)
+			s.wait("the replacement", func() bool { return s.count(world.ReplacedReplica) == 1 })
+			s.produce(1)
+			s.expectAll()
+			s.stop(n)
+			s.start(n)
+			s.expectAll()
+		})
+	}
+}
+
+func TestReplicasWithTheOnlyCopyOfAMessageAreNotReplaced(t *testing.T) {
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.produce(1)
+		nodes := s.replicas()
+		s.stop(nodes[2])
+		s.produce(2)
+		s.stop(nodes[0], nodes[1])
+		undo := s.ruinHeaders(nodes[0])
+		s.ruinHeaders(nodes[1])
+		s.start(nodes...)
+		if s.try(s.produceRequest(s.batches[0])) != nil || s.count(world.ReplacedReplica) > 0 {
+			t.Fatal("the partition has continued without two acknowledged batches")
+		}
+		s.stop(nodes[0])
+		undo()
+		s.start(nodes[0])
+		s.wait("the replacement", func() bool { return s.count(world.ReplacedReplica) == 1 })
+		s.expectAll()
+	})
+}
