@@ -16,16 +16,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, deploy-check]
+        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check]
+        include:
+          - {target: deploy-check, conda: true}
+          - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
-      - if: matrix.target == 'deploy-check'
+      - if: matrix.conda
         uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
+      - if: matrix.packages
+        run: sudo apt-get -qq install --no-install-recommends ${{ matrix.packages }}
       - if: matrix.target == 'kafka'
         run: sudo apt-get -qq install postgresql
       - if: matrix.target == 'kafka-suites'

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
@@ -167,6 +168,9 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 	ctx, release := untilStopped(cmd.Context(), log, hasTerminal())
 	defer release()
 	if err := run(ctx, loaded.Config, log); err != nil {
+		if errors.Is(err, syscall.EROFS) && newNotifier().socket != "" {
+			err = fmt.Errorf("%w; if systemd's sandbox protects this directory, add it to ReadWritePaths= with: systemctl edit pulsemq", err)
+		}
 		log.Error("failed", "error", err.Error())
 		return failure{code: exitFailure}
 	}

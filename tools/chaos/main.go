@@ -33,8 +33,18 @@ func main() {
 	flag.Uint64Var(&on.seed, "seed", uint64(time.Now().UnixNano()),
 		"of the choices; the timing of processes is not in its power")
 	flag.BoolVar(&keep, "keep", false, "leave the folder behind, as a failure always does")
+	against := flag.String("against", "",
+		"instead of scenarios, send messages to the broker at this `address`, and verify them at each line of input")
+	user := flag.String("user", "", "the user's `name`, for -against")
+	secretFile := flag.String("secret-file", "", "`file` with the user's password, for -against")
 	flag.Parse()
-	if err := run(on, list(names), list(faults), keep); err != nil {
+	var err error
+	if *against != "" {
+		err = runAgainst(*against, *user, *secretFile, os.Stdin)
+	} else {
+		err = run(on, list(names), list(faults), keep)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(1)
 	}
