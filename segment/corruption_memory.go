@@ -7,15 +7,12 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
 // The scrubber saves the corrupt ranges, so that the data does not look healthy after a restart. The
 // next process only lists them: the operator may have restored the files in between, so reads and
 // repairs do not rely on them. It scrubs those logs first, and its findings then replace the list.
-//
-//	meta/corrupt-NN   for each range:   0 partition id u64 | 8 start i64 | 16 next i64 | 24 found i64
-const savedRangeBytes = 32
 
 const (
 	// savedRangesMax limits the ranges saved for one log. One is enough to have it scrubbed.
@@ -53,11 +50,8 @@ func (l *Log) ListedCorruption() []CorruptRange {
 
 // loadCorruption restores the list that the previous process saved.
 func (c *scrubber) loadCorruption() {
-	h, b, err := format.LoadMetaFile(c.ports.FS, format.CorruptionPath(c.shard))
-	if err != nil || h.DirectoryID != c.dataDir.DirectoryID || h.Layout != c.dataDir.Layout() {
-		return
-	}
-	for c.saved.body = b; len(b) >= savedRangeBytes; b = b[savedRangeBytes:] {
+	c.saved.body = c.dataDir.LoadCorruption(c.shard)
+	for b := range slices.Chunk(c.saved.body, datadir.CorruptRangeBytes) {
 		at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
 		l := c.logs.byID[core.PartitionID(at(0))]
 		d := CorruptRange{Start: core.Offset(at(8)), Next: core.Offset(at(16)), FoundAt: int64(at(24)),
@@ -115,9 +109,7 @@ type saveCorruptionJob struct {
 }
 
 func (j *saveCorruptionJob) Run() {
-	d := j.scrubber.dataDir
-	j.err = d.PutFile(format.CorruptionPath(j.scrubber.shard),
-		format.MakeMetaFile(d.DirectoryID, d.Layout(), j.body))
+	j.err = j.scrubber.dataDir.SaveCorruption(j.scrubber.shard, j.body)
 }
 
 func (j *saveCorruptionJob) Done() {

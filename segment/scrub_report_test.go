@@ -350,6 +350,28 @@ func TestCorruptionStaysListedAfterARestartUntilItIsRepaired(t *testing.T) {
 	restart(0)
 }
 
+func TestCorruptionStaysListedWhenTheShardCountChanges(t *testing.T) {
+	r, owners, _ := scrubFixture(t, nil)
+	g := owners[1].log.segments[1]
+	r.flip(g.path, g.position/2)
+	owners[1].verify()
+	r.tick(1e6)
+	found := owners[1].log.CorruptRanges()[0]
+	for _, shards := range []int{2, 3, 1, 4} {
+		r.stop()
+		r.options.dataDir.Shards, r.options.shard = shards, core.ShardOf(17, shards)
+		r.start()
+		if core.ShardOf(16, shards) == r.options.shard {
+			r.open(16)
+		}
+		l := r.open(17).log
+		r.store.Start()
+		if got := l.ListedCorruption(); len(got) != 1 || got[0].Start != found.Start || got[0].Next != found.Next {
+			t.Fatalf("listed with %d shards: %+v, want %+v", shards, got, found)
+		}
+	}
+}
+
 // Deleting a topic does not wait for the scrubber to finish its segment.
 func TestScrubReleasesADroppedLog(t *testing.T) {
 	r, owners, _ := scrubFixture(t, func(o *storeFixtureOptions) { o.store.ScrubBytesPerSecond = 1 })

@@ -77,6 +77,9 @@ func (d *Dir) changeLayout(o *Options) error {
 	if err := next.createJournals(layout, journals); err != nil {
 		return err
 	}
+	if err := d.copyCorruption(next); err != nil {
+		return err
+	}
 	if err := next.fillJournals(d, sources, clean); err != nil {
 		return err
 	}
