@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -84,6 +85,31 @@ func TestGroupQuotaCoversAllCoordinators(t *testing.T) {
 	}
 	if err := n.One(request(joined[0])).Err; err != nil {
 		t.Errorf("joining an existing group at the quota: %v", err)
+	}
+}
+
+func TestGroupQuotaLeavesOutACoordinatorThatIsDown(t *testing.T) {
+	n := shardtest.New(t, 2)
+	n.Create("t", 1)
+	n.Groups()
+	down := n.View.TopicByName(core.GroupsTopic).Partitions[0].ID
+	n.Drop(down)
+	for i, created := 0, 0; ; i++ {
+		name := fmt.Sprint("shop.", i)
+		r := n.GroupRequest(name, &proto.JoinGroupRequest{Group: name, MemberID: "m",
+			SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, Topics: []string{"t"}})
+		if r.Partition == down {
+			continue
+		}
+		r.Body.(*mail.GroupCommand).Quota = &mail.Quota{Groups: 2, GroupScope: shopScope}
+		err := n.AskLossy(r).Err
+		if created++; created > 2 {
+			shardtest.WantCode(t, err, proto.CodeGroupFull)
+			return
+		}
+		if err != nil {
+			t.Fatalf("creating group %d of 2: %v", created, err)
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ var errGroupsUncounted = port.Overloaded(
 // while every coordinator counts the groups that the request's principal already has. Coordinators
 // also count other requests that are waiting for this check, so concurrent requests cannot exceed
 // the quota together.
+//
+// A coordinator that does not respond in time is left out, so that one dead node does not block all
+// new groups. The principal can then exceed its quota by the groups of that coordinator.
 type groupCount struct {
 	shard   *Shard
 	request mail.Request
@@ -33,7 +36,6 @@ type groupCount struct {
 	timer       port.Timer
 	rpcs        []groupCountRPC
 	outstanding int // RPCs without a response
-	failed      bool
 
 	existing, waiting int
 }
@@ -85,17 +87,21 @@ func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
 	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
-// OnResponse adds one coordinator's count to the total. After the last response, it accepts or
-// rejects the waiting request.
+// OnResponse adds one coordinator's count to the total.
 func (q *groupCountRPC) OnResponse(response *mail.Message) {
-	c, m := q.count, q.count.shard
+	c := q.count
 	c.existing += int(response.Records)
 	c.waiting += int(response.Owner)
-	c.failed = c.failed || response.Code != proto.CodeNone
-	if c.outstanding--; c.outstanding > 0 {
-		return
+	if c.outstanding--; c.outstanding == 0 {
+		c.decide()
 	}
-	c.end()
+}
+
+// decide ends the check, and accepts or rejects the waiting request.
+func (c *groupCount) decide() {
+	m := c.shard
+	m.Wheel.Disarm(&c.timer)
+	m.quotaChecks = slices.DeleteFunc(m.quotaChecks, func(other *groupCount) bool { return other == c })
 	command := c.request.Body.(*mail.GroupCommand)
 	switch quota := command.Quota; {
 	case c.existing >= quota.Groups:
@@ -104,7 +110,7 @@ func (q *groupCountRPC) OnResponse(response *mail.Message) {
 			core.Quote(c.group), quota.Principal, c.existing, quota.Groups)
 		err.Limit = uint64(quota.Groups)
 		m.Reject(&c.request, err)
-	case c.failed || c.existing+c.waiting >= quota.Groups:
+	case c.existing+c.waiting >= quota.Groups:
 		m.Reject(&c.request, errGroupsUncounted)
 	default:
 		command.Quota = nil
@@ -112,17 +118,10 @@ func (q *groupCountRPC) OnResponse(response *mail.Message) {
 	}
 }
 
-// Expire gives up when a coordinator does not respond.
+// Expire decides without the coordinators that have not responded.
 func (c *groupCount) Expire() {
 	for i := range c.rpcs {
 		c.rpcs[i].Cancel()
 	}
-	c.end()
-	c.shard.Reject(&c.request, errGroupsUncounted)
-}
-
-func (c *groupCount) end() {
-	m := c.shard
-	m.Wheel.Disarm(&c.timer)
-	m.quotaChecks = slices.DeleteFunc(m.quotaChecks, func(other *groupCount) bool { return other == c })
+	c.decide()
 }
