@@ -95,7 +95,7 @@ var Table = []*Alert{down, {
 }, {
 	Name: "ClockSkew", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "The clock on node %s differs from the other nodes' clocks",
-	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. If no majority has agreed on the time since the nodes started, the alert fires on every node that sees a difference, and a wrong clock can expire messages early",
+	Meaning: "the node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. If no majority has agreed on the time since the nodes started, the alert fires on every node that sees a difference, and messages may expire late",
 	Check:   "Compare the nodes' clocks, for example with `timedatectl`.",
 	Next:    "Fix the node's time synchronization (NTP). No restart is needed.",
 	when:    positive("pulsemq_clock_skew_seconds"),

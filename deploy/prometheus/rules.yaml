@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: "The clock on node {{ $labels.instance }} differs from the other nodes' clocks"
-          description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. If no majority has agreed on the time since the nodes started, the alert fires on every node that sees a difference, and a wrong clock can expire messages early. Fix the node's time synchronization (NTP). No restart is needed."
+          description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. If no majority has agreed on the time since the nodes started, the alert fires on every node that sees a difference, and messages may expire late. Fix the node's time synchronization (NTP). No restart is needed."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_lag_records{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_lag_records{group!~"dlq-replay\\..*"} offset 1m) > 0

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"iter"
 	"math"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -65,10 +66,15 @@ func DropEmpty(r *segment.Read) {
 	r.Replace(out)
 }
 
-// Expired reports whether a record in a batch with attributes is past its own expiration time.
+// Expired reports whether a record in a batch with attributes is past its own expiration time. While
+// the nodes of a cluster disagree on the time, it must be past that time by all of their clocks.
 func Expired(m *port.Shard, r *proto.Record) bool {
+	now := m.Wall
+	if clock := m.Ports.ClusterClock; clock != nil {
+		now -= clock.Disputed.Load()
+	}
 	a, _ := proto.AttributesOf(r.Headers)
-	return a.Expired(m.WallMillis())
+	return a.Expired(now / int64(time.Millisecond))
 }
 
 // Filter removes expired records from a completed read. To the consumer, the log looks compacted:

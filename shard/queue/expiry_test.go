@@ -24,6 +24,22 @@ func TestARecordThatExpiresBeforeItsRetryFreesItsKey(t *testing.T) {
 	}
 }
 
+func TestADisputedClockExpiresNoJobEarly(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0)
+	clock := n.Owner(id).Ports.ClusterClock
+	if clock == nil {
+		t.Skip("a single broker has no other clock to compare with")
+	}
+	clock.Disputed.Store(int64(time.Hour)) // another node's clock may be an hour behind
+	ago := func(d time.Duration) proto.Attributes {
+		return proto.Attributes{ExpiresAt: (n.Clock.Wall - int64(d)) / 1e6}
+	}
+	n.ProduceAttributes(id, ago(61*time.Minute), ago(59*time.Minute))
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "while the clocks disagree", w.Credit(10), 1)
+}
+
 func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "message.ttl.ms", "1s")
 	shardtest.ProduceN(n, id, 100, 50, 1)
