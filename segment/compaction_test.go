@@ -275,6 +275,7 @@ func TestOffsetsAreNotReusedAfterACompactedSegmentIsCut(t *testing.T) {
 			}
 		}
 		r.patch(first.path, first.position/2, make([]byte, first.position/2))
+		r.acceptLostState(16)
 	})
 	if got := after.open(16).log.EndOffset(); got != end {
 		t.Errorf("the log ends at offset %d, want %d", got, end)

@@ -326,7 +326,7 @@ func TestReplayOfACompactedLogFindsNoLostRecordsOrMarkers(t *testing.T) {
 		x := newTransactionLog(t, 1, func(o *storeFixtureOptions) { compactedSegments(o); o.log.OnlyReplica = only })
 		x.spreadRuns()
 		x.compact()
-		x.reboot(true, func() { x.remove(format.StateExtension) })
+		x.reboot(true, func() { x.loseState() })
 		x.checkAll()
 		first := x.log.segments[0]
 		x.roll(3)
@@ -347,7 +347,7 @@ func TestReplayNoticesAMarkerLostFromACompactedSegment(t *testing.T) {
 	x.roll(3)
 	x.end(0, true)
 	x.compact()
-	x.reboot(true, func() { x.corrupt(marker); x.remove(format.StateExtension) })
+	x.reboot(true, func() { x.corrupt(marker); x.loseState() })
 	if got := x.log.CorruptRanges(); len(got) != 1 || x.log.segments[0].header.ReplacesNext == 0 {
 		t.Errorf("the corrupt ranges are %+v, want one in a compacted log", got)
 	}

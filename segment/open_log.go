@@ -197,7 +197,7 @@ func (r *recovery) reconcile() error {
 	if r.err != nil {
 		return r.err
 	}
-	return runSteps(r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments,
+	return runSteps(r.checkLostState, r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments,
 		r.requestFirstState)
 }
 

@@ -77,6 +77,7 @@ type recovery struct {
 	generation       core.Generation // the highest generation in any mark
 	unusable         []*format.State // states that point past the log's data
 	dirMissing       bool            // the log's directory was removed, or not created yet
+	lostStateMarked  bool            // the log's directory has the file LostStateName
 
 	frames        []recoveredFrame
 	holes         []format.Hole
@@ -118,6 +119,7 @@ func (r *recovery) listSegments() error {
 			}
 			continue
 		}
+		r.lostStateMarked = r.lostStateMarked || e.Name == LostStateName
 		base, number, extension, ok := format.ParseSegmentName(e.Name)
 		if !ok || extension != format.LogExtension {
 			continue
@@ -303,12 +305,6 @@ func (r *recovery) findState() error {
 	for _, c := range bad {
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)
-	}
-	if slices.ContainsFunc(l.segments, func(g *segment) bool {
-		return g.header.ReplacesNext > 0 && (state == nil || state.Index+1 < g.header.ReplacesNext)
-	}) {
-		s.log.Error("no usable state file covers the compacted part of the log; groups may lose their offsets and receive messages again",
-			"log", l.id.String())
 	}
 	whole := len(l.segments) == 0 || l.segments[0].header.BaseIndex <= 1
 	switch {

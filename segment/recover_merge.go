@@ -88,10 +88,8 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			continue // a duplicate or older generation of an index that is already decided
 		}
 		last = f.Index
-		if f.followsCompacted(expected) {
-			// No record is missing, but the state may lack the effect of dropped frames.
-			r.store.RecordLostState(l)
-		} else if f.Index > expected {
+		// A gap from compaction has lost no record, and checkLostState has handled its lost state.
+		if f.Index > expected && !f.followsCompacted(expected) {
 			if l.replica != nil && expected == 1 && len(l.segments) == 0 {
 				break // the directory is gone, and the journal alone would give a wrong state
 			}

@@ -185,7 +185,7 @@ func TestAnOpenRunKeepsItsIDAfterCompactedRunsOfTheSameEpoch(t *testing.T) {
 		t.Fatal("the log is not compacted")
 	}
 	f.Stop()
-	f.corruptFiles(".", nil)
+	f.loseCompactedState()
 	f.restart(false)
 	if f.expectStable(open); f.lastIntent(p) != id || f.joins[len(f.joins)-1].CheckOnly {
 		t.Errorf("the run %+v has joined as %+v", id, f.joins[len(f.joins)-1])

@@ -2,12 +2,14 @@ package intent_test
 
 import (
 	"bytes"
+	"errors"
 	"path"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -90,7 +92,17 @@ func TestACompactedLogWithoutStateFilesKeepsItsCommits(t *testing.T) {
 		t.Fatal("the log is not compacted")
 	}
 	f.Stop()
-	f.corruptFiles(".", nil)
+	f.loseCompactedState()
 	f.restart(false)
 	f.expectStable(core.Offset(3 * transactions))
+}
+
+// loseCompactedState removes the state files, and accepts that loss for the compacted partition.
+func (f *fixture) loseCompactedState() {
+	f.corruptFiles(".", nil)
+	fs, dir := f.Disks[0].Dir.FS, format.PartitionDir(f.topic.ID, 0)
+	err := format.WriteFile(fs, path.Join(dir, segment.LostStateName), nil, true)
+	if err := errors.Join(err, fs.SyncDir(dir)); err != nil {
+		f.t.Fatal(err)
+	}
 }

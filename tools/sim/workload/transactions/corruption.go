@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
@@ -113,6 +114,10 @@ func (r *Run) corruptFrame(t corruptionTarget) {
 				withState && path.Ext(name) == format.StateExtension {
 				err = errors.Join(err, n.Files.Remove(name))
 			}
+		}
+		if withState && !r.Clustered { // as an operator would, to open a compacted partition
+			err = errors.Join(err, format.WriteFile(n.Files, path.Join(t.dir, segment.LostStateName), nil, true),
+				n.Files.SyncDir(t.dir))
 		}
 		if err != nil {
 			r.Fail("corrupt a frame on %v: %v", n, err)
