@@ -258,6 +258,10 @@ install-check: ## Install the programs and the Go SDK with go install and go get
 deploy-check: ## Test the image, packages, systemd unit, chart and alert rules: make deploy-check ONLY=chart
 	@"$(ROOT)/deploy/check" $(ONLY)
 
+.PHONY: kubernetes-check
+kubernetes-check: ## Run the chart on a real Kubernetes, in a container; needs root: make kubernetes-check ONLY=upgrade
+	@"$(ROOT)/deploy/test/kubernetes" $(ONLY)
+
 .PHONY: systemd-check
 systemd-check: ## Run the deb and the rpm under systemd, in a container; needs root
 	@"$(ROOT)/deploy/test/systemd"

@@ -20,6 +20,7 @@ jobs:
         include:
           - {target: deploy-check, conda: true}
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
+          - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}

@@ -94,7 +94,8 @@ build_image() {
 	from_conda podman podman=5.8.2 netavark runc=1.4.1
 	printf '[engine]\nhelper_binaries_dir = ["%s/lib/podman", "%s/bin"]\n' "$tools" "$tools" \
 		>"$work/containers.conf"
-	# The package has no policy for images. This run pulls none.
-	echo '{"default": [{"type": "reject"}]}' >"$work/policy.json"
+	# The package has no policy for images. This run pulls none, and copies only those that it built.
+	echo '{"default": [{"type": "reject"}],
+		"transports": {"containers-storage": {"": [{"type": "insecureAcceptAnything"}]}}}' >"$work/policy.json"
 	podman build --quiet --signature-policy "$work/policy.json" --tag "$1" "${@:3}" "$2" >/dev/null
 }

@@ -35,7 +35,7 @@ create_machine() {
 	jq --arg name "$machine" --arg repo "$PWD" --arg tools "$tools" --arg shared "$shared" '
 		def bind($from; $to; $mode): {type: "bind", source: $from, destination: $to, options: ["bind", $mode]};
 		("CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP NET_BIND_SERVICE NET_ADMIN " +
-			"NET_RAW SYS_CHROOT SYS_PTRACE SYS_ADMIN MKNOD SETFCAP" | split(" ") | map("CAP_" + .)) as $capabilities
+			"NET_RAW SYS_CHROOT SYS_PTRACE SYS_ADMIN MKNOD SETFCAP AUDIT_WRITE" | split(" ") | map("CAP_" + .)) as $capabilities
 		| .hostname = "machine"
 		| .root.readonly = false
 		| .process = {
