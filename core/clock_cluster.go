@@ -24,6 +24,9 @@ type ClusterClock struct {
 // Agree sets the agreed time, as of the moment when the monotonic clock was 0.
 func (c *ClusterClock) Agree(base int64) { c.base.Store(base) }
 
+// Agreed returns the time that Agree has set, or 0 if there is none yet.
+func (c *ClusterClock) Agreed() int64 { return c.base.Load() }
+
 // Now returns the machine's wall clock, or the agreed time if the machine's is wrong.
 func (c *ClusterClock) Now() int64 {
 	wall := c.Machine.Now()

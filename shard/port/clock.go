@@ -26,14 +26,26 @@ func (s *Shard) SteadyOf(wallMillis int64) int64 {
 		int64(time.Millisecond)
 }
 
-// SteadyWall returns the time used for delays, in milliseconds. Setting the system clock does not
-// affect it.
-func (s *Shard) SteadyWall() int64 { return s.wallBase + s.Now/int64(time.Millisecond) }
+// DelayClock measures the retry delays that a partition's log stores. It advances with the monotonic
+// clock, so setting the system clock does not affect it. Its value is its time, in milliseconds, when the
+// monotonic clock was 0.
+type DelayClock int64
 
-// Due converts a SteadyWall time to a monotonic deadline.
-func (s *Shard) Due(steadyWall int64) int64 {
-	return (steadyWall - s.wallBase) * int64(time.Millisecond)
+// NewDelayClock returns the clock for a partition that the shard begins to serve. In a cluster, it starts
+// from the time that the nodes agree on, because other leaders have stored the log's delays. A node's own
+// steady time would forever keep the error of a clock that was wrong at one startup.
+func (s *Shard) NewDelayClock() DelayClock {
+	if c := s.Ports.ClusterClock; c != nil && c.Agreed() != 0 {
+		return DelayClock(c.Agreed() / int64(time.Millisecond))
+	}
+	return DelayClock(s.wallBase)
 }
+
+// At returns the time in milliseconds at a reading of the monotonic clock.
+func (c DelayClock) At(monotonic int64) int64 { return int64(c) + monotonic/int64(time.Millisecond) }
+
+// Due converts a time of this clock to a monotonic deadline.
+func (c DelayClock) Due(at int64) int64 { return (at - int64(c)) * int64(time.Millisecond) }
 
 // Age returns the nanoseconds since a stored Stamp.
 func (s *Shard) Age(stamp int64) int64 { return s.store.SteadyClock().Age(stamp, s.Now) }

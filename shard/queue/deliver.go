@@ -200,7 +200,7 @@ func (q *queueGroup) Expire() {
 	}
 	q.searching() // ends the search if it has timed out
 	for _, v := range q.levels {
-		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.backoff)
+		e := v.window.Expire(m.Now, q.delayTime(), q.attemptsMax(), q.backoff)
 		if e.TimedOut > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}

@@ -148,7 +148,7 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 		b.Reason = "acknowledged in a transaction that has not ended"
 	case window.Delayed:
 		b.State, b.UntilMs = proto.QueueRecordStateDelayed,
-			m.WallMillis()+info.Delay-m.SteadyWall()
+			m.WallMillis()+info.Delay-q.delayTime()
 	default:
 		b.State = proto.QueueRecordStateAvailable
 	}

@@ -60,6 +60,7 @@ type queueGroup struct {
 	partition *Partition
 	name      string
 	levels    []*level // by priority; empty before the group starts and after deletion
+	clock     port.DelayClock
 
 	settings      core.QueueGroupConfig
 	permits       *permits // nil without group-wide limits
@@ -110,7 +111,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 		p.byName = make(map[string]*queueGroup)
 	}
 	q := &queueGroup{partition: p, name: group, members: make(map[string]*consumer),
-		settings: core.QueueGroupDefaults(), index: len(p.list)}
+		settings: core.QueueGroupDefaults(), index: len(p.list), clock: p.Shard.NewDelayClock()}
 	q.ready.Init(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
@@ -225,7 +226,7 @@ func (q *queueGroup) nextDue() int64 {
 	for _, v := range q.levels {
 		lease, delay := v.window.Due()
 		if at = min(at, lease); delay != math.MaxInt64 {
-			at = min(at, m.Due(delay))
+			at = min(at, q.clock.Due(delay))
 		}
 		if q.ready.Len() > 0 && v.outOfCapacity() {
 			at = min(at, m.Now+int64(capacityCheckInterval))

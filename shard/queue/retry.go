@@ -17,6 +17,9 @@ const (
 	jitteredMax = int64((core.QueueBackoffMax - time.Second) / time.Millisecond)
 )
 
+// delayTime returns the current time on the clock that measures delays, in milliseconds.
+func (q *queueGroup) delayTime() int64 { return q.clock.At(q.shard().Now) }
+
 // retry queues the state changes (ops) that retry nacked jobs with attempts left.
 func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	m, config := v.queue.shard(), v.queue.config()
@@ -55,7 +58,7 @@ func (v *level) postpone(op window.Op, offset, wait int64) {
 	op.Base, op.Next = offset, offset+1
 	if wait = v.untilExpiry(offset, wait); wait > 0 {
 		// Add 1 ms because the current millisecond is partly over, and no job may run early.
-		op.Time = v.queue.shard().SteadyWall() + wait + 1
+		op.Time = v.queue.delayTime() + wait + 1
 	}
 	v.add(op)
 }
@@ -64,7 +67,7 @@ func (v *level) postpone(op window.Op, offset, wait int64) {
 func (v *level) endDelays(r *proto.SettledRange) (records int64) {
 	// Give the op an explicit time. Without one, a job that has been attempted would wait for its
 	// backoff after a restart.
-	now := v.queue.shard().SteadyWall()
+	now := v.queue.delayTime()
 	v.window.TakeRetrying(r.BaseOffset, r.NextOffset, v.queue.attemptsMax(),
 		func(offset int64, attempts uint16) {
 			if records++; r.Outcome == proto.SettlementReject {

@@ -126,6 +126,29 @@ func TestDelaysSurviveCrashesAndClockChanges(t *testing.T) {
 		shardtest.Records(3, 1, 3))
 }
 
+// A node's own clock may have been wrong at a startup. Its delays must still match those of other leaders.
+func TestDelaysFollowTheClustersTime(t *testing.T) {
+	if !shardtest.Clustered() {
+		t.Skip("a single broker has only its own clock")
+	}
+	const month = 30 * int64(core.Day)
+	n, id := shardtest.NewQueue(t, 1)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(1)
+	nack := shardtest.Outcome(proto.SettlementNack, 1, 0, 1)
+	nack.DelayMs = 20_000
+	w.MustSettle(nack)
+	n.AgreedTime = n.Clock.Wall - n.Clock.Monotonic()
+	n.Clock.Wall += month
+	shardtest.PowerLoss(n)
+	n.Clock.Wall -= month
+	w.Lease(-1)
+	shardtest.WantRecords(t, "after the restart", w.Credit(1), nil)
+	shardtest.WantRecords(t, "before the delay is over", w.Wait(17*time.Second), nil)
+	shardtest.WantRecords(t, "in time", w.Wait(4*time.Second), shardtest.Records(2, 0, 1))
+}
+
 // A failed record is dead-lettered once, even with a power loss in between, and a seek does not
 // affect records in flight.
 func TestFailedRecordsAreDeadLetteredOnce(t *testing.T) {

@@ -30,7 +30,8 @@ const (
 // addCluster turns a shard's ports and options into those of a cluster node.
 func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mail.Views) {
 	ports.Members, ports.Links = members, noLinks{}
-	ports.ClusterClock = &core.ClusterClock{Machine: n.Clock}
+	ports.ClusterClock = &core.ClusterClock{Machine: n.Clock, SkewMax: core.DurationUnlimited}
+	ports.ClusterClock.Agree(n.AgreedTime)
 	ports.SetStale = func(string) {}
 	if options.Metadata.ClusterID == "test" { // Raft stores the ID as 16 bytes
 		options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"

@@ -17,16 +17,18 @@ import (
 
 // Node is a test broker: one state machine for each shard, and the rings that connect them.
 type Node struct {
-	T        testing.TB
-	Clock    *Clock
-	Machines []*shard.Machine
-	Disks    []*Disk
-	Workers  []*Workers
-	Bucket   Bucket
-	Outs     []*Out
-	View     core.View
-	incoming [][]mail.Message
-	Faults   *MessageFaults // nil: messages between shards arrive, once and in order
+	T     testing.TB
+	Clock *Clock
+	// AgreedTime is passed to core.ClusterClock.Agree at each start in a cluster.
+	AgreedTime int64
+	Machines   []*shard.Machine
+	Disks      []*Disk
+	Workers    []*Workers
+	Bucket     Bucket
+	Outs       []*Out
+	View       core.View
+	incoming   [][]mail.Message
+	Faults     *MessageFaults // nil: messages between shards arrive, once and in order
 	// Intercept, if set, sees each message between shards, and returns true to consume it.
 	Intercept func(*mail.Message) bool
 	// PlannedReplica, if set, is a node to which every partition is being copied at startup. The
