@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// The clock stands still from the turn in which the node becomes ready, so no tick follows it.
+// The test doesn't advance the clock once the node is ready, so /readyz must be right without another tick.
 func TestAReadyNodeWaitsForNothing(t *testing.T) {
 	cluster := shardtest.New(t, 1).Metadata().Options.Cluster
 	if cluster == nil {
