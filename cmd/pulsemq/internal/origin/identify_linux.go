@@ -3,6 +3,7 @@ package origin
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,8 +14,19 @@ func identify(path string) (identity, error) {
 	if err := unix.Stat(path, &stat); err != nil {
 		return identity{}, err
 	}
-	id := identity{Inode: stat.Ino,
-		Disk: diskID(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))}
+	var fs unix.Statfs_t
+	if err := unix.Statfs(path, &fs); err != nil {
+		return identity{}, err
+	}
+	device := fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev))
+	source := mountSource(read("/proc/self/mountinfo"), device)
+	id := identity{Inode: stat.Ino, Disks: diskIDs("/sys/dev/block/" + device), Volume: source, Machine: machineIDs("/")}
+	if strings.Contains(source, ":/") { // NFS or CephFS, which any machine may mount
+		id.Disks = []string{source}
+	}
+	if uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC { // only this ID distinguishes a snapshot from its subvolume
+		id.Volume = fmt.Sprint(fs.Fsid.Val)
+	}
 	var x unix.Statx_t
 	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &x) == nil && x.Mask&unix.STATX_BTIME != 0 {
 		id.Created = x.Btime.Sec*1e9 + int64(x.Btime.Nsec)
@@ -22,16 +34,58 @@ func identify(path string) (identity, error) {
 	return id, nil
 }
 
-// diskID returns the ID of the NVMe, SCSI or virtio disk with a directory in sysfs, or "".
-func diskID(device string) string {
-	if _, err := os.Stat(device + "/partition"); err == nil {
-		device += "/.." // device is a symbolic link, so the path must not be cleaned
-	}
-	for _, name := range []string{"/wwid", "/device/wwid", "/serial"} {
-		b, _ := os.ReadFile(device + name) // each kind of disk has only one of them
-		if id := strings.TrimSpace(string(b)); id != "" {
-			return strings.ToValidUTF8(id, "")
+// read returns the text of a file, or "" if the system lacks or hides it.
+func read(path string) string {
+	b, _ := os.ReadFile(path)
+	return strings.ToValidUTF8(strings.TrimSpace(string(b)), "")
+}
+
+// mountSource returns the device, dataset or export that a device number is mounted from, or "".
+func mountSource(mountinfo, device string) string {
+	for line := range strings.Lines(mountinfo) {
+		before, after, _ := strings.Cut(line, " - ")
+		if mount, fs := strings.Fields(before), strings.Fields(after); len(mount) > 2 && len(fs) > 1 && mount[2] == device {
+			return fs[1]
 		}
 	}
 	return ""
+}
+
+// diskIDs returns the IDs of the NVMe, SCSI or virtio disks under a block device with a directory in sysfs.
+func diskIDs(device string) (ids []string) {
+	if read(device+"/partition") != "" {
+		device += "/.." // device is a symbolic link, so the path must not be cleaned
+	}
+	for _, name := range []string{"/wwid", "/device/wwid", "/serial"} {
+		// The default ID of a QEMU disk only names its slot, so a cloned machine has the same one.
+		if id := read(device + name); id != "" && !strings.Contains(id, "QEMU") {
+			return []string{id}
+		}
+	}
+	lower, _ := os.ReadDir(device + "/slaves") // only LVM, dm-crypt and RAID have any
+	for _, l := range lower {
+		for _, id := range diskIDs(device + "/slaves/" + l.Name()) {
+			// An LVM snapshot is on the same disks as its volume.
+			ids = append(ids, strings.TrimSpace(id+" "+read(device+"/dm/uuid")))
+		}
+	}
+	return ids
+}
+
+// machineIDs returns the boot ID, the firmware's UUID and the permanent MAC addresses. Only root can read
+// the UUID, and a container's own network interfaces have no permanent address.
+func machineIDs(root string) (ids []string) {
+	paths := []string{root + "proc/sys/kernel/random/boot_id", root + "sys/class/dmi/id/product_uuid"}
+	cards, _ := filepath.Glob(root + "sys/class/net/*/device")
+	for _, card := range cards {
+		if dir := filepath.Dir(card); read(dir+"/addr_assign_type") == "0" {
+			paths = append(paths, dir+"/address")
+		}
+	}
+	for _, path := range paths {
+		if id := read(path); id != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -2,7 +2,8 @@
 //
 // A copy has the same bytes as its original, so the evidence must come from outside the files. The file
 // ORIGIN records the time at which the file system created it, and the ID of the disk that it is on.
-// Copying the files changes the first, and restoring a volume from a snapshot usually changes the second.
+// Copying the files changes the first, and restoring a volume from a snapshot changes the second. If the
+// disk has no ID, the directory is the original only on the same volume of the same machine.
 package origin
 
 import (
@@ -11,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // FileName is the name of the file in the data directory.
@@ -20,19 +22,36 @@ const FileName = "ORIGIN"
 type identity struct {
 	Created int64  `json:"created,omitempty"` // in Unix nanoseconds
 	Inode   uint64 `json:"inode,omitempty"`
-	Disk    string `json:"disk,omitempty"`
+	// Disks has the IDs of the disks under the file system, or the address of a network file system.
+	Disks []string `json:"disks,omitempty"`
+	// Volume identifies the file system within a machine.
+	Volume string `json:"volume,omitempty"`
+	// Machine has the boot ID, and the IDs of the hardware, which survive a reboot.
+	Machine []string `json:"machine,omitempty"`
 }
 
-// differs compares what both identities know. Some file systems renumber their inodes, so those count
+// differs reports whether a may be a copy of b. Some file systems renumber their inodes, so those count
 // only without creation times.
 func (a identity) differs(b identity) bool {
-	if a.Disk != "" && b.Disk != "" && a.Disk != b.Disk {
+	switch {
+	case !a.sameDisk(b):
 		return true
-	}
-	if a.Created != 0 && b.Created != 0 {
+	case a.Created != 0 && b.Created != 0:
 		return a.Created != b.Created
 	}
 	return a.Inode != b.Inode
+}
+
+// sameDisk needs only one ID in common, because disks and network cards can be added and replaced.
+func (a identity) sameDisk(b identity) bool {
+	if len(a.Disks) > 0 && len(b.Disks) > 0 {
+		return overlap(a.Disks, b.Disks)
+	}
+	return a.Volume == b.Volume && (len(b.Machine) == 0 || overlap(a.Machine, b.Machine))
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(id string) bool { return slices.Contains(b, id) })
 }
 
 // State is what the file says about a directory.

@@ -3,6 +3,7 @@ package origin
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -39,14 +40,31 @@ func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 	want(copied, Copy)
 }
 
-func TestOnlyWhatBothIdentitiesKnowCounts(t *testing.T) {
-	recorded := identity{Created: 1, Inode: 2, Disk: "a"}
-	for actual, differs := range map[identity]bool{
-		{1, 2, "b"}: true, {3, 2, "a"}: true, {0, 3, "a"}: true,
-		{1, 2, ""}: false, {1, 3, "a"}: false, {0, 2, "a"}: false,
+func TestADirectoryInDoubtIsACopy(t *testing.T) {
+	at := func(disks, volume, machine string) identity {
+		return identity{Created: 1, Inode: 2, Disks: strings.Fields(disks), Volume: volume, Machine: strings.Fields(machine)}
+	}
+	withID, withoutID := at("a", "vdb", "boot mac"), at("", "vdb", "boot mac")
+	for name, c := range map[string]struct {
+		recorded, actual identity
+		differs          bool
+	}{
+		"a volume from a snapshot":     {withID, at("b", "vdb", "boot mac"), true},
+		"the disk in another machine":  {withID, at("a", "vdc", "boot2 mac2"), false},
+		"a volume that has grown":      {withID, at("b a", "vdb", "boot mac"), false},
+		"an image on a disk of no ID":  {withID, at("", "vdb", "boot2 mac2"), true},
+		"a restart":                    {withoutID, withoutID, false},
+		"a reboot":                     {withoutID, at("", "vdb", "boot2 mac"), false},
+		"a cloned machine":             {withoutID, at("", "vdb", "boot2 mac2"), true},
+		"an image on the same machine": {withoutID, at("", "loop0", "boot mac"), true},
+		"a reboot or a clone":          {at("", "vdb", "boot"), at("", "vdb", "boot2"), true},
+		"copied files":                 {identity{Created: 1, Inode: 2}, identity{Created: 3, Inode: 2}, true},
+		"renumbered inodes":            {identity{Created: 1, Inode: 2}, identity{Created: 1, Inode: 3}, false},
+		"no creation time":             {identity{Created: 1, Inode: 2}, identity{Inode: 2}, false},
+		"no creation time in a copy":   {identity{Created: 1, Inode: 2}, identity{Inode: 3}, true},
 	} {
-		if actual.differs(recorded) != differs {
-			t.Errorf("%+v differs from %+v: want %v", actual, recorded, differs)
+		if c.actual.differs(c.recorded) != c.differs {
+			t.Errorf("%s: want differs to be %v", name, c.differs)
 		}
 	}
 }
