@@ -17,6 +17,8 @@ type RemoteConfig struct {
 	Memory      Size   // total for all shards
 	CopyRate    Size   // per second
 	FetchRate   Size   // per second
+	// VerifyInterval is the time in which every object is downloaded and checked. It may be unlimited.
+	VerifyInterval time.Duration
 	// Topics holds the defaults of the topic settings.
 	Topics TopicRemoteConfig
 }
@@ -83,6 +85,9 @@ var remoteKeys = []Key{
 	{"remote.log.manager.fetch.max.bytes.per.second", "unlimited", remoteRateDomain,
 		"Most bytes that this node downloads per second.",
 		func(c *Config) any { return &c.Remote.FetchRate }},
+	{"remote.verify-interval", "90d", Domain{Kind: KindDuration, Min: int64(7 * Day), Max: int64(tenYears), Unlimited: true},
+		"How often each object in the bucket is downloaded to check its contents. Leaders check a share of their objects every week. With `unlimited`, only `pulsectl remote verify` does so.",
+		func(c *Config) any { return &c.Remote.VerifyInterval }},
 	{"remote.storage.enable", "false", Domain{Kind: KindBool},
 		"Upload topics to remote.url. Default for the topic setting remote.storage.enable. Needs feature level 7.",
 		func(c *Config) any { return &c.Remote.Topics.Enabled }},

@@ -16,7 +16,8 @@ import (
 
 // A tiered partition that has lost all of its replicas continues from its restore point. Its new
 // leader installs the restore point as a copy before it opens an epoch. A copy replaces the log
-// atomically, so after a crash the log is either complete or still empty. See ADR 86.
+// atomically, so after a crash the log is either complete or still empty. See ADR 86. If the newest
+// restore point is lost, the leader first replaces it (replica_refill_repair.go).
 
 const (
 	// refillsMax limits a shard's refills in progress, each of which has one object on the heap.
@@ -52,7 +53,8 @@ type refill struct {
 	pause, retryAt int64
 
 	// These fields belong to the running attempt.
-	point  point.Key
+	points []point.Key // oldest first
+	point  point.Key   // the one that is being read
 	reader *point.Reader
 	copy   *segment.Copy
 }
@@ -127,7 +129,7 @@ func (f *refill) request(op *core.BucketOp, next func() error) error {
 			err = next()
 		}
 		if point.Unusable(err) {
-			err = fmt.Errorf("cannot use %s: %w; recover that object, or delete the partition's newest restore point to use the previous one, or all of them to start empty",
+			err = fmt.Errorf("cannot use %s: %w; recover that object, or delete it and the partition's restore points to continue from the other objects",
 				op.Key, err)
 		}
 		if err != nil {
@@ -147,13 +149,13 @@ func (f *refill) get(key string, size int64, next func([]byte) error) error {
 	return f.request(op, func() error { return next(b[:op.Bytes]) })
 }
 
-// list looks for the newest restore point after a key.
+// list looks for the restore points after a key.
 func (f *refill) list(after string) error {
 	cluster, id := f.replica.machine().RemoteStatus().ClusterID, f.replica.applied.ID
 	op := &core.BucketOp{Kind: core.BucketList, Key: object.PointPrefix(cluster, id), After: after}
 	return f.request(op, func() error {
-		if newest, ok := point.Newest(cluster, id, op.Keys); ok {
-			f.point = newest
+		if f.points = append(f.points, point.Keys(cluster, id, op.Keys)...); len(f.points) > 0 {
+			f.point = f.points[len(f.points)-1]
 		}
 		if op.More && len(op.Keys) > 0 {
 			return f.list(op.Keys[len(op.Keys)-1].Key)
@@ -165,7 +167,7 @@ func (f *refill) list(after string) error {
 func (f *refill) listed() error {
 	switch r := f.replica; {
 	case f.point.Key == "":
-		return f.confirmMissing()
+		return f.choose(nil)
 	case f.point.Epoch > core.TermMax-2*core.LeaderEpochGap:
 		return fmt.Errorf("%w: %s has an impossible leader epoch", object.ErrCorrupt, f.point.Key)
 	case f.epoch < f.point.Epoch+core.LeaderEpochGap/2:
@@ -175,7 +177,7 @@ func (f *refill) listed() error {
 		f.end(nil)
 		r.log.GiveUpEpoch()
 	default:
-		return f.get(f.point.Key, f.point.Size, f.begin)
+		return f.choose(nil)
 	}
 	return nil
 }
@@ -196,12 +198,9 @@ func (f *refill) confirmMissing() error {
 	})
 }
 
-// begin starts to install a restore point.
-func (f *refill) begin(b []byte) (err error) {
+// begin starts to install the restore point.
+func (f *refill) begin() (err error) {
 	p := f.replica.applied
-	if f.reader, err = point.NewReader(p.Topic, p.ID, f.point.PointName, b); err != nil {
-		return err
-	}
 	if f.copy, err = p.machine.Store.BeginCopy(p.Log); err != nil {
 		return err
 	}
@@ -273,7 +272,7 @@ func (f *refill) release(err error) {
 	if f.copy != nil {
 		f.copy.Cancel()
 	}
-	f.busy, f.point, f.reader, f.copy = false, point.Key{}, nil, nil
+	f.busy, f.points, f.point, f.reader, f.copy = false, nil, point.Key{}, nil, nil
 	if err == nil || errors.Is(err, errRefillUnwanted) {
 		return
 	}
@@ -291,7 +290,7 @@ func (f *refill) release(err error) {
 
 // status says why the partition isn't serving.
 func (f *refill) status() string {
-	if f.problem == "" || f.reader != nil {
+	if f.problem == "" || f.copy != nil {
 		return "is being restored from the bucket"
 	}
 	return "waits for its restore point in the bucket: " + f.problem

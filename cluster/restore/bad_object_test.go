@@ -282,18 +282,36 @@ func TestOneCorruptDownloadLosesNothing(t *testing.T) {
 	n.wantRecords(id, want)
 }
 
-func TestTopicWhoseTieringIsOffKeepsItsUploadedMessages(t *testing.T) {
-	n, id := uploadedNode(t, "delete")
-	want := n.ReadAll(id)[:n.Owner(id).Parts(id).Manifest.Next]
-	n.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: "remote.storage.enable", Value: "false"}}})
-	for range 3 {
-		n.pass(time.Hour)
+func TestTopicWhoseTieringIsOffKeepsItsUploadedMessagesAndOffsets(t *testing.T) {
+	for _, trimmed := range []core.Offset{0, 30, 120} {
+		n, id := uploadedNode(t, "delete")
+		n.Own(id, "billing", 1)
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "billing", Owner: 1, Offset: 80, LastEpoch: -1})
+		n.upload()
+		n.restore() // the first objects are inherited
+		n.produce(id, 45)
+		n.upload()
+		// The last objects are in no restore point.
+		n.Bucket.Hold = func(op *core.BucketOp) bool { return strings.Contains(op.Key, "/point/") }
+		n.produce(id, 45)
+		want := n.ReadAll(id)[trimmed:n.Owner(id).Parts(id).Manifest.Next]
+		n.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: "remote.storage.enable", Value: "false"}}})
+		n.Bucket.Hold = nil
+		n.pass(2 * time.Hour)
+		n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: trimmed})
+		n.pass(2 * time.Hour)
+		if warnings, err := n.dryRun(n.options()); err != nil || slices.ContainsFunc(warnings, func(w restore.Warning) bool { return w.Loss }) {
+			t.Fatalf("got the warnings %v and the error %v", warnings, err)
+		}
+		for range 2 {
+			n.restore()
+			n.wantRecords(id, want)
+			n.pass(2 * time.Hour)
+		}
+		if got := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetRead, Group: "billing"}).Offset; got != 80 {
+			t.Fatalf("the group is at offset %d, want 80", got)
+		}
 	}
-	if len(n.points(id)) > 0 || len(want) == 0 {
-		t.Fatalf("the bucket has %v and %d records", n.points(id), len(want))
-	}
-	n.restore()
-	n.wantRecords(id, want)
 }
 
 func TestDeadLetterTopicOfATieredQueueIsRestored(t *testing.T) {

@@ -103,15 +103,10 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 }
 
 // listPoints returns a partition's restore points, oldest first.
-func (p *Plan) listPoints(ctx context.Context, id core.PartitionID) (points []point.Key, _ error) {
+func (p *Plan) listPoints(ctx context.Context, id core.PartitionID) ([]point.Key, error) {
 	o := &p.options
 	keys, err := list(ctx, o.Store, object.PointPrefix(o.Cluster, id), false)
-	for _, k := range keys {
-		if name, ok := object.ParsePointKey(o.Cluster, id, k.Key); ok {
-			points = append(points, point.Key{BucketKey: k, PointName: name})
-		}
-	}
-	return points, err
+	return point.Keys(o.Cluster, id, keys), err
 }
 
 // eachPartition calls visit for every partition of the topics. The first error cancels the other

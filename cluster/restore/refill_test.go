@@ -2,6 +2,8 @@ package restore_test
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +66,56 @@ func TestLostPartitionContinuesFromItsRestorePoint(t *testing.T) {
 	}
 }
 
+func TestLostPartitionSurvivesBadRestorePoints(t *testing.T) {
+	newNode(t) // only a test that has made a node is repeated on a cluster
+	clusterOnly(t)
+	for _, policy := range policies {
+		for _, harm := range harms {
+			for _, lost := range []int{1, 2} {
+				t.Run(fmt.Sprint(policy, "/", lost, " ", harm.name), func(t *testing.T) {
+					n, id := uploadedNode(t, policy)
+					n.produce(id, 45) // the previous restore point lacks these objects
+					n.upload()
+					want := n.ReadAll(id)[:n.Owner(id).Parts(id).Manifest.Next]
+					for _, key := range n.points(id)[2-lost:] {
+						b, _ := n.Bucket.Store.Object(key)
+						harm.apply(n.Bucket.Store, key, b, rand.New(rand.NewPCG(1, 1)))
+					}
+					n.lose("t")
+					n.pass(10 * time.Second)
+					n.wantRecords(id, want)
+
+					n.produce(id, 20)
+					n.upload()
+					want = n.ReadAll(id)
+					n.restore() // the partition was not fenced
+					n.wantRecords(id, want)
+				})
+			}
+		}
+	}
+}
+
+func TestLostPartitionDeletesNothingIfAllDownloadsAreCorrupt(t *testing.T) {
+	n, id := uploadedNode(t, "delete")
+	clusterOnly(t)
+	want := n.ReadAll(id)
+	prefix := object.PartitionPrefix(n.View.ClusterID(), id)
+	intact := n.objects(prefix)
+	for key := range intact {
+		n.Bucket.Store.Put(key, []byte("an error page"))
+	}
+	corrupt := n.objects(prefix)
+	n.lose("t")
+	n.wantWaiting(id, "no restore point is intact")
+	n.wantObjects(prefix, corrupt)
+	for key, b := range intact {
+		n.Bucket.Store.Put(key, []byte(b))
+	}
+	n.pass(time.Minute)
+	n.wantRecords(id, want)
+}
+
 func TestLostPartitionWaitsForTheBucket(t *testing.T) {
 	n, id := uploadedNode(t, "compact")
 	clusterOnly(t)
@@ -72,7 +124,7 @@ func TestLostPartitionWaitsForTheBucket(t *testing.T) {
 	n.lose("t")
 	n.wantWaiting(id, "the network is down")
 
-	key := n.point(id)
+	key := n.Bucket.Store.Keys(object.DataPrefix(n.View.ClusterID(), id))[0]
 	repair := n.corrupt(key)
 	n.Bucket.Fail = nil
 	n.pass(2 * time.Minute)
@@ -121,12 +173,14 @@ func TestWaitingPartitionStartsEmptyWhenTieringIsTurnedOff(t *testing.T) {
 	n.wantRecords(id, nil)
 }
 
-func TestLostPartitionWithoutARestorePointStartsEmpty(t *testing.T) {
+func TestLostPartitionWithNothingInTheBucketStartsEmpty(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	clusterOnly(t)
 	plain := n.Create("plain", 1).Partitions[0].ID
 	n.pass(time.Second)
-	n.deletePoints(id)
+	for key := range n.objects(object.PartitionPrefix(n.View.ClusterID(), id)) {
+		n.Bucket.Store.Delete(key)
+	}
 	n.lose("t")
 	n.pass(5 * time.Second)
 	n.wantRecords(id, nil)

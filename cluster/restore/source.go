@@ -66,8 +66,9 @@ func (p *partition) mayHaveLaterObjects(s *source) bool {
 		return len(p.keys) > 0 || p.offloads() || p.tiered()
 	}
 	newest := p.keys[len(p.keys)-1]
-	// From core.LevelJobs on, every leader keeps two restore points.
-	return s.Epoch != newest.Epoch || s.Index != newest.Index ||
+	// From core.LevelJobs on, every leader keeps two restore points. The last one before tiering was
+	// turned off may lack objects whose records have been offloaded.
+	return s.Epoch != newest.Epoch || s.Index != newest.Index || !p.tiered() && s.Manifest.Offloads ||
 		len(p.keys) == 1 && p.Snapshot.State.FeatureLevel() >= core.LevelJobs
 }
 
@@ -131,20 +132,10 @@ func (p *partition) laterObjects(ctx context.Context, state *format.State,
 	if err != nil {
 		return nil, last, err
 	}
-	found = slices.DeleteFunc(found, func(e object.Entry) bool {
-		return e.IsPage() || e.Epoch < state.Term || e.Base < m.Next
-	})
-	for len(found) > 0 {
-		end := found[0]
-		for _, e := range found { // they are sorted by their ends
-			if e.Era() >= end.Era() {
-				end = e
-			}
+	for {
+		if later = point.Later(found, state, m); later == nil {
+			return nil, last, nil
 		}
-		if end.Next <= state.NextOffset {
-			break
-		}
-		later = object.Cover(found, m.Next, end.Next, m.Offloads)
 		e := later[len(later)-1]
 		err := p.download(ctx, e.Key(p.id), e.Size, func(b []byte) (err error) {
 			last, err = object.Verify(b, p.id, &e)
@@ -156,14 +147,12 @@ func (p *partition) laterObjects(ctx context.Context, state *format.State,
 		p.warnOfLoss("The object %s is left out: %v.", e.Key(p.id), err)
 		found = slices.DeleteFunc(found, func(other object.Entry) bool { return other.Name == e.Name })
 	}
-	return nil, last, nil
 }
 
 // describe returns the entries of a cluster's objects and pages that end in (from, to]. It leaves out
 // those that it cannot read.
 func (p *partition) describe(ctx context.Context, cluster string, from, to core.Offset) (found object.Entries, _ error) {
-	after := object.DataKey(cluster, p.id, object.Name{Next: from, Epoch: math.MaxUint32, Nonce: math.MaxUint64})
-	keys, err := listAfter(ctx, p.options.Store, object.DataPrefix(cluster, p.id), after, false)
+	keys, err := listAfter(ctx, p.options.Store, object.DataPrefix(cluster, p.id), point.KeyAfter(cluster, p.id, from), false)
 	if err != nil {
 		return nil, err
 	}

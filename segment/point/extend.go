@@ -1,6 +1,7 @@
 package point
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -9,6 +10,29 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
+
+// KeyAfter returns the key after which the objects that end after an offset are listed.
+func KeyAfter(cluster string, id core.PartitionID, offset core.Offset) string {
+	return object.DataKey(cluster, id, object.Name{Next: offset, Epoch: math.MaxUint32, Nonce: math.MaxUint64})
+}
+
+// Later chooses the objects that follow a restore point's manifest, among entries that are sorted by their
+// ends. It returns nil unless they end after the state.
+func Later(found object.Entries, state *format.State, m *object.Manifest) object.Entries {
+	found = slices.DeleteFunc(slices.Clone(found), func(e object.Entry) bool {
+		return e.IsPage() || e.Epoch < state.Term || e.Base < m.Next
+	})
+	var end object.Entry
+	for _, e := range found {
+		if e.Era() >= end.Era() {
+			end = e
+		}
+	}
+	if end.Next <= state.NextOffset {
+		return nil
+	}
+	return object.Cover(found, m.Next, end.Next, m.Offloads)
+}
 
 // Extend makes a restore point from an older one's state and a manifest that has later objects. To
 // rebuild a partition from its objects alone, pass a state that has only a log start. The last argument

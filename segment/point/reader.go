@@ -24,14 +24,14 @@ type Key struct {
 	object.PointName
 }
 
-// Newest returns the last restore point among a partition's sorted keys. It ignores other keys.
-func Newest(cluster string, id core.PartitionID, keys []core.BucketKey) (Key, bool) {
-	for i := len(keys) - 1; i >= 0; i-- {
-		if name, ok := object.ParsePointKey(cluster, id, keys[i].Key); ok {
-			return Key{keys[i], name}, true
+// Keys returns the restore points among a partition's keys.
+func Keys(cluster string, id core.PartitionID, keys []core.BucketKey) (points []Key) {
+	for _, k := range keys {
+		if name, ok := object.ParsePointKey(cluster, id, k.Key); ok {
+			points = append(points, Key{k, name})
 		}
 	}
-	return Key{}, false
+	return points
 }
 
 // Reader yields the pieces that rebuild a partition's log: first the objects, unless the log

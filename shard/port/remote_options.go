@@ -34,6 +34,9 @@ type RemoteOptions struct {
 	// SweepInterval is the time until a node's first sweep, and the shortest time between two.
 	// FullSweepInterval is the time between two full sweeps.
 	SweepInterval, FullSweepInterval time.Duration
+	// VerifyInterval is the time in which full sweeps download every object. If it is 0 or unlimited,
+	// they don't.
+	VerifyInterval time.Duration
 	// CompactionCheckInterval is how often a leader compares a compacted log's size with its manifest.
 	// RewriteInterval is how long compacted records stay in the bucket if the sizes are similar.
 	CompactionCheckInterval, RewriteInterval time.Duration

@@ -52,6 +52,9 @@ func (s *session) checkFirst() {
 		}
 		s.resuming = false
 		if s.mode == modeCleanUp {
+			if s.hasOffloaded() {
+				found = nil // see last_point.go
+			}
 			s.delete(s.pointKeys(found), func() { s.check.passed = true })
 			return
 		}

@@ -13,12 +13,13 @@
 //  4. It uploads a restore point at intervals (point.go). It reads each one back, and keeps two
 //     (point_check.go).
 //  5. It deletes the objects that its own newest restore point doesn't need (sweep.go), and checks the
-//     others (inspect.go).
+//     others (inspect.go). It downloads some of those each week (scrub.go).
 //
 // While the bucket may lack objects, no replica offloads. A session looks for them, and uploads again
 // what is still on its disk (audit.go).
 //
-// If tiering is turned off, a session only deletes.
+// If tiering is turned off, a session uploads no records. It keeps the last restore point for as long as
+// records are offloaded (last_point.go).
 //
 // # Why a sweep is safe
 //

@@ -91,7 +91,7 @@ func (w *sweep) inQuestion(key dataKey, e reachedEntry) bool {
 
 // readObjects checks the contents of the objects in question, one at a time, and then finishes the sweep.
 func (w *sweep) readObjects() {
-	r := &objectReader{sweep: w, corrupt: map[dataKey]bool{}}
+	r := &objectReader{sweep: w, corrupt: map[dataKey]bool{}, scrub: w.planScrub()}
 	r.retry.expire = r.submit
 	r.keys = slices.DeleteFunc(slices.Collect(maps.Keys(w.reached)), func(key dataKey) bool {
 		return !w.inQuestion(key, w.reached[key])
@@ -107,6 +107,7 @@ type objectReader struct {
 	*sweep
 	keys    []dataKey // the first is being read
 	corrupt map[dataKey]bool
+	scrub   *scrub // it follows the keys; may be nil
 
 	blocks  []object.Block // the first object's that are left; nil until its header has been read
 	count   int            // of the blocks in buffer
@@ -124,6 +125,9 @@ func (r *objectReader) entry() *object.Entry {
 
 // download requests the next part: a header, or some blocks.
 func (r *objectReader) download() {
+	if len(r.keys) == 0 && r.scrub != nil {
+		r.keys = r.nextDue(r.scrub)
+	}
 	if len(r.keys) == 0 {
 		r.verified.corrupt = r.corrupt
 		r.finish()

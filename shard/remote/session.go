@@ -57,7 +57,7 @@ func newSession(p *Part) *session {
 	s.points.nonce, s.points.dueAt = p.Shard.Ports.Nonce(), p.Shard.Now
 	s.objects.waitingSince, s.objects.countedFrom = never, -1
 	s.rewrites.finishedAt, s.rewrites.checkAt = p.lastTurn(p.shared.options().RewriteInterval), p.Shard.Now
-	s.sweeps = sweeps{startedAt: p.lastTurn(p.shared.options().SweepInterval), wantFull: true}
+	s.sweeps = sweeps{startedAt: p.lastTurn(p.shared.options().SweepInterval), wantFull: true, scrubbedTo: s.initialScrubbedTo()}
 	if p.resuming {
 		s.sweeps.startedAt = p.Shard.Now
 	}
@@ -71,8 +71,7 @@ func newSession(p *Part) *session {
 // lastTurn returns the monotonic time at which a periodic task of the partition was last due. The times
 // depend only on the wall clock and the partition's ID, so leader changes don't postpone the task.
 func (p *Part) lastTurn(interval time.Duration) int64 {
-	phase := uint64(p.ID) * 0x9e3779b97f4a7c15 >> 1 // spreads consecutive IDs over the interval
-	return p.Shard.Now - int64((uint64(p.Shard.Wall)+phase)%uint64(interval))
+	return p.Shard.Now - p.Shard.Wall + turnBefore(p.Shard.Wall, uint64(p.ID), interval)
 }
 
 // step starts whatever can start now, and sets the timer for the rest.

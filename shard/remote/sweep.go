@@ -19,6 +19,8 @@ type sweeps struct {
 	wantAudit bool  // a full sweep that deletes no objects is due now
 	// oldest is the lowest end of the objects that the last sweep has left or that were added since.
 	oldest core.Offset
+	// scrubbedTo is the wall time up to which the objects that are due have been checked.
+	scrubbedTo int64
 }
 
 // sweep deletes the objects below a log start. A full sweep also deletes the keys that a manifest
@@ -70,8 +72,8 @@ type reachedEntry struct {
 
 // sweepBasis returns the manifest and log start that a sweep must preserve, or false if the session
 // may not sweep now. They are those of its own newest restore point, because the committed manifest
-// may already have dropped objects that the restore point needs. Without tiering, there are no
-// restore points.
+// may already have dropped objects that the restore point needs. Without tiering, the sweep
+// first moves the restore point's log start.
 func (s *session) sweepBasis() (m *object.Manifest, logStart core.Offset, ok bool) {
 	if s.mode == modeCleanUp {
 		return s.Manifest, s.Replica.LogStartOffset(), s.check.passed && s.manifestSettled()
@@ -113,7 +115,7 @@ func (s *session) stepSweep() {
 		q.startedAt, q.oldest = now, math.MaxInt64
 	}
 	if full && !w.dry {
-		q.wantFull, q.fullAt = false, now+int64(o.FullSweepInterval)
+		q.wantFull, q.fullAt = false, s.nextFullSweep()
 	}
 	if full {
 		s.verified.start()
@@ -135,7 +137,7 @@ func (s *session) endSweep() {
 // If its own is gone without a successor, a new session uploads another.
 func (w *sweep) deletePoints(found []object.PointName, own *storedPoint) {
 	if own == nil {
-		w.deleteOlder(found)
+		w.trimLastPoint(found, len(found)-1)
 	} else if older := olderThan(found, own.name); len(older) == len(found) {
 		w.endSession()
 	} else {

@@ -216,16 +216,21 @@ func TestTurningTieringOffKeepsOffloadedRecordsUntilTheyExpire(t *testing.T) {
 		t.Fatal("nothing was offloaded")
 	}
 	b.set("remote.storage.enable", "false")
-	puts := b.count(core.BucketPut, "")
+	puts := b.count(core.BucketPut, "/data/")
 	b.produce(30)
 	b.restart()
 	b.wait(2 * sweepInterval)
-	if n := len(b.readAll()); n != 100 || len(b.pointKeys()) > 0 || b.count(core.BucketPut, "") > puts {
+	if n := len(b.readAll()); n != 100 || len(b.pointKeys()) != 2 || b.count(core.BucketPut, "/data/") > puts {
 		t.Fatalf("%d records are readable, and the requests were %v", n, b.requests)
+	}
+	b.trim(40)
+	b.wait(2 * sweepInterval)
+	if b.wantNoGarbage(); len(b.restored()) != 30 {
+		t.Fatalf("the bucket has the offsets %v, want [40, 70)", offsets(b.restored()))
 	}
 	b.trim(80)
 	b.wait(2 * sweepInterval)
-	if m := b.manifest(); len(b.dataKeys()) > 0 || len(m.Entries) > 0 {
+	if m := b.manifest(); len(b.dataKeys())+len(b.pointKeys()) > 0 || len(m.Entries) > 0 {
 		t.Fatalf("the bucket still has %v, and the manifest is %+v", b.dataKeys(), m)
 	}
 	b.set("remote.storage.enable", "true")

@@ -218,7 +218,8 @@ func (c *bucketIndex) leftOver() string {
 		c.needPoints(id, needed)
 	}
 	for _, p := range r.partitions {
-		if p.tiered.enabled && !p.Topic.Deleted {
+		offloaded := p.manifest != nil && p.manifest.Offloads && len(p.manifest.Entries.From(p.start)) > 0
+		if (p.tiered.enabled || offloaded) && !p.Topic.Deleted {
 			c.needPoints(p.id, needed)
 		}
 		if p.manifest != nil && !p.Topic.Deleted {
