@@ -41,8 +41,8 @@ func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, e
 	return step(ctx)
 }
 
-// Backup adds missing records to the directory, up to the current end of each partition. On error,
-// it returns the topics that were completed.
+// Backup adds missing records to the directory, up to the current end of each partition. It returns both
+// topics and an error if it has skipped some. After any other error, the previous backup is unchanged.
 func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if slices.Contains(j.Topics, core.TransactionsTopic) {
 		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
@@ -86,23 +86,35 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
+	outdated := j.leavesOutdated(m)
+	if outdated {
+		if topics, err = j.skipTransactional(ctx, m, topics); err != nil {
+			return nil, err
+		}
+	}
+	var replaced []string
 	for _, d := range topics {
 		t := m.topic(d.Name)
 		if t == nil {
 			t = &Topic{Name: d.Name, ID: d.ID.String()}
 			m.Topics = append(m.Topics, t)
 		}
-		replaced := t.Scheduled.file(j.Dir, t.ID)
-		t.Time, t.Groups, t.Scheduled = began, groups[d.ID], scheduled[d.ID]
+		replaced = append(replaced, t.Scheduled.file(j.Dir, t.ID))
+		if t.Time, t.Scheduled = began, scheduled[d.ID]; !outdated { // a group's output may be in a skipped topic
+			t.Groups = groups[d.ID]
+		}
 		s, err := j.backUpTopic(ctx, t, &d, leftOut[d.Name])
-		if err == nil {
-			err = m.write(j.Dir)
-		}
 		if err != nil {
-			return done, fmt.Errorf("topic %s: %w", d.Name, err)
+			return nil, fmt.Errorf("topic %s: %w", d.Name, err)
 		}
-		_ = os.Remove(replaced) // the file may not exist
 		done = append(done, s)
+	}
+	// All topics take effect together, because a transaction can span them.
+	if err := m.write(j.Dir); err != nil {
+		return nil, err
+	}
+	for _, name := range replaced {
+		_ = os.Remove(name) // the file may not exist
 	}
 	return done, j.skippedError()
 }
@@ -139,7 +151,7 @@ func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, 
 }
 
 // describeTopic waits for a topic's leaders. If a partition stays unavailable, its error is left in
-// the description, so that the topics before it are still copied.
+// the description.
 func (j *Job) describeTopic(ctx context.Context, name string) (pulsemq.TopicDescription, error) {
 	if !slices.Contains(j.gaveUpOn, name) {
 		d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {

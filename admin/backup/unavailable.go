@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // skipUnavailable takes the topics that have an unavailable partition out of this run, so that they
@@ -30,12 +31,45 @@ func (j *Job) skipUnavailable(ctx context.Context) error {
 	return err
 }
 
+// leavesOutdated reports whether the backup keeps an earlier copy of a skipped topic.
+func (j *Job) leavesOutdated(m *Manifest) bool {
+	return slices.ContainsFunc(j.skipped, func(t skippedTopic) bool { return m.topic(t.name) != nil })
+}
+
+var errSharesTransactions = errors.New("its new transactions may also have messages in a skipped topic; to copy it anyway, back it up to another directory")
+
+// skipTransactional also skips the topics that have new transactions, and returns the others.
+func (j *Job) skipTransactional(ctx context.Context, m *Manifest, topics []pulsemq.TopicDescription) (
+	kept []pulsemq.TopicDescription, _ error) {
+	read := func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }
+	for _, d := range topics {
+		found := false
+		for i := 0; i < len(d.Partitions) && !found; i++ {
+			p := &d.Partitions[i]
+			from := p.LogStartOffset
+			if t := m.topic(d.Name); t != nil && i < len(t.Partitions) {
+				from, found = max(from, t.Partitions[i].Next), len(t.Partitions[i].LeftOut) > 0
+			}
+			c := cut{topic: d.Name, number: p.Number}
+			if err := c.eachTransactional(from, p.HighWatermark, read, func(proto.Batch) { found = true }); err != nil {
+				return nil, err
+			}
+		}
+		if found {
+			j.skipped = append(j.skipped, skippedTopic{d.Name, errSharesTransactions})
+		} else {
+			kept = append(kept, d)
+		}
+	}
+	return kept, nil
+}
+
 type skippedTopic struct {
 	name  string
 	cause error
 }
 
-// skippedError names the topics that skipUnavailable took out. It is nil if there are none.
+// skippedError names the skipped topics. It is nil if there are none.
 func (j *Job) skippedError() (err error) {
 	for _, t := range j.skipped {
 		err = errors.Join(err, fmt.Errorf("skipped topic %s: %w", t.name, t.cause))

@@ -45,6 +45,7 @@ import (
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
 //	transaction TOPIC [USER]  write to the topic in a transaction that stays open; sets TRANSACTION
 //	                        and COORDINATOR; the user's password is in USER.secret
+//	commit TOPIC...         commit a transaction with one message in each topic
 //	page STATUS PATH        get a page of the operators' port, which has to have the status
 
 func TestMain(m *testing.M) {
@@ -91,6 +92,7 @@ func runScripts(t *testing.T, dir string) {
 			"letters": cmdDeadLetters,
 
 			"transaction": cmdTransaction,
+			"commit":      cmdCommit,
 		},
 	})
 }

@@ -58,3 +58,20 @@ func cmdTransaction(ts *testscript.TestScript, _ bool, args []string) {
 		}
 	}
 }
+
+// cmdCommit commits a transaction that sends one message to each of the given topics.
+func cmdCommit(ts *testscript.TestScript, _ bool, topics []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	client, err := pulsemq.Connect(ctx, ts.Getenv(brokersEnv))
+	ts.Check(err)
+	defer client.Close()
+	ts.Check(client.Transact(ctx, func(tx *pulsemq.Tx) error {
+		for _, topic := range topics {
+			if err := tx.Send(&pulsemq.Message{Topic: topic, Value: []byte("committed")}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
