@@ -15,6 +15,7 @@
 //	  store the problems      (problems.go)
 //
 // The order of a round matters. Whatever an application wrote before it committed an offset lies
-// below the watermarks that are read after that offset. The offsets are written only once every
+// below the watermarks that are read after that offset. The offsets are safe only once every
 // partition has reached those watermarks, so no input counts as consumed while its output is missing.
+// If that takes long, they are copied as provisional offsets in the meantime (provisional.go).
 package mirror

@@ -136,6 +136,17 @@ func (s *fixture) awaitCommitted(group, topic string, want int64) {
 	})
 }
 
+// awaitSafe waits until a group has an offset and a safe offset in partition 0.
+func (s *fixture) awaitSafe(group, topic string, want, wantSafe int64) {
+	s.t.Helper()
+	processtest.Eventually(s.t, func() error {
+		offset, metadata := s.committed(group, topic)
+		_, safe := parseStored(&pulsemq.GroupOffset{Committed: offset, Metadata: metadata})
+		return processtest.Want(offset == want && safe == wantSafe, "group %s is at offset %d with the safe offset %d, want %d and %d",
+			group, offset, safe, want, wantSafe)
+	})
+}
+
 // join returns a member of a group, once it owns its partitions. It commits nothing.
 func (s *fixture) join(group, topic string) *kgo.Client {
 	joined := make(chan struct{})

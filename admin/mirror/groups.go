@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,6 @@ const (
 	parallelGroupsMax = 64
 	// copyAttemptsMax limits the attempts to copy a group whose offsets another process is changing.
 	copyAttemptsMax = 3
-	// electionRounds is how many rounds the groups' offsets wait for a partition to get a leader.
-	electionRounds = 3
 )
 
 // errSuperseded means that the checkpoint would lower an offset, but the source's group has since
@@ -36,10 +35,13 @@ type checkpoint struct {
 	watermarks map[partitionKey]int64
 	at         time.Time
 	partial    bool // some brokers did not list their groups
+	// provisional is set if its offsets are copied although they aren't safe. overtaken is set if that has
+	// happened to a later checkpoint.
+	provisional, overtaken bool
 }
 
 // stoppedTopic returns the name of a topic whose messages can't be copied, or "". Any group may have
-// written to it, so no offsets are copied in the meantime.
+// written to it, so no offsets are safe in the meantime.
 func (m *Mirror) stoppedTopic() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -53,18 +55,13 @@ func (m *Mirror) stoppedTopic() string {
 	return ""
 }
 
-// completeWatermarks reports whether a checkpoint has all the watermarks that it needs. Nobody can
-// write to a partition that has no leader, so after a few rounds it uses the last known watermark.
+// completeWatermarks reports whether a checkpoint has the watermarks of all partitions.
 func (m *Mirror) completeWatermarks(c *checkpoint) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.running {
-		switch _, known := c.watermarks[p.key]; {
-		case known:
-		case p.leaderless < electionRounds:
+		if _, known := c.watermarks[p.key]; !known {
 			return false
-		case p.watermark >= 0:
-			c.watermarks[p.key] = p.watermark
 		}
 	}
 	return true
@@ -102,7 +99,7 @@ func (m *Mirror) outdated(c *checkpoint) bool {
 
 // hasCopied reports whether the destination has the source's messages below an offset.
 func (p *partition) hasCopied(offset int64) bool {
-	return p.next >= offset && (p.seen && p.tail == nil || p.leaderless >= electionRounds)
+	return p.next >= offset && p.seen && p.tail == nil
 }
 
 // GroupResult says what happened to a group's offsets.
@@ -114,6 +111,8 @@ type GroupResult struct {
 	Ahead int `json:"ahead"`
 	// InUse is set if offsets were not copied because the group has members at the destination.
 	InUse bool `json:"in_use"`
+	// Reset counts the provisional offsets that a forced promotion resets.
+	Reset int `json:"reset,omitempty"`
 }
 
 // copyOffsets writes a checkpoint's offsets. Unless all is set, it skips the groups that have not
@@ -128,9 +127,20 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 	}
 	err := inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) (err error) {
 		commits, result := m.mirroredCommits(g, c), GroupResult{Group: g.name}
-		if result.Partitions = len(commits); len(commits) > 0 && (all || !maps.Equal(commits, previous[g.name])) {
+		result.Partitions = len(commits)
+		copied, unavailable := maps.Clone(commits), error(nil)
+		if all || !maps.Equal(commits, previous[g.name]) {
+			unavailable = m.postpone(c, commits, confirm)
+			maps.DeleteFunc(copied, func(key partitionKey, _ commit) bool { _, kept := commits[key]; return !kept })
+			for key, old := range previous[g.name] { // a postponed partition must not forget its last copy
+				if _, has := copied[key]; !has && (c.provisional || unavailable != nil) {
+					copied[key] = old
+				}
+			}
+		}
+		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
-				result.Ahead, err = m.copyGroup(ctx, g, commits, previous[g.name], confirm)
+				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
 				if !errors.Is(err, pulsemq.ErrStaleEpoch) {
 					break
 				}
@@ -138,7 +148,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if current[g.name] = commits; err != nil || g.err != nil {
+		if current[g.name] = copied; err != nil || g.err != nil {
 			current[g.name] = previous[g.name]
 		}
 		if result.InUse = errors.Is(err, pulsemq.ErrGroupNotEmpty); result.InUse || errors.Is(err, errSuperseded) {
@@ -147,7 +157,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if result.Partitions > 0 {
 			results = append(results, result)
 		}
-		if err = errors.Join(g.err, err); err != nil {
+		if err = errors.Join(g.err, err, unavailable); err != nil {
 			return fmt.Errorf("group %s: %w", core.Quote(g.name), err)
 		}
 		return nil
@@ -175,28 +185,53 @@ func (m *Mirror) mirroredCommits(g *sourceGroup, c *checkpoint) map[partitionKey
 	return commits
 }
 
-// confirmOnce returns a function that calls confirmMirror once for each topic.
-func (m *Mirror) confirmOnce(ctx context.Context) func(topic string) error {
-	confirmations := map[string]func() error{}
-	for _, t := range m.sortedTopics() {
-		confirmations[t.name] = sync.OnceValue(func() error { return m.confirmMirror(ctx, t) })
+// postpone removes the commits that can't be written yet, so that they don't hold up the group's others. It
+// returns an error if one of their partitions is unavailable at the destination.
+func (m *Mirror) postpone(c *checkpoint, commits map[partitionKey]commit, confirm confirmer) (unavailable error) {
+	for key, committed := range commits {
+		m.mu.Lock()
+		p := m.runningPartition(key)
+		early := c.provisional && (p == nil || p.topic.failure != nil || !p.hasCopied(committed.offset))
+		m.mu.Unlock()
+		if early {
+			delete(commits, key)
+		} else if described, _ := confirm(key.topic); int(key.number) < len(described) && described[key.number].Err != nil {
+			delete(commits, key)
+			unavailable = cmp.Or(unavailable,
+				fmt.Errorf("topic %s partition %d: %w", core.Quote(key.topic), key.number, described[key.number].Err))
+		}
 	}
-	return func(topic string) error { return confirmations[topic]() }
+	return unavailable
 }
 
-// copyGroup writes a group's offsets. A group that has moved to the destination may be without members
-// for a moment, and must not be set back then. So an offset is lowered only if it was lowered at the
-// source since the previous copy. copyGroup returns how many higher offsets it has kept.
+// confirmer calls confirmMirror for a topic.
+type confirmer func(topic string) ([]pulsemq.PartitionDescription, error)
+
+// confirmOnce returns a confirmer that asks once for each topic.
+func (m *Mirror) confirmOnce(ctx context.Context) confirmer {
+	confirmations := map[string]func() ([]pulsemq.PartitionDescription, error){}
+	for _, t := range m.sortedTopics() {
+		confirmations[t.name] = sync.OnceValues(func() ([]pulsemq.PartitionDescription, error) { return m.confirmMirror(ctx, t) })
+	}
+	return func(topic string) ([]pulsemq.PartitionDescription, error) { return confirmations[topic]() }
+}
+
+// copyGroup writes a group's offsets, and returns how many higher offsets it has kept.
 //
-// A promotion or another mirror may write newer offsets at any time. The write fails with
-// ErrStaleEpoch if that has happened since the read.
-func (m *Mirror) copyGroup(ctx context.Context, g *sourceGroup, commits, previous map[partitionKey]commit,
-	confirm func(topic string) error) (ahead int, err error) {
+// A promotion, another mirror or a new consumer may write newer offsets at any time. The write fails with
+// ErrStaleEpoch if that has happened since the read. It can't detect the commits of a consumer that had
+// joined before, so the group must have no members then.
+func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, commits, previous map[partitionKey]commit,
+	confirm confirmer) (ahead int, err error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	partitions := map[string][]uint32{}
 	for key := range commits {
 		partitions[key.topic] = append(partitions[key.topic], uint32(key.number))
+	}
+	before, err := m.admin.DescribeGroup(ctx, g.name)
+	if err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
+		return 0, err
 	}
 	offsets, err := m.admin.ReadGroupOffsets(ctx, g.name, partitions)
 	if err != nil {
@@ -206,27 +241,31 @@ func (m *Mirror) copyGroup(ctx context.Context, g *sourceGroup, commits, previou
 	started, lowered := map[string]bool{}, map[partitionKey]int64{}
 	for _, o := range offsets {
 		key := partitionKey{o.Topic, int32(o.Partition)}
-		switch c := commits[key]; {
-		case o.Committed == c.offset:
-		case o.Committed > c.offset && c.offset >= previous[key].offset:
-			ahead++
-		default:
-			if err := confirm(key.topic); err != nil {
+		next := c.merge(&o, commits[key], previous[key].offset)
+		if next == (commit{o.Committed, o.Metadata}) {
+			if o.Committed > commits[key].offset {
+				ahead++
+			}
+			continue
+		}
+		if _, err := confirm(key.topic); err != nil {
+			return 0, err
+		}
+		if len(before.Members) > 0 {
+			return 0, pulsemq.ErrGroupNotEmpty
+		}
+		if g.queue && o.Committed < 0 && o.OwnerEpoch < 0 && !started[key.topic] {
+			// Setting offsets alone would create a consumer group, which no worker can join.
+			if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name}); err != nil {
 				return 0, err
 			}
-			if g.queue && o.Committed < 0 && o.OwnerEpoch < 0 && !started[key.topic] {
-				// Setting offsets alone would create a consumer group, which no worker can join.
-				if _, err := m.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: key.topic, Group: g.name}); err != nil {
-					return 0, err
-				}
-				started[key.topic] = true
-			}
-			if o.Committed > c.offset {
-				lowered[key] = o.Committed
-			}
-			o.Committed, o.Metadata = c.offset, c.metadata
-			changes = append(changes, o)
+			started[key.topic] = true
 		}
+		if _, safe := parseStored(&o); safe > next.offset {
+			lowered[key] = safe
+		}
+		o.Committed, o.Metadata = next.offset, next.metadata
+		changes = append(changes, o)
 	}
 	if len(changes) == 0 {
 		return ahead, nil

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -9,26 +10,101 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-func TestOffsetsNeverRunAheadOfTheData(t *testing.T) {
+func TestOffsetsAreProvisionalWhileTheirOutputMayBeMissing(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
-	source.create("input", 1)
+	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "input", Group: "workers", Partitions: 1})
+	must(t, err)
 	source.create("output", 1)
-	source.produce("input", 0, "a", "b")
-	// The output lies behind another producer's open transaction, so it cannot be copied yet.
-	blocker := source.begin("output", "open")
-	source.produce("output", 0, "A", "B")
-	source.commit("processor", "input", 2)
-
-	m := runMirror(source, destination, Options{})
-	awaitCopy(source, destination, "input", 2)
-	m.awaitRounds(5)
-	if offset, _ := destination.committed("processor", "input"); offset != -1 {
-		t.Fatalf("the group is at offset %d although its output is missing", offset)
+	source.produce("input", 0, "a", "b", "c", "d")
+	groups := []string{"processor", "workers", "moved"}
+	// advance commits an offset whose output is after another producer's open transaction.
+	advance := func(offset, safe int64) *kgo.Client {
+		blocker := source.begin("output", fmt.Sprint("open", offset))
+		source.produce("output", 0, "A")
+		for _, group := range groups {
+			source.commit(group, "input", offset)
+			destination.awaitSafe(group, "input", offset, safe)
+		}
+		return blocker
 	}
-	must(t, blocker.EndTransaction(source.ctx, kgo.TryAbort))
-	destination.awaitCommitted("processor", "input", 2)
-	if got := destination.records("output"); len(got) != 2 {
-		t.Errorf("want the output to be there once the offset is, got %v", got)
+	m := runMirror(source, destination, Options{})
+	awaitCopy(source, destination, "input", 4)
+	for _, group := range groups {
+		source.commit(group, "input", 1)
+		destination.awaitSafe(group, "input", 1, 1)
+	}
+	must(t, advance(2, 1).EndTransaction(source.ctx, kgo.TryAbort))
+	for _, group := range groups {
+		destination.awaitSafe(group, "input", 2, 2)
+	}
+	if _, metadata := destination.committed("processor", "input"); metadata != "at 2" || len(destination.records("output")) != 1 {
+		t.Errorf("want the source's metadata and the output once the offset is safe, got %q and %v", metadata, destination.records("output"))
+	}
+
+	advance(3, 2)
+	m.stop()
+	destination.commit("moved", "input", 4)
+	for _, execute := range []bool{false, true} {
+		destination.awaitCommitted("processor", "input", 3)
+		p, err := newMirror(source, destination, Options{}).Force(destination.ctx, execute)
+		if must(t, err); len(p.Groups) != 2 || p.Groups[0].Reset != 1 {
+			t.Errorf("execute=%v: want two groups to be reset, got %+v", execute, p.Groups)
+		}
+	}
+	for group, want := range map[string]int64{"processor": 2, "workers": 2, "moved": 4} {
+		destination.awaitSafe(group, "input", want, want)
+	}
+}
+
+func TestCommitIsMergedWithTheStoredOffset(t *testing.T) {
+	safe, provisional, overtaken := &checkpoint{}, &checkpoint{provisional: true}, &checkpoint{overtaken: true}
+	at := func(offset int64) commit { return commit{offset, "m"} }
+	for name, c := range map[string]struct {
+		checkpoint       *checkpoint
+		stored           commit
+		source, previous int64
+		want             commit
+	}{
+		"the safe offset stays":            {provisional, at(7).provisional(5), 9, 7, at(9).provisional(5)},
+		"an unchanged offset stays safe":   {provisional, at(5), 5, 5, at(5)},
+		"a reset below the safe offset":    {provisional, at(7).provisional(5), 3, 7, at(3)},
+		"a group that has moved":           {provisional, at(9), 7, 5, at(9)},
+		"the safe offset catches up":       {overtaken, at(9).provisional(5), 7, 9, at(9).provisional(7)},
+		"an old checkpoint is not a reset": {overtaken, at(20), 7, 9, at(20)},
+		"a reset above the safe offset":    {safe, at(9).provisional(5), 7, 0, at(7)},
+		"a consumer has kept the metadata": {safe, commit{12, at(9).provisional(5).metadata}, 9, 9, commit{12, at(9).provisional(5).metadata}},
+	} {
+		stored := &pulsemq.GroupOffset{Committed: c.stored.offset, Metadata: c.stored.metadata}
+		if got := c.checkpoint.merge(stored, at(c.source), c.previous); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestGroupIsCopiedAroundItsBadPartition(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.create("down", 1)
+	source.produce("down", 0, "a")
+	m := runMirror(source, destination, Options{})
+	awaitCopy(source, destination, "down", 1)
+	m.stop()
+	healthy, down := partitionKey{"t", 0}, partitionKey{"down", 0}
+	commits := map[partitionKey]commit{healthy: {offset: 1}, down: {offset: 1}}
+	err := m.postpone(&checkpoint{}, commits, func(topic string) ([]pulsemq.PartitionDescription, error) {
+		return []pulsemq.PartitionDescription{{Err: map[string]error{"down": pulsemq.ErrNotLeader}[topic]}}, nil
+	})
+	if _, kept := commits[healthy]; !kept || len(commits) != 1 || !errors.Is(err, pulsemq.ErrNotLeader) {
+		t.Errorf("want only the healthy partition and an error, got %v and %v", commits, err)
+	}
+
+	// A consumer commits and leaves between the mirror's read and its write.
+	member := destination.join("g", "t")
+	_, err = m.copyGroup(source.ctx, &checkpoint{}, &sourceGroup{name: "g"}, commits, nil, func(string) ([]pulsemq.PartitionDescription, error) {
+		defer member.Close()
+		return nil, member.CommitRecords(source.ctx, &kgo.Record{Topic: "t", Offset: 1, LeaderEpoch: -1})
+	})
+	if offset, _ := destination.committed("g", "t"); offset != 2 || !errors.Is(err, pulsemq.ErrGroupNotEmpty) {
+		t.Errorf("the group is at offset %d after the error %v, want its consumer's offset 2", offset, err)
 	}
 }
 
@@ -131,9 +207,10 @@ func TestRunningMirrorKeepsThePromotionsOffsets(t *testing.T) {
 	// The promotion copies each group between the mirror's read and its write.
 	for _, group := range []string{"copied", "new"} {
 		source.commit(group, "t", 4)
-		_, err := m.copyGroup(source.ctx, &sourceGroup{name: group}, at(2), nil, func(string) error {
-			_, err := m.copyGroup(source.ctx, &sourceGroup{name: group}, at(4), nil, func(string) error { return nil })
-			return err
+		g := &sourceGroup{name: group}
+		_, err := m.copyGroup(source.ctx, &checkpoint{}, g, at(2), nil, func(string) ([]pulsemq.PartitionDescription, error) {
+			_, err := m.copyGroup(source.ctx, &checkpoint{}, g, at(4), nil, m.confirmOnce(source.ctx))
+			return nil, err
 		})
 		if offset, _ := destination.committed(group, "t"); offset != 4 || !errors.Is(err, pulsemq.ErrStaleEpoch) {
 			t.Errorf("group %s is at offset %d after the error %v, want 4 and a rejected write", group, offset, err)

@@ -15,7 +15,8 @@ import (
 )
 
 // The source's lists omit the topics and groups that the user may not describe. A request for one name
-// fails instead, whether or not the name exists. The mirror therefore asks for one name per pattern.
+// fails instead, whether or not the name exists. The mirror therefore asks for one name per pattern,
+// and for one per deny ACL.
 
 // sampleText replaces * in a pattern. Only a permission for the whole pattern covers the result.
 const sampleText = "pulsectl-mirror-check"
@@ -24,7 +25,7 @@ const sampleText = "pulsectl-mirror-check"
 type hidden struct{ topics, groups []string }
 
 func hiddenTopicsError(pattern string) error {
-	return fmt.Errorf("the source may hide topics that match %s, because this user may not describe all of them; grant that permission, or select other topics with --topic",
+	return fmt.Errorf("the source may hide topics that match %s, because this user may not describe all of them; grant that permission, or select other topics with --topic or --exclude-topic",
 		core.Quote(pattern))
 }
 
@@ -34,18 +35,33 @@ func (h hidden) err() error {
 	case len(h.topics) > 0:
 		return hiddenTopicsError(h.topics[0])
 	case len(h.groups) > 0:
-		return fmt.Errorf("the source may hide groups that match %s, because this user may not describe all of them; grant that permission, or select other groups with --group",
+		return fmt.Errorf("the source may hide groups that match %s, because this user may not describe all of them; grant that permission, or select other groups with --group or --exclude-group",
 			core.Quote(h.groups[0]))
 	}
 	return nil
 }
 
-// samples returns a selected name for each pattern that has one, and the patterns by these names.
-func (s Selection) samples() (names []string, patterns map[string]string) {
+// samples returns a selected name for each pattern and each denied name or prefix that has one. The second
+// result has the patterns by these names.
+func (s Selection) samples(denied []kmsg.DescribeACLsResponseResource, kind kmsg.ACLResourceType) (names []string, patterns map[string]string) {
 	patterns = map[string]string{}
 	all := s.patterns
 	if len(all) == 0 {
 		all = []string{"*"}
+	}
+	for _, d := range denied {
+		switch {
+		case d.ResourceType != kind:
+		case d.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed:
+			all = append(slices.Clip(all), d.ResourceName+"*")
+			for _, pattern := range s.patterns { // such as *.eu
+				if i := strings.IndexByte(pattern, '*'); i >= 0 {
+					all = append(all, d.ResourceName+pattern[i:])
+				}
+			}
+		default:
+			all = append(slices.Clip(all), d.ResourceName)
+		}
 	}
 	for _, pattern := range all {
 		if name := strings.ReplaceAll(pattern, "*", sampleText); s.Has(name) && patterns[name] == "" {
@@ -63,7 +79,17 @@ func (m *Mirror) findHidden(ctx context.Context) error {
 	if m.mode == modeInspect && !m.planning {
 		groups = Select(nil, []string{"*"})
 	}
-	h, err := m.source.hidden(ctx, m.options.Topics, groups)
+	denied, err := m.source.denyACLs(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		m.warnOfACLs.Do(func() {
+			m.options.Log.Warn("cannot check whether a deny ACL hides topics or groups; grant this user Describe on the source's cluster")
+		})
+		err = nil
+	}
+	var h hidden
+	if err == nil {
+		h, err = m.source.hidden(ctx, m.options.Topics, groups, denied)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot check this user's permissions at the source: %w", err)
 	}
@@ -77,11 +103,37 @@ func (m *Mirror) findHidden(ctx context.Context) error {
 	return nil
 }
 
+// denyACLs returns the resources that a deny ACL names, for any user.
+func (s *Source) denyACLs(ctx context.Context) ([]kmsg.DescribeACLsResponseResource, error) {
+	response, err := (&kmsg.DescribeACLsRequest{ResourceType: kmsg.ACLResourceTypeAny,
+		ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: kmsg.ACLOperationAny,
+		PermissionType: kmsg.ACLPermissionTypeDeny}).RequestWith(ctx, s.client)
+	if err != nil {
+		if ctx.Err() == nil && !s.hasRequest(ctx, kmsg.DescribeACLs) {
+			return nil, nil
+		}
+		return nil, err
+	}
+	// Any other error means that the source has no ACLs, or doesn't offer them through Kafka's protocol.
+	if response.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return nil, kerr.ClusterAuthorizationFailed
+	}
+	return response.Resources, nil
+}
+
+// hasRequest returns false if the source is known to lack a kind of request.
+func (s *Source) hasRequest(ctx context.Context, key kmsg.Key) bool {
+	response, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s.client)
+	return err != nil || response.ErrorCode != 0 ||
+		slices.ContainsFunc(response.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+}
+
 // hidden returns the patterns for which the source denies a request.
-func (s *Source) hidden(ctx context.Context, topics, groups Selection) (h hidden, err error) {
+func (s *Source) hidden(ctx context.Context, topics, groups Selection,
+	denied []kmsg.DescribeACLsResponseResource) (h hidden, err error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{}
-	names, patterns := topics.samples()
+	names, patterns := topics.samples(denied, kmsg.ACLResourceTypeTopic)
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
@@ -95,7 +147,7 @@ func (s *Source) hidden(ctx context.Context, topics, groups Selection) (h hidden
 		}
 	}
 	slices.Sort(h.topics)
-	if names, patterns = groups.samples(); len(names) == 0 {
+	if names, patterns = groups.samples(denied, kmsg.ACLResourceTypeGroup); len(names) == 0 {
 		return h, nil
 	}
 	// Any broker checks the permission. Looking for the coordinator could make the source create a topic.

@@ -52,11 +52,17 @@ type Mirror struct {
 	buffered             atomic.Int64  // bytes that have been fetched but not written
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 
+	warnOfACLs sync.Once
+
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
+	// heldRounds counts the rounds since safe offsets were last written. hasProvisional is set while some of
+	// the destination's offsets may not be safe.
+	heldRounds     int
+	hasProvisional bool
 	// namePartitions is set while the source can't list all offsets of a group. See readGroups.
 	namePartitions bool
 
@@ -126,16 +132,20 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		m.checkGroups, m.namePartitions = true, false
 		m.cannotStore.Store(false)
 	}
+	m.heldRounds++
 	if c := m.pending; c != nil && m.reached(c) {
-		m.writePending(ctx)
+		m.writeOffsets(ctx, c)
+		m.pending, m.heldRounds = nil, 0
 	}
-	c, reading := &checkpoint{at: time.Now()}, m.pending == nil
+	held := m.heldRounds > heldRoundsMax
+	c, reading := &checkpoint{at: time.Now()}, m.pending == nil || held
 	if reading {
 		var err error
 		c.groups, err = m.readGroups(ctx, false)
 		c.partial = !report("cannot read the groups' offsets; retrying", err)
 	}
-	updated := report("cannot update the topics; retrying", m.updateTopics(ctx, all))
+	updateErr := m.updateTopics(ctx, all)
+	updated := report("cannot update the topics; retrying", updateErr)
 	if m.pending != nil && m.outdated(m.pending) {
 		m.pending = nil
 	}
@@ -145,10 +155,17 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	if err != nil && ctx.Err() == nil { // the partition reports its own problem
 		m.warn("cannot read the source's high watermarks; retrying", err)
 	}
+	if held && (updated || errors.As(updateErr, &topicError{})) {
+		provisional := *c
+		provisional.provisional = true
+		if m.writeOffsets(ctx, &provisional); m.pending != nil {
+			m.pending.overtaken = true
+		}
+	}
 	if topic := m.stoppedTopic(); topic != "" {
 		m.pending = nil
-		m.warn("not copying the groups' offsets, because their output may be missing", errStopped, "topic", topic)
-	} else if reading && updated && m.completeWatermarks(c) {
+		m.warn("the groups' offsets are provisional, because their output may be missing", errStopped, "topic", topic)
+	} else if m.pending == nil && reading && updated && m.completeWatermarks(c) {
 		m.pending = c
 	}
 	m.findLateWrites(ctx)
@@ -160,11 +177,10 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 
 var errStopped = errors.New("a topic has stopped; fix it, or leave it out with --exclude-topic")
 
-// writePending writes the offsets of the pending checkpoint.
-func (m *Mirror) writePending(ctx context.Context) {
-	c := m.pending
-	_, err := m.copyOffsets(ctx, c, m.checkGroups)
-	m.pending, m.checkGroups = nil, false
+// writeOffsets writes a checkpoint's offsets, and records the result.
+func (m *Mirror) writeOffsets(ctx context.Context, c *checkpoint) {
+	_, err := m.copyOffsets(ctx, c, m.checkGroups || m.hasProvisional && !c.provisional)
+	m.checkGroups, m.hasProvisional = false, c.provisional || c.overtaken
 	if ctx.Err() != nil {
 		return
 	}
@@ -174,7 +190,7 @@ func (m *Mirror) writePending(ctx context.Context) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.offsetsErr = err; err == nil && !c.partial {
+	if m.offsetsErr = err; err == nil && !c.partial && !c.provisional {
 		m.totals.OffsetsAt = c.at
 	}
 }
@@ -228,9 +244,7 @@ func (m *Mirror) readWatermarks(ctx context.Context) (map[partitionKey]int64, er
 			p.watermark = mark
 			p.progress.note(p.next, mark, began)
 		}
-		if p.leaderless++; p.leader.broker >= 0 {
-			p.leaderless = 0
-		} else if err == nil {
+		if p.leader.broker < 0 && err == nil {
 			err = fmt.Errorf("topic %s partition %d: %w", core.Quote(p.key.topic), p.key.number, errNoLeader)
 		}
 	}

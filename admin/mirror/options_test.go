@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestSelection(t *testing.T) {
@@ -59,6 +61,29 @@ func TestSettingsAreTranslated(t *testing.T) {
 	for _, config := range []settings{{"mirror": "false"}, {"mirror.problem": ""}, {"retention": "1d"}, {"retention.ms": "soon"}} {
 		if CheckConfig(config) == nil {
 			t.Errorf("%v is accepted", config)
+		}
+	}
+}
+
+func TestEachSelectedDenyACLIsProbed(t *testing.T) {
+	const topic, literal, prefixed = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed
+	denied := []kmsg.DescribeACLsResponseResource{
+		{ResourceType: topic, ResourceName: "salaries", ResourcePatternType: literal},
+		{ResourceType: topic, ResourceName: "hr.", ResourcePatternType: prefixed},
+		{ResourceType: kmsg.ACLResourceTypeGroup, ResourceName: "payroll", ResourcePatternType: literal},
+	}
+	for want, selection := range map[string]Selection{
+		"* salaries hr.*": {},
+		"* hr.*":          Select(nil, []string{"salaries"}),
+		"*.eu hr.*.eu":    Select([]string{"*.eu"}, nil),
+		"orders":          Select([]string{"orders"}, nil),
+	} {
+		names, patterns := selection.samples(denied, topic)
+		for i, name := range names {
+			names[i] = patterns[name]
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("the probes cover %q, want %q", got, want)
 		}
 	}
 }

@@ -29,8 +29,6 @@ type partition struct {
 
 	leader    leader
 	watermark int64 // the source's high watermark, or -1 if unknown
-	// leaderless counts the consecutive rounds in which it had no leader at the source.
-	leaderless int
 
 	progress           progress
 	blank              bool // the destination has no messages

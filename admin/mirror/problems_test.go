@@ -73,7 +73,7 @@ func TestMirrorNeverDivergesSilently(t *testing.T) {
 		"internal":  internalTopicIsLeftOutUnlessNamed,
 		"by name":   topicWithoutAnIDIsFetchedByName,
 		"stopped": func(t *testing.T, source, destination *fixture) {
-			stoppedPartitionIsReportedAndHoldsOffsets(t, source, destination, to)
+			stoppedPartitionIsReportedAndMakesOffsetsProvisional(t, source, destination, to)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,7 +171,7 @@ func possiblyMissedTombstoneIsReported(t *testing.T, source, destination *fixtur
 	must(t, err)
 }
 
-func stoppedPartitionIsReportedAndHoldsOffsets(t *testing.T, source, destination *fixture, node *processtest.Node) {
+func stoppedPartitionIsReportedAndMakesOffsetsProvisional(t *testing.T, source, destination *fixture, node *processtest.Node) {
 	source.create("input", 1)
 	source.create("output", 1)
 	source.produce("input", 0, "a", "b")
@@ -181,11 +181,8 @@ func stoppedPartitionIsReportedAndHoldsOffsets(t *testing.T, source, destination
 	m := runMirror(source, destination, only("input", "output"))
 	awaitCopy(source, destination, "input", 2)
 	destination.awaitSetting("output", keyProblem, stoppedPrefix)
-	m.awaitRounds(3)
+	destination.awaitSafe("processor", "input", 2, -1)
 	m.stop()
-	if offset, _ := destination.committed("processor", "input"); offset != -1 {
-		t.Errorf("the group is at offset %d although its output is missing", offset)
-	}
 	expectStatus(source, destination, "output", StateStopped, "the destination rejected the batch at offset 0")
 	expectBlocked(source, destination, "output", "the destination rejected the batch at offset 0")
 	node.AwaitMetric(1, "pulsemq_topic_mirror_problem_partitions", `topic="output"`)
@@ -194,7 +191,7 @@ func stoppedPartitionIsReportedAndHoldsOffsets(t *testing.T, source, destination
 	must(t, err)
 	runMirror(source, destination, only("input", "output"))
 	destination.awaitSetting("output", keyProblem, "")
-	destination.awaitCommitted("processor", "input", 2)
+	destination.awaitSafe("processor", "input", 2, 2)
 }
 
 func lateWritesAreReported(t *testing.T, source, destination *fixture) {
@@ -236,21 +233,12 @@ func topicWithoutAnIDIsFetchedByName(t *testing.T, source, destination *fixture)
 	}
 }
 
-func TestOffsetsWaitForAnOfflinePartitionOnlyIfItIsKnownToHaveMore(t *testing.T) {
-	for name, c := range map[string]struct {
-		partition         partition
-		complete, reached bool
-	}{
-		"unreachable, but it has a leader": {partition{watermark: 5, next: 5, seen: true}, false, false},
-		"during an election":               {partition{watermark: 5, next: 5, seen: true, leaderless: 1}, false, false},
-		"copied":                           {partition{watermark: 5, next: 5, tail: &tail{}, leaderless: electionRounds}, true, true},
-		"offline since before the start":   {partition{watermark: -1, next: 5, leaderless: electionRounds}, true, true},
-		"behind":                           {partition{watermark: 6, next: 5, seen: true, leaderless: electionRounds}, true, false},
-	} {
-		m := &Mirror{topics: map[string]*topic{"t": {name: "t", state: StateMirroring, partitions: []*partition{&c.partition}}}}
-		point := &checkpoint{watermarks: map[partitionKey]int64{}}
-		if complete := m.completeWatermarks(point); complete != c.complete || complete && m.reached(point) != c.reached {
-			t.Errorf("%s: complete=%v and reached=%v, want %v and %v", name, complete, m.reached(point), c.complete, c.reached)
+func TestNoOffsetIsSafeWhileAPartitionsEndIsUnknown(t *testing.T) {
+	offline := &partition{leader: leader{broker: -1}, watermark: 5, next: 5, seen: true}
+	m := &Mirror{topics: map[string]*topic{"t": {name: "t", state: StateMirroring, partitions: []*partition{offline}}}}
+	for range 2 * heldRoundsMax {
+		if marks, _ := m.readWatermarks(t.Context()); m.completeWatermarks(&checkpoint{watermarks: marks}) {
+			t.Fatal("the checkpoint counts as complete, although the partition may have newer messages")
 		}
 	}
 }

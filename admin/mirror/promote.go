@@ -192,7 +192,7 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 }
 
 // Force makes the selected mirrors ordinary topics as they are, or only lists them unless execute is
-// set. It does not contact the source, which may be nil.
+// set. It resets their provisional offsets. It does not contact the source, which may be nil.
 func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 	if err := m.addOrphans(ctx); err != nil {
 		return nil, err
@@ -207,9 +207,16 @@ func (m *Mirror) Force(ctx context.Context, execute bool) (*Promotion, error) {
 			Problem: cmp.Or(stored.divergence, strings.TrimPrefix(stored.problem, stoppedPrefix))}
 	}
 	if execute && len(p.Topics) > 0 {
-		err = p.execute(ctx, m)
+		if err := p.execute(ctx, m); err != nil {
+			return p, err
+		}
 	}
-	return p, err
+	// A running mirror has stopped changing the offsets by now.
+	err = m.resetProvisional(ctx, p, execute)
+	if p.Executed = execute && len(p.Topics)+len(p.Groups) > 0; err != nil {
+		return p, fmt.Errorf("cannot check all groups for provisional offsets: %w; run the command again before you start their consumers", err)
+	}
+	return p, nil
 }
 
 // execute makes the topics writable.

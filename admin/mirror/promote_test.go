@@ -75,7 +75,7 @@ func TestPromotionWaitsForEachObstacle(t *testing.T) {
 		}
 	}))
 	must(t, err)
-	if got, want := fmt.Sprint(len(steps), p.Executed, len(p.Topics), p.NotMirrored, p.Groups), "0 true 1 [unmirrored] [{g 1 0 false}]"; got != want {
+	if got, want := fmt.Sprint(len(steps), p.Executed, len(p.Topics), p.NotMirrored, p.Groups), "0 true 1 [unmirrored] [{g 1 0 false 0}]"; got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
 	if offset, _ := destination.committed("g", "t"); offset != 2 {

@@ -36,7 +36,7 @@ type Totals struct {
 	Missed int64
 	// WatermarksAt is when the source last reported all high watermarks.
 	WatermarksAt time.Time
-	// OffsetsAt is when the newest offsets that were copied for all groups had been read.
+	// OffsetsAt is when the newest safe offsets that were copied for all groups had been read.
 	OffsetsAt time.Time
 }
 

@@ -322,8 +322,8 @@ func (m *Mirror) updatePartitions(t *topic, s sourceTopic, d *pulsemq.TopicDescr
 
 // confirmMirror fails if a topic has been promoted or deleted. The broker protects such a topic from
 // mirrored batches, but not from changes to its log start or its groups' offsets. It also notices that
-// another mirror has chosen to keep the topic's history.
-func (m *Mirror) confirmMirror(ctx context.Context, t *topic) error {
+// another mirror has chosen to keep the topic's history. It returns the topic's partitions.
+func (m *Mirror) confirmMirror(ctx context.Context, t *topic) ([]pulsemq.PartitionDescription, error) {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	d, err := m.admin.DescribeTopic(ctx, t.name)
@@ -332,12 +332,12 @@ func (m *Mirror) confirmMirror(ctx context.Context, t *topic) error {
 	}
 	if err != nil {
 		t.stale.Store(true)
-		return err
+		return nil, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.stored.keepHistory = m.options.KeepHistory || storedIn(&d).keepHistory
-	return nil
+	return d.Partitions, nil
 }
 
 // keepsHistory reports whether a topic keeps the messages that its source deletes.

@@ -77,7 +77,7 @@ func (m *Mirror) advance(p *partition, batches []proto.Batch) {
 
 // trim moves the destination's log start forward, unless that would delete kept history.
 func (m *Mirror) trim(ctx context.Context, p *partition, start int64) error {
-	if err := m.confirmMirror(ctx, p.topic); err != nil || !p.blank && m.keepsHistory(p.topic) {
+	if _, err := m.confirmMirror(ctx, p.topic); err != nil || !p.blank && m.keepsHistory(p.topic) {
 		return err
 	}
 	ctx, cancel := m.request(ctx)

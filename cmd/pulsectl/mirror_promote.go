@@ -32,7 +32,8 @@ diverged, or if the source may hide topics or groups from this user.
 Without --execute, it shows what it would promote and what it would wait for.
 
 If the source is lost, use --force. It promotes the topics as they are, without contacting
-the source. Messages that were not copied yet are lost.`,
+the source. Messages that were not copied yet are lost. Groups are reset to the last offsets
+whose output was completely copied.`,
 		Example: `  pulsectl mirror promote --from kafka://kafka-1:9092
   pulsectl mirror promote --from kafka://kafka-1:9092 --topic 'orders*' --execute
   pulsectl mirror promote --force --execute`,
@@ -98,9 +99,9 @@ func (s *session) printPromotion(p *mirror.Promotion) error {
 	}
 	var b strings.Builder
 	line := func(format string, args ...any) { b.WriteString(printable(fmt.Sprintf(format, args...)) + "\n") }
-	promoted, copied := "would promote", "would copy"
+	promoted, copied, reset := "would promote", "would copy", "would reset"
 	if p.Executed {
-		promoted, copied = "promoted", "copied"
+		promoted, copied, reset = "promoted", "copied", "reset"
 	}
 	for _, topic := range p.AlreadyPromoted {
 		line("topic %s is already promoted", topic)
@@ -110,6 +111,10 @@ func (s *session) printPromotion(p *mirror.Promotion) error {
 	}
 	for _, g := range p.Groups {
 		switch {
+		case g.InUse && g.Reset > 0:
+			line("did not reset the provisional offsets of group %s, because it already has consumers here", g.Group)
+		case g.Reset > 0:
+			line("%s group %s to its last safe offsets in %s", reset, g.Group, counted(g.Reset, "partition"))
 		case g.InUse:
 			line("did not copy the offsets of group %s, because it already has consumers here", g.Group)
 		case g.Ahead > 0:
@@ -128,7 +133,7 @@ func (s *session) printPromotion(p *mirror.Promotion) error {
 	for _, o := range p.Obstacles {
 		line("would wait: %s", o.Text)
 	}
-	if !p.Executed && len(p.Topics) > 0 {
+	if !p.Executed && len(p.Topics)+len(p.Groups) > 0 {
 		line("nothing was changed; add --execute to promote")
 	}
 	_, err := fmt.Fprint(s.out, b.String())

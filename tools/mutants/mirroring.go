@@ -46,14 +46,14 @@ var mirroring = []mutant{
 	},
 	{
 		Name:  "mirror-offsets-follow-data",
-		Rule:  "Groups' offsets are written only after every partition has reached its watermark.",
+		Rule:  "Groups' offsets count as safe only after every partition has reached its watermark.",
 		Find:  "c != nil && m.reached(c)",
 		Put:   "c != nil",
-		Tests: []string{"TestOffsetsNeverRunAheadOfTheData"},
+		Tests: []string{"TestOffsetsAreProvisionalWhileTheirOutputMayBeMissing"},
 	},
 	{
 		Name:  "mirror-stopped-holds-offsets",
-		Rule:  "No group's offsets are copied while a partition has stopped.",
+		Rule:  "No offset counts as safe while a partition has stopped.",
 		Find:  "func(p *partition) bool { return p.stopped }",
 		Put:   "func(p *partition) bool { return false }",
 		Tests: []string{"TestMirrorNeverDivergesSilently"},
@@ -61,8 +61,8 @@ var mirroring = []mutant{
 	{
 		Name:  "mirror-keeps-moved-group",
 		Rule:  "A group that has moved to the destination is not set back.",
-		Find:  "o.Committed > c.offset && c.offset >= previous[key].offset",
-		Put:   "false",
+		Find:  "source.offset < min(safe, previous) && !c.overtaken",
+		Put:   "source.offset < safe",
 		Tests: []string{"TestOffsetsFollowTheSourceButNeverRewindAGroupThatAdvanced"},
 	},
 	{
