@@ -11,31 +11,36 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
-	"github.com/pulsemq/pulsemq/admin/history"
 )
 
 // lossesFile is in the data directory. It exists only while an alert is unacknowledged.
 const lossesFile = "alerts.json"
 
+// saveRetry is the time after which a failed save is repeated.
+const saveRetry = 5 * time.Second
+
 // Losses keeps the alerts about lost data firing until they are acknowledged. See alert.Loss.
 type Losses struct {
-	path    string
-	log     *slog.Logger
-	changed chan struct{} // has an element if the file may be out of date
+	path            string
+	log             *slog.Logger
+	changed         chan struct{} // has an element if the file may be out of date
+	closing, closed chan struct{}
 
-	mu       sync.Mutex
-	counts   map[string]map[string]float64 // by alert, then by group or ""
-	counters map[history.Key]float64       // in the last sample
+	mu     sync.Mutex
+	counts map[string]map[string]float64 // by alert, then by group or ""
 
 	saving sync.Mutex // separate, so that a slow disk delays no metrics
 	failed bool       // the last save
 }
 
-// OpenLosses loads the unacknowledged alerts of a data directory.
+// OpenLosses loads the unacknowledged alerts of a data directory, and stores each new one immediately
+// until Close is called.
 func OpenLosses(dataDir string, log *slog.Logger) *Losses {
-	l := &Losses{path: filepath.Join(dataDir, lossesFile), log: log, changed: make(chan struct{}, 1)}
+	l := &Losses{path: filepath.Join(dataDir, lossesFile), log: log, changed: make(chan struct{}, 1),
+		closing: make(chan struct{}), closed: make(chan struct{})}
 	stored, err := os.ReadFile(l.path)
 	if err == nil {
 		err = json.Unmarshal(stored, &l.counts)
@@ -47,30 +52,43 @@ func OpenLosses(dataDir string, log *slog.Logger) *Losses {
 	if l.counts == nil {
 		l.counts = map[string]map[string]float64{}
 	}
+	go l.saveChanges()
 	return l
 }
 
-// observe adds the increases of the counters in a sample. A counter that has fallen has lost a
-// partition to another node.
-func (l *Losses) observe(sample map[history.Key]float64) {
-	alerts := map[string]string{} // by counter
-	for _, a := range alert.Table {
-		if a.Loss != nil {
-			alerts[a.Loss.Counter] = a.Name
+func (l *Losses) saveChanges() {
+	defer close(l.closed)
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-l.closing:
+			if len(l.changed) > 0 || retry != nil {
+				_ = l.save() // it logs its errors
+			}
+			return
+		case <-l.changed:
+		case <-retry:
 		}
+		if retry = nil; l.save() != nil {
+			retry = time.After(saveRetry)
+		}
+	}
+}
+
+// Close stores the last changes.
+func (l *Losses) Close() {
+	close(l.closing)
+	<-l.closed
+}
+
+// Add raises an alert. The group is "" for an alert about the node. Shards call it, so it does no I/O.
+func (l *Losses) Add(name, group string, count uint64) {
+	if count == 0 || strings.HasPrefix(group, alert.ReplayGroupPrefix) {
+		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	counters := map[history.Key]float64{}
-	for key, value := range sample {
-		if value == 0 || alerts[key.Metric] == "" || strings.HasPrefix(key.Subject, alert.ReplayGroupPrefix) {
-			continue
-		}
-		if counters[key] = value; value > l.counters[key] {
-			l.add(alerts[key.Metric], key.Subject, value-l.counters[key])
-		}
-	}
-	l.counters = counters
+	l.add(name, group, float64(count))
 }
 
 func (l *Losses) add(name, subject string, count float64) {
@@ -81,10 +99,6 @@ func (l *Losses) add(name, subject string, count float64) {
 		subject = groupOthers
 	}
 	l.counts[name][subject] += count
-	l.scheduleSave()
-}
-
-func (l *Losses) scheduleSave() {
 	select {
 	case l.changed <- struct{}{}:
 	default:
@@ -126,15 +140,6 @@ func (l *Losses) acknowledge(name, subject string) (bool, error) {
 		l.mu.Unlock()
 	}
 	return err == nil, err
-}
-
-// retrySave schedules another save if the last one has failed.
-func (l *Losses) retrySave() {
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	if l.failed {
-		l.scheduleSave()
-	}
 }
 
 // save updates the file. It logs the first error of a series.

@@ -3,74 +3,96 @@ package admin
 import (
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// alertsAfter returns the alerts that fire after a sample with one counter.
-func alertsAfter(l *Losses, counter history.Key, value float64) string {
+// alertsOf returns the alerts that fire.
+func alertsOf(l *Losses) string {
 	p, h := newPage(), history.New(keep)
 	p.beginSample()
-	l.observe(map[history.Key]float64{counter: value})
 	l.write(p)
 	h.Add(time.Minute, p.values)
 	return firing(h)
 }
 
 func TestLossAlertsFireUntilTheyAreAcknowledged(t *testing.T) {
-	for _, a := range alert.Table {
-		if a.Loss == nil {
-			continue
-		}
-		dir, counter := t.TempDir(), history.Key{Metric: a.Loss.Counter}
-		if a.Scope == alert.Group {
-			counter.Subject = "g"
-		}
+	for loss, group := range map[port.Loss]string{port.LossOfJobs: "g", port.LossOfTransaction: "",
+		port.LossOfScheduled: "", port.LossOfOffloaded: ""} {
+		dir, name := t.TempDir(), string(loss)
 		l := OpenLosses(dir, nil)
-		expect := func(when string, value float64, want bool) {
+		restart := func() {
+			l.Close()
+			l = OpenLosses(dir, nil)
+		}
+		expect := func(when string, want bool) {
 			t.Helper()
-			if got := alertsAfter(l, counter, value); strings.HasPrefix(got, a.Name) != want {
-				t.Fatalf("%s, the alerts are %q; want %s: %v", when, got, a.Name, want)
+			if got := alertsOf(l); strings.HasPrefix(got, name) != want {
+				t.Fatalf("%s, the alerts are %q; want %s: %v", when, got, name, want)
 			}
 		}
-		expect("at first", 0, false)
-		expect("after a loss", 20, true)
-		if err := l.save(); err != nil {
-			t.Fatal(err)
+		expect("at first", false)
+		l.Add(name, group, 20)
+		expect("after a loss", true)
+		restart()
+		expect("after a restart", true)
+		if l.Add(name, group, 5); l.counts[name][group] != 25 {
+			t.Errorf("%s counts %v, want 25", name, l.counts[name][group])
 		}
-		l = OpenLosses(dir, nil)
-		expect("after a restart", 0, true)
-		expect("after another loss", 5, true)
-		if got := l.counts[a.Name][counter.Subject]; got != 25 {
-			t.Errorf("%s counts %v, want 25", a.Name, got)
+		if cleared, err := l.acknowledge(name, group); !cleared || err != nil {
+			t.Fatalf("acknowledging %s: %v, %v", name, cleared, err)
 		}
-		if cleared, err := l.acknowledge(a.Name, counter.Subject); !cleared || err != nil {
-			t.Fatalf("acknowledging %s: %v, %v", a.Name, cleared, err)
-		}
-		expect("once acknowledged", 5, false)
-		expect("after a partition has moved away", 2, false)
-		expect("after a new loss", 3, true)
-		l = OpenLosses(dir, nil)
-		expect("after a restart that follows the acknowledgment", 0, false)
+		expect("once acknowledged", false)
+		restart()
+		expect("after a restart that follows the acknowledgment", false)
+		l.Add(name, group, 1)
+		expect("after a new loss", true)
+		l.Close()
 	}
 }
 
+func TestALossIsStoredWithoutWaitingForASample(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "data")
+		l := OpenLosses(dir, slog.New(slog.DiscardHandler))
+		defer l.Close()
+		expectAfterCrash := func(want string) {
+			t.Helper()
+			synctest.Wait()
+			restarted := OpenLosses(dir, nil)
+			defer restarted.Close()
+			if got := alertsOf(restarted); !strings.HasPrefix(got, want) {
+				t.Errorf("after a crash, the alerts are %q, want %q", got, want)
+			}
+		}
+		l.Add("JobsDeleted", "g", 20)
+		synctest.Wait() // the save fails, because the directory is missing
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(saveRetry)
+		expectAfterCrash("JobsDeleted: 20 deleted")
+		l.Add("JobsDeleted", "g", 1)
+		expectAfterCrash("JobsDeleted: 21 deleted")
+	})
+}
+
 func TestAnAcknowledgmentThatCannotBeStoredFails(t *testing.T) {
-	dir, counter := t.TempDir(), seriesKey("group_queue_trimmed_total", "g")
-	l := OpenLosses(dir, slog.New(slog.DiscardHandler))
-	alertsAfter(l, counter, 20)
-	if err := os.Remove(dir); err != nil {
-		t.Fatal(err)
-	}
+	l := OpenLosses(filepath.Join(t.TempDir(), "missing"), slog.New(slog.DiscardHandler))
+	defer l.Close()
+	l.Add("JobsDeleted", "g", 20)
 	if cleared, err := l.acknowledge("JobsDeleted", "g"); cleared || err == nil {
 		t.Errorf("got %v and %v, want an error", cleared, err)
 	}
-	if got := alertsAfter(l, counter, 20); !strings.HasPrefix(got, "JobsDeleted: 20 deleted") {
+	if got := alertsOf(l); !strings.HasPrefix(got, "JobsDeleted: 20 deleted") {
 		t.Errorf("the alerts are %q, want JobsDeleted with 20 jobs", got)
 	}
 }

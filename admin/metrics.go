@@ -93,9 +93,6 @@ func (m *Metrics) fill(p *page, now time.Time) {
 		m.node(p)
 	}
 	if losses := m.options.Losses; losses != nil {
-		if p.values != nil {
-			losses.observe(p.values)
-		}
 		losses.write(p)
 	}
 }

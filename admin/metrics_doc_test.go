@@ -35,6 +35,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	m.options.Security = func() SecuritySample { return SecuritySample{} }
 	m.options.Remote = func() RemoteSample { return RemoteSample{Requests: []BucketRequests{{Operation: "put"}}} }
 	m.options.Losses = OpenLosses(t.TempDir(), nil)
+	defer m.options.Losses.Close()
 	m.options.Losses.add("JobsDeleted", "g", 1)
 	var page bytes.Buffer
 	if err := m.Write(&page); err != nil {

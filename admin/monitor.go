@@ -63,28 +63,20 @@ func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	close(m.ready)
 	ticker := time.NewTicker(m.Config.Admin.SampleInterval)
 	defer ticker.Stop()
-	losses := m.Metrics.options.Losses
 	for {
 		select {
 		case <-ctx.Done():
-			if len(losses.changed) > 0 {
-				_ = losses.save() // it logs its errors
-			}
 			return
-		case <-losses.changed:
-			_ = losses.save()
 		case <-ticker.C:
 			m.mu.Lock()
 			m.sample()
 			m.mu.Unlock()
-			losses.retrySave()
 		}
 	}
 }
 
-// SampleNow takes a sample even if the last one is fresh.
-func (m *Monitor) SampleNow() {
-	<-m.ready
+// sampleNow takes a sample even if the last one is fresh.
+func (m *Monitor) sampleNow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sampled = time.Time{}
@@ -108,7 +100,7 @@ func (m *Monitor) AcknowledgeAlert(name, subject string) (bool, error) {
 	if err != nil {
 		return false, proto.CodeStorageError.Errorf("the alert was not cleared: %v", err)
 	}
-	m.SampleNow()
+	m.sampleNow()
 	return cleared, nil
 }
 

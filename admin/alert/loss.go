@@ -5,11 +5,10 @@ import (
 	"strings"
 )
 
-// Loss describes an alert about lost data. Each broker stores by how much a counter has increased
+// Loss describes an alert about lost data. Each broker stores how much its shards have lost
 // since the alert was last acknowledged, and publishes that number as a gauge. The alert fires while
 // the gauge is above 0.
 type Loss struct {
-	Counter     string
 	Gauge, Help string
 
 	// signal is the name under which release 0.3 reports the losses of the last hour. The gauge takes

@@ -154,7 +154,7 @@ var Table = []*Alert{down, {
 	Next:    "Start or add workers, or raise the topic's retention. At the limit, a topic with retention.unfinished=reject-producers rejects new jobs, and any other topic deletes unfinished ones.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, untilAcknowledged(Loss{
-	Counter: "pulsemq_group_queue_trimmed_total", Gauge: "pulsemq_group_unacknowledged_deleted_jobs",
+	Gauge:  "pulsemq_group_unacknowledged_deleted_jobs",
 	Help:   "Unfinished jobs that were deleted since the alert JobsDeleted was last acknowledged.",
 	signal: "increase(pulsemq_group_queue_trimmed_total[60m])",
 }, Alert{
@@ -180,7 +180,7 @@ var Table = []*Alert{down, {
 	when:    []condition{{last, "pulsemq_transaction_overdue_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "overdue by " + words.Seconds(v[0]) },
 }, untilAcknowledged(Loss{
-	Counter: "pulsemq_transaction_losses_total", Gauge: "pulsemq_unacknowledged_transaction_losses",
+	Gauge:  "pulsemq_unacknowledged_transaction_losses",
 	Help:   "Transactions that may have been partly committed since the alert TransactionLoss was last acknowledged.",
 	signal: "pulsemq_transaction_loss",
 }, Alert{
@@ -190,7 +190,7 @@ var Table = []*Alert{down, {
 	Check:   "Search the node's log for `partly committed` and `lost the outcome`. These lines name the transactional ID or the partition.",
 	Next:    "Find the affected transactions in the node's log, and check their output. Restart any Kafka producer that was fenced.",
 }), untilAcknowledged(Loss{
-	Counter: "pulsemq_scheduled_damages_total", Gauge: "pulsemq_unacknowledged_scheduled_corruptions",
+	Gauge:  "pulsemq_unacknowledged_scheduled_corruptions",
 	Help:   "Times that scheduled messages were lost since the alert ScheduledDamage was last acknowledged.",
 	signal: "increase(pulsemq_scheduled_damages_total[60m])",
 }, Alert{
@@ -236,7 +236,7 @@ var Table = []*Alert{down, {
 	Next:    "Read the error with `pulsectl events`. Check the credentials' permission to read, and look for missing objects with `pulsectl remote verify`.",
 	when:    []condition{{increase, "pulsemq_remote_read_failures_total", 5, ">", 0}},
 }, untilAcknowledged(Loss{
-	Counter: "pulsemq_remote_corrupt_blocks_total", Gauge: "pulsemq_unacknowledged_remote_corruptions",
+	Gauge:  "pulsemq_unacknowledged_remote_corruptions",
 	Help:   "Corrupt downloads from the bucket since the alert RemoteCorruption was last acknowledged.",
 	signal: "increase(pulsemq_remote_corrupt_blocks_total[60m])",
 }, Alert{

@@ -143,7 +143,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	options := loop.Options{
 		Config: b.config, Disks: loop.NewDirDisks(b.dir, b.log), Clock: b.clock,
-		Log: b.log, CPUs: b.layout.shards, Spin: b.layout.spin,
+		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
@@ -285,7 +285,7 @@ func (b *broker) stop() error {
 	if failed {
 		cancel()
 	}
-	b.operators.stop(failed)
+	b.operators.stop()
 	if b.server != nil {
 		if !failed && !b.node.TransferLeaderships(min(handOverMax, timeout/3)) {
 			b.log.Warn("some partition leaders could not be transferred to other nodes")
@@ -298,6 +298,9 @@ func (b *broker) stop() error {
 	if b.node != nil {
 		// Syncing gets the remaining time, or a short grace period if none is left.
 		err = b.node.Stop(max(timeout-time.Since(began), time.Second))
+	}
+	if b.operators.losses != nil {
+		b.operators.losses.Close()
 	}
 	if b.admin != nil {
 		last, end := context.WithTimeout(context.Background(), time.Second)

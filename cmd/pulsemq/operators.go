@@ -112,11 +112,8 @@ func connectOnce(ctx context.Context, address string,
 	return client, err
 }
 
-func (o *operators) stop(failed bool) {
+func (o *operators) stop() {
 	if o.cancel != nil {
-		if !failed {
-			o.monitor.SampleNow() // so that the latest data loss raises its alert after the restart
-		}
 		o.api.Close()
 		o.cancel()
 		o.running.Wait()

@@ -39,6 +39,8 @@ type Options struct {
 	Spin Spin
 	// Progress receives startup progress, from several threads. It may be nil.
 	Progress func(Progress)
+	// Lost is passed to port.Ports, and is called from several threads.
+	Lost func(alert, group string, count uint64)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
 	SegmentFiles int
 	// Memory is the pool that shards borrow from. StateMemory limits their state, and DecompressBudget

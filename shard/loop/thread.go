@@ -109,7 +109,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	ports := port.Ports{
 		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
-		RaiseLevel: n.dataDir.RaiseLevel,
+		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost,
 	}
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, n.options.Log)

@@ -54,9 +54,27 @@ type PartitionStats struct {
 	DeadLetters  int64 `topic:"pulsemq_topic_dead_letters_total Dead-lettered messages stored, by dead-letter topic."`
 }
 
+// Loss is a kind of lost data. Its value is the name of the alert that it raises.
+type Loss string
+
+const (
+	LossOfJobs        Loss = "JobsDeleted"
+	LossOfTransaction Loss = "TransactionLoss"
+	LossOfScheduled   Loss = "ScheduledDamage"
+	LossOfOffloaded   Loss = "RemoteCorruption"
+)
+
+// ReportLoss raises an alert about lost data. The group is "" unless jobs were lost.
+func (s *Shard) ReportLoss(loss Loss, group string, count uint64) {
+	if s.Ports.Lost != nil {
+		s.Ports.Lost(string(loss), group, count)
+	}
+}
+
 // ReportTransactionLoss records that lost log entries may have left a transaction partly committed.
 func (s *Shard) ReportTransactionLoss() {
 	s.Stats.TransactionLosses++
+	s.ReportLoss(LossOfTransaction, "", 1)
 	s.transactionLossUntil = s.Now + int64(time.Hour)
 }
 

@@ -163,7 +163,9 @@ type Ports struct {
 	// RaiseLevel writes the feature level to the data directory. It blocks, so only workers and
 	// startup may call it. It is nil if there is no data directory.
 	RaiseLevel func(core.Level) error
-	Log        *slog.Logger // nil discards
+	// Lost raises an alert about lost data, without blocking. It may be nil.
+	Lost func(alert, group string, count uint64)
+	Log  *slog.Logger // nil discards
 }
 
 // Out receives a shard's output. A false result means that the ring is full: the machine keeps the

@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/expiry"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -109,6 +110,7 @@ func (q *queueGroup) countRemoved(records uint64) {
 		q.count(progress.QueueCounts{Expired: records})
 	} else {
 		q.count(progress.QueueCounts{Trimmed: records})
+		q.shard().ReportLoss(port.LossOfJobs, q.name, records)
 		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",
 			"group", q.name, "topic", q.partition.Topic.Name, "partition", q.partition.Number,
 			"jobs", records)

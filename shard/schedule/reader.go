@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // readFailuresMax is how many times a read may fail before the data counts as corrupt. With a
@@ -98,6 +99,7 @@ func (r *reader) offsetAfterError() core.Offset {
 		return offset
 	}
 	r.shared.Counts.ScheduledCorruptions++
+	r.Shard.ReportLoss(port.LossOfScheduled, "", 1)
 	r.Shard.Ports.Log.Error("scheduled messages are corrupt and will not be delivered",
 		"topic", r.Topic.Name, "error", r.read.Err)
 	return max(offset+1, core.Offset(err.Damage.NextOffset))

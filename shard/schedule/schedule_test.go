@@ -184,8 +184,8 @@ func TestCorruptionLosesOnlyItsBlock(t *testing.T) {
 	n.Stop()
 	n.crash(1, time.Hour)
 	same(t, "delivered", n.delivered(), []string{large, "last" + large})
-	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 {
-		t.Fatal("the damage is not counted")
+	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 || n.Alerts["ScheduledDamage"] == 0 {
+		t.Fatal("the corruption is not counted, or raises no alert")
 	}
 }
 

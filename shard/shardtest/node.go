@@ -34,6 +34,8 @@ type Node struct {
 	// PlannedReplica, if set, is a node to which every partition is being copied at startup. The
 	// partitions are then recovered as if another replica could repair them.
 	PlannedReplica core.NodeID
+	// Alerts counts the lost data that the shards have reported.
+	Alerts map[port.Loss]uint64
 
 	ids      byte
 	requests uint64
@@ -107,6 +109,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			Out:      out,
 			View:     func() core.View { return n.View },
 			TopicIDs: n.random,
+			Lost:     n.lost,
 		}
 		n.addBucket(&ports, &o, workers)
 		if clustered {
@@ -315,4 +318,11 @@ func (n *Node) Configure(id core.PartitionID, topic *core.Topic) {
 // Drop deletes a partition.
 func (n *Node) Drop(id core.PartitionID) {
 	n.sendCommand(mail.Message{Kind: mail.MessageDeletePartition, Partition: id})
+}
+
+func (n *Node) lost(alert, _ string, count uint64) {
+	if n.Alerts == nil {
+		n.Alerts = map[port.Loss]uint64{}
+	}
+	n.Alerts[port.Loss(alert)] += count
 }

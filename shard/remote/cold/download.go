@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // download is one GET, followed by a job that verifies its result. It is for a page, a header, or
@@ -120,6 +121,7 @@ func (c *Cache) verified(it *item, r *result) {
 		c.retry(it, r.holes[corrupt].cause)
 	default:
 		c.ColdCorrupt++
+		c.shard.ReportLoss(port.LossOfOffloaded, "", 1)
 		c.shard.Ports.Log.Error("offloaded records are corrupt in the bucket", "key",
 			it.entry.Key(it.partition), "offset", r.holes[corrupt].base, "error", r.holes[corrupt].cause)
 		c.succeed(it, r.contents)

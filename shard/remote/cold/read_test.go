@@ -145,6 +145,9 @@ func TestAFrameIsCorruptOnlyAfterTwoDownloads(t *testing.T) {
 	if b.wantError(a, proto.CodeCorruptRecord); *a.Err.Damage != (proto.DamagedRange{BaseOffset: 1, NextOffset: 2}) {
 		t.Errorf("got %+v, want only offset 1", a.Err.Damage)
 	}
+	if b.Alerts["RemoteCorruption"] != 1 {
+		t.Errorf("the alerts are %v, want one for the corruption", b.Alerts)
+	}
 	b.want(b.replay(2), 2, 10)
 }
 

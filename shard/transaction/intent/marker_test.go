@@ -166,7 +166,7 @@ func TestARunWhoseMarkerIsLostIsNeverRegisteredAgain(t *testing.T) {
 	f.expectAborted(p, 0, true)
 	if s := f.Owner(f.id).Snapshot(); s.Intents.AbortsInDoubt != 1 {
 		t.Errorf("the counters are %+v, want one abort in doubt", s.Intents)
-	} else if !s.TransactionLoss {
+	} else if !s.TransactionLoss || f.Alerts["TransactionLoss"] == 0 {
 		t.Error("the loss raises no alert")
 	}
 	f.automatic = true
