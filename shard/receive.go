@@ -57,6 +57,7 @@ func (m *Machine) receiveForPartition(r *mail.Request) {
 	var err *proto.Error
 	switch p := m.partitions[r.Partition]; {
 	case r.Kind == mail.RequestGroup && m.groups.ListMoved(r):
+	case r.Kind == mail.RequestTransaction && m.coordinators.ListMoved(r):
 	case p != nil && p.local != nil:
 		err = p.local.receive(r)
 	case m.clustered() && m.replicas.byID[r.Partition] != nil:

@@ -122,8 +122,8 @@ func (f *transactionFilter) matches(t *proto.TransactionInfo) bool {
 		(f.pattern == nil || f.pattern.MatchString(t.TransactionalID))
 }
 
-// listTransactions returns the IDs that this node coordinates. Clients query every node. It reads
-// one page at a time, so that IDs that do not match take little memory.
+// listTransactions returns the IDs that this node coordinates, or did until a moment ago. Clients
+// query every node. It reads one page at a time, so that IDs that do not match take little memory.
 func (s *session) listTransactions(m *kmsg.ListTransactionsRequest) {
 	filter, unknown, err := newTransactionFilter(m)
 	if err != nil {
@@ -152,18 +152,16 @@ type transactionListing struct {
 // proceed asks for the next page, or responds if there is none.
 func (l *transactionListing) proceed() {
 	s := l.session
-	for ; l.topic != nil && l.number < len(l.topic.Partitions) && l.response.ErrorCode == 0; l.number++ {
-		if s.reactor.CheckLeader(&l.topic.Partitions[l.number]) != nil {
-			continue
-		}
-		p := &plan{session: s}
-		p.add(authorizedTopic{Topic: l.topic}, int32(l.number), s.transactionRequest(&mail.TransactionCommand{
-			Op: mail.TransactionList, ID: l.after, PageMax: transactionsPageMax,
-			IdleAges: true, Visible: s.conn.VisibleTransactions()}), l.addPage)
-		p.next(l.proceed)
+	if l.topic == nil || l.number == len(l.topic.Partitions) || l.response.ErrorCode != 0 {
+		s.respond(&l.response)
 		return
 	}
-	s.respond(&l.response)
+	partition := &l.topic.Partitions[l.number]
+	q := s.transactionRequest(&mail.TransactionCommand{Op: mail.TransactionList, ID: l.after,
+		PageMax: transactionsPageMax, IdleAges: true, Visible: s.conn.VisibleTransactions(),
+		Moved: s.reactor.CheckLeader(partition) != nil})
+	q.Partition = partition.ID
+	(&plan{session: s, steps: []step{{q, l.addPage}}}).next(l.proceed)
 }
 
 func (l *transactionListing) addPage(a *mail.Response, e *proto.Error) {

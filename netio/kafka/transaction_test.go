@@ -420,6 +420,9 @@ func TestListTransactionsFiltersAndStopsAtTheMemoryLimit(t *testing.T) {
 		b.view.TopicByName(core.TransactionsTopic).Partitions[i].Leader = 2
 	}
 	b.coordinator = func(c *mail.TransactionCommand) mail.TransactionResult { // one ID per page
+		if c.Moved {
+			return mail.TransactionResult{}
+		}
 		i := slices.IndexFunc(all, func(t proto.TransactionInfo) bool { return t.TransactionalID > c.ID })
 		return mail.TransactionResult{Transactions: all[i : i+1], More: i+1 < len(all)}
 	}
@@ -441,6 +444,12 @@ func TestListTransactionsFiltersAndStopsAtTheMemoryLimit(t *testing.T) {
 		if got != want {
 			t.Errorf("%+v: got %q, want %q", m, got, want)
 		}
+	}
+	b.coordinator = func(*mail.TransactionCommand) mail.TransactionResult {
+		return mail.TransactionResult{Transactions: all[:1]}
+	}
+	if r := ask(b, &kmsg.ListTransactionsRequest{}, &kmsg.ListTransactionsResponse{}); len(r.TransactionStates) != core.TransactionsPartitions {
+		t.Errorf("got %d IDs, want one from each current or former coordinator", len(r.TransactionStates))
 	}
 	b.coordinator = func(c *mail.TransactionCommand) mail.TransactionResult { // without end
 		return mail.TransactionResult{Transactions: slices.Repeat(all[:1], c.PageMax), More: true}

@@ -65,6 +65,9 @@ type TransactionCommand struct {
 	IdleAges bool // an ID without a transaction reports the time since its last use as its age
 	PageMax  int
 	Visible  func(id string) bool // nil if all IDs are visible
+	// Moved asks for the IDs that this node coordinated until a moment ago. It goes to a partition that
+	// another node leads.
+	Moved bool
 }
 
 // Origin tells a coordinator which connection a Kafka request came from, so that it can recognize a

@@ -82,8 +82,8 @@ const (
 	JoinRejected
 	// JoinTooLarge is JoinRejected for a transaction that has core.IntentsPerTransactionMax intents.
 	JoinTooLarge
-	// JoinWrongID means that the producer ID belongs to another transactional ID. The partition
-	// fails the request that named this ID.
+	// JoinWrongID means that the producer ID belongs to another transactional ID, or that the ID has
+	// expired. The partition fails the request that named this ID.
 	JoinWrongID
 	// JoinLater means that the coordinator has no room now. The partition asks again.
 	JoinLater
@@ -205,7 +205,7 @@ func (j JoinResult) Err() *proto.Error {
 		err.Limit = core.IntentsPerTransactionMax
 		return err
 	case JoinWrongID:
-		return proto.CodeUnknownTransaction.Errorf("the producer ID belongs to another transactional ID")
+		return proto.CodeUnknownTransaction.Errorf("the producer ID belongs to another transactional ID, or the transactional ID has expired")
 	}
 	return proto.CodeTransactionAborted.Errorf("the write is not part of an open transaction: abort the transaction and start a new one")
 }

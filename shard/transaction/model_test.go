@@ -25,7 +25,8 @@ const (
 	retentionWaits       rule = "retention and trims stop at an open run"
 	resetWaits           rule = "a reset or deletion of a group waits for its intents"
 	deletionAborts       rule = "a commit aborts if one of its topics was deleted"
-	forgottenIsFenced    rule = "a producer cannot resume a forgotten ID"
+	forgottenIsFenced    rule = "only its last holder can resume a forgotten ID"
+	successorEndsResume  rule = "a successor keeps the last holder from resuming"
 	commitIsRemembered   rule = "a commit is remembered after its ID is forgotten"
 	timeoutIsKept        rule = "a new coordinator keeps the deadline"
 	orphanIsAborted      rule = "a transaction without a connection is aborted"
@@ -33,8 +34,8 @@ const (
 )
 
 var rules = []rule{ackNeedsJoin, joinNeedsEpoch, leaderRepeatsJoins, ownerIsVerified, retentionWaits,
-	resetWaits, deletionAborts, forgottenIsFenced, commitIsRemembered, timeoutIsKept, orphanIsAborted,
-	formerLeaderResponds}
+	resetWaits, deletionAborts, forgottenIsFenced, successorEndsResume, commitIsRemembered, timeoutIsKept,
+	orphanIsAborted, formerLeaderResponds}
 
 // The intents, each in a partition of its own.
 const (
@@ -78,6 +79,7 @@ type state struct {
 	decision   outcome
 	epochEnded bool // the owner's
 	forgotten  bool
+	resumable  bool  // the owner is recorded as the last holder
 	timer      uint8 // how old it believes the transaction to be
 	moved      bool  // the owner's connection goes to a former coordinator
 	silence    uint8 // time without a sign of that connection
@@ -176,9 +178,9 @@ func (m *model) clients(s state) {
 	})
 	m.step(s, "a successor initializes the ID", !s.fenced, func(s *state) {
 		s.endEpoch()
-		s.fenced = true
+		s.fenced, s.resumable = true, s.resumable && !m.has(successorEndsResume)
 	})
-	m.step(s, "the owner asks for a new epoch", s.forgotten && !m.has(forgottenIsFenced), func(s *state) {
+	m.step(s, "the owner asks for a new epoch", s.resumable, func(s *state) {
 		if s.fenced {
 			s.violation = "a fenced producer has got a new epoch"
 		}
@@ -213,7 +215,9 @@ func (m *model) interference(s state) {
 			s.timer = 0
 		}
 	})
-	m.step(s, "eviction", !unfinished, func(s *state) { s.forgotten, s.epochEnded = true, true })
+	m.step(s, "eviction", !unfinished, func(s *state) {
+		s.forgotten, s.epochEnded, s.resumable = true, true, !s.fenced || !m.has(forgottenIsFenced)
+	})
 	m.step(s, "topic deletion", true, func(s *state) { s.topicDeleted = true })
 	for i, waits := range [...]rule{message: retentionWaits, offset: resetWaits} {
 		m.step(s, fmt.Sprint("deletion in partition ", i), s.intents[i].isOpen() && !m.has(waits),

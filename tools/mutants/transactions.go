@@ -247,8 +247,8 @@ var transactions = []mutant{
 	},
 	{
 		Name:  "forgotten-id-fences",
-		Rule:  "A producer cannot get a new epoch for a transactional ID that was forgotten.",
-		Find:  "case id == nil && c.hasForgotten(had.ID):",
+		Rule:  "Only its last holder gets a new epoch for a transactional ID that was forgotten.",
+		Find:  "case id == nil && c.hasForgotten(had.ID) && !c.resumables.has(k.ID, had):",
 		Put:   "case false:",
 		Tests: []string{"TestAFencedProducerStaysFencedAfterItsIDIsEvicted"},
 	},

@@ -56,7 +56,7 @@ func (c *Coordinator) timeoutOf(q *mail.TransactionCommand) time.Duration {
 func (c *Coordinator) initialize(k *call) {
 	id, had := c.byName[k.ID], k.Producer
 	switch {
-	case id == nil && c.hasForgotten(had.ID):
+	case id == nil && c.hasForgotten(had.ID) && !c.resumables.has(k.ID, had):
 		k.respond(errForgotten(k.ID, had)) // a successor may have fenced it
 		return
 	case id == nil:

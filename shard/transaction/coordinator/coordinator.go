@@ -85,7 +85,9 @@ func (c *Coordinator) Stop(why *proto.Error) {
 		return
 	}
 	m := c.shard
-	c.stopped = true
+	if c.stopped = true; slices.Contains(m.serving, c) && !m.Stopping {
+		c.keepListing()
+	}
 	m.serving = slices.DeleteFunc(m.serving, func(other *Coordinator) bool { return other == c })
 	m.Wheel.Disarm(&c.sweep)
 	m.Wheel.Disarm(&c.handover.timer)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // pageIDsMax limits a page of IDs, and is also the default.
@@ -25,6 +26,12 @@ func (c *Coordinator) describe(k *call) {
 }
 
 func (c *Coordinator) list(k *call) {
+	k.result = c.page(k.TransactionCommand)
+	k.respond(nil)
+}
+
+// page returns the IDs that follow the one in a list command.
+func (c *Coordinator) page(k *mail.TransactionCommand) (result mail.TransactionResult) {
 	pageMax := pageIDsMax
 	if k.PageMax > 0 {
 		pageMax = min(k.PageMax, pageIDsMax)
@@ -33,12 +40,12 @@ func (c *Coordinator) list(k *call) {
 	if found {
 		at++
 	}
-	page := &k.result.Transactions
+	page := &result.Transactions
 	for _, id := range c.sorted[at:] {
 		if k.OpenOnly && id.idle() || k.Visible != nil && !k.Visible(id.name) {
 			continue
 		}
-		if k.result.More = len(*page) == pageMax; k.result.More {
+		if result.More = len(*page) == pageMax; result.More {
 			break
 		}
 		info := c.info(id, len(id.partitions()))
@@ -47,7 +54,7 @@ func (c *Coordinator) list(k *call) {
 		}
 		*page = append(*page, info)
 	}
-	k.respond(nil)
+	return result
 }
 
 func (c *Coordinator) info(id *identity, partitions int) proto.TransactionInfo {

@@ -32,6 +32,8 @@ import (
 //	11 history loss u8 (only in a snapshot; the last frame's number takes the place of the key)
 //	12 retire  (retires all producers after a loss; the counter takes the place of the key)
 //	13 commits length u16 | bytes of a commitSet, whose position takes the place of the key (core.LevelJobs)
+//	14 holder  producer | previous | reused u8 | holders to keep u16
+//	           (a hash of the forgotten ID takes the place of the key; core.LevelJobs)
 //
 //	producer  ID i64 | epoch i16
 const formatVersion = 1
@@ -52,6 +54,7 @@ const (
 	entryHistory
 	entryRetire
 	entryCommits
+	entryHolder
 )
 
 // The sizes of entries, and the fixed sizes of an ID and a transaction in a snapshot, which exclude
@@ -123,6 +126,14 @@ func appendCommits(b []byte, at int64, bits []byte) []byte {
 	return append(be.AppendUint16(appendHeader(b, entryCommits, at), uint16(len(bits))), bits...)
 }
 
+func appendHolder(b []byte, r resumable, keep int) []byte {
+	b = append(appendProducer(appendProducer(appendHeader(b, entryHolder, int64(r.name)), r.producer), r.previous), 0)
+	if r.reused {
+		b[len(b)-1] = 1
+	}
+	return be.AppendUint16(b, uint16(keep))
+}
+
 // AppendState appends a snapshot.
 func (s *state) AppendState(b []byte) []byte {
 	if s.counter == 0 && s.history == (history{}) {
@@ -148,6 +159,9 @@ func (s *state) AppendState(b []byte) []byte {
 				b = appendDecide(b, id.key, t.ending)
 			}
 		}
+	}
+	for _, r := range s.resumables {
+		b = appendHolder(b, r, resumableMax)
 	}
 	return b
 }
@@ -248,6 +262,11 @@ func (s *state) apply(r *reader) error {
 	case entryCommits:
 		if bits := r.take(int(r.u16())); r.require(key >= 0 && key < 1<<42 && len(bits) > 0) {
 			s.forgottenCommits.add(key, bits)
+		}
+	case entryHolder:
+		holder := resumable{uint64(key), r.producer(), r.producer(), r.u8() != 0}
+		if keep := int(r.u16()); r.require(keep <= resumableMax) {
+			s.resumables.add(holder, keep)
 		}
 	default:
 		return fmt.Errorf("this build cannot read entries of kind %d", kind)

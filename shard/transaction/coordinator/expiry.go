@@ -39,7 +39,7 @@ const (
 	// The class excludes a connection's newest ID, and an ID whose client has yet to learn of an abort.
 	usedOnceByKafka
 	// Evicting these makes a client's next transaction fail. An SDK then continues with a new ID,
-	// whereas a Kafka producer may have to be restarted.
+	// whereas some Kafka clients have to be restarted.
 	connectedSDK
 	reusedByKafka
 	// inUse IDs have an open or unfinished transaction, and are never forgotten.
@@ -121,7 +121,10 @@ func (c *Coordinator) makeRoom(bytes int, keep *identity) bool {
 // idMemoryBytes estimates the heap that an ID uses in one instance of a coordinator.
 func idMemoryBytes(name, client string) int { return 600 + len(name) + len(client) }
 
-// idMemoryMax returns the limit for idMemory. A leader has two instances of the coordinator.
+// idMemoryUsed returns the memory for the IDs and for the holders of forgotten ones.
+func (s *state) idMemoryUsed() int { return s.idMemory + len(s.resumables)*resumableMemoryBytes }
+
+// idMemoryMax returns the limit for idMemoryUsed. A leader has two instances of the coordinator.
 func (c *Coordinator) idMemoryMax() int {
 	return cmp.Or(c.shard.Options.TransactionalIDMemoryBytes, math.MaxInt) / core.TransactionsPartitions / 2
 }
@@ -130,8 +133,8 @@ func (c *Coordinator) idMemoryMax() int {
 // A previous leader with more memory may have stored more IDs than fit. The new ID then only has to
 // replace its own size, and Expire evicts the rest gradually.
 func (c *Coordinator) makeRoomForID(name, client string) bool {
-	target := max(c.idMemoryMax(), c.idMemory) - idMemoryBytes(name, client)
-	return c.evictUntil(func() bool { return c.idMemory <= target }, c.spared(), nil)
+	target := max(c.idMemoryMax(), c.idMemoryUsed()) - idMemoryBytes(name, client)
+	return c.evictUntil(func() bool { return c.idMemoryUsed() <= target }, c.spared(), nil)
 }
 
 // spared returns the first class that is exempt from evictions for the memory limit. A burst of new
@@ -160,7 +163,11 @@ func (c *Coordinator) evict(id *identity) {
 	c.byUse[id.class].Remove(id.use)
 	c.leaveSession(id)
 	c.rememberCommit(id)
+	holder, resumable := c.holderOf(id)
 	c.write(appendHeader(c.shard.scratch, entryForget, id.key))
+	if resumable {
+		c.write(appendHolder(c.shard.scratch, holder, c.resumablesKept()))
+	}
 }
 
 // hasForgotten reports whether this coordinator allocated a producer ID that no longer belongs to any
@@ -176,7 +183,7 @@ func (c *Coordinator) Expire() {
 	left := sweepIDsMax
 	for class := useClass(0); class < inUse && left > 0; {
 		idle := class.expiry()
-		if c.idMemory > c.idMemoryMax() && class < c.spared() {
+		if c.idMemoryUsed() > c.idMemoryMax() && class < c.spared() {
 			idle = class.evictionAge()
 		}
 		if id := c.oldest(class, idle, nil); id != nil {

@@ -28,7 +28,7 @@ func TestIdleIDsExpire(t *testing.T) {
 		w.expectState(proto.TransactionStateCommitted)
 		w.wait(time.Minute)
 		w.expect(w.end(false), proto.CodeUnknownTransaction)
-		w.join(mail.JoinFenced, w.run(w.a, 2))
+		w.join(map[string]mail.JoinResult{"app": mail.JoinWrongID, sdkID: mail.JoinFenced}[id], w.run(w.a, 2))
 		if s := w.stats(); s.StateBytes != 0 || w.machine().ConnectionCount() != 0 {
 			t.Errorf("%s: %d bytes and %d connections are left", id, s.StateBytes, w.machine().ConnectionCount())
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -87,4 +88,25 @@ func TestACommitAbortsIfOneOfItsTopicsWasDeleted(t *testing.T) {
 		}
 		w.ok(w.end(false))
 	}
+}
+
+func TestAFormerCoordinatorBrieflyListsItsTransactions(t *testing.T) {
+	w := newWorld(t, "app")
+	if !shardtest.Clustered() {
+		t.Skip("only a cluster can depose a leader")
+	}
+	w.join(mail.JoinGranted, w.run(w.a, 1))
+	expect := func(when string, want int) {
+		t.Helper()
+		if got := w.ok(command{Op: mail.TransactionList, OpenOnly: true, Moved: true}).Transactions; len(got) != want {
+			t.Errorf("%s, the list is %+v, want %d open transactions", when, got, want)
+		}
+	}
+	expect("before the shard has learned of the move", 1)
+	w.Depose(w.View.TopicByName(core.TransactionsTopic), core.PartitionNumber(w.number(w.id)))
+	w.RunUntilIdle()
+	w.expect(command{Op: mail.TransactionList}, proto.CodeNotLeader)
+	expect("after the move", 1)
+	w.pass(2100 * time.Millisecond)
+	expect("after two seconds", 0)
 }

@@ -77,3 +77,43 @@ func TestARepeatedCommitSucceedsAfterItsIDIsForgotten(t *testing.T) {
 		w.expect(on(id, as(p, w.endOld(2, true))), proto.CodeInvalidProducerEpoch)
 	}
 }
+
+// expire lets the ID expire, and restarts the node.
+func (w *world) expire() {
+	w.t.Helper()
+	w.reconnect()
+	w.wait(8 * 24 * time.Hour)
+	w.expectForgotten()
+	w.crash()
+}
+
+func TestAProducerWhoseIDHasExpiredContinuesWithANewEpoch(t *testing.T) {
+	for _, timedOut := range []bool{false, true} {
+		w := newWorld(t, "app")
+		if w.ok(w.add(1)); timedOut {
+			w.wait(2 * timeout)
+		} else {
+			w.ok(w.endOld(1, true))
+		}
+		w.expire()
+		w.expect(w.add(1), proto.CodeUnknownTransaction)
+		w.join(mail.JoinWrongID, w.run(w.a, 1))
+		w.expect(on(w.neighbors("other", 1)[0], as(w.producer, initialize(1))), proto.CodeInvalidProducerEpoch)
+		next := w.ok(as(w.producer, initialize(1))).Producer
+		if retry := w.ok(as(w.producer, initialize(1))).Producer; retry != next || next.ID == w.producer.ID {
+			t.Fatalf("producer %v continues as %v, and as %v after a retry; want one new ID", w.producer, next, retry)
+		}
+		w.producer = next
+		w.ok(w.add(1))
+	}
+}
+
+func TestASuccessorFencesAProducerWhoseIDHasExpired(t *testing.T) {
+	w := newWorld(t, "app")
+	w.expire()
+	successor := w.ok(initialize(2)).Producer
+	w.expire()
+	w.join(mail.JoinFenced, w.run(w.a, 1))
+	w.expect(as(w.producer, initialize(1)), proto.CodeInvalidProducerEpoch)
+	w.ok(as(successor, initialize(2)))
+}

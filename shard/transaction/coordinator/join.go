@@ -80,6 +80,8 @@ func (c *Coordinator) join(j *mail.Join) mail.JoinResult {
 		id = t.id
 	}
 	switch {
+	case id == nil && j.TransactionalID != "" && c.resumables.has(j.TransactionalID, j.Intent.Producer):
+		return mail.JoinWrongID // Kafka's error for an expired ID, after which clients ask for a new epoch
 	case id == nil:
 		return mail.JoinFenced
 	case j.TransactionalID != "" && j.TransactionalID != id.name:

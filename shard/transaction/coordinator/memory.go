@@ -15,7 +15,7 @@ const (
 
 // CountMemory implements port.MemoryUser.
 func (c *Coordinator) CountMemory(to *port.Usage) {
-	to[port.TransactionalIDs] += 2 * (c.idMemory + cap(c.forgottenCommits.bits))
+	to[port.TransactionalIDs] += 2 * (c.idMemoryUsed() + cap(c.forgottenCommits.bits))
 	to[port.Transactions] += (c.bytes - c.idBytes()) * memoryPerStoredByte
 }
 

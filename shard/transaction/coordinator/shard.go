@@ -14,6 +14,7 @@ type Shard struct {
 	*port.Shard
 
 	serving []*Coordinator
+	moved   []*moved
 	dirty   []*Coordinator // with work for Flush
 	markers markerSender
 	former  list.List // of *formerSession

@@ -27,6 +27,7 @@ type state struct {
 	idMemory   int // the sum of idMemoryBytes over all IDs
 
 	forgottenCommits commitSet
+	resumables       resumables
 }
 
 // identity is a transactional ID.
@@ -135,6 +136,7 @@ func (s *state) search(name string) (int, bool) {
 
 func (s *state) create(key int64, name string) *identity {
 	id := &identity{key: key, name: name}
+	s.resumables.remove(name)
 	at, _ := s.search(name)
 	s.byKey[key], s.byName[name], s.sorted = id, id, slices.Insert(s.sorted, at, id)
 	s.bytes += identityBytes + len(name)
@@ -219,7 +221,7 @@ const (
 // allocated producer IDs, raised epochs and ended transactions, so no producer can continue.
 func (s *state) Restored(era int64) {
 	s.counter = max(s.counter, min(era, eraMax)*countersPerEra)
-	s.history.loss = lossNone
+	s.history.loss, s.resumables = lossNone, nil
 	for _, id := range s.sorted {
 		retired := status{ended: id.ended, usedAt: id.usedAt}
 		if id.open != nil {
