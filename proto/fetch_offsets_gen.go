@@ -214,13 +214,23 @@ type FetchOffsetsResult struct {
 	// the request does not take ownership, this field also counts the records that an open transaction blocks (since
 	// release 0.4), so that they show as lag.
 	HighWatermark int64
+	// How many of the offsets between the committed offset and high_watermark are known to belong to aborted records
+	// or Kafka's transaction markers. Subtract it from the lag. Absent before release 0.4, and if the request takes
+	// ownership. (Tag 0; omitted if 0.)
+	GapOffsets int64
 }
 
 // size is the number of bytes that append writes.
 func (m *FetchOffsetsResult) size() int {
-	n := 65 // fixed fields and the count of tags
+	n := 64 // fixed fields
 	n += m.Error.size()
 	n += sizeBytes(len(m.Metadata))
+	tags := uint64(0)
+	if m.GapOffsets != 0 {
+		tags++
+		n += sizeTag(0, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -236,7 +246,16 @@ func (m *FetchOffsetsResult) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.OwnerEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.HighWatermark))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.GapOffsets != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.GapOffsets != 0 {
+		b = appendTag(b, 0, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.GapOffsets))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -251,5 +270,14 @@ func (m *FetchOffsetsResult) decode(r *reader) {
 	m.OwnerEpoch = int64(r.u64("fetch_offsets_result.owner_epoch"))
 	m.LogStartOffset = int64(r.u64("fetch_offsets_result.log_start_offset"))
 	m.HighWatermark = int64(r.u64("fetch_offsets_result.high_watermark"))
-	r.skipTags("fetch_offsets_result")
+	m.GapOffsets = 0
+	tags := r.tags("fetch_offsets_result")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.GapOffsets = int64(r.u64("fetch_offsets_result.gap_offsets"))
+		default:
+			tags.skip(r)
+		}
+	}
 }

@@ -365,6 +365,8 @@ func frameCases() []frameCase {
 				Members: 2}}, Cursor: []byte{1, 3}}},
 		{"list_groups.json", "list groups response with coverage", 25, &ListGroupsResponse{Coverage: vectorCoverage}},
 		{"fetch_offsets.json", "fetch offsets response with coverage", 24, &FetchOffsetsResponse{Coverage: vectorCoverage}},
+		{"fetch_offsets.json", "fetch offsets response with gaps", 24,
+			&FetchOffsetsResponse{Items: []FetchOffsetsResult{{TopicID: vectorTopic, HighWatermark: 100, GapOffsets: 40}}}},
 		{"describe_queue.json", "describe queue response with coverage", 33, &DescribeQueueResponse{Coverage: vectorCoverage}},
 		{"describe_queue.json", "describe queue response with ready jobs", 33,
 			&DescribeQueueResponse{Items: []QueuePartition{{TopicID: vectorTopic, Available: 80, Ready: 1_000_080}}}},

@@ -68,8 +68,11 @@ func (s *partitionState) copyFrom(from *partitionState) {
 // copyPart loads the state of another copy's part.
 func (s *partitionState) copyPart(from hostedPart) {
 	if state := from.AppendState(nil); len(state) > 0 {
-		core.Assert(s.part(from.order).Restore(state) == nil,
-			"a state that was just encoded must be readable")
+		to := s.part(from.order)
+		core.Assert(to.Restore(state) == nil, "a state that was just encoded must be readable")
+		if copier, ok := to.(port.Copier); ok {
+			copier.CopyFrom(from.Part)
+		}
 	}
 }
 

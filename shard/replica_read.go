@@ -102,6 +102,9 @@ func (f *followerTransactions) GapStart(stable core.Offset) core.Offset {
 	return stable
 }
 
+// GapOffsets knows of no gaps, because only a leader reports lag.
+func (f *followerTransactions) GapOffsets(_, _ core.Offset) core.Offset { return 0 }
+
 func (f *followerTransactions) Aborted() *aborted.Table {
 	if state := f.applied.Transactions; state != nil {
 		return state.Aborted()

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -220,6 +221,40 @@ func TestLagIncludesBlockedRecordsButNotTheFinalGap(t *testing.T) {
 	}
 	_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: 14})
 	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
+}
+
+func TestLagExcludesAbortedRecordsAndMarkers(t *testing.T) {
+	n, id, tx := blockedPartition(t)
+	kafka := n.NewKafkaTransactionalProducer("k")
+	kafka.Produce(id, 2)
+	restart := func() {
+		n.Stop()
+		n.Restart(n.Disks[0].Dir.FS)
+	}
+	restart()
+	tx.Produce(id, 1)
+	tx.Abort()
+	kafka.Commit()
+	kafka.Produce(id, 5000)
+	kafka.Abort()
+	shardtest.ProduceN(n, id, 1, 1, 100)
+	n.Own(id, "g", 1)
+	wantLag := func(committed, want int64) {
+		t.Helper()
+		s := n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 1, Offset: committed, LastEpoch: -1})
+		metric := n.Owner(id).Snapshot().Lags[0].Records
+		if got := int64(s.HighWatermark-s.GapOffsets) - s.Offset; got != want || metric != want {
+			t.Errorf("at offset %d, clients compute a lag of %d and the metric is %d, want %d", s.Offset, got, metric, want)
+		}
+	}
+	wantLag(0, 6) // the records are at offsets 0, 1, 5, 6, 7 and 5011
+	n.Crash(1, mem.CrashOptions{})
+	wantLag(2, 4)
+	restart()
+	wantLag(5, 4)
+	wantLag(9, 1)
+	wantLag(3000, 1)
+	wantLag(5012, 0)
 }
 
 func TestReadersPassAFinalGapThatCompactionHasEmptied(t *testing.T) {

@@ -83,13 +83,14 @@ type GroupOffset struct {
 	OwnerEpoch     int64
 	LogStartOffset int64
 	HighWatermark  int64 // includes the messages that an open transaction blocks
+	GapOffsets     int64 // between Committed and HighWatermark, that aborted messages and Kafka's markers have taken
 	Err            error
 }
 
-// Lag returns the number of offsets from the committed offset, or from the log start, to the end of
+// Lag returns the number of messages from the committed offset, or from the log start, to the end of
 // the partition.
 func (o GroupOffset) Lag() int64 {
-	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset))
+	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset)-o.GapOffsets)
 }
 
 // askCoordinator calls a group's coordinator, and retries if the coordinator changes.
@@ -279,7 +280,7 @@ func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]Grou
 func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 	o := GroupOffset{TopicID: r.TopicID, Partition: r.Partition, Committed: r.Committed,
 		Metadata: r.Metadata, OwnerEpoch: r.OwnerEpoch,
-		LogStartOffset: r.LogStartOffset, HighWatermark: r.HighWatermark, Err: r.Error.Err()}
+		LogStartOffset: r.LogStartOffset, HighWatermark: r.HighWatermark, GapOffsets: r.GapOffsets, Err: r.Error.Err()}
 	if r.CommittedMs >= 0 && r.Committed >= 0 {
 		o.CommittedAt = time.UnixMilli(r.CommittedMs)
 	}

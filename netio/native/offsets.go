@@ -179,7 +179,7 @@ func offsetsOf(c *mail.CommittedOffsetState) proto.FetchOffsetsResult {
 		TopicID: c.Topic, Partition: uint32(c.Number), Committed: c.Offset, LastEpoch: c.LastEpoch,
 		Metadata: c.Metadata, CommittedMs: c.Time,
 		OwnerEpoch: c.Owner, LogStartOffset: int64(c.LogStartOffset),
-		HighWatermark: int64(c.HighWatermark),
+		HighWatermark: int64(c.HighWatermark), GapOffsets: int64(c.GapOffsets),
 	}
 	if c.Err != nil {
 		r.Error = *c.Err

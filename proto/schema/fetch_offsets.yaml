@@ -39,3 +39,5 @@ structs:
       - {name: owner_epoch, type: i64, doc: 'The highest owner epoch so far, or -1 if there is none.'}
       - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record, or -1 on error.'}
       - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read, or -1 on error. If transactions have left an offset gap at the end of the partition, it excludes that gap, so a group that has read everything has no lag. If the committed offset is inside that gap or inside an open transaction, this field equals the committed offset. If the request does not take ownership, this field also counts the records that an open transaction blocks (since release 0.4), so that they show as lag.'}
+    tagged:
+      - {tag: 0, name: gap_offsets, type: i64, doc: 'How many of the offsets between the committed offset and high_watermark are known to belong to aborted records or Kafka''s transaction markers. Subtract it from the lag. Absent before release 0.4, and if the request takes ownership.'}

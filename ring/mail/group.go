@@ -68,6 +68,8 @@ type CommittedOffsetState struct {
 	Time      int64 // of the commit, milliseconds; -1 none
 
 	LogStartOffset, HighWatermark core.Offset
+	// GapOffsets is how many of the offsets from Offset to HighWatermark do not count as lag.
+	GapOffsets core.Offset
 
 	// Err is set if ownership was taken but the log no longer contains the offset.
 	Err *proto.Error

@@ -76,6 +76,12 @@ type Inheritor interface {
 	Inherit(previous Part)
 }
 
+// Copier is a part with state that AppendState leaves out while the feature level is low or unknown.
+type Copier interface {
+	// CopyFrom is called after Restore with the committed instance that this one is a copy of.
+	CopyFrom(committed Part)
+}
+
 // RetentionHolder is a part that still needs some records, however old they are. Retention
 // asks the committed instance, and keeps everything from the lowest offset that any part returns.
 type RetentionHolder interface {

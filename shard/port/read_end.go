@@ -42,3 +42,16 @@ func (p *Partition) BacklogEnd() core.Offset {
 func (p *Partition) LagEnd(position core.Offset) core.Offset {
 	return max(p.RecordsEnd(), min(position, p.HighWatermark()))
 }
+
+// GapOffsets returns how many of the offsets from a group's position to BacklogEnd are known to belong
+// to aborted batches or Kafka's markers. They do not count as lag.
+func (p *Partition) GapOffsets(position core.Offset) core.Offset {
+	if p.Transactions == nil {
+		return 0
+	}
+	from, end, high := max(position, p.Replica.LogStartOffset()), p.BacklogEnd(), p.HighWatermark()
+	if from >= end {
+		return 0
+	}
+	return max(0, p.Transactions.GapOffsets(from, high)-(high-end))
+}

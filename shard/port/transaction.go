@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/aborted"
 )
 
-// TransactionView is what readers need from a partition's transaction state. It reflects only
-// committed markers.
+// TransactionView is what readers need from a partition's transaction state. Except for
+// GapOffsets, it reflects only committed markers.
 type TransactionView interface {
 	// ReadLimit returns the first offset of the oldest run whose marker is not committed, or
 	// math.MaxInt64 if there is none. A follower counts a batch that it has not applied as open.
@@ -15,6 +15,9 @@ type TransactionView interface {
 	// GapStart returns where the offsets without committed records that end at stable begin, or
 	// stable if there is no such gap.
 	GapStart(stable core.Offset) core.Offset
+	// GapOffsets returns a lower bound on the offsets in [from, to) that belong to aborted batches or
+	// Kafka's markers.
+	GapOffsets(from, to core.Offset) core.Offset
 	// Aborted returns the most recent aborted ranges.
 	Aborted() *aborted.Table
 }

@@ -145,11 +145,12 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 		if at >= p.RecordsEnd() {
 			at = max(at, p.StableOffset()) // the gap before the stable offset has no messages
 		}
-		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})
+		records := max(0, int64(end-at-p.GapOffsets(at)))
+		l.sum(group).Add(&Lag{Partitions: 1, Records: records})
 		l.addQueue(p, group)
 		reader := Reader{group, p.Topic.Name}
 		if lag, known := l.readers[reader]; known || len(l.readers) < readersMax {
-			l.readers[reader] = lag + max(0, int64(end-at))
+			l.readers[reader] = lag + records
 		}
 		if at < end {
 			l.behind = append(l.behind, lagging{group, at})

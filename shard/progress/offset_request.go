@@ -146,7 +146,7 @@ func (cs *Log) respond(r *mail.Request, group string, err *proto.Error) {
 	m := cs.shard
 	state := cs.state(group)
 	if state.Err = err; r.Body.(*mail.CommittedOffset).Op == mail.OffsetOwn {
-		state.HighWatermark = cs.LagEnd(core.Offset(state.Offset)) // a new owner may start reading there
+		state.HighWatermark, state.GapOffsets = cs.LagEnd(core.Offset(state.Offset)), 0 // a new owner may start reading there
 	}
 	m.Response = mail.Response{
 		Kind: mail.ResponseGroupOffset, Conn: r.Conn, ID: r.ID, Partition: cs.ID,
@@ -168,6 +168,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
 		LogStartOffset: cs.Replica.LogStartOffset(),
 		HighWatermark:  max(cs.LagEnd(core.Offset(s.Offset)), cs.BacklogEnd()),
+		GapOffsets:     cs.GapOffsets(core.Offset(s.Offset)),
 	}
 }
 

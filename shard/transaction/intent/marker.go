@@ -166,7 +166,7 @@ func (s *State) appendGap() error {
 			return s.Replica.Append(batch, e)
 		}})
 	if err == nil {
-		s.tail.skip(base, base+1)
+		s.skipMarker(base, base+1)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func (s *State) CountMemory(to *port.Usage) {
 		s.byID, s.byProducer = map[core.IntentID]*intent{}, map[core.Producer]*intent{}
 		s.runCounts, s.slots = map[core.ProducerID]int{}, 0
 	}
-	to[port.Partitions] += stateMemoryBytes
+	to[port.Partitions] += stateMemoryBytes + 2*cap(s.gaps)*storedGapBytes
 	to[port.Transactions] += len(s.byID)*intentMemoryBytes + max(0, s.slots-slotsKept)*slotMemoryBytes +
 		2*s.aborted.Set().Len()*format.RangeMemoryBytes
 }

@@ -28,7 +28,7 @@ func (s *State) ReplayBatches(h *format.FrameHeader, excerpt []byte) {
 				Base: base, Next: next, RecordsCRC: RecordsCRC(header)}, h.Term, h.Index)
 		} else if header.Count() == 0 && header.ProducerID() == proto.ProducerIDNone &&
 			!header.HasAttributes() {
-			s.tail.skip(base, next)
+			s.skipMarker(base, next)
 		}
 	}
 }
@@ -120,6 +120,7 @@ func (in *intent) mergeIntoEarlierRun() bool {
 			return false
 		}
 		in.close(errInDoubt)
+		earlier.size, in.size = earlier.size+in.size, 0
 		s.remove(in, false)
 		if earlier.next = in.next; s.byProducer[in.ID.Producer] == nil {
 			s.byProducer[in.ID.Producer] = earlier

@@ -105,7 +105,7 @@ func (s *State) extendRun(b Batch, term core.Term, index core.Index) *intent {
 			firstCRC: b.RecordsCRC, committedEnd: s.tail.committedEnd}
 		s.add(in)
 	}
-	in.next = b.Next
+	in.next, in.size = b.Next, in.size+b.Next-b.Base
 	return in
 }
 

@@ -12,6 +12,7 @@ import (
 //	version u8 (1) | flags u8 | in doubt until index u64 | index after the last gap u64
 //	stable i64 | gap start i64 | committed end i64 | tracked end i64 | intents u32
 //	each: ID | kind u8 | number i32 | first i64 | next i64 | committed end i64 | first checksum u32
+//	with flagGaps: each intent's size i64 | gaps u16 | each: base i64 | next i64 | offsets i64
 //	aborted ranges (see aborted.Table)
 const (
 	stateVersion      = 1
@@ -21,6 +22,8 @@ const (
 	flagActive     = 1 // the log has had a transactional batch or a marker
 	flagEvicted    = 2 // the partition has forgotten a transactional producer's sequence
 	flagIncomplete = 4 // the state may lack the effect of lost entries, so the replica needs a repair
+	flagGaps       = 8 // it needs core.LevelJobs
+	flagsAll       = flagActive | flagEvicted | flagIncomplete | flagGaps
 )
 
 // AppendState appends the state, or nothing if no transaction has used the partition.
@@ -38,6 +41,9 @@ func (s *State) AppendState(b []byte) []byte {
 	if s.host.MayLackEntries() {
 		flags |= flagIncomplete
 	}
+	if s.active && s.gapsEnabled() {
+		flags |= flagGaps
+	}
 	be := binary.BigEndian
 	b = be.AppendUint64(append(b, stateVersion, flags), uint64(s.doubtfulUntil))
 	b = be.AppendUint64(b, uint64(s.afterGap))
@@ -48,7 +54,41 @@ func (s *State) AppendState(b []byte) []byte {
 		b = be.AppendUint32(append(in.ID.Append(b), byte(in.Kind)), uint32(in.Number))
 		b = be.AppendUint32(appendOffsets(b, in.first, in.next, in.committedEnd), in.firstCRC)
 	}
+	if flags&flagGaps != 0 {
+		b = s.appendGaps(b)
+	}
 	return s.aborted.AppendState(b)
+}
+
+func (s *State) appendGaps(b []byte) []byte {
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		b = appendOffsets(b, e.Value.(*intent).size)
+	}
+	b = binary.BigEndian.AppendUint16(b, uint16(len(s.gaps)))
+	for _, g := range s.gaps {
+		b = appendOffsets(b, g.base, g.next, g.offsets)
+	}
+	return b
+}
+
+// restoreGaps loads the output of appendGaps, and reports whether it is valid.
+func (s *State) restoreGaps(b []byte) (rest []byte, ok bool) {
+	if len(b) < 8*s.open.Len()+2 {
+		return nil, false
+	}
+	for e := s.open.Front(); e != nil; e = e.Next() {
+		b = parseOffsets(b, &e.Value.(*intent).size)
+	}
+	count := int(binary.BigEndian.Uint16(b))
+	if b = b[2:]; count > gapsMax || count*storedGapBytes > len(b) {
+		return nil, false
+	}
+	s.gaps = make(gapList, count)
+	for i := range s.gaps {
+		g := &s.gaps[i]
+		b = parseOffsets(b, &g.base, &g.next, &g.offsets)
+	}
+	return b, true
 }
 
 // mayHaveLostAll reports whether the partition may look unused only because all of its transactional
@@ -59,7 +99,7 @@ func (s *State) mayHaveLostAll() bool {
 
 // Restore loads the output of AppendState.
 func (s *State) Restore(state []byte) error {
-	if len(state) < stateHeaderBytes || state[0] != stateVersion || state[1] > flagActive|flagEvicted|flagIncomplete {
+	if len(state) < stateHeaderBytes || state[0] != stateVersion || state[1] > flagsAll {
 		return fmt.Errorf("transaction state of %d bytes: unsupported format; this build reads version %d",
 			len(state), stateVersion)
 	}
@@ -84,6 +124,12 @@ func (s *State) Restore(state []byte) error {
 				len(state), in.ID.Producer.ID)
 		}
 		s.add(in)
+	}
+	if s.hadGaps = state[1]&flagGaps != 0; s.hadGaps {
+		var ok bool
+		if b, ok = s.restoreGaps(b); !ok {
+			return fmt.Errorf("transaction state of %d bytes: its offset gaps are malformed", len(state))
+		}
 	}
 	if s.active {
 		s.Transactions = s

@@ -35,6 +35,7 @@ type State struct {
 	active        bool       // the log has had a transactional batch or a marker
 	evicted       bool       // the partition has forgotten a transactional producer's sequence
 	incomplete    bool       // the stored state that was restored may lack the effect of lost entries
+	hadGaps       bool       // the stored state that was restored had flagGaps
 	doubtfulUntil core.Index // the intents that start at or before this index are in doubt
 	afterGap      core.Index // the entry after the last gap in the log; no batch extends an earlier run
 
@@ -43,6 +44,7 @@ type State struct {
 	runCounts  map[core.ProducerID]int
 	open, runs list.List // of *intent
 	tail       logTail
+	gaps       gapList
 	slots      int // the most intents that the maps have held
 
 	// These reflect only committed markers.
@@ -73,6 +75,7 @@ type intent struct {
 
 	// These fields describe a run.
 	first, next core.Offset // the start of its first batch, and the end of its last
+	size        core.Offset // how many of those offsets its batches have
 	firstCRC    uint32      // of the records in its first batch
 	// committedEnd is the end of the committed records that start before this run. It is complete
 	// once this is the oldest run.
@@ -122,6 +125,8 @@ func (s *State) remove(in *intent, commit bool) {
 	committedEnd := in.committedEnd
 	if commit {
 		committedEnd = max(committedEnd, in.next)
+	} else {
+		s.gaps.add(gap{in.first, in.next, in.size})
 	}
 	s.tail.committedEnd = max(s.tail.committedEnd, committedEnd)
 	if e := in.inRuns.Next(); e != nil {

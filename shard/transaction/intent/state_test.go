@@ -116,10 +116,33 @@ func TestReplayAndStoredFormat(t *testing.T) {
 	r.expect(t, "end 1 true")
 }
 
+// storedGaps has an open run of 2 offsets, and a gap of 3 offsets in [4, 9).
+const storedGaps = "010900000000000000000000000000000000" +
+	"000000000000000b000000000000000a000000000000000a000000000000000d00000001" +
+	"001000000000040300010000000200000000000000050000000b01ffffff" +
+	"ff000000000000000b000000000000000d000000000000000a00000000" +
+	"0000000000000002" + "0001000000000000000400000000000000090000000000000003" +
+	"0000000000000000"
+
+func TestStoredGaps(t *testing.T) {
+	s := newState(new(recorder))
+	stored, _ := hex.DecodeString(storedGaps)
+	if err := s.Restore(stored); err != nil || !bytes.Equal(s.AppendState(nil), stored) {
+		t.Fatalf("the state is stored again as %x: %v", s.AppendState(nil), err)
+	}
+	producer := core.Producer{ID: core.TransactionalProducer(3, 1), Epoch: 1}
+	abort := format.Marker{Intents: []core.IntentID{{Producer: producer, Term: 2, Index: 5, Position: 11}}}
+	if err := s.Replay(&format.FrameHeader{}, abort.Append(nil)); err != nil || s.GapOffsets(0, 13) != 5 {
+		t.Errorf("after an abort, the gaps have %d offsets, want 5: %v", s.GapOffsets(0, 13), err)
+	}
+}
+
 func FuzzRestore(f *testing.F) {
 	stored, _ := hex.DecodeString(storedState)
 	f.Add(stored)
 	f.Add(stored[:60])
+	withGaps, _ := hex.DecodeString(storedGaps)
+	f.Add(withGaps)
 	f.Fuzz(func(t *testing.T, state []byte) {
 		first, second := newState(new(recorder)), newState(new(recorder))
 		if first.Restore(state) != nil {

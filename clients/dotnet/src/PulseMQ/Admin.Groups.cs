@@ -64,7 +64,7 @@ public sealed partial class Admin
             select new GroupOffset(
                 new(topic.Name, (int)item.Partition),
                 item.Committed,
-                item.HighWatermark - item.Committed);
+                item.HighWatermark - item.Committed - item.GapOffsets);
         return [.. offsets];
     }
 

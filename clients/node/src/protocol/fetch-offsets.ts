@@ -141,6 +141,12 @@ export interface FetchOffsetsResult {
    * that they show as lag.
    */
   highWatermark: bigint;
+  /**
+   * How many of the offsets between the committed offset and high_watermark are known to belong
+   * to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent before
+   * release 0.4, and if the request takes ownership.
+   */
+  gapOffsets?: bigint;
 }
 
 export function readFetchOffsetsResult(r: Reader): FetchOffsetsResult {
@@ -156,7 +162,15 @@ export function readFetchOffsetsResult(r: Reader): FetchOffsetsResult {
     logStartOffset: r.i64('fetch_offsets_result.log_start_offset'),
     highWatermark: r.i64('fetch_offsets_result.high_watermark'),
   };
-  r.skipTags('fetch_offsets_result');
+  r.tags('fetch_offsets_result', (tag) => {
+    switch (tag) {
+      case 0:
+        m.gapOffsets = r.i64('fetch_offsets_result.gap_offsets');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -171,5 +185,12 @@ export function writeFetchOffsetsResult(w: Writer, m: FetchOffsetsResult): void 
   w.i64(m.ownerEpoch);
   w.i64(m.logStartOffset);
   w.i64(m.highWatermark);
-  w.noTags();
+  const tags = new Tags();
+  const gapOffsets = m.gapOffsets;
+  if (gapOffsets !== undefined && gapOffsets !== 0n) {
+    tags.add(0, (t) => {
+      t.i64(gapOffsets);
+    });
+  }
+  w.tags(tags);
 }

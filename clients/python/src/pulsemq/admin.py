@@ -254,7 +254,8 @@ class Admin:
         names, answers = await self._retry(lambda: self._ask_leaders(request, FetchOffsetsResponse))
         return {
             (names.get(bytes(p.topic_id), ""), p.partition): GroupOffset(
-                p.committed, max(p.high_watermark - max(p.committed, p.log_start_offset), 0)
+                p.committed,
+                max(p.high_watermark - max(p.committed, p.log_start_offset) - p.gap_offsets, 0),
             )
             for answer in answers
             for p in answer.items

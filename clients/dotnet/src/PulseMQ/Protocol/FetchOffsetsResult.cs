@@ -47,6 +47,13 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
     /// </summary>
     public required long HighWatermark { get; init; }
 
+    /// <summary>
+    /// How many of the offsets between the committed offset and high_watermark are known to
+    /// belong to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent
+    /// before release 0.4, and if the request takes ownership.
+    /// </summary>
+    public long GapOffsets { get; set; }
+
     /// <inheritdoc/>
     public static FetchOffsetsResult Read(Reader r)
     {
@@ -63,7 +70,18 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
             LogStartOffset = r.I64("fetch_offsets_result.log_start_offset"),
             HighWatermark = r.I64("fetch_offsets_result.high_watermark"),
         };
-        r.SkipTags("fetch_offsets_result");
+        foreach (var tag in r.Tags("fetch_offsets_result"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.GapOffsets = r.I64("fetch_offsets_result.gap_offsets");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -80,6 +98,11 @@ public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
         w.I64(OwnerEpoch);
         w.I64(LogStartOffset);
         w.I64(HighWatermark);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (GapOffsets != 0)
+        {
+            tags.Add(0, t => t.I64(GapOffsets));
+        }
+        w.Tags(tags);
     }
 }

@@ -10,6 +10,7 @@ _L0 = Struct(">16sIq")
 _L1 = Struct(">16sI")
 _L2 = Struct(">qi")
 _L3 = Struct(">qqqq")
+_L4 = Struct(">q")
 
 
 class FetchOffsetsRequest(Message):
@@ -163,6 +164,9 @@ class FetchOffsetsResult(Structure):
         committed offset. If the request does not take ownership, this field also counts the
         records that an open transaction blocks (since release 0.4), so that they show as
         lag.
+    gap_offsets: How many of the offsets between the committed offset and high_watermark
+        are known to belong to aborted records or Kafka's transaction markers. Subtract it
+        from the lag. Absent before release 0.4, and if the request takes ownership.
     """
 
     __slots__ = (
@@ -176,6 +180,7 @@ class FetchOffsetsResult(Structure):
         "owner_epoch",
         "log_start_offset",
         "high_watermark",
+        "gap_offsets",
     )
 
     def __init__(
@@ -190,6 +195,7 @@ class FetchOffsetsResult(Structure):
         owner_epoch: int,
         log_start_offset: int,
         high_watermark: int,
+        gap_offsets: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -201,6 +207,7 @@ class FetchOffsetsResult(Structure):
         self.owner_epoch = owner_epoch
         self.log_start_offset = log_start_offset
         self.high_watermark = high_watermark
+        self.gap_offsets = gap_offsets
 
     @classmethod
     def read(cls, r: Reader) -> FetchOffsetsResult:
@@ -209,7 +216,12 @@ class FetchOffsetsResult(Structure):
         committed, last_epoch = r.unpack(_L2, "fetch_offsets_result.committed")
         metadata = r.text("fetch_offsets_result.metadata")
         committed_ms, owner_epoch, log_start_offset, high_watermark = r.unpack(_L3, "fetch_offsets_result.committed_ms")
-        r.skip_tags("fetch_offsets_result")
+        gap_offsets: int = 0
+        for tag in r.tags("fetch_offsets_result"):
+            if tag == 0:
+                gap_offsets = r.one(_L4, "fetch_offsets_result.gap_offsets")
+            else:
+                r.skip_value()
         return cls(
             topic_id,
             partition,
@@ -221,6 +233,7 @@ class FetchOffsetsResult(Structure):
             owner_epoch,
             log_start_offset,
             high_watermark,
+            gap_offsets,
         )
 
     def write(self, b: bytearray) -> None:
@@ -234,4 +247,9 @@ class FetchOffsetsResult(Structure):
             self.log_start_offset,
             self.high_watermark,
         )
-        b.append(0)
+        tags = TagWriter()
+        if self.gap_offsets:
+            value = bytearray()
+            value += _L4.pack(self.gap_offsets)
+            tags.add(0, value)
+        tags.end(b)

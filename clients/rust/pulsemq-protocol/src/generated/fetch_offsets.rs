@@ -151,11 +151,15 @@ pub struct FetchOffsetsResult {
     /// ownership, this field also counts the records that an open transaction blocks (since
     /// release 0.4), so that they show as lag.
     pub high_watermark: i64,
+    /// How many of the offsets between the committed offset and high_watermark are known to
+    /// belong to aborted records or Kafka's transaction markers. Subtract it from the lag. Absent
+    /// before release 0.4, and if the request takes ownership.
+    pub gap_offsets: i64,
 }
 
 impl Structure for FetchOffsetsResult {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             topic_id: r.topic_id("fetch_offsets_result.topic_id")?,
             partition: r.u32("fetch_offsets_result.partition")?,
             error: Failure::read(r)?,
@@ -166,8 +170,15 @@ impl Structure for FetchOffsetsResult {
             owner_epoch: r.i64("fetch_offsets_result.owner_epoch")?,
             log_start_offset: r.i64("fetch_offsets_result.log_start_offset")?,
             high_watermark: r.i64("fetch_offsets_result.high_watermark")?,
+            ..Self::default()
         };
-        r.skip_tags("fetch_offsets_result")?;
+        r.tags("fetch_offsets_result", |tag, r| {
+            match tag {
+                0 => m.gap_offsets = r.i64("fetch_offsets_result.gap_offsets")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -182,6 +193,10 @@ impl Structure for FetchOffsetsResult {
         b.put_number(self.owner_epoch);
         b.put_number(self.log_start_offset);
         b.put_number(self.high_watermark);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.gap_offsets != i64::default() {
+            tags.add(0, |b| b.put_number(self.gap_offsets));
+        }
+        b.put_tags(&tags);
     }
 }

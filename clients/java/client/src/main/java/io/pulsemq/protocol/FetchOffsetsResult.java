@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
@@ -24,6 +25,9 @@ import java.util.UUID;
  *     inside that gap or inside an open transaction, this field equals the committed offset. If
  *     the request does not take ownership, this field also counts the records that an open
  *     transaction blocks (since release 0.4), so that they show as lag.
+ * @param gapOffsets How many of the offsets between the committed offset and high_watermark
+ *     are known to belong to aborted records or Kafka's transaction markers. Subtract it from
+ *     the lag. Absent before release 0.4, and if the request takes ownership.
  */
 public record FetchOffsetsResult(
     UUID topicId,
@@ -35,7 +39,28 @@ public record FetchOffsetsResult(
     long committedMs,
     long ownerEpoch,
     long logStartOffset,
-    long highWatermark) {
+    long highWatermark,
+    long gapOffsets) {
+  /** Omits the tagged fields. */
+  public FetchOffsetsResult(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long committed,
+      int lastEpoch,
+      String metadata,
+      long committedMs,
+      long ownerEpoch,
+      long logStartOffset,
+      long highWatermark) {
+    this(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public FetchOffsetsResult withGapOffsets(long gapOffsets) {
+    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static FetchOffsetsResult read(Reader r) {
     UUID topicId = r.topicId("fetch_offsets_result.topic_id");
@@ -48,8 +73,14 @@ public record FetchOffsetsResult(
     long ownerEpoch = r.i64("fetch_offsets_result.owner_epoch");
     long logStartOffset = r.i64("fetch_offsets_result.log_start_offset");
     long highWatermark = r.i64("fetch_offsets_result.high_watermark");
-    r.skipTags("fetch_offsets_result");
-    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark);
+    long gapOffsets = 0;
+    for (Reader.TaggedFields tags = r.tags("fetch_offsets_result"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> gapOffsets = r.i64("fetch_offsets_result.gap_offsets");
+        default -> tags.skip();
+      }
+    }
+    return new FetchOffsetsResult(topicId, partition, error, committed, lastEpoch, metadata, committedMs, ownerEpoch, logStartOffset, highWatermark, gapOffsets);
   }
 
   /** Writes the structure. */
@@ -64,6 +95,10 @@ public record FetchOffsetsResult(
     w.i64(ownerEpoch);
     w.i64(logStartOffset);
     w.i64(highWatermark);
-    w.noTags();
+    Tags tags = new Tags();
+    if (gapOffsets != 0) {
+      tags.add(0, t -> t.i64(gapOffsets));
+    }
+    w.tags(tags);
   }
 }
