@@ -36,10 +36,6 @@ func (o options) String() string {
 	return flags
 }
 
-func (o options) hasClockFault() bool {
-	return slices.ContainsFunc(o.faults, func(name string) bool { return slices.Contains(clockFaults, name) })
-}
-
 // validate checks the options of a command line.
 func (o options) validate() error {
 	if o.nodes != 1 && (o.nodes < 3 || o.nodes > 7) {
@@ -51,11 +47,8 @@ func (o options) validate() error {
 		}
 	}
 	for _, name := range o.workloads {
-		switch i := slices.Index(workloadNames(), name); {
-		case i < 0:
+		if !slices.Contains(workloadNames(), name) {
 			return fmt.Errorf("there is no workload %q: use some of %s", name, strings.Join(workloadNames(), ","))
-		case name != anyWorkloads && workloadKinds[i].needsClocks && o.hasClockFault():
-			return fmt.Errorf("the checks of %s compare times: leave out the faults clock and date", name)
 		}
 	}
 	return nil

@@ -98,7 +98,6 @@ func TestInvalidOptionsAreRejected(t *testing.T) {
 		"must be 1 or":      on(2, "", ""),
 		`no fault "split"`:  on(1, "", "split"),
 		`no workload "job"`: on(3, "job", ""),
-		"compare times":     on(3, "order,tiering", "date"),
 	} {
 		if err := of.validate(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: the error is %v, want %q", of, err, want)

@@ -32,10 +32,9 @@ type workload interface {
 
 // workloadKind is an entry of -workloads.
 type workloadKind struct {
-	name string
-	// needsClocks is set if the checks compare times, so that clock faults would make them fail.
-	needsClocks bool
-	create      func(*client.Cluster, *fault.Injector) workload // nil for the messages workload and its extras
+	name   string
+	clocks world.ClockUse
+	create func(*client.Cluster, *fault.Injector) workload // nil for the messages workload and its extras
 }
 
 // workloadKinds are in the order in which a run checks them. Tiering is last, because it may destroy
@@ -45,21 +44,19 @@ var workloadKinds = []workloadKind{
 	{name: "groups"},
 	{name: "queues"},
 	{name: "kafka"},
-	{"attributes", true, adapt(attributes.New)},
-	{"requests", true, adapt(requests.New)},
-	{"scheduled", true, adapt(scheduled.New)},
-	{"jobs", true, adapt(jobs.New)},
-	{"replays", false, adapt(replays.New)},
-	{"order", false, adapt(order.New)},
-	{"mirror", false, adapt(mirror.New)},
-	{"transactions", false, adapt(transactions.New)},
-	{"tiering", true, adapt(tiering.New)},
+	{"attributes", world.ClocksChecked, adapt(attributes.New)},
+	{"requests", world.ClocksChecked, adapt(requests.New)},
+	{"scheduled", world.ClocksChecked, adapt(scheduled.New)},
+	{"jobs", world.ClocksChecked, adapt(jobs.New)},
+	{"replays", world.ClocksIgnored, adapt(replays.New)},
+	{"order", world.ClocksDelayJobs, adapt(order.New)},
+	{"mirror", world.ClocksIgnored, adapt(mirror.New)},
+	{"transactions", world.ClocksDelayJobs, adapt(transactions.New)},
+	{"tiering", world.ClocksChecked, adapt(tiering.New)},
 }
 
 // anyWorkloads in -workloads lets the seed choose.
 const anyWorkloads = "any"
-
-var clockFaults = []string{"clock", "date"}
 
 func adapt[W workload](create func(*client.Cluster, *fault.Injector) W) func(*client.Cluster, *fault.Injector) workload {
 	return func(c *client.Cluster, f *fault.Injector) workload { return create(c, f) }
@@ -75,9 +72,7 @@ func chooseWorkloads(w *world.World, o options) []string {
 	}
 	names := slices.DeleteFunc(slices.Clone(o.workloads), func(name string) bool { return name == anyWorkloads })
 	for range 1 + w.Random.IntN(3) {
-		if k := world.Pick(w, workloadKinds...); !k.needsClocks || !o.hasClockFault() {
-			names = append(names, k.name)
-		}
+		names = append(names, world.Pick(w, workloadKinds...).name)
 	}
 	w.Note("workloads: " + strings.Join(names, ","))
 	return names
@@ -98,11 +93,8 @@ func newWorkloads(f *fault.Injector, names []string) (list []workload) {
 	}
 	for _, k := range others {
 		f.Plan.SegmentBytes = 1 << 20
-		if k.needsClocks {
-			f.Exclude(clockFaults...)
-		} else if !f.Clustered && f.Only == nil {
-			f.Plan.ClockJumps, f.Plan.ClockWrong = false, false
-		}
+		f.Plan.ClockUse = max(f.Plan.ClockUse, k.clocks)
+		f.Plan.ClockJumps, f.Plan.ClockWrong = false, false
 		list = append(list, k.create(f.AddWorkload(k.name), f))
 	}
 	return list

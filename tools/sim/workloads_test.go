@@ -88,6 +88,7 @@ func TestCombinations(t *testing.T) {
 		"tiering with a full disk":          {on(3, "tiering", "fill"), []world.Counter{tiering.EventOffload, world.CountFull}},
 		"tiering with a lost bucket":        {on(3, "tiering", "bucket,kill"), []world.Counter{tiering.EventOffloadedLost}},
 		"tiering with a lost majority":      {on(3, "tiering", "force"), []world.Counter{tiering.EventOffload, world.CountForcedControllers}},
+		"timers with wrong clocks":          {on(3, "scheduled,jobs", "clock,date,kill"), []world.Counter{world.CountJumps}},
 		"transactions, tiering, queues and Kafka": {on(3, "transactions,tiering,queues,kafka", ""),
 			[]world.Counter{transactions.EventCommit, tiering.EventOffload, client.CountSettled, client.CountKafkaCommits}},
 		"whatever the seed picks on one node":  {on(1, "any", ""), nil},

@@ -94,9 +94,6 @@ func (c *Injector) Favor(names ...string) { c.favored = append(c.favored, names.
 func (c *Injector) Exclude(names ...string) {
 	c.excluded = append(c.excluded, names...)
 	c.Enabled = slices.DeleteFunc(c.Enabled, c.isExcluded)
-	if c.isExcluded("clock") {
-		c.Plan.ClockJumps, c.Plan.ClockWrong = false, false
-	}
 	if c.isExcluded("disk") {
 		c.Plan.DiskFaults = false
 	}
@@ -114,6 +111,9 @@ func (c *Injector) Choose() {
 		c.Enable(append(Names(c.Size), c.favored...), 2+c.Random.IntN(5))
 	case c.Chance(3):
 		c.Enable([]string{"stuck", "pause", "fill", "delete"}, 1)
+	}
+	if c.Has("clock") {
+		c.ClockSlack += 2 * world.SmallSkewMax
 	}
 }
 

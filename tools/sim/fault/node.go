@@ -113,13 +113,17 @@ func (c *Injector) pause(n *world.Node) {
 
 // setClock skews a node's clock, within the tolerance for producer timestamps.
 func (c *Injector) setClock(n *world.Node) {
-	if !c.Clustered {
+	use := c.Plan.ClockUse
+	if !c.Clustered && use == world.ClocksIgnored {
 		c.Plan.ClockJumps = true
 		c.jumpClock()
 		return
 	}
 	c.Count(world.CountJumps)
-	most := world.Pick[int64](c.World, 1e9, 30e9, world.SkewMax)
+	most := world.Pick[int64](c.World, world.SmallSkewMax, 30e9, world.SkewMax)
+	if use == world.ClocksChecked || use == world.ClocksDelayJobs && n != c.Nodes[0] {
+		most = world.SmallSkewMax
+	}
 	n.Skew = c.Between(-most, most)
 }
 

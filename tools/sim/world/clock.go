@@ -24,5 +24,9 @@ func (c *clock) Monotonic() int64 { return c.Elapsed }
 // Never is a duration longer than any run.
 const Never = int64(3600e9)
 
-// ClockSlack exceeds the clock difference between any two nodes.
-const ClockSlack = 500e6
+// clockSlack exceeds the clock difference between any two nodes, unless a fault sets their clocks.
+const clockSlack = 500e6
+
+// SkewMax is the most that the clock fault moves a clock, and SmallSkewMax the most where a run's checks
+// depend on the time. Two small skews can differ by enough for a broker to notice that its clock was set.
+const SkewMax, SmallSkewMax = 600e9, 1e9

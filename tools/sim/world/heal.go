@@ -126,6 +126,3 @@ func (w *World) Heal() {
 		}
 	}
 }
-
-// SkewMax is the most that setClock moves a clock.
-const SkewMax = 600e9

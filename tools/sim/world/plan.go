@@ -33,6 +33,7 @@ type Plan struct {
 	// data in a way that the others cannot tolerate.
 	Combined     bool
 	SkipShutdown bool // the run ends without a clean stop, which saves time
+	ClockUse     ClockUse
 
 	Ends       []string // ways in which processes end
 	EndEvery   int64
@@ -44,6 +45,19 @@ type Plan struct {
 	Resets     bool
 	Stalls     bool
 }
+
+// ClockUse is how a run's workloads depend on the wall clock. It limits the clock fault. The date fault
+// has no limit, because a cluster corrects it.
+type ClockUse int
+
+const (
+	ClocksIgnored ClockUse = iota
+	// ClocksDelayJobs means that jobs wait for retries. Their delays follow the majority's time, so only
+	// one node's clock is far off.
+	ClocksDelayJobs
+	// ClocksChecked means that the checks compare times, so no clock is far off.
+	ClocksChecked
+)
 
 func newPlan(r *rand.Rand) Plan {
 	p := Plan{

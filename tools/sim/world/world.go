@@ -45,6 +45,8 @@ type World struct {
 	rules            []*mem.Fault
 	// StalledUntil is when the delayed disk operations that healing has found will have ended.
 	StalledUntil int64
+	// ClockSlack is how much the checks of a time must allow for the nodes' clocks.
+	ClockSlack int64
 	// Losses counts the times that a disk may have lost what was written and not synced.
 	Losses int
 	// Incident counts the processes that have ended abruptly.
@@ -84,7 +86,7 @@ func (w *World) Exited(how Exit) {
 // New returns a world whose nodes have not started. More than one node makes a cluster.
 func New(seed uint64, nodes int) *World {
 	w := &World{Seed: seed, Random: rand.New(rand.NewPCG(seed, 0x73696d)), Clock: newClock(),
-		events: &eventQueue{}, Trace: &trace{}, Views: map[uint64]string{}}
+		events: &eventQueue{}, Trace: &trace{}, Views: map[uint64]string{}, ClockSlack: clockSlack}
 	w.Plan = newPlan(w.Random)
 	if nodes > 1 {
 		w.planCluster(nodes)

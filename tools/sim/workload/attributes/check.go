@@ -81,7 +81,7 @@ func (a *Run) audit(g *client.QueueGroup) {
 			a.auditDropped(m, byOffset[m.original], g.Job(offset))
 		case !m.maybeDropped || m.shownAt >= 0:
 			if last := lastOf[m.id]; m.id != "" && last != nil &&
-				m.ackedAt-last.sentAt < a.window-world.ClockSlack {
+				m.ackedAt-last.sentAt < a.window-a.ClockSlack {
 				a.Fail("duplicate: %+v is stored within the window of %+v", *m, *last)
 			}
 			lastOf[m.id] = m
@@ -93,7 +93,7 @@ func (a *Run) audit(g *client.QueueGroup) {
 func (a *Run) auditDropped(m, original *sentMessage, t *client.Job) {
 	switch {
 	case m.id == "" || original == nil || original.id != m.id || original.original >= 0 ||
-		m.sentAt-original.ackedAt > a.window+world.ClockSlack:
+		m.sentAt-original.ackedAt > a.window+a.ClockSlack:
 		a.Fail("lost: %+v was dropped for %+v", *m, original)
 	case m.shownAt >= 0 || len(t.Attempts) > 0 || t.DeadLetters > 0:
 		a.Fail("duplicate: %+v was said to be dropped: %+v", *m, *t)
@@ -101,8 +101,8 @@ func (a *Run) auditDropped(m, original *sentMessage, t *client.Job) {
 }
 
 func (a *Run) auditExpiry(m *sentMessage, g *client.QueueGroup) {
-	earliest := min(m.expiresAt, m.sentAt+a.ttl) - world.ClockSlack
-	latest := min(m.expiresAt, m.ackedAt+a.ttl) + world.ClockSlack
+	earliest := min(m.expiresAt, m.sentAt+a.ttl) - a.ClockSlack
+	latest := min(m.expiresAt, m.ackedAt+a.ttl) + a.ClockSlack
 	t, passed := g.Job(m.offset), a.passed[m.offset]
 	switch {
 	case m.shownAt >= 0 && m.lastReader > latest:

@@ -79,7 +79,7 @@ func (l *requestLedger) observed(r *proto.Record) {
 func (l *requestLedger) Leased(w *client.Worker, p *client.Conn, r proto.LeasedRange) {
 	for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 		k := l.at[offset]
-		if late := max(w.SubscribedAt, k.notBefore[r.Attempt]) - k.deadline; late > world.ClockSlack {
+		if late := max(w.SubscribedAt, k.notBefore[r.Attempt]) - k.deadline; late > l.ClockSlack {
 			l.Fail("late: %v hands out %v, %d ms after its deadline", p.Node, k, late/1e6)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 // The checks are in scheduleLedger.
 type Run struct {
 	*client.Cluster
+	faults  *fault.Injector
 	ledger  scheduleLedger
 	topic   *client.Topic
 	readers []*client.Consumer
@@ -26,7 +27,7 @@ type Run struct {
 const scheduleAheadMax = 12e9
 
 func New(c *client.Cluster, f *fault.Injector) *Run {
-	s := &Run{Cluster: c, ledger: scheduleLedger{World: c.World, skew: world.Pick[int64](c.World, 0, 500e6)}}
+	s := &Run{Cluster: c, faults: f, ledger: scheduleLedger{World: c.World, skew: world.Pick[int64](c.World, 0, 500e6)}}
 	if c.Plan.Combined {
 		s.ledger.skew = min(s.ledger.skew, 200e6)
 	}
@@ -45,6 +46,9 @@ func (s *Run) setClocks() {
 }
 
 func (s *Run) Start() {
+	if s.faults.Has("clock") {
+		s.ledger.skew = world.SmallSkewMax
+	}
 	s.setClocks()
 	s.topic = s.NewReplicatedTopic()
 	s.waiting = s.CreateScheduled(s.topic)

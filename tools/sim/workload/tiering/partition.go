@@ -117,14 +117,11 @@ func rewritten(before, after *object.Manifest) bool {
 		after.Bytes(0) < before.Bytes(0)
 }
 
-// nodeSkewMax is more than the clocks of two nodes differ.
-const nodeSkewMax = 500e6
-
 // checkRetention checks that the log start has passed no record that is too young.
 func (p *tieredPartition) checkRetention(start int64) {
 	p.Starts(start)
 	if b := p.At[start-1]; b != nil && p.tiered.retention > 0 && start > p.TrimAsked &&
-		p.run.Clock.Elapsed-b.CreatedAt < p.tiered.retention-nodeSkewMax {
+		p.run.Clock.Elapsed-b.CreatedAt < p.tiered.retention-p.run.ClockSlack {
 		p.Fail("lost: retention has removed %v after %d ms", b, (p.run.Clock.Elapsed-b.CreatedAt)/1e6)
 	}
 }

@@ -56,7 +56,7 @@ func (s *timers) next() *client.Outgoing {
 	}
 	m := &timer{}
 	if s.wantsLate {
-		delay, s.late, s.wantsLate = lossBound+1e9+nodeSkewMax, m, false
+		delay, s.late, s.wantsLate = lossBound+1e9+s.ClockSlack, m, false
 	}
 	m.due = s.Clock.Elapsed + delay
 	attributes := proto.Attributes{DeliverAt: (s.Clock.Now() + delay) / 1e6}
@@ -108,7 +108,7 @@ func (s *timers) protect() {
 func (s *timers) destroyed() {
 	if s != nil {
 		for _, m := range s.sent {
-			m.inherited = m.protected && m.due > s.Clock.Elapsed+nodeSkewMax
+			m.inherited = m.protected && m.due > s.Clock.Elapsed+s.ClockSlack
 			m.excused = m.excused || !m.settled && !m.inherited
 		}
 	}
@@ -119,6 +119,7 @@ func (s *timers) missing() string {
 	if s != nil {
 		for number, m := range s.sent {
 			if !m.seen && !m.excused {
+				s.reader.Fetch() // sooner than it would poll, because a small fetch returns one message
 				return fmt.Sprintf("scheduled message %d is not delivered: %+v; last error: %v", number, *m,
 					s.waiting.Partitions[0].LastError)
 			}
