@@ -24,7 +24,7 @@ const (
 
 // queues joins queue groups on behalf of HTTP workers, which have no connection of their own. It
 // leases jobs only while a request is waiting. It holds each job until its lease ends, because a
-// lease lasts only as long as its member, and must be restored after a failover.
+// lease that the broker could not store lasts only as long as its member.
 type queues struct {
 	mu      sync.Mutex
 	members map[queueKey]*queueMember

@@ -84,3 +84,21 @@ func TestAReleasedReceiptDoesNotEndTheNextLease(t *testing.T) {
 	}
 	other.expect(settling("g", job, "ack"), "204")
 }
+
+func TestALeaseOutlastsTheNodeThatIssuedIt(t *testing.T) {
+	t.Parallel()
+	node := processtest.Start(t)
+	u := userOf(t, node)
+	u.expect(`POST /queues {"name":"t","group":"g","partitions":1}`, "201")
+	u.produce("t", "a")
+	job := u.lease("g", "t", 1)[0]
+	for _, stop := range []func(){node.Stop, node.Crash} {
+		stop()
+		node.Start()
+		u = userOf(t, node)
+		u.expect("GET /groups/g/jobs/t/0/0", `200 .*"state":"in_flight".*"attempts":1,"worker":`)
+		u.expect(settling("g", job, "extend"), "204")
+	}
+	u.expect(settling("g", job, "ack"), "204")
+	u.expect("GET /groups/g/jobs/t/0/0", `200 .*"state":"done"`)
+}

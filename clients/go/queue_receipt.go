@@ -59,8 +59,9 @@ func (m *QueueMessage) fencingToken() uint64 {
 // usual, or let any client pass its [Receipt] to [Admin.Settle]. Wait for the result before you pass the
 // job on: only then are the receipts of its earlier deliveries rejected.
 //
-// The lease ends if the consumer closes. Within a few seconds after the lease has expired or was settled
-// elsewhere, [QueueOnError] reports [ErrLeaseLost].
+// From feature level 9 on, the broker stores the lease, so it lasts even if the consumer closes or the
+// broker restarts. Don't ack such a job in a transaction. Within a few seconds after the lease has expired
+// or was settled elsewhere, [QueueOnError] reports [ErrLeaseLost].
 func (m *QueueMessage) HandOff(d time.Duration) *QueueOutcome {
 	q := m.consumer
 	q.mu.Lock()

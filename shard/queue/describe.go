@@ -158,7 +158,7 @@ func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 	}
 	if info.Leased {
 		b.State, b.UntilMs, b.MemberID = proto.QueueRecordStateLeased,
-			(m.Wall+info.Lease-m.Now)/int64(time.Millisecond), q.holderOf(info.Holder)
+			(m.Wall+info.Lease-m.Now)/int64(time.Millisecond), cmp.Or(info.Member, q.holderOf(info.Holder))
 	}
 	return b
 }

@@ -22,7 +22,8 @@
 // which asks a partition of the dead-letter topic to store it.
 //
 // Without a dead-letter topic, the record stays in the window (dead.go). An ack in a transaction holds
-// the record until the transaction ends (reserve.go).
+// the record until the transaction ends (reserve.go). Leases exist only in memory, except for those of
+// HTTP workers (hand_off.go).
 //
 // # Which record is next
 //

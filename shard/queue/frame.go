@@ -34,10 +34,15 @@ func (t *opBatch) release() {
 }
 
 // sortOps sorts a turn's ops by level and offset, and merges adjacent ones. Reordering is safe
-// because no two ops affect the same record.
+// because no two ops affect the same record, except for hand-offs, which stay in front.
 func sortOps(q *queueGroup) {
 	byBase := func(a, b window.Op) int {
-		if a.Level != b.Level {
+		switch {
+		case a.Kind == window.HandOff && b.Kind != window.HandOff:
+			return -1
+		case a.Kind != window.HandOff && b.Kind == window.HandOff:
+			return 1
+		case a.Level != b.Level:
 			return cmp.Compare(a.Level, b.Level)
 		}
 		return cmp.Compare(a.Base, b.Base)

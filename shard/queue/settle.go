@@ -114,6 +114,11 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	if r.Attempt > window.AttemptsMax {
 		return 0, false
 	}
+	if r.FencingToken != 0 {
+		if lease, detached := v.window.DetachedLease(r.BaseOffset); detached {
+			return v.settleDetached(member, lease, r)
+		}
+	}
 	take := func(holder uint32) {
 		for from := r.BaseOffset; ; {
 			base, end := v.window.Take(holder, uint16(r.Attempt), from, r.NextOffset)
@@ -149,7 +154,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	case live != nil:
 		records += live.resume(v, r)
 	}
-	return records, records > 0 && r.Outcome != proto.SettlementExtend
+	return records, records > 0 && (r.Outcome != proto.SettlementExtend || v.storeLease(member, r))
 }
 
 // end queues the op that applies a worker's outcome, such as an ack, to the records in [base, end).

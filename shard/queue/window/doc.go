@@ -14,6 +14,7 @@
 // same state. A record also has an in-memory mark, which shows who leases it and until when, or
 // that an op for it is being written. Only the code that set a mark may touch a marked record. A
 // record therefore has at most one op in flight, and the ops of a frame can be sorted and merged.
+// Only a hand-off sets no mark, so it must be sorted before the other ops.
 //
 // Ops are stored in the bodies of offset entries of kind 5:
 //
@@ -34,6 +35,7 @@
 //	12 hold      attempts uvarint                             held until a transaction ends (reserved.go)
 //	13 sparse                                                 none; settled records take no room from now on
 //	14 requeue                                                dead records are available again, with no attempts used
+//	15 hand off  as retry, then token u64, reason u8, member  leased until then, even after a restart (hand_off.go)
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

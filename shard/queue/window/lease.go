@@ -156,12 +156,16 @@ type BackoffFunc func(attempts uint16) int64
 
 // AbandonLeases ends the leases of a holder that has disconnected. The records become available
 // after a backoff. Those with no attempts left wait for the grace period, in case their worker
-// returns with an outcome, and are then ended by Expire.
+// returns with an outcome, and are then ended by Expire. Stored leases don't end, but pass to Detached.
 func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc,
 	grace int64) {
 	for i := range w.all(classLeased) {
 		r := w.at(i)
 		if r.mark != leased || r.tag != holder {
+			continue
+		}
+		if _, stored := w.handOffs.byOffset[r.offset]; stored {
+			r.tag = Detached
 			continue
 		}
 		wait := backoff(r.attempts)

@@ -42,6 +42,8 @@ const (
 	MakeSparse OpKind = 13
 	// Requeue makes dead records available again, with all their attempts. It needs core.LevelJobs.
 	Requeue OpKind = 14
+	// HandOff stores the lease of one record (hand_off.go). It needs core.LevelJobs.
+	HandOff OpKind = 15
 )
 
 // kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
@@ -86,11 +88,11 @@ type Op struct {
 	Kind       OpKind
 	Level      uint8  // priority level, which selects the group's window
 	Reason     Reason // for MarkDeadLettering and MarkDead
-	Attempts   uint16 // for Lease, Retry, Fail and Reserve: the new attempt count
+	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count
 	Base, Next int64
-	Time       int64  // for Retry and Fail: end of the delay in milliseconds; 0 for none
-	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text
-	Identity   uint64 // for Begin and AddLevel
+	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID
+	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token
 }
 
 const (
@@ -106,7 +108,7 @@ const (
 func (op *Op) follows(o *Op) bool {
 	return o.Next == op.Base && o.Kind == op.Kind && o.Attempts == op.Attempts &&
 		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity &&
-		o.Reason == op.Reason && o.Text == op.Text && op.Kind != Begin
+		o.Reason == op.Reason && o.Text == op.Text && op.Kind != Begin && op.Kind != HandOff
 }
 
 // Add appends an op to a frame's ops, merging it into the last one if possible.
@@ -149,6 +151,9 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 		}
 	case MarkDeadLettering, MarkDead:
 		b = appendReason(b, op.Reason, op.Text)
+	case HandOff:
+		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(op.Attempts)), op.Time)
+		b = appendReason(binary.BigEndian.AppendUint64(b, op.Identity), NoReason, op.Text)
 	}
 	return b
 }
@@ -270,6 +275,11 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			}
 		case MarkDeadLettering, MarkDead:
 			op.Reason, op.Text = r.reason()
+		case HandOff:
+			op.Attempts, op.Time, op.Identity = uint16(r.uvarint(AttemptsMax)), r.time(), r.u64()
+			if _, op.Text = r.reason(); op.Next != op.Base+1 || op.Attempts == 0 {
+				r.fail(errors.New("found a stored lease that is not for one delivered record"))
+			}
 		default:
 			r.fail(fmt.Errorf("found an operation of kind %d, which this build does not read", op.Kind))
 		}

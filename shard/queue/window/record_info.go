@@ -36,6 +36,7 @@ type RecordInfo struct {
 	State      State
 	Leased     bool
 	Holder     uint32 // set if the record is leased
+	Member     string // set if the holder is Detached
 	Lease      int64  // lease deadline, in monotonic nanoseconds
 	Delay      int64  // end of a delayed record's delay, in milliseconds
 	BackingOff bool   // backing off until Lease, because its last lease was lost
@@ -87,7 +88,9 @@ func (w *Window) info(i slot, r *record) RecordInfo {
 	if r.mark == backingOff {
 		l.State, l.BackingOff, l.Lease = Delayed, true, r.at
 	} else if l.Leased {
-		l.Holder, l.Lease = r.tag, r.at
+		if l.Holder, l.Lease = r.tag, r.at; r.tag == Detached {
+			l.Member = w.handOffs.byOffset[l.Offset].Member
+		}
 	} else if r.state == Delayed {
 		if l.Delay = r.at; !w.isDelayed(i, r) {
 			l.State, l.Delay = Available, 0 // the delay is over, matching the counters

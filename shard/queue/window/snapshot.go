@@ -35,11 +35,18 @@ import (
 // From core.LevelTransactions on, a run may have the state Reserved.
 //
 // A sparse window stores the complement of low, and entries instead of runs (sparse_snapshot.go).
+//
+// From core.LevelJobs on, the flags may have handOffsFlag. The last errors are then followed by a count,
+// and that many stored leases:
+//
+//	lease  offset minus the previous lease's offset: uvarint | until varint | token u64 | reason u8, member
 
 const (
 	compactedRun    = 0x80 | Settled
 	breakerOpenFlag = 1
 	lastErrorsFlag  = 2
+	handOffsFlag    = 4
+	allFlags        = 7
 )
 
 // durable is the part of a record's state that a snapshot stores.
@@ -116,6 +123,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	if w.HasLastErrors() {
 		b = w.errors.append(b)
 	}
+	if w.handOffs.bytes > 0 {
+		b = w.handOffs.append(b)
+	}
 	return b
 }
 
@@ -162,6 +172,9 @@ func (w *Window) flags() (flags byte) {
 	if w.HasLastErrors() {
 		flags |= lastErrorsFlag
 	}
+	if w.handOffs.bytes > 0 {
+		flags |= handOffsFlag
+	}
 	return flags
 }
 
@@ -186,10 +199,13 @@ func Restore(b []byte) (*Window, error) {
 	if r.err == nil && len(r.b) > 0 {
 		w.decodeDeadRanges(&r)
 	}
-	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= breakerOpenFlag|lastErrorsFlag {
+	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= allFlags {
 		flags := r.u8()
 		if w.BreakerOpen = flags&breakerOpenFlag != 0; flags&lastErrorsFlag != 0 {
 			w.readLastErrors(&r)
+		}
+		if flags&handOffsFlag != 0 {
+			w.readHandOffs(&r)
 		}
 	}
 	if len(r.b) > 0 {

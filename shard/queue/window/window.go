@@ -96,6 +96,7 @@ type Window struct {
 	deadLettering offsetQueue // in the order of their sequence numbers
 	causes        causes
 	errors        lastErrors
+	handOffs      handOffs
 
 	deadRanges   []deadRange // dead records below Start, ascending
 	deadBelowLow int         // number of records in deadRanges
@@ -346,6 +347,9 @@ func (w *Window) Apply(op *Op, room int) {
 	if next > w.next {
 		next = w.makeRoom(op)
 	}
+	if w.handOffs.bytes > 0 {
+		w.endHandOffs(op)
+	}
 	for i, to := w.slots(op.Base, next); i < to; i++ {
 		r := w.at(i)
 		if r.state == Settled || r.state == Reserved && op.Kind != Settle {
@@ -382,6 +386,8 @@ func (w *Window) Apply(op *Op, room int) {
 				r.attempts, r.tag, w.live = 0, NoHolder, min(w.live, r.offset)
 				w.set(i, r, Available, free, true)
 			}
+		case HandOff:
+			w.handOff(i, r, op, room)
 		case Reserve:
 			if !r.state.ended() {
 				r.attempts, r.at, r.tag = op.Attempts, 0, NoHolder
@@ -466,7 +472,7 @@ func (w *Window) settleAll(next int64) {
 		w.set(i, r, Settled, free, false)
 	}
 	w.advance()
-	w.next, w.errors = next, lastErrors{}
+	w.next, w.errors, w.handOffs = next, lastErrors{}, handOffs{}
 	w.deadLettering = offsetQueue{} // after a Reset the same offsets may fail again
 }
 
@@ -481,5 +487,5 @@ func (w *Window) Reset(offset int64) {
 	w.leaseDue, w.delayDue = never, never
 }
 
-// TextBytes is the size of the failure reasons that the window keeps.
-func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes }
+// TextBytes is the size of the failure reasons and stored leases that the window keeps.
+func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes + w.handOffs.bytes }

@@ -147,7 +147,9 @@ pub struct SettledRange {
     /// For a member that passes jobs on to others. A released job can return to the same member
     /// with the same attempt, so the member numbers its deliveries in ascending order. An extend
     /// stores the token with the lease of the record at base_offset. An outcome with a lower
-    /// token then gets LEASE_LOST. Ignored before release 0.4.
+    /// token then gets LEASE_LOST. From feature level 9 on, such a lease is also written to disk,
+    /// and lasts until its deadline even if the member disconnects or the leader changes. Ignored
+    /// before release 0.4.
     pub fencing_token: u64,
 }
 
