@@ -44,26 +44,45 @@ type queueRoom struct {
 	expires     int64 // monotonic
 }
 
-// checkRoom rejects a batch if the log, from its oldest unfinished job on, has reached retention.bytes.
+// checkRoom rejects a batch if a queue group's unfinished jobs have reached retention.bytes.
 func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 	config := &p.Topic.Config
 	if !config.RejectsProducers() || b.Source == port.FromMirror ||
 		p.AppendedBytes < p.room.appendedMax && p.Shard.Now < p.room.expires {
 		return nil
 	}
-	oldest, room := max(p.SizeHold(), p.Replica.LogStartOffset()), int64(config.RetentionBytes)
-	if oldest < p.Replica.LogEndOffset() {
-		room -= p.Log.TotalBytesFrom(oldest)
-	}
+	group, bytes := p.largestBacklog()
+	room := int64(config.RetentionBytes) - bytes
 	if p.room = (queueRoom{p.AppendedBytes + room, p.Shard.Now + int64(time.Second)}); room > 0 {
 		return nil
 	}
-	remedy := "wait for the workers to catch up"
+	remedy := "wait for the workers of group " + core.Quote(group) + " to catch up"
 	if p.awaitsQueueGroup() {
 		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
 	}
-	err := proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: partition %d of topic %s has reached retention.bytes (%v), counted from its oldest unfinished job at offset %d; %s, or raise retention.bytes",
-		p.Number, p.Topic.Name, config.RetentionBytes, oldest, remedy)
+	err := proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: the unfinished jobs in partition %d of topic %s have reached retention.bytes (%v); %s, or raise retention.bytes",
+		p.Number, p.Topic.Name, config.RetentionBytes, remedy)
 	err.Limit = uint64(config.RetentionBytes)
 	return err
+}
+
+// largestBacklog returns the queue group whose unfinished jobs take the most space, and their size.
+func (s *partitionState) largestBacklog() (group string, bytes int64) {
+	bytesFrom := func(offset int64) int64 {
+		if from := max(core.Offset(offset), s.Replica.LogStartOffset()); from < s.Replica.LogEndOffset() {
+			return s.Log.TotalBytesFrom(from)
+		}
+		return 0
+	}
+	if s.awaitsQueueGroup() {
+		return "", bytesFrom(0)
+	}
+	if log := existing[*progress.Log](s); log != nil {
+		for _, name := range log.Table.QueueNames() {
+			if n := log.Table.UnfinishedBytes(name, bytesFrom); n > bytes {
+				group, bytes = name, n
+			}
+		}
+	}
+	return group, bytes
 }

@@ -36,9 +36,16 @@ func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 	}
 	// The size of the unfinished jobs is estimated from their share of the offsets.
 	start, end := p.Replica.LogStartOffset(), p.HighWatermark()
-	bytes := float64(p.Replica.TotalBytes()) * float64(end-g.at) / float64(end-start)
+	bytesFrom := func(offset int64) int64 {
+		share := float64(int64(end)-offset) / float64(max(1, end-start))
+		return int64(float64(p.Replica.TotalBytes()) * min(1, max(0, share)))
+	}
+	bytes := bytesFrom(int64(g.at))
+	if c.RejectsProducers() {
+		bytes = p.Table.UnfinishedBytes(g.group, bytesFrom)
+	}
 	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
-	if bytes >= riskFraction*float64(c.RetentionBytes) ||
+	if float64(bytes) >= riskFraction*float64(c.RetentionBytes) ||
 		agesOut && float64(age) >= riskFraction*float64(c.RetentionTime) {
 		l.queueSum(g.group).AtRisk++
 	}

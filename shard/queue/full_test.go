@@ -52,6 +52,35 @@ func TestAFullQueueRejectsProducersUntilItsJobsAreDone(t *testing.T) {
 	}
 }
 
+func TestFinishedJobsAfterAWaitingJobDoNotFillTheQueue(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id := shardtest.NewQueue(t, 0, append(settings, "retention.bytes", "1MiB", "queue.backoff.ms", "1h",
+			"retention.unfinished", "reject-producers")...)
+		shardtest.ProduceN(n, id, 1, 1, 50_000)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Credit(1)
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+		w.Disconnect()
+		for round, next := 0, int64(1); round < 4; round++ {
+			stored := fillQueue(n, id)
+			if g := queueMetrics(n, id); stored < 17 || stored > 21 || g.AtRisk != 1 {
+				t.Fatalf("round %d stored %d jobs, want about 1 MiB and a partition at risk: %+v", round, stored, g)
+			}
+			w = n.Worker(id, uint32(round+2))
+			w.Lease(-1)
+			w.Credit(uint32(stored))
+			w.Ack(1, next, next+stored)
+			w.Disconnect()
+			next += stored
+			pass(n, 2*time.Minute)
+			if g := queueMetrics(n, id); g.AtRisk != 0 || g.Trimmed != 0 || g.Delayed != 1 {
+				t.Fatalf("round %d: got %+v, want only the waiting job", round, g)
+			}
+		}
+	})
+}
+
 func TestAQueueThatIsOverItsLimitKeepsItsJobs(t *testing.T) {
 	n, id := sevenOfTwentyAcked(t, "retention.unfinished", "reject-producers")
 	shardtest.ProduceN(n, id, 80, 1, 50_000)

@@ -71,6 +71,21 @@ func (t *Table) OldestUnfinished() int64 {
 	return oldest
 }
 
+// UnfinishedBytes estimates the size of a queue group's unfinished jobs. Those that have been delivered
+// are assumed to be as large as their finished neighbors. bytesFrom returns the size of the log from an
+// offset on.
+func (t *Table) UnfinishedBytes(group string, bytesFrom func(offset int64) int64) int64 {
+	start, high, jobs := int64(math.MaxInt64), int64(math.MaxInt64), 0
+	for _, w := range t.Windows(group) {
+		start, high, jobs = min(start, w.Start()), min(high, w.High()), jobs+w.Size()
+	}
+	bytes := bytesFrom(high)
+	if start < high {
+		bytes += int64(float64(bytesFrom(start)-bytes) * min(1, float64(jobs)/float64(high-start)))
+	}
+	return bytes
+}
+
 // reset restarts a queue group at an offset, and drops all priority levels but the lowest.
 func (p *groupEntry) reset(offset int64) {
 	p.levels = []*window.Window{p.levels[0]}
