@@ -12,7 +12,9 @@ import (
 )
 
 // Retention waits only for the queue groups that have started in a partition. A group without workers
-// would not start in a partition that is added to its topic, so the older partitions start it there.
+// would not start in a partition that is added to its topic, so the older partitions start it there. A
+// window stores how many partitions there were when it started, and each new leader repeats the requests
+// for the later ones.
 
 const (
 	// startersMax is how many of a topic's partitions do that. One is not enough, because it may be
@@ -22,8 +24,8 @@ const (
 	startRetryDelay = time.Second
 )
 
-// groupStarter starts a partition's groups in the partitions that are added while it serves, one
-// request at a time.
+// groupStarter starts a partition's groups in the partitions that were added later, one request at a
+// time.
 type groupStarter struct {
 	partition *Partition // nil if it has nothing to do, ever
 	next      int        // the number of the first partition that may lack groups
@@ -33,21 +35,31 @@ type groupStarter struct {
 	timer     port.Timer
 }
 
-// begin notes the partitions that the topic has now.
+// begin finds the first partition that is newer than one of the groups.
 func (s *groupStarter) begin(p *Partition) {
-	if p.Number < startersMax {
-		s.partition = p
-		s.next = max(len(p.Topic.Partitions), len(s.partitions()))
+	if p.Number >= startersMax {
+		return
+	}
+	s.partition, s.next = p, p.partitionCount()
+	for w := range p.Offsets.Table.AllWindows {
+		if w.Partitions > 0 {
+			s.next = min(s.next, int(w.Partitions))
+		}
 	}
 }
 
-func (s *groupStarter) partitions() []core.TopicPartition {
-	if view := s.partition.shard.view(); view != nil {
-		if topic := view.TopicByID(s.partition.Topic.ID); topic != nil {
+// topicPartitions returns the topic's partitions in the latest metadata.
+func (p *Partition) topicPartitions() []core.TopicPartition {
+	if view := p.shard.view(); view != nil {
+		if topic := view.TopicByID(p.Topic.ID); topic != nil {
 			return topic.Partitions
 		}
 	}
 	return nil
+}
+
+func (p *Partition) partitionCount() int {
+	return max(len(p.Topic.Partitions), len(p.topicPartitions()))
 }
 
 // proceed sends the next request, if there is one.
@@ -56,11 +68,15 @@ func (s *groupStarter) proceed() {
 	if p == nil || s.busy || p.shard.Stopping {
 		return
 	}
-	for partitions, table := s.partitions(), &p.Offsets.Table; s.next < len(partitions); s.advance() {
+	for partitions, table := p.topicPartitions(), &p.Offsets.Table; s.next < len(partitions); s.advance() {
 		if len(s.groups) == 0 && p.shard.levelEnabled(core.LevelJobs) {
 			s.groups = table.QueueNames()
 		}
-		if len(s.groups) == 0 || table.Window(s.groups[0]) == nil {
+		if len(s.groups) == 0 {
+			continue
+		}
+		// In a partition that is older than the group, the workers choose where to start.
+		if w := table.Window(s.groups[0]); w == nil || s.next < int(w.Partitions) {
 			continue
 		}
 		if s.busy = true; !p.shard.CanSendRPC() {

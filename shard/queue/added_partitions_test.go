@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -27,6 +28,30 @@ func TestRetentionWaitsInAPartitionThatWasAddedWithoutWorkers(t *testing.T) {
 		w := n.Worker(p.ID, uint32(i+2))
 		w.Lease(5) // a worker that would start a new group at the end
 		shardtest.WantRecords(t, "past the retention", w.Credit(5), shardtest.Records(1, 0, 5))
+	}
+}
+
+func TestAGroupStartsInAnAddedPartitionAfterACrash(t *testing.T) {
+	n := shardtest.New(t, 1)
+	first := n.Create("jobs", 2, "retention.ms", "1m").Partitions[0].ID
+	w := n.Worker(first, 1)
+	w.Lease(0)
+	w.Disconnect()
+	n.Intercept = func(m *mail.Message) bool { return m.Kind == mail.MessageStartQueue }
+	if a := n.Admin(&proto.AlterTopicRequest{Name: "jobs", Partitions: 3}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	partitions := n.View.TopicByName("jobs").Partitions
+	pass(n, 10*time.Second)
+	for _, p := range partitions[1:] {
+		shardtest.ProduceN(n, p.ID, 1, 5, 10)
+	}
+	n.Intercept = nil
+	shardtest.PowerLoss(n)
+	pass(n, 5*time.Minute)
+	wantLogStart(n, partitions[2].ID, "the added partition", 0)
+	if older := partitions[1].ID; n.Owner(older).Parts(older).Queue != nil {
+		t.Error("the group was started in a partition in which its workers choose the offset")
 	}
 }
 

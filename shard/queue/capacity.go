@@ -72,6 +72,6 @@ func (v *level) charge() {
 func (q *queueGroup) makeSparse() {
 	if !q.levels[0].window.Sparse && !q.makingSparse && q.shard().levelEnabled(core.LevelJobs) {
 		q.makingSparse = true
-		q.levels[0].add(window.Op{Kind: window.MakeSparse})
+		q.levels[0].add(window.Op{Kind: window.MakeSparse, Next: int64(q.partition.partitionCount())})
 	}
 }

@@ -160,6 +160,7 @@ func (p *Partition) Start() {
 		q.writeDeadLetters()
 		q.enqueue() // a level may lag behind the others
 	}
+	p.starter.proceed()
 }
 
 // LogAdvanced rechecks the groups after records may have been appended or trimmed.

@@ -92,9 +92,9 @@ func (p *groupEntry) reset(offset int64) {
 	p.levels[0].Reset(offset)
 }
 
-func (p *groupEntry) makeSparse() {
+func (p *groupEntry) makeSparse(op *window.Op) {
 	for _, w := range p.levels {
-		w.Apply(&window.Op{Kind: window.MakeSparse}, 0)
+		w.Apply(op, 0)
 	}
 }
 
@@ -208,8 +208,8 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 	state, known := t.Get(group)
 	if len(ops) > 0 && ops[0].Kind == window.Begin { // alone in its entry, or followed by MakeSparse
 		outcome := t.beginQueue(group, state, head, &ops[0])
-		if outcome == Done && len(ops) > 1 {
-			t.byGroup[group].makeSparse()
+		if outcome == Done && len(ops) > 1 && ops[1].Kind == window.MakeSparse {
+			t.byGroup[group].makeSparse(&ops[1])
 		}
 		return outcome
 	}
@@ -227,7 +227,7 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 			room = t.textCapacity()
 		}
 		if level := int(op.Level); op.Kind == window.MakeSparse {
-			p.makeSparse()
+			p.makeSparse(op)
 		} else if level < len(p.levels) {
 			p.levels[level].Apply(op, room)
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {

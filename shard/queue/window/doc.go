@@ -33,7 +33,7 @@
 //	9, 10                                                     none; the circuit breaker opened (9) or closed (10)
 //	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
 //	12 hold      attempts uvarint                             held until a transaction ends (reserved.go)
-//	13 sparse                                                 none; settled records take no room from now on
+//	13 sparse    (records is the topic's partition count)     none; settled records take no room from now on
 //	14 requeue                                                dead records are available again, with no attempts used
 //	15 hand off  as retry, then token u64, reason u8, member  leased until then, even after a restart (hand_off.go)
 //

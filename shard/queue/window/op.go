@@ -38,7 +38,8 @@ const (
 	Fail OpKind = 11
 	// Reserve acknowledges records in a transaction. It needs core.LevelTransactions.
 	Reserve OpKind = 12
-	// MakeSparse applies to all of a group's windows, present and future. It needs core.LevelJobs.
+	// MakeSparse applies to all of a group's windows, present and future. Its Next is the value for
+	// Window.Partitions. It needs core.LevelJobs.
 	MakeSparse OpKind = 13
 	// Requeue makes dead records available again, with all their attempts. It needs core.LevelJobs.
 	Requeue OpKind = 14

@@ -40,13 +40,16 @@ import (
 // and that many stored leases:
 //
 //	lease  offset minus the previous lease's offset: uvarint | until varint | token u64 | reason u8, member
+//
+// With partitionsFlag, the snapshot ends with Partitions as a uvarint.
 
 const (
 	compactedRun    = 0x80 | Settled
 	breakerOpenFlag = 1
 	lastErrorsFlag  = 2
 	handOffsFlag    = 4
-	allFlags        = 7
+	partitionsFlag  = 8
+	allFlags        = 15
 )
 
 // durable is the part of a record's state that a snapshot stores.
@@ -90,13 +93,15 @@ const (
 	RecordBytes = 16
 	// headerBytes is the maximum size of a snapshot's header: 10+8+7+3 bytes.
 	headerBytes = 28
+	// partitionsBytes is the maximum size of Partitions, with the flags and an empty list of ranges.
+	partitionsBytes = 5 + 1 + 1
 )
 
 // Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
 	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes()
 	if w.Sparse {
-		return bytes + w.entriesBytes()
+		return bytes + w.entriesBytes() + partitionsBytes
 	}
 	return bytes + RecordBytes*w.Size()
 }
@@ -125,6 +130,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	if w.handOffs.bytes > 0 {
 		b = w.handOffs.append(b)
+	}
+	if w.Partitions > 0 {
+		b = binary.AppendUvarint(b, uint64(w.Partitions))
 	}
 	return b
 }
@@ -175,6 +183,9 @@ func (w *Window) flags() (flags byte) {
 	if w.handOffs.bytes > 0 {
 		flags |= handOffsFlag
 	}
+	if w.Partitions > 0 {
+		flags |= partitionsFlag
+	}
 	return flags
 }
 
@@ -206,6 +217,9 @@ func Restore(b []byte) (*Window, error) {
 		}
 		if flags&handOffsFlag != 0 {
 			w.readHandOffs(&r)
+		}
+		if flags&partitionsFlag != 0 {
+			w.Partitions = uint32(r.uvarint(math.MaxUint32))
 		}
 	}
 	if len(r.b) > 0 {

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 
@@ -77,6 +78,9 @@ type Window struct {
 	// Sparse is set once the window has applied MakeSparse. Only records that are in flight or ready
 	// then count toward ClaimLimits.WindowMax.
 	Sparse bool
+
+	// Partitions is the topic's partition count when the window became sparse, or 0 if it is unknown.
+	Partitions uint32
 
 	blocks    []block
 	low, high slot
@@ -327,7 +331,7 @@ func (w *Window) Apply(op *Op, room int) {
 		w.compact(w.low)
 		return
 	case MakeSparse:
-		w.Sparse = true
+		w.Sparse, w.Partitions = true, cmp.Or(w.Partitions, uint32(op.Next))
 		return
 	case OpenBreaker, CloseBreaker:
 		w.BreakerOpen = op.Kind == OpenBreaker
