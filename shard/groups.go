@@ -84,6 +84,13 @@ func (m *Machine) reportQueue(r *mail.Message) {
 	}
 }
 
+// isolate passes a partition's request for its turn to the coordinator of a queue group.
+func (m *Machine) isolate(r *mail.Message) {
+	if m.addressee(r, kindGroups) != nil {
+		m.queues.Isolate(r)
+	}
+}
+
 // permitsReserved tells a partition's queue group that its limiter has permits for it.
 func (m *Machine) permitsReserved(r *mail.Message) {
 	if p := m.partitions[r.Partition]; p != nil {

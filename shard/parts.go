@@ -136,6 +136,7 @@ func (m *Machine) partTypes() []partType {
 			Messages: messages{
 				mail.MessageQueuePermits: m.permitsReserved,
 				mail.MessageQueueReport:  m.reportQueue,
+				mail.MessageIsolate:      m.isolate,
 			},
 			Turn: port.Turn{
 				port.BeforeReads: m.queues.RefreshSettings,

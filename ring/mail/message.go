@@ -90,6 +90,11 @@ const (
 // first record, under the epoch Owner. It needs core.LevelJobs.
 const MessageStartQueue MessageKind = 0x42
 
+// MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
+// Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
+// It needs core.LevelJobs.
+const MessageIsolate MessageKind = 0x43
+
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (

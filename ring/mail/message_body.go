@@ -27,6 +27,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	QUEUE_REPORT         as SET_OFFSET
 //	QUEUE_PERMITS        as SET_OFFSET
 //	START_QUEUE          as SET_OFFSET
+//	ISOLATE              as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
 //	GET_STABLE_OFFSET    as SET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
@@ -53,7 +54,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -92,8 +93,8 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 func (k MessageKind) Routable() bool {
 	return k >= MessageResponse && k <= MessageReplicaCommand ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
-		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageScrubReplica ||
-		k == MessageToken || k == MessageCountGroups || k.aboutTransactions()
+		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
+		k == MessageScrubReplica || k == MessageToken || k == MessageCountGroups || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -116,7 +117,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			m.Body = r.rest
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageListLagging:
@@ -145,7 +146,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	switch kind {
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
-		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue:
+		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

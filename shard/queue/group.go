@@ -85,7 +85,8 @@ type queueGroup struct {
 	download  deliveryDownload
 	gaps      *gapCounter // nil until the partition has transactions
 	drain     drain
-	sweeper   *sweeper // nil until it is needed
+	turn      *isolationTurn // nil unless jobs run alone or wait to
+	sweeper   *sweeper       // nil until it is needed
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
 	stalled   bool  // paused until the timer fires
@@ -130,6 +131,7 @@ func (q *queueGroup) release() {
 	q.dropped = true
 	q.endPermits()
 	q.endSweep()
+	q.endTurn()
 	q.download.wait.Cancel()
 	q.shard().Wheel.Disarm(&q.download.timer)
 	m, p := q.shard(), q.partition

@@ -79,7 +79,11 @@ func (s *consumer) isolated() bool {
 // consumer if the group needs an idle worker.
 func (s *consumer) makesWay() bool {
 	q, l, d := s.queue, s.subscription, &s.queue.drain
-	if q.aloneLevel() == nil {
+	alone := q.aloneLevel() != nil
+	if alone {
+		q.requestTurn()
+	}
+	if !alone || !q.hasTurn() {
 		d.consumer, d.until = nil, 0
 	} else if !l.runsAlone() && !l.draining() {
 		if d.until == 0 {
@@ -89,8 +93,8 @@ func (s *consumer) makesWay() bool {
 			d.consumer, l.drainsFor = s, q
 		}
 	}
-	waits := s.isolated() || d.until != 0 && !s.claimable()
-	if waits || d.until != 0 {
+	waits := s.isolated() || alone && !s.claimable()
+	if waits || alone {
 		d.polls = true
 		q.arm()
 	}
@@ -101,7 +105,7 @@ func (s *consumer) makesWay() bool {
 func (s *consumer) takesAlone() *level {
 	q := s.queue
 	v := q.aloneLevel()
-	if v != nil && (q.drain.until != 0 && q.shard().Now >= q.drain.until || s.subscription.idle()) {
+	if v != nil && q.hasTurn() && (q.drain.until != 0 && q.shard().Now >= q.drain.until || s.subscription.idle()) {
 		return v
 	}
 	return nil

@@ -54,6 +54,60 @@ func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
 	wantOffsets(t, "the other", w.Wait(time.Second), 0)
 }
 
+// crashedOnTwoShards returns a worker for each of two shards. On each shard, a job has crashed with an
+// earlier worker and has one attempt left.
+func crashedOnTwoShards(t *testing.T, coordinatorUp bool) *team {
+	m := &team{Node: shardtest.New(t, 2)}
+	m.Intercept = func(r *mail.Message) bool { return r.Kind == mail.MessageIsolate && !coordinatorUp }
+	m.Groups()
+	partitions := m.Create("jobs", 2, "queue.max.deliveries", "2", "queue.ack.timeout.ms", "10s").Partitions
+	m.One(m.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", Kind: proto.GroupKindQueue,
+		MemberID: "m", SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000, Topics: []string{"jobs"}}))
+	if m.Owner(partitions[0].ID) == m.Owner(partitions[1].ID) {
+		t.Fatal("the partitions are on the same shard")
+	}
+	for i, p := range partitions {
+		shardtest.ProduceN(m.Node, p.ID, 1, 1, 10)
+		crashWith(t, m.Worker(p.ID, 1), 1)
+		w := m.Worker(p.ID, uint32(i+2))
+		w.Lease(-1)
+		m.workers = append(m.workers, w)
+	}
+	return m
+}
+
+func TestLastAttemptsOnTwoShardsTakeTurns(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		m := crashedOnTwoShards(t, true)
+		first, second := m.workers[0], m.workers[1]
+		wantOffsets(t, "the first turn", first.Credit(1), 0)
+		second.Credit(1)
+		m.pass(5 * time.Second)
+		wantOffsets(t, "during the first turn", second.NewDeliveries())
+		if second.Describe().Leased != 0 {
+			t.Fatal("both jobs are running")
+		}
+		if crashes {
+			first.Disconnect()
+		} else {
+			first.Ack(2, 0, 1)
+		}
+		m.pass(200 * time.Millisecond)
+		wantOffsets(t, "the second turn", second.NewDeliveries(), 0)
+	}
+}
+
+func TestALastAttemptWaitsForTheCoordinatorForOneLeaseTimeout(t *testing.T) {
+	m := crashedOnTwoShards(t, false)
+	w := m.workers[0]
+	m.Send(new(m.ProduceRequest(w.ID, shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})))
+	w.RunUntilIdle()
+	wantOffsets(t, "other jobs continue", w.Credit(5), 1)
+	w.Ack(1, 1, 2)
+	wantOffsets(t, "while it waits", w.Wait(9*time.Second))
+	wantOffsets(t, "after the timeout", w.Wait(2*time.Second), 0)
+}
+
 // A busy worker is drained for a last attempt, but a slow job delays that only by one lease timeout.
 func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
 	for _, slow := range []bool{false, true} {

@@ -107,6 +107,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		q.stopped = slices.Clone(q.departed)
 		q.dropDeparted()
 		q.endSweep()
+		q.endTurn()
 		for _, v := range q.levels {
 			v.charge()
 		}

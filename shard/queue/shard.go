@@ -14,11 +14,12 @@ type Shard struct {
 	Leasable          push.RunQueue // groups with waiting workers, and possibly records
 	deadLetterWriters deadLetterWriters
 
-	dirty         []*Partition        // that have dirty groups
-	partitions    []*Partition        // that have had a group, in order of first use
-	limiters      map[string]*limiter // for the groups with limits that this shard coordinates
-	settingsEpoch uint64              // the metadata epoch of the groups' current settings
-	level         core.Level          // the feature level at that epoch
+	dirty         []*Partition           // that have dirty groups
+	partitions    []*Partition           // that have had a group, in order of first use
+	limiters      map[string]*limiter    // for the groups with limits that this shard coordinates
+	turns         map[string]grantedTurn // for the groups that this shard coordinates
+	settingsEpoch uint64                 // the metadata epoch of the groups' current settings
+	level         core.Level             // the feature level at that epoch
 
 	jobs int // unfinished jobs in all windows
 
