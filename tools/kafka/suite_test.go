@@ -62,10 +62,10 @@ var asKafka = []string{"memory.limit=2GiB", "partitions.default-count=4"}
 const adminSecret = "a-secret-of-this-test-alone"
 
 // startGuarded starts a broker that requires logins and has the user admin.
-func startGuarded(t *testing.T) *broker {
+func startGuarded(t *testing.T, settings ...string) *broker {
 	file := filepath.Join(t.TempDir(), "admin")
 	must(t, os.WriteFile(file, []byte("admin:"+adminSecret), 0o600))
-	return startBroker(t, "security.admin-file="+file)
+	return startBroker(t, append(settings, "security.admin-file="+file)...)
 }
 
 // oldProtocol after a test's name runs it with the transaction protocol from before KIP-890.
@@ -104,7 +104,7 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 	source, dir := installed(t)+"/librdkafka", t.TempDir()
 	must(t, os.Mkdir(dir+"/bin", 0o700))
 	for script, class := range map[string]string{"topics": "TopicCommand",
-		"configs": "ConfigCommand"} {
+		"configs": "ConfigCommand", "acls": "AclCommand"} {
 		must(t, os.WriteFile(dir+"/bin/kafka-"+script+".sh",
 			fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n",
 				strings.Join(java(t, "kafka", "org.apache.kafka.tools."+class), "' '")), 0o700))
@@ -122,9 +122,12 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 	}, func(ctx context.Context, t *testing.T, name string) *exec.Cmd {
 		address, scenario := brokerForLibrdkafka(t, name)
 		conf := filepath.Join(t.TempDir(), "test.conf")
-		must(t,
-			os.WriteFile(conf, []byte("test.timeout.multiplier=3\nbootstrap.servers="+address+"\n"),
-				0o600))
+		settings := "test.timeout.multiplier=3\nbootstrap.servers=" + address + "\n"
+		if needsLogin.MatchString(name) {
+			settings += "security.protocol=sasl_plaintext\nsasl.mechanism=SCRAM-SHA-256\n" +
+				"sasl.username=admin\nsasl.password=" + adminSecret + "\n"
+		}
+		must(t, os.WriteFile(conf, []byte(settings), 0o600))
 		// -L: only tests that use a broker
 		c := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 		c.Dir = source + "/tests"
@@ -140,10 +143,18 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 	})
 }
 
+// needsLogin matches librdkafka's tests that run as an administrator of a broker with authentication.
+var needsLogin = regexp.MustCompile("Acls$|ScramCredentials$|authorized_ops$|^0109")
+
 // brokerForLibrdkafka starts what a test expects. Each has its own: their patterns match each
 // other's topics.
 func brokerForLibrdkafka(t *testing.T, name string) (address, scenario string) {
+	if needsLogin.MatchString(name) {
+		return startGuarded(t, append(asKafka, "topics.auto-create=true")...).kafka, "default"
+	}
 	switch name {
+	case "0077_compaction":
+		return startBroker(t, append(asKafka, "storage.compaction-interval=100ms")...).kafka, "default"
 	case "0107_topic_recreate", "0111_delay_create_topics":
 		return startCluster(t)[0].kafka, "noautocreate"
 	case "0098_consumer_txn", "0103_transactions":
