@@ -14,9 +14,17 @@ func startCluster(t *testing.T, last ...string) []*broker { return startClusterW
 
 // startClusterWith is like startCluster, and also takes settings for all nodes.
 func startClusterWith(t *testing.T, all, last []string) []*broker {
-	c := processtest.NewCluster(t, 1, slices.Concat(baseSettings, []string{"replication.factor=3"}, all)...)
-	nodes := []*broker{withKafka(t, c.Nodes[0]), withKafka(t, c.Add()), withKafka(t, c.Add())}
+	c, nodes := newCluster(t, all...)
 	nodes[2].Set(last...)
+	return startNodes(t, c, nodes)
+}
+
+func newCluster(t *testing.T, settings ...string) (*processtest.Cluster, []*broker) {
+	c := processtest.NewCluster(t, 1, slices.Concat(baseSettings, []string{"replication.factor=3"}, settings)...)
+	return c, []*broker{withKafka(t, c.Nodes[0]), withKafka(t, c.Add()), withKafka(t, c.Add())}
+}
+
+func startNodes(t *testing.T, c *processtest.Cluster, nodes []*broker) []*broker {
 	c.Start() // node 1 is the only seed, so node 3 may listen anywhere
 	for _, b := range nodes {
 		awaitBrokers(t, b, 3)

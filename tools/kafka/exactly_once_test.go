@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -17,24 +19,34 @@ import (
 // pipeline_test.go has the harness. Version 3.9 of the Java client uses the older transaction
 // protocol, and version 4 uses KIP-890.
 
+var (
+	streamsProfiles = map[string]string{"4.4": "kafka", "3.9": "streams-3.9"}
+	flinkNamings    = []string{"INCREMENTING", "POOLING"}
+)
+
 // Each Streams process starts with an empty state directory, so it restores its counts from the changelog.
 func TestExactlyOnceStreams(t *testing.T) {
 	t.Parallel()
-	for version, profile := range map[string]string{"4.4": "kafka", "3.9": "streams-3.9"} {
+	for version, profile := range streamsProfiles {
 		t.Run(version, func(t *testing.T) {
 			p := newPipeline(t)
 			p.run(func() *program {
-				return launch(t, p.java(profile, "ExactlyOnceStreams", p.addresses, t.TempDir())...)
+				return launch(t, p.java(profile, "ExactlyOnceStreams", p.addresses, t.TempDir(), "only")...)
 			})
-			counts := make(map[string]int)
-			for _, r := range p.finish() {
-				digit := string(r.Key)
-				counts[digit]++
-				if !strings.HasSuffix(string(r.Value), fmt.Sprint(digit, " ", counts[digit])) {
-					t.Fatalf("result %d for digit %s is %q, want that count", counts[digit], digit, r.Value)
-				}
-			}
+			checkCounts(t, p.finish())
 		})
+	}
+}
+
+// checkCounts checks that the Streams application has counted each input once.
+func checkCounts(t *testing.T, output []*kgo.Record) {
+	counts := make(map[string]int)
+	for _, r := range output {
+		digit := string(r.Key)
+		counts[digit]++
+		if !strings.HasSuffix(string(r.Value), fmt.Sprint(digit, " ", counts[digit])) {
+			t.Fatalf("result %d for digit %s is %q, want that count", counts[digit], digit, r.Value)
+		}
 	}
 }
 
@@ -68,9 +80,9 @@ func TestExactlyOnceConnect(t *testing.T) {
 
 func TestExactlyOnceFlink(t *testing.T) {
 	t.Parallel()
-	for _, naming := range []string{"INCREMENTING", "POOLING"} {
+	for _, naming := range flinkNamings {
 		t.Run(naming, func(t *testing.T) {
-			job := &flinkJob{pipeline: newPipeline(t), naming: naming, checkpoints: t.TempDir()}
+			job := &flinkJob{pipeline: newPipeline(t), naming: naming, parallelism: 1, checkpoints: t.TempDir()}
 			job.run(job.restore)
 			job.commitFromNewProcess()
 			job.finish()
@@ -81,12 +93,13 @@ func TestExactlyOnceFlink(t *testing.T) {
 type flinkJob struct {
 	*pipeline
 	naming      string // the sink's transaction naming strategy
+	parallelism int
 	checkpoints string // a directory
 }
 
 // restore starts a Flink process. Every process but the first must restore the latest checkpoint.
 func (f *flinkJob) restore() *program {
-	command := f.java("flink", "ExactlyOnceFlink", f.addresses, f.naming, f.checkpoints)
+	command := f.java("flink", "ExactlyOnceFlink", f.addresses, f.naming, f.checkpoints, fmt.Sprint(f.parallelism))
 	if f.app == nil {
 		return launch(f.t, command...)
 	}

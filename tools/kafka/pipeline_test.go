@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,7 +38,7 @@ type pipeline struct {
 const (
 	pipelinePartitions = 3
 	inputInterval      = 50 * time.Millisecond
-	// backlogMax is how far the input may get ahead of the output, so that a slow machine catches up.
+	// backlogMax is how many intervals the input may be ahead of the output, so that a slow machine catches up.
 	backlogMax = 200
 )
 
@@ -49,12 +51,21 @@ type position struct {
 func newPipeline(t *testing.T) *pipeline {
 	installed(t)
 	t.Parallel()
-	p := &pipeline{t: t, nodes: startCluster(t)}
-	p.addresses = p.nodes[0].kafka + "," + p.nodes[1].kafka + "," + p.nodes[2].kafka
+	return startPipeline(t, startCluster(t), 1)
+}
+
+// startPipeline sends some numbers in each inputInterval.
+func startPipeline(t *testing.T, nodes []*broker, perInterval int64) *pipeline {
+	p := &pipeline{t: t, nodes: nodes}
+	var addresses []string
+	for _, b := range awaitBrokers(t, nodes[0], len(nodes)).Brokers {
+		addresses = append(addresses, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
+	}
+	p.addresses = strings.Join(addresses, ",")
 	createTopic(t, p.client(), "input", pipelinePartitions)
 	createTopic(t, p.client(), "output", pipelinePartitions)
 	p.output = p.readCommitted()
-	p.startInput()
+	p.startInput(perInterval)
 	return p
 }
 
@@ -67,18 +78,20 @@ func (p *pipeline) java(profile string, arguments ...string) []string {
 	return java(p.t, profile, append([]string{"-Xmx256m", "-Djava.io.tmpdir=" + p.t.TempDir()}, arguments...)...)
 }
 
-func (p *pipeline) startInput() {
+func (p *pipeline) startInput(perInterval int64) {
 	producer := p.client(kgo.DefaultProduceTopic("input"))
 	ctx, cancel := context.WithCancel(context.Background())
 	var sender sync.WaitGroup
 	sender.Go(func() {
 		for tick := time.Tick(inputInterval); ctx.Err() == nil; <-tick {
-			if p.sent.Load()-p.output.complete.Load() >= backlogMax {
+			if p.sent.Load()-p.output.complete.Load() >= backlogMax*perInterval {
 				continue
 			}
-			number := strconv.FormatInt(p.sent.Add(1)-1, 10)
-			// A send that fails shows as missing output.
-			producer.Produce(p.t.Context(), kgo.KeyStringRecord(number, number), nil)
+			for range perInterval {
+				number := strconv.FormatInt(p.sent.Add(1)-1, 10)
+				// A send that fails shows as missing output.
+				producer.Produce(p.t.Context(), kgo.KeyStringRecord(number, number), nil)
+			}
 		}
 	})
 	p.stopInput = func() {

@@ -6,7 +6,8 @@ import org.apache.kafka.streams.StreamsConfig;
 
 /**
  * Counts the numbers in topic input by their last digit, which needs a repartition topic and a
- * state store. For each number it writes "NUMBER COUNT" to topic output: ADDRESSES STATE_DIRECTORY.
+ * state store. For each number it writes "NUMBER COUNT" to topic output:
+ * ADDRESSES STATE_DIRECTORY CLIENT_ID.
  */
 public class ExactlyOnceStreams {
     public static void main(String[] arguments) {
@@ -18,7 +19,7 @@ public class ExactlyOnceStreams {
             .toStream()
             .to("output");
         new KafkaStreams(builder.build(), new StreamsConfig(Map.of(
-            "bootstrap.servers", arguments[0], "state.dir", arguments[1],
+            "bootstrap.servers", arguments[0], "state.dir", arguments[1], "client.id", arguments[2],
             "application.id", "pipeline", "processing.guarantee", "exactly_once_v2",
             "statestore.cache.max.bytes", 0, // the cache would merge the results for a digit
             "session.timeout.ms", 10_000,

@@ -19,17 +19,17 @@ import org.apache.flink.streaming.runtime.streamrecord.StreamRecord;
 
 /**
  * A Flink job that copies topic input to topic output, exactly once:
- * ADDRESSES NAMING_STRATEGY CHECKPOINT_DIRECTORY [CHECKPOINT_TO_RESTORE].
+ * ADDRESSES NAMING_STRATEGY CHECKPOINT_DIRECTORY PARALLELISM [CHECKPOINT_TO_RESTORE].
  */
 public class ExactlyOnceFlink {
     public static void main(String[] arguments) throws Exception {
         var settings = Configuration.fromMap(Map.of(
             "execution.checkpointing.interval", "1s",
             "execution.checkpointing.dir", Path.of(arguments[2]).toUri().toString()));
-        if (arguments.length > 3) {
-            settings.setString("execution.state-recovery.path", arguments[3]);
+        if (arguments.length > 4) {
+            settings.setString("execution.state-recovery.path", arguments[4]);
         }
-        var flink = StreamExecutionEnvironment.createLocalEnvironment(1, settings);
+        var flink = StreamExecutionEnvironment.createLocalEnvironment(Integer.parseInt(arguments[3]), settings);
         var source = KafkaSource.<String>builder().setBootstrapServers(arguments[0])
             .setTopics("input").setGroupId("pipeline")
             .setValueOnlyDeserializer(new SimpleStringSchema()).build();
