@@ -69,8 +69,7 @@ export function failedJobTests() {
     for (const name of ["mail-7", "emails/0@7"]) {
       await page.keyboard.type(`/${name}\n`);
       await page.getByRole("heading", { level: 1, name: `Job ${name}` }).waitFor();
-      for (const text of [/^\s*Discarded\s*$/, stack, '"to": "user7@example.com"'])
-        await see(text);
+      for (const text of [/^\s*Discarded\s*$/, stack, '"to": "user7@example.com"']) await see(text);
     }
     await accessible();
     await follow("Open its dead letter");
