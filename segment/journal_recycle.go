@@ -43,7 +43,7 @@ func (j *journal) recycleStep() {
 	j.preparer.step()
 	k := &j.recycler
 	if k.file == nil {
-		if !j.recycleDue() {
+		if !j.recycleDue() || j.pinned {
 			return
 		}
 		k.file, k.next, k.copied, k.emitted = j.live[0], 0, 0, 0

@@ -190,11 +190,17 @@ func (s *Store) quarantinedHeader(id *LogIdentity) format.FileHeader {
 // fails, the store must not start, because the journal would recycle data that was not saved.
 func (s *Store) HoldFailedLogs(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "journal data must be saved before the store starts")
+	var waiting []*LogIdentity
 	for _, id := range s.failedToOpen {
-		if err := s.hold(id); err != nil {
+		if err := s.hold(id); errors.Is(err, core.ErrDiskFull) {
+			waiting = append(waiting, id)
+		} else if err != nil {
 			return fmt.Errorf("%s could not be opened, and its journal data cannot be saved for a later startup: %w",
 				id, err)
 		}
+	}
+	if len(waiting) > 0 {
+		s.holdLater(waiting)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.replay.quarantined)) {
 		if p := s.replay.Partitions[id]; known(id) && (p == nil || !p.Opened && !p.OpenFailed) {

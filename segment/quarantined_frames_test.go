@@ -222,6 +222,43 @@ func TestQuarantiningFramesFailsAtEveryStep(t *testing.T) {
 	}
 }
 
+// The frames stay in the journal while the disk is full, and are saved once it has room.
+func TestStartupOnAFullDiskWithAPartitionThatFailsToOpen(t *testing.T) {
+	for _, freed := range []bool{false, true} {
+		r, want := quarantinedFixture(t)
+		r.fs = r.fs.Kill(1)
+		r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: fixtureIdentity(17).dir() + "/*.log", Count: -1})
+		total, free, _ := r.fs.Space()
+		r.fs.SetCapacity(total - free)
+		r.start()
+		if _, err := r.tryOpen(17); err == nil {
+			t.Fatal("it could be opened")
+		}
+		other := r.open(16)
+		if err := r.hold(); err != nil {
+			t.Fatal(err)
+		}
+		r.store.Start()
+		for i := 0; !r.store.journal.recycleDue(); i++ {
+			if err := r.store.SetLogStart(other.log, 1); err != nil || i == 100_000 {
+				t.Fatalf("trim %d on the full disk: %v", i, err)
+			}
+			r.settle()
+		}
+		r.tick(5e9)
+		if saved := r.quarantinedFiles(); len(saved) > 0 || r.store.stats.JournalRecycles > 0 {
+			t.Fatalf("on the full disk, %v were saved and %d journal files recycled", saved, r.store.stats.JournalRecycles)
+		}
+		if r.fs.SetCapacity(1 << 50); freed {
+			r.until("saving the frames", func() bool { r.tick(1e9); return !r.store.journal.pinned && !r.store.Full() })
+			r.recycleAll(other)
+		}
+		r.fs.ClearFaults()
+		r.crash(1, mem.CrashOptions{})
+		r.checkQuarantined(want)
+	}
+}
+
 // A corrupt quarantined file is not ignored. Its partition fails to open with an error that names the
 // file, the other partitions are served, and the file is kept.
 func TestCorruptQuarantinedFileIsRejectedByName(t *testing.T) {
