@@ -2,6 +2,7 @@ package peer
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -60,4 +61,18 @@ func (r *Router) mayBeReplacement() bool {
 	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *link.Session) bool {
 		return (c.Dialed() || len(r.seeds) == 0) && c.Peer().Epoch > 0
 	})
+}
+
+// checkSecondCluster shuts down a cluster of one if another cluster of the same name has a member with
+// this node's ID and address. This node is then that member. It has lost its data directory, and has
+// bootstrapped a cluster because it had no seeds to ask.
+func (r *Router) checkSecondCluster(s *link.Session, rejection *link.Rejection) {
+	peer := s.Peer()
+	if rejection.Reason != link.ReasonCluster || rejection.Remote || peer.To != r.options.Node ||
+		peer.Name != r.options.ClusterName || len(r.seeds) > 1 || len(r.view.Brokers()) != 1 {
+		return
+	}
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageExpelled, Body: fmt.Appendf(nil,
+		"node %d of cluster %v expects its own node %d at this address, but this node has bootstrapped a second cluster, %v. To rejoin, move this data directory away, set the full cluster.seeds, and run pulsectl cluster replace %d. If the clusters are unrelated, give this one a different cluster.name",
+		peer.Node, peer.Cluster, r.options.Node, r.cluster, r.options.Node)})
 }

@@ -113,6 +113,7 @@ func (r *Router) Closed(s *link.Session, err error) {
 	var rejection *link.Rejection
 	if errors.As(err, &rejection) && s.Shard() == link.Control {
 		r.handleRejection(rejection)
+		r.checkSecondCluster(s, rejection)
 	}
 }
 

@@ -179,6 +179,26 @@ func TestEmptyNodeWithoutSeedsJoinsTheClusterThatExpectsIt(t *testing.T) {
 	}
 }
 
+func TestOnlyAClusterOfOneWithoutSeedsStopsForTheClusterThatExpectsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		view  *clusterView
+		seeds []string
+		stops bool
+	}{
+		"alone":            {viewOf("2", "a"), nil, true},
+		"its own seed":     {viewOf("2", "a"), []string{"a"}, true},
+		"with other seeds": {viewOf("2", "a"), []string{"a", "x"}, false},
+		"with a member":    {viewOf("2", "a", "x"), nil, false},
+	} {
+		var w routerNet
+		member := w.start(2, "b", viewOf("1", "a", "b"))
+		second := w.start(1, "a", c.view, c.seeds...)
+		if w.pass(10); second.reported[mail.MessageExpelled] != c.stops || member.reported[mail.MessageExpelled] {
+			t.Errorf("%s: the second cluster was told %v, and the first %v", name, second.reported, member.reported)
+		}
+	}
+}
+
 func TestRunningNodeIsExpelled(t *testing.T) {
 	removed, cloned := viewOf("1", "a"), viewOf("1", "a", "b")
 	removed.retired = 2
