@@ -38,7 +38,8 @@ func (s *Store) StepDown(l *Log) {
 }
 
 // AppendReplicated appends a copy of a frame from another replica. The caller must have verified
-// its checksums. On error nothing changes. On a full disk only data frames are rejected.
+// its checksums. On error nothing changes. On a full disk only data frames are rejected, except
+// as AllowBacklog allows.
 func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.checkFollow(l, h, payload); err != nil {
 		return err
@@ -56,6 +57,9 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 	level := l.options.Durability
 	switch h.Kind {
 	case format.FrameData:
+		if s.full {
+			s.space.backlogBytes += int64(format.FrameHeaderBytes + len(payload))
+		}
 		c.maxTimestamp = max(c.maxTimestamp, format.PayloadMaxTimestamp(payload))
 		s.noteBatch(l, level, len(payload))
 		s.journal.load.waiting++
@@ -86,6 +90,9 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 	return nil
 }
 
+// AllowBacklog lets AppendReplicated store one data frame on a full disk, if some space is left.
+func (l *Log) AllowBacklog(index core.Index) { l.replica.backlogIndex = index }
+
 // checkFollow returns an error if a frame from another replica cannot be appended.
 func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.checkWritable(l); err != nil {
@@ -100,7 +107,10 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 			l.end)
 	}
 	if s.full && h.Kind == format.FrameData {
-		return core.ErrDiskFull
+		if h.Index != l.replica.backlogIndex || !s.space.fitsBacklog(format.FrameHeaderBytes+len(payload)) {
+			return core.ErrDiskFull
+		}
+		return s.checkCapacity(l)
 	}
 	// A full disk can keep the cache full indefinitely, because nothing can be flushed. Control
 	// frames must still get through, as they do on a leader.

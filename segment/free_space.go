@@ -20,6 +20,9 @@ type freeSpace struct {
 	// shortfall is how many bytes tiered logs should offload beyond their local retention, because the
 	// disk is about to fill.
 	shortfall int64
+	// While the disk is full, followers may store backlogs in half of the free space. The other half
+	// stays for trims and deletions. mostFree is the most that a check has found since the disk filled.
+	mostFree, backlogBytes int64
 }
 
 // spaceJob queries the free space on a worker, because the call may block.
@@ -53,7 +56,13 @@ func (j *spaceJob) Done() {
 		s.full = false
 		s.log.Info("space has returned: appends are accepted", "free", j.free, "high", high)
 	}
+	if s.mostFree = max(s.mostFree, j.free); !s.full {
+		s.mostFree, s.backlogBytes = 0, 0
+	}
 }
+
+// fitsBacklog reports whether a full disk has room for that many more bytes of backlog.
+func (s *freeSpace) fitsBacklog(bytes int) bool { return s.backlogBytes+int64(bytes) <= s.mostFree/2 }
 
 // poll checks the free space periodically.
 func (s *freeSpace) poll() {

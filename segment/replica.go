@@ -40,6 +40,7 @@ type logReplica struct {
 	suspect bool
 	trustAt core.Index // the suspect flag stays on disk until this index is durable; 0 if none
 
+	backlogIndex core.Index // the entry that AllowBacklog has allowed
 	setAside     bool
 	pendingStart core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none
 

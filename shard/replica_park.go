@@ -61,6 +61,9 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	// disconnect would overtake it.
 	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 		q.Kind == mail.RequestLease
+	if q.Kind == mail.RequestTrim {
+		r.trimEarly(q.Offset)
+	}
 	switch {
 	case q.Kind == mail.RequestReplicas: // reports the current status, so it is never held
 	case r.readsFromFollower(q):

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -42,6 +43,22 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 	p.Commits.Wait(index, port.CommitApplied, t)
 	p.trims++
 	return nil
+}
+
+// trimEarly starts a trim on the followers that have no room to replicate it. This works even if the
+// leader does not serve yet. Like trim, it leaves open transactions alone.
+func (r *localReplica) trimEarly(before core.Offset) {
+	if r.log == nil || !r.log.AwaitsBacklog() || r.applied.kind != kindData {
+		return
+	}
+	committed := followerTransactions{applied: r.applied}
+	stable := min(r.applied.HighWatermark(), committed.ReadLimit())
+	if before == -1 {
+		before = stable
+	}
+	if before <= stable {
+		r.log.TrimEarly(before)
+	}
 }
 
 // Committed responds once the log start has moved.

@@ -10,13 +10,15 @@ import (
 )
 
 // A follower with a full disk rejects records. Because the log is ordered, it then cannot accept
-// the control entries that follow them either. Three things keep consumers, trims and retention
+// the control entries that follow them either. Four things keep consumers, trims and retention
 // working:
 //
 //   - A leader rejects new records while no majority has room for them.
 //   - It discards the records that were already in flight (discard.go).
 //   - It sends its log start offset to a follower that is stuck, so that the follower frees space
 //     too. The leader of a tiered topic also sends its remote end.
+//   - If nothing can commit without that follower, the follower stores its backlog in the space
+//     that is left.
 
 // fullReportTTL is how long a report of a full disk counts. Reports are repeated well before that.
 const fullReportTTL = int64(1500 * time.Millisecond)
@@ -73,7 +75,13 @@ func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	p.followers[at].noRoomAt, p.followers[at].noRoomUntil = full.prev.Index, c.fullUntil
 	if p.stored != nil && c.node.shards > 0 {
 		log, to := p.stored.log, promiseRequest{p.id, full.epoch}
-		c.outbox.add(messageLogStart, appendLogStart(c.outbox.body, logStart{to, p.commit, log.StartOffset()}))
+		start := logStart{to, p.commit, log.StartOffset()}
+		if p.earlyStart > start.offset {
+			// Commit index 0 keeps the follower from deleting its whole replica, because it would
+			// have to copy the untrimmed log.
+			start = logStart{to, 0, p.earlyStart}
+		}
+		c.outbox.add(messageLogStart, appendLogStart(c.outbox.body, start))
 		if end, ok := log.RemoteCopyStart(); ok {
 			c.outbox.add(messageRemoteEnd, appendLogStart(c.outbox.body, logStart{to, p.commit, end.Offset}))
 		}
@@ -130,6 +138,35 @@ func (r *Replicator) recreate(l *Replicated, m logStart) {
 			r.partitions[s].stored.recreateAt = r.now + recreateInterval
 		}
 	}
+}
+
+// checkBacklog runs in each periodic check of a leader. If nothing can commit without a follower whose
+// disk is full, it asks the followers to store the entries that can't be discarded. That backlog does
+// not grow, because the leader rejects new records meanwhile.
+func (r *Replicator) checkBacklog(p *partition) {
+	follows := func(node core.NodeID) bool {
+		return node == r.id || !r.node(node).unreachable && !p.stuckBy(node, p.closed.Index, r.now)
+	}
+	switch {
+	case p.stored == nil || !p.leading() || !p.stored.LacksRoom():
+		p.backlogEnd, p.earlyStart = 0, 0
+	case !p.HasQuorum(follows):
+		p.backlogEnd = max(p.commit, p.epochStart)
+	}
+}
+
+// AwaitsBacklog reports whether this leader depends on a follower that has had to catch up on a full
+// disk.
+func (l *Replicated) AwaitsBacklog() bool {
+	p := l.partition()
+	return p.backlogEnd != 0 && p.leading() && l.LacksRoom()
+}
+
+// TrimEarly makes the followers whose disks are full delete their records before an offset, although
+// the trim has not been committed. They may need that space for the backlog that precedes the trim.
+func (l *Replicated) TrimEarly(before core.Offset) {
+	p := l.partition()
+	p.earlyStart = max(p.earlyStart, before)
 }
 
 // resignIfFull runs in each periodic check of a leader. A leader with a full disk cannot copy the

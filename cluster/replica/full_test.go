@@ -142,7 +142,8 @@ func (s *stored) reappoint(voters Voters, step core.Term) {
 
 // Node 3 is down, so it cannot report that it lacks the batch. The leader may still discard its own
 // batch if it leads the very next epoch. If an epoch was skipped, it must keep the batch, because
-// another leader may have committed it with node 3 in that epoch.
+// another leader may have committed it with node 3 in that epoch. The follower then stores it in the
+// space that is left.
 func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 	for step, want := range map[core.Term]core.Offset{1: 2, 2: 3} {
 		all := Voters{1, 2, 3}
@@ -151,13 +152,15 @@ func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 		s.produce(2)
 		s.until("replication", s.same)
 		s.fill(s.nodes[1])
+		total, free, _ := s.nodes[1].fs.Space()
+		s.nodes[1].fs.SetCapacity(total - free + 450<<10) // still full, but the batch fits in half of this
 		s.append()
 		s.cuts = true
 		for range 10 {
 			s.pass(1e9)
 			s.reappoint(all, step)
 		}
-		if end := leader.log.EndOffset(); end != want || leader.MayServe() != (step == 1) {
+		if end := leader.log.EndOffset(); end != want || !leader.MayServe() {
 			t.Errorf("%d epochs later: %d records, want %d; serving: %v", step, end, want,
 				leader.MayServe())
 		}
@@ -165,6 +168,31 @@ func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 			t.Errorf("%d epochs later: the leader accepts records", step)
 		}
 	}
+}
+
+// The leader has committed more records than the follower has room for, with a node that is now down.
+// The trim that would free space is after those records in the log.
+func TestTrimFreesAFullFollowerThatIsFarBehind(t *testing.T) {
+	s := newStored(t, Voters{1})
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.planLearner()
+	s.produce(32)
+	s.until("replication", s.same)
+	s.fill(follower)
+	s.produce(8)
+	both := Voters{1, 2}
+	next := LeaderAssignment{Epoch: leader.State().Promise.Epoch + 1, Leader: 1, Voters: both, Base: Voters{1}}
+	for _, n := range s.nodes {
+		n.replicator.ApplyLeaderAssignment(0, next)
+	}
+	for range 5 {
+		s.pass(1e9)
+	}
+	if leader.MayServe() || !leader.AwaitsBacklog() {
+		t.Fatal("the backlog fits without a trim")
+	}
+	leader.TrimEarly(40)
+	s.until("the leader's first commit", leader.MayServe)
 }
 
 // Nodes 3 to 5 have full disks and node 2 has room. The leader must not send node 2 an entry that

@@ -68,6 +68,10 @@ type partition struct {
 	// The uncommitted field is set when this leader resigns in order to discard entries. It is the
 	// position of the first entry that the leader could not commit.
 	uncommitted Position
+	// backlogEnd is the last entry that followers should store on a full disk, or 0. earlyStart is the
+	// log start of a trim that waits for them, or 0. See checkBacklog.
+	backlogEnd core.Index
+	earlyStart core.Offset
 }
 
 // commitNoticeState tracks a commit index that the followers have not been sent yet. The index

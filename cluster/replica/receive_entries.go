@@ -85,6 +85,9 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 		r.reject(p, c, e, 0)
 		return 0
 	}
+	if e.Flags&entryBacklog != 0 && p.stored != nil {
+		p.stored.log.AllowBacklog(h.Index)
+	}
 	if e.Flags&entrySynced != 0 && !p.synced ||
 		p.logCopy != nil && verdict != VerdictDuplicate && !r.acceptsEntries(p.logCopy) ||
 		!write(p.log, verdict, h, payload) {

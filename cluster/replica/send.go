@@ -18,6 +18,8 @@ const (
 	// entrySynced means that the leader treats the ack as proof of an fsync. A follower rejects the
 	// entry if it has not yet learned that the topic requires fsync.
 	entrySynced uint32 = 2
+	// entryBacklog asks a follower to store the entry even if its disk is full. See checkBacklog.
+	entryBacklog uint32 = 4
 )
 
 // FrameClosed replicates a frame that a leader's log has completed, before it is on disk here, so
@@ -52,6 +54,9 @@ func (p *partition) entryHeader(f *follower, before Position, bytes int) link.En
 	}
 	if p.synced {
 		e.Flags |= entrySynced
+	}
+	if before.Index < p.backlogEnd {
+		e.Flags |= entryBacklog
 	}
 	return e
 }

@@ -117,6 +117,7 @@ func (r *Replicator) checkLeader(s Slot, p *partition) {
 	r.awaitWholeBase(s, p)
 	r.resignIfFull(s, p)
 	r.discardBlocked(s, p)
+	r.checkBacklog(p)
 	if !p.active || !p.opened {
 		r.markDirty(s, p)
 	}
