@@ -43,6 +43,8 @@ const (
 
 	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards
 
+	kindNodeDowntime = 27 // needs LevelJobs
+
 	kindAccessAlter = 32
 
 	kindGuarded = 40 // needs LevelSafeguards
@@ -165,6 +167,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(FactorSet)
 	case kindBalanceSet:
 		c = new(BalanceSet)
+	case kindNodeDowntime:
+		c = new(NodeDowntime)
 	case kindNodeRemove:
 		c = new(NodeRemove)
 	case kindNodeReplace:

@@ -70,6 +70,10 @@
 //	| mode u8 | uploaded epoch u64 | upload time i64 | resumed epoch u64 | restored leader epoch u32
 //	| tokens: count, oldest first: (token u64, epoch u64)...
 //
+// While a node has a Downtime, which needs core.LevelJobs, the version is 6, and these fields follow:
+//
+//	| for each node, in the same order: its downtime in nanoseconds i64
+//
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).
 //

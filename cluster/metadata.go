@@ -215,6 +215,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.factorSet(c)
 	case *BalanceSet:
 		m.balancing = c.On
+	case *NodeDowntime:
+		err = m.nodeDowntime(c)
 	case *NodeRemove:
 		err = m.nodeRemove(c)
 	case *NodeReplace:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -32,6 +33,9 @@ type Node struct {
 	// Replacement is the data directory that the node will get once no partition depends on the old
 	// one, or zero.
 	Replacement [16]byte
+	// Downtime is how long controllers have seen the node down, or 0 once it is back. It is recorded
+	// in steps, only with cluster.rebuild-after, and only up to that time.
+	Downtime time.Duration
 
 	// Replicas and Leaders are how many partitions have a replica on the node or will have one,
 	// and how many it leads.

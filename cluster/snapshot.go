@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -17,6 +18,7 @@ const (
 	snapshotVersionQueues     = 3
 	snapshotVersionSafeguards = 4
 	snapshotVersionTiering    = 5
+	snapshotVersionDowntime   = 6
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -34,6 +36,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if len(m.remote.Tokens) > 0 || m.restoredEpoch != 0 {
 		version = snapshotVersionTiering
+	}
+	if m.hasDowntime() {
+		version = snapshotVersionDowntime
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -67,6 +72,11 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if version >= snapshotVersionTiering {
 		b = m.appendRemote(b)
+	}
+	if version >= snapshotVersionDowntime {
+		for i := range m.nodes {
+			b = binary.BigEndian.AppendUint64(b, uint64(m.nodes[i].Downtime))
+		}
 	}
 	return b
 }
@@ -129,9 +139,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionTiering {
+	if r.short || version < snapshotVersion || version > snapshotVersionDowntime {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionTiering)
+			version, snapshotVersion, snapshotVersionDowntime)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -174,6 +184,11 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version >= snapshotVersionTiering {
 		if err := fresh.restoreRemote(&r); err != nil {
 			return err
+		}
+	}
+	if version >= snapshotVersionDowntime {
+		for i := range fresh.nodes {
+			fresh.nodes[i].Downtime = time.Duration(r.u64())
 		}
 	}
 	if r.short || len(r.rest) != 0 {

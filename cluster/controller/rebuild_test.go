@@ -57,3 +57,38 @@ func TestANewControllerContinuesTheRebuildTimeout(t *testing.T) {
 		t.Fatalf("nodes %v are lost, want node 4", w.c.lost)
 	}
 }
+
+func TestTheMetadataRemembersADowntimeAndARebuild(t *testing.T) {
+	w := steady(t, 4)
+	for _, n := range w.m.Nodes() {
+		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: n.Start + 1, Level: core.LevelJobs})
+	}
+	w.apply(&cluster.FeatureFinalize{Level: core.LevelJobs})
+	had := w.m.Node(4).Replicas
+	restartAndRun := func(steps int) {
+		if err := w.m.Restore(w.m.AppendSnapshot(nil)); err != nil {
+			t.Fatal(err)
+		}
+		w.c = New(1, w.now)
+		w.c.RebuildAfter = 20 * time.Second
+		w.c.Downtime = map[core.NodeID]time.Duration{4: w.m.Node(4).Downtime}
+		for range steps {
+			w.step()
+		}
+	}
+	w.nodes[4].end()
+	if restartAndRun(150); len(w.c.lost) > 0 {
+		t.Fatal("the node is lost after 15 of 20 seconds")
+	}
+	if restartAndRun(100); len(w.c.lost) == 0 {
+		t.Fatalf("the node is not lost after 25 of 20 seconds; %v are recorded", w.m.Node(4).Downtime)
+	}
+	restartAndRun(300)
+	left := w.m.Node(4).Replicas
+	w.nodes[4].up = true
+	restartAndRun(400)
+	if n := w.m.Node(4); left > 0 || n.Replicas < had-2 || n.Downtime != 0 {
+		t.Errorf("node 4 had %d replicas, %d when it was lost, and %d after its return, with a downtime of %v",
+			had, left, n.Replicas, n.Downtime)
+	}
+}

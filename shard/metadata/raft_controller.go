@@ -197,7 +197,7 @@ func (rn *raftNode) startController(term core.Term) {
 	}
 	rn.controller.Downtime = make(map[core.NodeID]time.Duration)
 	for _, n := range rn.service.state.Nodes() {
-		rn.controller.Downtime[n.ID] = rn.downtimes.of(n.ID)
+		rn.controller.Downtime[n.ID] = max(rn.downtimes.of(n.ID), n.Downtime)
 	}
 }
 
