@@ -42,3 +42,21 @@ func (g *Group) tickCampaign() {
 		_ = g.raft.Campaign()
 	}
 }
+
+// abstention keeps a candidate from winning after another member has reported a committed entry that
+// the candidate lacks. Raft rules that out by itself, unless a voter was restored from a disk snapshot
+// and has forgotten the entry. The abstention expires, because that member may never lead.
+type abstention struct {
+	lacks core.Index
+	until uint64 // ticks
+}
+
+// noteApplied is called with the position that another member has applied.
+func (g *Group) noteApplied(at position) {
+	last, _ := (&storage{log: &g.log}).Term(uint64(g.log.last()))
+	if at.Index > g.last && at.Term >= core.Term(last) { // a forced recovery has a later term
+		g.abstention = abstention{at.Index, g.ticks + 2*electionTicks}
+	}
+}
+
+func (g *Group) abstains() bool { return g.abstention.lacks > g.last && g.ticks < g.abstention.until }

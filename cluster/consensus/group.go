@@ -71,6 +71,7 @@ type Group struct {
 
 	ticks       uint64
 	campaign    campaign
+	abstention  abstention
 	lag         lag
 	snapshotsAt map[core.NodeID]uint64 // the tick since which a member has awaited its snapshot
 	recoveries  map[core.NodeID]recovery

@@ -342,6 +342,32 @@ func TestLostTail(t *testing.T) {
 	t.Error("nobody noticed that acknowledged entries are gone")
 }
 
+// Nodes 1 and 2 commit a command while node 3 is down. All of them restart, and node 2 comes back from
+// a disk snapshot that lacks the command. Nodes 2 and 3 must not outvote node 1.
+func TestRestoredVoterDoesNotOutvoteAReachableOne(t *testing.T) {
+	for seed := range uint64(20) {
+		w := newWorld(t, seed, 3, 3)
+		l := w.lead(1)
+		w.until(1000, "the same state everywhere", w.same)
+		restored := w.nodes[1]
+		snapshot := restored.kept
+		snapshot.Entries = slices.Clone(snapshot.Entries)
+		w.nodes[2].crash(1 << 30)
+		for n := 1; n <= 2; n++ { // the second write makes the first one's commit durable
+			l.propose()
+			w.until(1000, "a commit", func() bool { return len(w.truth) == n && len(l.writes) == 0 })
+		}
+		for _, n := range w.nodes {
+			n.crash(1)
+		}
+		restored.kept = snapshot
+		w.until(2000, "an election", func() bool { return w.leader() != nil })
+		if id := w.leader().id; id != 1 {
+			t.Errorf("seed %d: node %d was elected without the committed commands", seed, id)
+		}
+	}
+}
+
 // Replacing a node's data directory resets its start counter. Its messages must still be accepted.
 func TestNodeWithAReplacedDirectoryIsAccepted(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)

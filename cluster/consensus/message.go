@@ -112,6 +112,10 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	case raftpb.MsgVote:
 		g.breakTie(from, m.GetTerm())
 		_ = g.raft.Step(m)
+	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
+		if m.GetReject() || !g.abstains() {
+			_ = g.raft.Step(m)
+		}
 	case raftpb.MsgPreVote:
 		g.links.Send(from, appendPosition([]byte{messageApplied}, g.applied))
 		fallthrough

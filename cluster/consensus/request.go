@@ -291,6 +291,7 @@ func (g *Group) LeaderDied(node core.NodeID) {
 // campaign. The new voters do not know, so they still ask the former voters for votes. A former
 // voter with a longer log refuses.
 func (g *Group) handleAppliedPosition(from core.NodeID, at position) {
+	g.noteApplied(at)
 	s := g.current()
 	term, err := (&storage{log: &g.log}).Term(uint64(at.Index))
 	if s.Leader != 0 || at.Index <= g.applied.Index || err != nil || core.Term(term) != at.Term {
