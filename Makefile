@@ -250,6 +250,11 @@ console-check: ## Lint the web console and test it in Chromium
 upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
 	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
 
+.PHONY: upgrade-cluster
+upgrade-cluster: ## Upgrade and roll back clusters under load, while nodes are killed and cut off: make upgrade-cluster SEED=7
+	@echo "make upgrade-cluster SEED=$(SEED) repeats these faults"
+	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 40m -run TestClusterUpgrade ./tools/upgrade -releases releases.txt -cluster-seed $(SEED)
+
 .PHONY: install-check
 install-check: ## Install the programs and the Go SDK with go install and go get, and use them
 	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 30m ./tools/repocheck/install

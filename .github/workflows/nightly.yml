@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check]
+        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
           - {target: deploy-check, conda: true}
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}

@@ -37,6 +37,19 @@ type release struct {
 }
 
 func TestFromEachReleaseAndBack(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, current release) {
+		t.Run("directory", func(t *testing.T) { thereAndBack(t, old, current) })
+		if old.level >= core.LevelTiering {
+			t.Run("bucket", func(t *testing.T) { openAndRestoreBucket(t, old, current) })
+		}
+		if old.level == core.LevelJobs-1 {
+			t.Run("replay", func(t *testing.T) { replayThroughAnUpgrade(t, old, current) })
+		}
+	})
+}
+
+// eachRelease runs a subtest for each earlier release.
+func eachRelease(t *testing.T, test func(t *testing.T, old, current release)) {
 	if *releases == "" {
 		t.Skip("it needs the repository's history: make upgrade-check")
 	}
@@ -45,14 +58,7 @@ func TestFromEachReleaseAndBack(t *testing.T) {
 		if fields := strings.Fields(line); fields[0] != "#" {
 			t.Run(fields[0], func(t *testing.T) {
 				t.Parallel()
-				old := release{build(t, fields[0]), core.Level(must(strconv.Atoi(fields[1])))}
-				t.Run("directory", func(t *testing.T) { thereAndBack(t, old, current) })
-				if old.level >= core.LevelTiering {
-					t.Run("bucket", func(t *testing.T) { openAndRestoreBucket(t, old, current) })
-				}
-				if old.level == core.LevelJobs-1 {
-					t.Run("replay", func(t *testing.T) { replayThroughAnUpgrade(t, old, current) })
-				}
+				test(t, release{build(t, fields[0]), core.Level(must(strconv.Atoi(fields[1])))}, current)
 			})
 		}
 	}
