@@ -278,20 +278,16 @@ func (f *fullness) recover(ctx context.Context) error {
 	if err := f.disk.release(); err != nil {
 		return err
 	}
+	if err := process.Poll(ctx, fullDiskNotice, func() error { return f.full(0) }); err != nil {
+		return err
+	}
 	for i := range f.workload.roles {
 		r := &f.workload.roles[i]
 		for _, l := range f.workload.ledgers[r.name] {
-			if err := process.Poll(ctx, fullDiskNotice, func() error {
-				_, err := f.probe(ctx, l, r.sizes[len(r.sizes)-1])
-				return err
-			}, proto.CodeStorageFull); err != nil {
+			if _, err := f.probe(ctx, l, r.sizes[len(r.sizes)-1]); err != nil {
 				return fmt.Errorf("a message for %s/%d: %w", l.topic, l.partition, err)
 			}
 		}
-	}
-	// A shard that has just started may have left no snapshot yet.
-	if err := process.Poll(ctx, fullDiskNotice, func() error { return f.full(0) }); err != nil {
-		return err
 	}
 	_, err := f.workload.verify(ctx)
 	return err

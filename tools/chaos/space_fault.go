@@ -38,8 +38,7 @@ var spaceFault = diskFault{"no-space", "ENOSPC wherever a file grows, also durin
 		if err := p.process.Alive(); err != nil {
 			return err
 		}
-		return process.Poll(ctx, spaceWait, func() error { return p.probe(ctx, 2*time.Second) },
-			pulsemq.ErrDeliveryTimeout, pulsemq.ErrStorageFull)
+		return p.probe(ctx, spaceWait)
 	}}
 
 func (p *plan) spaceIsOut(ctx context.Context) error {

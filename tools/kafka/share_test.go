@@ -114,7 +114,15 @@ func TestShareOffsets(t *testing.T) {
 			t.Fatalf("a seek beside a member: %v", err)
 		}
 		worker.Close()
-		processtest.Eventually(t, func() bool { return seek(4) == kerr.OffsetOutOfRange })
+		processtest.Eventually(t, func() bool {
+			r, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"workers"}}).RequestWith(within(t), admin)
+			must(t, err)
+			must(t, kerr.ErrorForCode(r.Groups[0].ErrorCode))
+			return len(r.Groups[0].Members) == 0
+		})
+		if err := seek(4); err != kerr.OffsetOutOfRange {
+			t.Fatalf("a seek beyond the end: %v", err)
+		}
 	}
 	must(t, seek(2))
 	beginsWith("c")

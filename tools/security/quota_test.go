@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/admin/backup"
@@ -94,27 +95,26 @@ func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
 		s.says(text, "would manage 5 partitions")
 	}
 
-	// Both functions try each node until the group's coordinator gives a final response.
-	joinNative := func(group string) (code proto.Code) {
-		node := 0
-		processtest.Eventually(t, func() bool {
-			node++
-			_, code = s.ask(native[node%len(native)], join(group, "", "team.0"))
-			return code == proto.CodeGroupFull || !code.Retriable()
-		})
+	// coordinator waits until a group's coordinator has loaded its groups, and returns its index.
+	coordinator := func(group string) (node int) {
+		processtest.Eventually(t, func() error {
+			found := askKafka(kafka[0], &kmsg.FindCoordinatorRequest{CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)
+			if node = int(found.NodeID) - 1; found.ErrorCode != 0 {
+				return kerr.ErrorForCode(found.ErrorCode)
+			}
+			groups := askKafka(kafka[node], &kmsg.DescribeGroupsRequest{Groups: []string{group}}).(*kmsg.DescribeGroupsResponse).Groups
+			return kerr.ErrorForCode(groups[0].ErrorCode)
+		}, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator)
+		return node
+	}
+	joinNative := func(group string) proto.Code {
+		_, code := s.ask(native[coordinator(group)], join(group, "", "team.0"))
 		return code
 	}
-	joinKafka := func(group string) (code int16) {
-		const coordinatorLoading, notCoordinator = 14, 16 // and 15, COORDINATOR_NOT_AVAILABLE
-		node := 0
-		processtest.Eventually(t, func() bool {
-			node++
-			code = askKafka(kafka[node%len(kafka)], &kmsg.JoinGroupRequest{Version: 1, Group: group,
-				SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "test",
-				Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}}}).(*kmsg.JoinGroupResponse).ErrorCode
-			return code < coordinatorLoading || code > notCoordinator
-		})
-		return code
+	joinKafka := func(group string) int16 {
+		return askKafka(kafka[coordinator(group)], &kmsg.JoinGroupRequest{Version: 1, Group: group,
+			SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "test",
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}}}).(*kmsg.JoinGroupResponse).ErrorCode
 	}
 	for i := range 5 {
 		wantNative, wantKafka := proto.CodeNone, int16(0)
