@@ -277,6 +277,7 @@ func (c *Config) resolve(m Machine) {
 	}
 	// Use fewer threads if there are many CPUs but little memory, as is common in a cgroup.
 	threads := min(m.CPUs, 2+int(max(0, limit-memoryLimitMin)/memoryPerThreadMin))
+	autoShards, autoReactors := c.Broker.Shards == 0, c.Broker.Reactors == 0
 	switch {
 	case c.Broker.Shards == 0 && c.Broker.Reactors == 0:
 		c.Broker.Shards = max(1, threads/2)
@@ -294,6 +295,7 @@ func (c *Config) resolve(m Machine) {
 	if c.Storage.TailCache == 0 {
 		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
 	}
+	c.fitThreads(autoShards, autoReactors)
 	if c.Remote.Memory == 0 {
 		c.Remote.Memory = max(c.Memory.Limit/remoteMemoryShare/MiB*MiB,
 			RemoteMemoryPerShardMin*Size(c.Broker.Shards))
@@ -332,6 +334,26 @@ func (c *Config) resolve(m Machine) {
 	}
 	if c.Kafka.AdvertisedPort == 0 && c.Kafka.Port != KafkaOff {
 		c.Kafka.AdvertisedPort = c.Kafka.Port
+	}
+}
+
+// fitThreads lowers the automatic thread counts until memory.limit pays for them. It drops reactors first,
+// because a change in the number of shards copies the journals.
+func (c *Config) fitThreads(autoShards, autoReactors bool) {
+	b := &c.Broker
+	if autoShards && c.Remote.URL != "" {
+		b.Shards = max(1, min(b.Shards, int(tieringMax(c.Memory.Limit)/RemoteMemoryPerShardMin)))
+	}
+	for PlanMemory(c).Total() > int(c.Memory.Limit) {
+		fewerShards := autoShards && b.Shards > 1
+		switch {
+		case autoReactors && b.Reactors > 1 && (2*b.Reactors > b.Shards || !fewerShards):
+			b.Reactors--
+		case fewerShards:
+			b.Shards--
+		default:
+			return
+		}
 	}
 }
 

@@ -10,7 +10,7 @@ package core
 // its own, and takes its memory first from the pool, then from the arenas for incoming batches, and
 // then from the pool again. See ADR 97.
 //
-// Invariant: Total() <= memory.limit, unless the minimum sizes alone exceed the limit.
+// Invariant: Total() <= memory.limit. A configuration whose minimum sizes exceed the limit is invalid.
 type MemoryPlan struct {
 	// Arenas. Each reactor's arena has Ingest bytes for each shard. The others are per shard.
 	Ingest int64 // incoming batches
@@ -56,6 +56,10 @@ type MemoryPlan struct {
 	Tiering          int // the part of remote.memory that counts toward the limit
 	TieringInState   int // the part of Tiering that is taken from State
 	StateInPool      int // what state takes from the pool before it turns to the arenas
+
+	// Recovery is what each shard may use at startup to list the frames that it replays. The arenas and the
+	// pool are still unused then.
+	Recovery int
 
 	// Connections is network.max-connections, or fewer if TLS needs too much memory for that many.
 	// Each takes ConnectionBytes from the pool.
@@ -134,7 +138,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
 	}
 	reactor, shard := limit/p.reactors, limit/p.shards
-	p.Scheduled = max(4*mib, shard/64)
+	p.Scheduled, p.Recovery = max(4*mib, shard/64), shard/4
 
 	// A budget is guaranteed 1/64 of its maximum, but no less than its minimum.
 	table := []struct {
@@ -191,9 +195,12 @@ func (p *MemoryPlan) planPool(c *Config) {
 	p.Pool = max(spare, poolMin, needed+p.State)
 	p.StateInPool = max(0, p.Pool-max(poolMin, reserve, p.Pool/4))
 
-	p.Tiering = min(int(c.Remote.Memory), limit/16*3)
+	p.Tiering = int(min(c.Remote.Memory, tieringMax(c.Memory.Limit)))
 	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/2)
 }
+
+// tieringMax returns the most of a limit that tiered storage can have.
+func tieringMax(limit Size) Size { return limit / 16 * 3 }
 
 // planArenas uses a quarter of the limit for incoming batches, the configured tail cache, an eighth
 // for reads and journal writes, and a sixteenth for a cluster's links.

@@ -23,7 +23,7 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"tls.cert-file=c tls.key-file=k",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
 
-func TestBudgetsFitTheLimitOrSuggestALargerOne(t *testing.T) {
+func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 	checked := 0
 	for limit := memoryLimitMin; limit <= 16<<10*GiB; limit += limit / 4 / MiB * MiB {
 		for _, threads := range [][2]int{{1, 1}, {2, 1}, {1, 8}, {4, 4}, {16, 16}, {64, 64}} {
@@ -41,19 +41,40 @@ func TestBudgetsFitTheLimitOrSuggestALargerOne(t *testing.T) {
 					p.State < int(limit/10) {
 					t.Fatalf("%s%v: state and connections need %d bytes, and the plan is %+v", settings, limit, all, p)
 				}
-				needed := MemoryLimitNeeded(c)
-				if fits := p.Total() <= int(limit); fits != (needed == limit) {
-					t.Errorf("%s%v: the total is %d, but the limit needed is %v", settings, limit, p.Total(), needed)
-				}
-				c, _ = planned(2, settings+needed.String())
-				if p = PlanMemory(&c); p.Total() > int(needed) || programBytes+p.arenas()+p.Heap > int(needed) {
-					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, needed, p.Total(), p.Heap)
+				if p.Total() > int(limit) || programBytes+p.arenas()+p.Heap > int(limit) {
+					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, limit, p.Total(), p.Heap)
 				}
 			}
 		}
 	}
 	if checked < 1000 {
 		t.Errorf("only %d configurations were accepted", checked)
+	}
+}
+
+// The defaults must be valid on every machine, as they were in release 0.3.
+func TestAutomaticThreadCountsFitTheLimit(t *testing.T) {
+	for _, variant := range append([]string{"remote.url=/bucket"}, memoryVariants...) {
+		for limit := memoryLimitMin; limit < 256*GiB; limit += limit / 8 / MiB * MiB {
+			for _, cpus := range []int{1, 3, 4, 8, 12, 32, 96, 256} {
+				c, accepted := planned(cpus, variant+" memory.limit="+limit.String())
+				if !accepted || c.Remote.URL != "" && limit >= 256*MiB && PlanMemory(&c).Tiering < int(c.Remote.Memory) {
+					t.Fatalf("%d CPUs, %v, %s: accepted is %v, with %d shards and %d reactors",
+						cpus, limit, variant, accepted, c.Broker.Shards, c.Broker.Reactors)
+				}
+			}
+		}
+	}
+}
+
+func TestARejectedLimitNamesOneThatFits(t *testing.T) {
+	const settings = "broker.shards=16 broker.reactors=13 memory.limit="
+	_, errs := ParseConfig([]Setting{{Key: "broker.shards", Value: "16"}, {Key: "broker.reactors", Value: "13"}},
+		Machine{CPUs: 32, MemoryBytes: 2 * GiB})
+	_, rest, _ := strings.Cut(fmt.Sprint(errs), "needs at least ")
+	needed, _, _ := strings.Cut(rest, " ")
+	if _, accepted := planned(32, settings+needed); len(errs) != 1 || !accepted {
+		t.Errorf("got %v, want one error with a limit that is accepted", errs)
 	}
 }
 
@@ -126,7 +147,7 @@ func TestTotalCountsEveryBudget(t *testing.T) {
 			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap",
 				// The pool and the arenas pay for these.
 				"IngestLendable", "State", "TransactionalIDs", "Scheduled", "Tiering", "TieringInState", "StateInPool",
-				"Connections", "ConnectionBytes"}, field.Name) {
+				"Recovery", "Connections", "ConnectionBytes"}, field.Name) {
 			continue
 		}
 		if field.Type == reflect.TypeFor[MemoryBudget]() {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"math"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
@@ -87,10 +88,12 @@ func heapNeeded() int {
 	return int(needed)
 }
 
-// warnOfSmallMemory reports a limit that is valid, but smaller than the sum of the minimum budgets.
+// warnOfSmallMemory reports a limit that cannot pay for all of remote.memory. Release 0.3 ran with
+// remote.memory on top of the limit, so this is no error.
 func warnOfSmallMemory(c *core.Config, log *slog.Logger) {
-	if needed := core.MemoryLimitNeeded(*c); needed > c.Memory.Limit {
-		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower broker.shards, broker.reactors or network.max-connections",
+	if counted := core.Size(core.PlanMemory(c).Tiering); c.Remote.URL != "" && counted < c.Remote.Memory {
+		needed := core.Size(math.Ceil(float64(c.Memory.Limit/core.MiB)*float64(c.Remote.Memory)/float64(counted))) * core.MiB
+		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower remote.memory or broker.shards",
 			"memory_limit", c.Memory.Limit.String(), "needed", needed.String(),
 			"shards", c.Broker.Shards, "reactors", c.Broker.Reactors)
 	}

@@ -15,14 +15,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-func TestASmallMemoryLimitIsReported(t *testing.T) {
+func TestALimitThatIsTooSmallForTieringIsReported(t *testing.T) {
 	for machine, want := range map[core.Machine]string{
-		{CPUs: 2, MemoryBytes: 256 * core.MiB}: "",
+		{CPUs: 2, MemoryBytes: 256 * core.MiB}: "memory_limit=128MiB needed=256MiB",
 		{CPUs: 2, MemoryBytes: 512 * core.MiB}: "",
-		{CPUs: 32, MemoryBytes: 2 * core.GiB}:  "memory_limit=1GiB needed=",
+		{CPUs: 32, MemoryBytes: 2 * core.GiB}:  "",
 	} {
 		var out strings.Builder
-		c := core.DefaultConfig(machine)
+		c, errs := core.ParseConfig([]core.Setting{{Key: "remote.url", Value: "/bucket"}}, machine)
+		if errs != nil {
+			t.Fatal(errs)
+		}
 		warnOfSmallMemory(&c, slog.New(slog.NewTextHandler(&out, nil)))
 		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("memory.limit=%v: got %q, want %q", c.Memory.Limit, got, want)
