@@ -12,8 +12,7 @@ import (
 type BatchFilter struct {
 	raw    rawRecord
 	record Record
-	plain  []byte // the record area, decompressed
-	left   []byte // the records that are kept
+	left   []byte // the records that are kept, which overwrite the decompressed ones
 }
 
 // Append appends a copy of the batch to dst with only the records for which keep returns true, and
@@ -24,10 +23,10 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 	keep func(*Record) bool) (out []byte, count int, err error) {
 	area := b.Records()
 	if b.Codec() != CodecNone && b.Count() > 0 {
-		if f.plain, err = Decompress(f.plain[:0], b.Codec(), area, recordBytesMax); err != nil {
+		if area, err = Decompress(f.left[:0], b.Codec(), area, recordBytesMax); err != nil {
 			return dst, 0, err
 		}
-		area = f.plain
+		f.left = area
 	}
 	f.left = f.left[:0]
 	latest := int64(0)

@@ -180,7 +180,7 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	job.Files, job.Clock, job.Dir, job.Salt = c.bulkFiles, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
-	job.Stopped, job.OnDone = c.stop.Load, c.passDone
+	job.Stopped, job.OnDone, job.Decompress = c.stop.Load, c.passDone, c.options.Decompress
 	if recent, _ := l.transactions(); recent != nil {
 		job.Transactions = &compact.Transactions{Aborted: slices.Clone(recent.Set().Ranges()),
 			CompleteFrom: recent.CompleteFrom(), KeepAborts: c.mayBeCopied(l)}
@@ -221,6 +221,9 @@ func (c *compactor) passDone(job *compact.Pass) {
 		c.stats.CompactFailures++
 		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
+	}
+	if errors.Is(job.Err, format.ErrNoMemory) {
+		l.compaction.dropped = 0 // so that expired tombstones cause another pass
 	}
 	for _, number := range job.Skipped {
 		c.log.Warn("compaction skipped a corrupt segment, and will not remove tombstones from this partition while the segment exists", "log",

@@ -36,6 +36,8 @@ type journalFile struct {
 
 	first  uint64 // sequence of its first group, while live
 	usages []logUsage
+
+	replayBytes int64 // the memory that recovery needs for its groups and frames
 }
 
 // logUsage summarizes one log's data in a journal file.
@@ -60,6 +62,7 @@ type journalGroup struct {
 	slab        *core.Slab
 	used        int // end of the frames in the slab
 	limit       int
+	frames      int
 	crc         uint32
 	parts       []groupPart
 	sequence    uint64
@@ -250,7 +253,7 @@ func (j *journal) buildGroup() *journalGroup {
 	if len(j.free) == 0 {
 		room -= j.reserveBytes()
 	}
-	if room < min(whole, core.DiskAlignment) && len(j.free) > 0 {
+	if (room < min(whole, core.DiskAlignment) || j.current.replayBytes > j.replayBytesMax()/4) && len(j.free) > 0 {
 		j.rollWanted = true
 	}
 	if j.rollWanted && !j.roll() {
@@ -282,7 +285,11 @@ func (j *journal) buildGroup() *journalGroup {
 		g.limit = int(min(whole, rest-j.reserveBytes()/4))
 	}
 	j.addCheckpoints(g)
-	left := j.addLogs(g, ordinary, reserve)
+	limit := ordinary
+	if j.awaitsRecycling() {
+		limit = 0
+	}
+	left := j.addLogs(g, limit, reserve)
 	g.limit = ordinary
 	if g.used == format.GroupHeaderBytes {
 		j.spareGroups = append(j.spareGroups, g)
@@ -311,7 +318,7 @@ func (j *journal) allocGroup() *journalGroup {
 	j.spareGroups = j.spareGroups[:len(j.spareGroups)-1]
 	g.used, g.crc, g.sync, g.final, g.flags, g.recycles = format.GroupHeaderBytes, 0, false, false,
 		0, nil
-	g.parts = g.parts[:0]
+	g.parts, g.frames = g.parts[:0], 0
 	return g
 }
 
@@ -444,6 +451,7 @@ func (j *journal) addRecord(g *journalGroup, l *Log, kind format.FrameKind, inde
 func (g *journalGroup) add(frame []byte) {
 	b := g.slab.Bytes[g.used : g.used+len(frame)]
 	copy(b, frame)
+	g.frames++
 	g.updateCRC(b, framePayloadCRC(b))
 }
 
@@ -489,6 +497,7 @@ func (j *journal) issue(g *journalGroup) {
 		g.waiting = 2
 	}
 	j.position += int64(end)
+	j.current.replayBytes += journalGroupCost + int64(g.frames)*journalFrameCost
 	j.protectSmall(g)
 	st := &j.stats
 	st.JournalGroups++

@@ -39,6 +39,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 		switch {
 		case f.First != 0:
 			j.live = append(j.live, file)
+			file.replayBytes = int64(len(f.Groups))*journalGroupCost + int64(f.Frames)*journalFrameCost
 			if err := j.syncLive(r, f, file); err != nil {
 				return nil, err
 			}

@@ -29,12 +29,13 @@ type recycler struct {
 	scratch   []byte
 }
 
-// recycleDue reports whether the oldest journal file should be emptied, because few files are free
-// or too many are in use. Too many can be in use after a change of the shard count. Every such
+// recycleDue reports whether the oldest journal file should be emptied, because few files are free,
+// a replay would need too much memory, or too many files are in use. Too many can be in use after a change of the shard count. Every such
 // change copies all the files in use, so without recycling their number would keep growing.
 func (j *journal) recycleDue() bool {
 	live, free := len(j.live), len(j.free)+len(j.preparer.queue)
-	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.dataDir.JournalFiles)
+	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.dataDir.JournalFiles ||
+		j.replayBytes() > j.replayBytesMax()/4*3)
 }
 
 // recycleStep advances recycling. It is called once per turn.
@@ -66,7 +67,7 @@ func (j *journal) recycleStep() {
 			continue
 		}
 		if bytes, whole := t.log.unsealedBytes(t.last); whole && bytes < copyForwardBytesMax &&
-			k.copied+bytes <= k.file.bytes/8 {
+			k.copied+bytes <= min(k.file.bytes, j.replayBytesMax())/8 {
 			k.copied += bytes
 			continue
 		}
@@ -195,7 +196,7 @@ func (j *journal) recycled(f *journalFile) {
 		f.usages[i].log = nil
 	}
 	f.usages = f.usages[:0]
-	f.first = 0
+	f.first, f.replayBytes = 0, 0
 	j.recycler.file, j.recycler.submitted = nil, false
 	j.stats.JournalRecycles++
 	j.preparer.add(f)

@@ -190,7 +190,7 @@ func (u *timeLookup) run(g *segment, sources []lookup.Source) {
 		u.pin(g)
 	}
 	u.lookups.jobs.submit(&lookup.Job{Files: u.lookups.ports.FS, Query: u.query, Sources: sources,
-		OnDone: u.searchDone})
+		Decompress: u.lookups.options.Decompress, OnDone: u.searchDone})
 }
 
 func (u *timeLookup) searchDone(j *lookup.Job) {

@@ -67,10 +67,34 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 // concurrently, which keeps startup fast with thousands of partitions.
 func (s *Store) OpenLogs(list []LogRequest) {
 	core.Assert(!s.started, "logs are opened before the store starts")
+	for size := len(list); len(list) > 0; {
+		opened := s.openSome(list[:min(size, len(list))])
+		list, size = list[opened:], 2*opened
+	}
+}
+
+// errScanLater ends the scan of a log whose frames don't fit in memory next to those of other logs.
+var errScanLater = errors.New("no memory to scan the log now")
+
+// openSome opens as many of the first logs as fit in memory, but at least one, and returns their number.
+func (s *Store) openSome(list []LogRequest) int {
+	budget := new(scanBudget)
+	budget.left.Store(s.options.RecoveryBytes / 4) // the first log can take as much again
 	for i := range list {
-		s.beginOpen(&list[i])
+		if s.beginOpen(&list[i]); i > 0 {
+			list[i].recovery.budget = budget
+		}
 	}
 	s.options.Parallel.Do(len(list), func(i int) { list[i].recovery.scan() })
+	if n := slices.IndexFunc(list, func(q LogRequest) bool { return q.recovery.err == errScanLater }); n >= 0 {
+		for i := n; i < len(list); i++ {
+			q := &list[i]
+			s.stats.Corruptions += uint64(q.recovery.headersWritten)
+			s.abandonLog(q.recovery.log)
+			q.recovery, q.tries = nil, q.tries-1
+		}
+		list = list[:n]
+	}
 	for i := range list {
 		s.reconcileOpen(&list[i])
 	}
@@ -86,6 +110,7 @@ func (s *Store) OpenLogs(list []LogRequest) {
 		}
 		s.finishOpen(q, err)
 	}
+	return len(list)
 }
 
 // beginOpen creates the log and its recovery, without reading any files.

@@ -41,6 +41,10 @@ type Replicas interface {
 type Options struct {
 	// CompactionLoan limits the memory for the keys of a compaction pass.
 	CompactionLoan core.Loan
+	// Decompress is the memory for the batches that compaction and lookups decompress. nil is unlimited.
+	Decompress *core.DecompressBudget
+	// RecoveryBytes limits the memory that the next startup needs to list the frames that it replays.
+	RecoveryBytes int64
 	// CacheBytes bounds the slabs that keep written frames for readers.
 	CacheBytes int64
 	// HistoryBytes is additional memory for older frames, once they are durable in their segments.
@@ -96,6 +100,7 @@ const (
 	freeBytesHighDefault  = 512 << 20
 	idleNanosDefault      = 60e9
 	stateBytesDefault     = 64 << 20
+	recoveryBytesDefault  = 1 << 40
 	flushBytesTailDefault = 256 << 10
 	retainNanosDefault    = 1e9
 	compactNanosDefault   = 15e9
@@ -143,6 +148,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.ClockJumpNanos <= 0 {
 		o.ClockJumpNanos = clockJumpDefault
+	}
+	if o.RecoveryBytes <= 0 {
+		o.RecoveryBytes = recoveryBytesDefault
 	}
 	if o.StateBytes <= 0 {
 		o.StateBytes = stateBytesDefault

@@ -91,6 +91,7 @@ type recovery struct {
 	accepted     []recoveredFrame
 	unsynced     map[string]bool // files whose contents may be only in the page cache
 
+	budget         *scanBudget
 	err            error // result of scan
 	headersWritten int   // corrupt segment headers that were rewritten
 }
@@ -373,6 +374,13 @@ func (r *recovery) scanSegments() error {
 	r.recordDurable(p.Checkpoint.Sealed.Index, p.Checkpoint.Sealed.NextOffset,
 		p.Checkpoint.Generation)
 	r.durable = max(r.durable, p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation))
+	bytes := len(p.Frames) * logFrameCost
+	if r.state != nil {
+		bytes += len(r.state.Owner)
+	}
+	if !r.budget.take(bytes) {
+		return errScanLater
+	}
 	from := 0
 	if r.state != nil {
 		for l.segments[from].header.Segment != r.state.Segment {
@@ -438,6 +446,9 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 		}
 		from, holes = h.Index+1, len(sc.Holes)
 		r.keepExcerpt(&f, h, sc.Payload)
+		if !r.budget.take(logFrameCost + len(f.excerpt)) {
+			return errScanLater
+		}
 		r.frames = append(r.frames, f)
 	}
 	if err := sc.Err(); err != nil {

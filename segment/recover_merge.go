@@ -78,7 +78,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		next = l.segments[0].header.BaseOffset
 	}
 	last := core.Index(0)
-	r.accepted = slices.Grow(r.accepted, len(r.frames))
+	r.accepted = r.frames[:0] // it never overtakes i, so the previous and the last frame stay as they are
 	for i := range r.frames {
 		f := &r.frames[i]
 		if f.Index == last {

@@ -41,7 +41,7 @@ func (s *snapshots) due(l *Log) bool {
 	if l.states.busy || l.states.retryAt > s.mono {
 		return false
 	}
-	return l.states.bytes >= s.options.StateBytes ||
+	return l.states.bytes >= s.options.StateBytes || s.framesDue(l) ||
 		s.worthTaking(l) && (s.charged+2*l.states.charged)/stateBudgetLogs >= s.options.StateBytes
 }
 

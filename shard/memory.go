@@ -20,6 +20,9 @@ const (
 	// Between two counts, recovery restores and replays 1/64 of the memory for state, but at least
 	// recoveredBytesMin. Each byte can take about ten on the heap.
 	recoveredBytesMin = 256 << 10
+
+	// indexShare is the fraction of the memory for state that indexes keep when it is short.
+	indexShare = 16
 )
 
 // evictionAges are the idle times at which state is evicted, so that the oldest goes first.
@@ -66,6 +69,9 @@ func (m *Machine) settleMemory() {
 	c := &m.census
 	if m.countMemory(); m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
 		c.evictAt = m.Now + countInterval
+		if !c.opening {
+			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
+		}
 		for _, kind := range [...]port.StateKind{port.Jobs, port.Producers, port.Transactions} {
 			for m.evict(kind) {
 				m.countMemory()

@@ -64,6 +64,8 @@ type Pass struct {
 	SegmentBytes int64
 	// MapBytes bounds the memory for keys.
 	MapBytes int64
+	// Decompress is the memory for decompressing a batch. The pass fails if it has no room.
+	Decompress *core.DecompressBudget
 	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
 	// KeepState keeps frames that only change partition state, such as offset commits, and segments
@@ -363,8 +365,10 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 			// If a frame's keys do not fit in the table, the frame is left for the next pass. The
 			// first frame is added even if it exceeds the budget, or no pass would make progress.
 			first := c.CleanNext <= start
-			if h.Kind == format.FrameData && !c.addKeys(payload, first) {
-				return errStopWalk
+			if h.Kind == format.FrameData {
+				if err := c.addKeys(payload, first); err != nil {
+					return err
+				}
 			}
 			c.CleanNext = h.Next()
 			return nil
@@ -380,24 +384,38 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 	return nil
 }
 
-func (c *Pass) addKeys(payload []byte, grow bool) bool {
-	fits := true
+// addKeys adds a frame's keys to the table, and returns errStopWalk if they don't fit.
+func (c *Pass) addKeys(payload []byte, grow bool) (err error) {
 	_ = format.EachBatch(payload, func(_ int, b proto.Batch) error {
-		if c.isAborted(b) {
-			return nil
+		if !c.isAborted(b) {
+			err = c.eachRecord(b, func(r *proto.Record) bool {
+				return r.Key == nil || c.keys.add(hashKey(r.Key), core.Offset(r.Offset), grow)
+			})
 		}
-		if c.records.Reset(b, format.RecordBytesMax) != nil {
-			return nil // unreadable: it stays as it is
-		}
-		for fits && c.records.Next() {
-			if r := c.records.Record(); r.Key != nil {
-				fits = c.keys.add(hashKey(r.Key), core.Offset(r.Offset), grow)
+		return err
+	})
+	return err
+}
+
+// eachRecord calls each for a batch's records, and returns errStopWalk as soon as it returns false. It
+// skips an unreadable batch, which stays as it is.
+func (c *Pass) eachRecord(b proto.Batch, each func(*proto.Record) bool) error {
+	err := format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
+		err := c.records.Reset(b, bytesMax)
+		for err == nil && c.records.Next() {
+			if !each(c.records.Record()) {
+				return errStopWalk
 			}
 		}
-		return nil
-	})
-	return fits
+		return err
+	}, c.releaseBuffers)
+	if err == errStopWalk || err == format.ErrNoMemory {
+		return err
+	}
+	return nil
 }
+
+func (c *Pass) releaseBuffers() { c.records, c.filter = proto.RecordIterator{}, proto.BatchFilter{} }
 
 // groups splits the segments that this pass compacts (those below CleanNext) into runs. Each run is
 // merged into one output segment.
@@ -457,15 +475,7 @@ func (c *Pass) wouldChange(s *Segment) (bool, error) {
 			if b.Count() == 0 && !c.lastOfProducer(b) || c.isAborted(b) {
 				return errStopWalk
 			}
-			if c.records.Reset(b, format.RecordBytesMax) != nil {
-				return nil
-			}
-			for c.records.Next() {
-				if !c.shouldKeep(c.records.Record()) {
-					return errStopWalk
-				}
-			}
-			return nil
+			return c.eachRecord(b, c.shouldKeep)
 		})
 	})
 	if errors.Is(err, errStopWalk) {
@@ -491,8 +501,15 @@ func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 			c.Stats.RecordsRead += int64(b.Count())
 			return nil
 		}
-		before := len(c.payload)
-		out, kept, err := c.filter.Append(c.payload, b, format.RecordBytesMax, c.shouldKeep)
+		before, kept := len(c.payload), 0
+		var out []byte
+		err := format.WithinBudget(c.Decompress, b, func(bytesMax int) (err error) {
+			out, kept, err = c.filter.Append(c.payload, b, bytesMax, c.shouldKeep)
+			return err
+		}, c.releaseBuffers)
+		if err == format.ErrNoMemory {
+			return err
+		}
 		if err != nil {
 			c.Stats.BatchesUnreadable++
 			c.payload = append(c.payload[:before], b...)

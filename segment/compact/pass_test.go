@@ -446,6 +446,26 @@ func TestCompactionOneFrameLargerThanTheMap(t *testing.T) {
 	}
 }
 
+// Skipping the batch would keep its records, but drop the tombstones that delete them.
+func TestCompactionFailsWithoutMemoryForABatch(t *testing.T) {
+	l := newKeyedLog(t)
+	l.segment(func(w *formattest.SegmentWriter) {
+		w.Write(0, func() {
+			large := string(make([]byte, 1<<20))
+			l.frame(w, proto.CodecZstd, -1, []proto.Record{formattest.Record(1, "a", large),
+				formattest.Record(1, "a", large+"newer"), formattest.Record(1, "b", "v")})
+		})
+	})
+	for poolBytes, want := range map[int]error{0: format.ErrNoMemory, 4 << 20: nil} {
+		budget := core.NewDecompressBudget(core.MemoryBudget{Max: 64 << 20}, core.NewMemoryPool(poolBytes))
+		c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: l.segments,
+			NumberNext: l.next, SegmentBytes: 1 << 30, MapBytes: 1 << 20, Decompress: budget}
+		if c.Run(); c.Err != want || want == nil && c.Stats.RecordsKept != 2 || want != nil && c.Outputs != nil {
+			t.Errorf("with %d bytes: got %v and %+v, want %v", poolBytes, c.Err, c.Stats, want)
+		}
+	}
+}
+
 // A corrupt segment is not rewritten, and no tombstone is dropped while it exists.
 func TestCompactionLeavesCorruptDataAlone(t *testing.T) {
 	l := newKeyedLog(t)

@@ -16,6 +16,30 @@ var ErrBatch = errors.New("log entry: the payload has an incomplete or invalid r
 // decodes. Larger batches are not decoded.
 const RecordBytesMax = 64 << 20
 
+// ErrNoMemory reports a batch that could not be decompressed within a budget.
+var ErrNoMemory = errors.New("there is not enough memory to decompress a batch: raise memory.limit if this persists")
+
+// WithinBudget calls decode with a growing limit for a batch's decompressed size, for as long as the batch
+// is too large and the budget has room. If the limit is above keptBytesMax, release is called before the
+// memory returns to the budget.
+func WithinBudget(budget *core.DecompressBudget, b proto.Batch, decode func(bytesMax int) error, release func()) error {
+	const keptBytesMax = 1 << 20
+	if budget == nil || b.Codec() == proto.CodecNone {
+		return decode(RecordBytesMax)
+	}
+	var err error
+	budget.Run(func(bytesMax int) bool {
+		if err = decode(bytesMax); bytesMax > keptBytesMax {
+			release()
+		}
+		if errors.Is(err, proto.CodeBatchTooLarge) && bytesMax < RecordBytesMax {
+			err = ErrNoMemory
+		}
+		return err == ErrNoMemory
+	})
+	return err
+}
+
 // EachBatch calls each with a view of every batch in a data frame's payload. The payload is empty
 // if compaction removed all of the frame's batches.
 func EachBatch(payload []byte, each func(position int, batch proto.Batch) error) error {

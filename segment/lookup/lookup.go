@@ -50,6 +50,8 @@ type Job struct {
 	Files   core.FS
 	Query   Query
 	Sources []Source
+	// Decompress is the memory for decompressing a batch. If it has no room, the hit is inexact.
+	Decompress *core.DecompressBudget
 	// OnDone is called on the shard with Found, Hit and Err set.
 	OnDone func(*Job)
 
@@ -63,6 +65,7 @@ type Job struct {
 // Run searches the sources.
 func (l *Job) Run() {
 	l.finder.reset(l.Query)
+	l.finder.budget = l.Decompress
 	var s format.Scanner
 	for i := range l.Sources {
 		source := &l.Sources[i]
@@ -124,6 +127,8 @@ type timeFinder struct {
 	found bool
 	done  bool // nothing that follows can change the answer
 	it    proto.RecordIterator
+
+	budget *core.DecompressBudget
 }
 
 func (f *timeFinder) reset(q Query) { f.query, f.found, f.done = q, false, false }
@@ -153,14 +158,25 @@ func (f *timeFinder) batch(b proto.Batch) {
 		!q.Max && b.MaxTimestamp() < q.Timestamp {
 		return
 	}
-	err := f.it.Reset(b, format.RecordBytesMax)
+	err := format.WithinBudget(f.budget, b, func(bytesMax int) error { return f.records(b, bytesMax) },
+		func() { f.it = proto.RecordIterator{} })
+	if err != nil && !(q.Max && f.found && f.hit.Timestamp >= b.MaxTimestamp()) {
+		f.take(b, max(core.Offset(b.BaseOffset()), q.First), b.MaxTimestamp(), true)
+		f.done = !q.Max
+	}
+}
+
+// records searches a batch's records.
+func (f *timeFinder) records(b proto.Batch, bytesMax int) error {
+	q := &f.query
+	err := f.it.Reset(b, bytesMax)
 	for err == nil && f.it.Next() {
 		r := f.it.Record()
 		if offset := core.Offset(r.Offset); offset < q.First {
 			continue
 		} else if offset >= q.Limit {
 			f.done = true
-			return
+			return nil
 		}
 		switch {
 		case q.Max && (!f.found || r.Timestamp > f.hit.Timestamp):
@@ -168,16 +184,13 @@ func (f *timeFinder) batch(b proto.Batch) {
 		case !q.Max && r.Timestamp >= q.Timestamp:
 			f.take(b, core.Offset(r.Offset), r.Timestamp, false)
 			f.done = true
-			return
+			return nil
 		}
 	}
 	if err == nil {
 		err = f.it.Err()
 	}
-	if err != nil && !(q.Max && f.found && f.hit.Timestamp >= b.MaxTimestamp()) {
-		f.take(b, max(core.Offset(b.BaseOffset()), q.First), b.MaxTimestamp(), true)
-		f.done = !q.Max
-	}
+	return err
 }
 
 func (f *timeFinder) take(b proto.Batch, offset core.Offset, timestamp int64, inexact bool) {

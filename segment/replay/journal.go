@@ -93,6 +93,7 @@ type File struct {
 	Size   int64
 	First  uint64 // first accepted group; 0 if none is needed
 	Groups []Group
+	Frames int  // in its accepted groups
 	zeros  bool // nothing was ever written after the header
 	MaxGen uint32
 	// Unreadable is the device error that prevented reading the whole file, or nil.
@@ -459,6 +460,7 @@ func (r *Journal) collectFrames(d *Location, accepted []Group) error {
 				!errors.Is(err, format.ErrFramePayload) {
 				break // without the header, the next frame can't be located
 			}
+			g.file.Frames++
 			r.addFrame(g, &h, payload, at+int64(position), synced, err)
 			next := position + format.FrameHeaderBytes + int(h.Bytes)
 			if kept && err == nil && format.FrameIndexed(h.Kind) {

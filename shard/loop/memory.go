@@ -19,6 +19,7 @@ type budget struct {
 	schedule int64
 
 	history    int64 // part of local that keeps older frames for readers, in addition to cache
+	recovery   int64 // heap for the frames that startup replays
 	guaranteed int64 // part of ingest that other shards cannot borrow
 	shared     bool  // whether a reactor has one arena for all shards, instead of one for each
 
@@ -39,7 +40,7 @@ const (
 // planBudget returns the sizes of a configuration's arenas.
 func planBudget(c *core.Config) budget {
 	p := core.PlanMemory(c)
-	return budget{history: p.History, guaranteed: p.IngestGuaranteed,
+	return budget{history: p.History, recovery: int64(p.Recovery), guaranteed: p.IngestGuaranteed,
 		shared: p.Ingest*int64(c.Broker.Shards) >= arena.SharedBytesMin,
 		ingest: p.Ingest, local: p.Local, reads: p.Reads, cache: p.Cache, hold: p.Hold,
 		burst: p.Burst, links: p.Links, credit: uint32(min(p.Links/2, creditMax))}

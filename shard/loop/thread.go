@@ -167,6 +167,8 @@ func (n *Node) storeOptions() segment.Options {
 
 		HistoryBytes:   n.budget.history,
 		CompactionLoan: n.options.Memory.Loan(core.PlanMemory(n.options.Config).Compaction.Guaranteed),
+		Decompress:     n.options.DecompressBudget,
+		RecoveryBytes:  n.budget.recovery,
 	}
 }
 

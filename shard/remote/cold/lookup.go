@@ -149,7 +149,7 @@ func (s *search) beatenBy(timestamp int64, offset core.Offset) bool {
 
 // Run searches a block's intact frames on a worker.
 func (s *search) Run() {
-	s.job = lookup.Job{Query: s.query}
+	s.job = lookup.Job{Query: s.query, Decompress: s.cache.shard.Options.DecompressBudget}
 	for _, r := range s.runs {
 		for frames := s.slab.Bytes[r.position:r.end]; len(frames) > 0; {
 			end := format.FrameHeaderBytes + format.DecodeFrameHeader(frames).Bytes

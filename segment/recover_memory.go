@@ -1,0 +1,44 @@
+package segment
+
+import "sync/atomic"
+
+// This file keeps recovery within Options.RecoveryBytes. Recovery lists every frame that it replays, so
+// its memory depends on the number of frames, not on their size. Half of the memory is for the journal,
+// which is recycled early if it has many small frames. The other half is for the logs that are being
+// opened, each of which writes a state file early. See ADR 97.
+
+// These estimate the heap that recovery needs, including the spare capacity of slices.
+const (
+	journalFrameCost = 128
+	journalGroupCost = 640
+	logFrameCost     = 256
+)
+
+// replayBytesMax returns the memory for replaying the journal.
+func (j *journal) replayBytesMax() int64 { return j.options.RecoveryBytes / 2 }
+
+// replayBytes returns the memory that a replay of the journal would need now.
+func (j *journal) replayBytes() (bytes int64) {
+	for _, f := range j.live {
+		bytes += f.replayBytes
+	}
+	return bytes
+}
+
+// awaitsRecycling reports whether new frames must wait until the oldest file has been recycled.
+func (j *journal) awaitsRecycling() bool {
+	return j.recycler.file != nil && j.replayBytes() > j.replayBytesMax()
+}
+
+// framesDue reports whether a log has so many frames after its newest state file that they would take half
+// of the memory for opening logs.
+func (s *snapshots) framesDue(l *Log) bool {
+	return l.index > l.states.index && int64(l.index-l.states.index) >= s.options.RecoveryBytes/4/logFrameCost
+}
+
+// scanBudget is the memory that is left for the logs that are being opened together. Their scans run
+// concurrently.
+type scanBudget struct{ left atomic.Int64 }
+
+// take reports whether there is room for a log's frames. A nil budget always has room.
+func (b *scanBudget) take(bytes int) bool { return b == nil || b.left.Add(-int64(bytes)) >= 0 }
