@@ -93,7 +93,7 @@ func (c *Conn) TrySubmit(shard core.ShardID, request *mail.Request) bool {
 // fail, such as one that releases a resource. The backlog stays bounded, because there is at most
 // one such request for each resource acquired earlier.
 func (c *Conn) Submit(shard core.ShardID, request *mail.Request) {
-	request.Conn = c.ref
+	request.Conn, request.Principal = c.ref, c.Principal.hash
 	c.usedShards |= 1 << shard
 	c.reactor.send(shard, request)
 }

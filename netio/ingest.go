@@ -52,8 +52,9 @@ type Ingest struct {
 	recordsCRC uint32
 	request    mail.Request
 
-	position  int   // in the reactor's list of partial batches, from 1; 0 if not listed
-	begunTick int64 // Reactor.ticks when the batch was listed
+	position  int        // in the reactor's list of partial batches, from 1; 0 if not listed
+	begunTick int64      // Reactor.ticks when the batch was listed
+	sender    *Principal // the connection's at that time
 
 	deadLetters deadLetterCheck
 	mirrored    bool // Destination.Mirrored of the current batch
@@ -105,7 +106,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
-		if slab = r.preempt(shard, core.BatchRoomBytes+size); slab == nil {
+		if slab = r.preempt(shard, core.BatchRoomBytes+size, in.conn.Principal); slab == nil {
 			return r.noSlab(shard, core.BatchRoomBytes+size)
 		}
 	}
@@ -248,7 +249,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	}
 	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
-		if slab = r.preempt(shard, len(b)); slab == nil {
+		if slab = r.preempt(shard, len(b), in.conn.Principal); slab == nil {
 			return r.noSlab(shard, len(b))
 		}
 	}
@@ -262,6 +263,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.TrustTime = to.TrustTime
 	q.Mirrored = to.Mirrored
 	q.Conn = c.ref
+	q.Principal = c.Principal.hash
 	q.ID = to.Request
 	q.Partition = to.Partition.ID
 	q.LeaderEpoch = to.LeaderEpoch

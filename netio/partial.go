@@ -20,13 +20,18 @@ type partialBatches struct {
 	list       []*Ingest // in no order
 	bytes      int       // of their slabs
 	candidates []*Ingest // scratch space for preempt
-	retryTick  int64     // preempt does nothing until Reactor.ticks reaches this
+	// preempt does nothing until Reactor.ticks reaches retryTick, or modestRetryTick for a principal that
+	// has few partial batches.
+	retryTick, modestRetryTick int64
 }
 
 func (p *partialBatches) add(in *Ingest) {
 	p.list = append(p.list, in)
 	p.bytes += len(in.slab.Bytes)
 	in.position = len(p.list)
+	if in.sender = in.conn.Principal; in.sender.identity != nil {
+		in.sender.partialBytes += len(in.slab.Bytes)
+	}
 }
 
 // remove takes a batch off the list, if it is on it.
@@ -40,6 +45,9 @@ func (p *partialBatches) remove(in *Ingest) {
 	p.list[last], in.position = nil, 0
 	p.list = p.list[:last]
 	p.bytes -= len(in.slab.Bytes)
+	if in.sender.identity != nil {
+		in.sender.partialBytes -= len(in.slab.Bytes)
+	}
 }
 
 // slow reports whether a partial batch has used up its grace time. A paused connection is waiting
@@ -57,21 +65,28 @@ func (in *Ingest) slow() bool {
 // its arena block follow, because a block can serve another size only when it is empty. The one with
 // the most bytes received is never dropped, and preempt stops when the remaining slow batches fit in
 // Settings.PartialBytesKept. Slow clients therefore make progress even while the arena stays full.
-func (r *Reactor) preempt(shard core.ShardID, n int) (slab *core.Slab) {
+//
+// A principal could keep the arena full with new batches, which are never slow. Its batches therefore
+// get no grace time if it has several times as much as the principal that needs the slab.
+func (r *Reactor) preempt(shard core.ShardID, n int, sender *Principal) (slab *core.Slab) {
 	p, kept := &r.partial[shard], r.settings.PartialBytesKept
-	if p.bytes <= kept || r.ticks < p.retryTick {
+	retryTick, modest := &p.retryTick, sender.identity != nil && sender.partialBytes <= p.bytes/8
+	if modest {
+		retryTick = &p.modestRetryTick
+	}
+	if p.bytes <= kept || r.ticks < *retryTick {
 		return nil
 	}
 	defer func() {
 		clear(p.candidates)
 		if slab == nil {
-			p.retryTick = r.ticks + 1
+			*retryTick = r.ticks + 1
 		}
 	}()
 	excess := -kept
 	p.candidates = p.candidates[:0]
 	for _, in := range p.list {
-		if in.slow() {
+		if in.slow() || modest && in.sender.partialBytes > p.bytes/2 {
 			p.candidates = append(p.candidates, in)
 			excess += len(in.slab.Bytes)
 		}

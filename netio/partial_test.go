@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/arena"
@@ -20,13 +21,16 @@ type crowd struct {
 	r     *Reactor
 	clock *testClock
 	large []byte
-	slow  []*Ingest // each has sent more than the one before
+	as    *Principal // of new connections
+	slow  []*Ingest  // each has sent more than the one before
 }
 
 // sentBy returns how many bytes the crowd's sender i has sent.
 func sentBy(i int) int { return 300 + i }
 
-func newCrowd(t *testing.T) *crowd {
+func newCrowd(t *testing.T) *crowd { return newCrowdOf(t, Anonymous) }
+
+func newCrowdOf(t *testing.T, p *Principal) *crowd {
 	r, clock, links := testReactor(1)
 	r.settings.PartialBytesKept = crowdArenaBytes / 4
 	memory, err := arena.New(crowdArenaBytes)
@@ -34,7 +38,7 @@ func newCrowd(t *testing.T) *crowd {
 		t.Fatal(err)
 	}
 	links[0].Arena = memory.Divide(1, crowdArenaBytes, 1)[0]
-	c := &crowd{t: t, r: r, clock: clock, large: testBatch(t, 1, 900_000)}
+	c := &crowd{t: t, r: r, clock: clock, as: p, large: testBatch(t, 1, 900_000)}
 	for i := range crowdSenders {
 		in, e := c.begin(c.large, sentBy(i))
 		if e != nil {
@@ -82,6 +86,7 @@ func (c *crowd) wantNoRoom() {
 func (c *crowd) begin(batch []byte, n int) (*Ingest, *proto.Error) {
 	s := &testSocket{}
 	s.conn = c.r.Open(s, echo("a"), Address{})
+	s.conn.Principal = c.as
 	in := NewIngest(s.conn)
 	return &in, in.Begin(&Destination{Topic: testTopic, Partition: &testTopic.Partitions[0]},
 		len(batch), batch[:n])
@@ -247,4 +252,21 @@ func TestGraceTimeRestartsWhenReadingResumes(t *testing.T) {
 	}
 	c.stored(c.large).Release()
 	c.finish(1)
+}
+
+func TestNewPartialBatchesOfOnePrincipalDoNotBlockAnother(t *testing.T) {
+	named := func(hash uint32) *Principal {
+		return &Principal{identity: new(access.Identity), permissions: access.Everything, hash: hash}
+	}
+	c := newCrowdOf(t, named(1))
+	c.wantNoRoom()
+	c.as = named(2)
+	if _, e := c.begin(c.large, len(c.large)); e != nil {
+		t.Fatalf("another principal got %v", e)
+	}
+	c.r.Flush()
+	q, _ := c.r.links[0].Requests.Pop()
+	if q.Slab.Release(); q.Principal != 2 {
+		t.Errorf("the shard got the batch from principal %d, want 2", q.Principal)
+	}
 }

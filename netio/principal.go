@@ -15,6 +15,7 @@ type Principal struct {
 
 	// The other fields are zero for Anonymous and unauthenticated.
 	key                     string
+	hash                    uint32           // of its name; never 0
 	identity                *access.Identity // for its name and groups
 	connections             int
 	policy                  *access.Policy // the source of permissions and quota
@@ -23,6 +24,7 @@ type Principal struct {
 	creation                *mail.Quota // nil without a quota on topics, partitions or groups
 	meter                   *meter
 	reserved, reservedSmall int // bytes of its Reservations
+	partialBytes            int // of its batches that have only partly arrived
 
 	// used holds the permissions that have been used and audited, and are still granted.
 	used       map[object]access.PermissionSet

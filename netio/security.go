@@ -117,6 +117,7 @@ func (g *authState) acquire(id *access.Identity) (p *Principal, connections int)
 	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
 	if p = g.principals[key]; p == nil {
 		p = &Principal{Name: id.Name, permissions: unauthenticated.permissions, key: key, identity: id,
+			hash:       proto.CRC([]byte(id.Name)) | 1,
 			used:       make(map[object]access.PermissionSet),
 			usedTopics: make(map[core.PartitionID]access.PermissionSet)}
 		g.principals[key] = p

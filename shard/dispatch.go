@@ -26,7 +26,10 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if t := transactionOf(r); t != nil && p.kind == kindData && m.intents.AwaitOwner(r, t) {
 		return nil
 	}
-	return p.receive(r)
+	outer := m.Ledger.ActFor(r.Principal)
+	err := p.receive(r)
+	m.Ledger.ActFor(outer)
+	return err
 }
 
 // transactionOf returns the transaction that a write belongs to, or nil.

@@ -231,7 +231,9 @@ func (p *inspector) finish(r *mail.Request, found error) {
 	}
 	err := p.CheckServable(r.LeaderEpoch)
 	if err == nil {
+		outer := p.Shard.Ledger.ActFor(r.Principal)
 		err = p.delayer.appendOrDelay(r)
+		p.Shard.Ledger.ActFor(outer)
 	}
 	if err != nil {
 		r.Slab.Release()

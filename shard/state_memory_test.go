@@ -265,3 +265,98 @@ func TestAGroupGetsItsTopicOnceThereIsMemory(t *testing.T) {
 		t.Errorf("%d topics are left out during the shortage and %d after it, want 1 and 0", during, after)
 	}
 }
+
+func TestOnePrincipalCannotStarveAnotherOfState(t *testing.T) {
+	const bytes = 8 * stateBytes
+	for name, request := range map[string]func(n *shardtest.Node, id core.PartitionID, i int) mail.Request{
+		"producers": func(n *shardtest.Node, id core.PartitionID, i int) mail.Request {
+			return n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: int64(i)})
+		},
+		"groups": func(n *shardtest.Node, _ core.PartitionID, i int) mail.Request {
+			group := fmt.Sprint("g", i)
+			return n.GroupRequest(group, &proto.JoinGroupRequest{Group: group, MemberID: "m",
+				SessionTimeoutMs: 1_800_000, RebalanceTimeoutMs: 1_800_000, Topics: []string{"t"}})
+		},
+		"subscriptions": func(_ *shardtest.Node, id core.PartitionID, i int) mail.Request {
+			return mail.Request{Kind: mail.RequestSubscribe, Conn: mail.ConnRef{Slot: uint32(i)}, ID: uint64(i),
+				Partition: id, LeaderEpoch: -1, LastEpoch: -1}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := shardtest.New(t, 1, shardtest.LimitState(bytes, nil))
+			id := n.Create("t", 1).Partitions[0].ID
+			n.Groups()
+			sent := 0
+			send := func(principal uint32) *proto.Error {
+				sent++
+				n.Clock.Advance(5 * time.Millisecond)
+				r := request(n, id, sent)
+				r.Principal = principal
+				return n.One(r).Err
+			}
+			for rejected := 0; rejected < 500; {
+				if err := send(1); err != nil {
+					shardtest.WantCode(t, err, proto.CodeOverloaded)
+					rejected++
+				} else if sent > 20_000 {
+					t.Fatal("the first principal is not stopped")
+				}
+			}
+			for i := range 3 {
+				if err := send(2); err != nil {
+					t.Fatalf("request %d of another principal: %v", i, err)
+				}
+			}
+			for range 500 {
+				send(2)
+			}
+			shardtest.WantCode(t, send(2), proto.CodeOverloaded)
+			if s := stateOf(n); total(s) > bytes*21/20 {
+				t.Errorf("the state is %+v, want about %d bytes", s, bytes)
+			}
+		})
+	}
+}
+
+func TestAnAllowanceIsRepaidWhenItsStateEnds(t *testing.T) {
+	var l port.Ledger
+	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, nil))
+	full := port.Usage{port.Transactions: stateBytes}
+	l.Set(&full)
+	for l.ActFor(1); l.Reserve(port.Transactions, 500, 0) == nil; {
+		full[port.Transactions] += 500
+	}
+	for round := range 100 {
+		l.Set(&full) // the second principal's transaction has ended
+		if l.ActFor(1); l.Reserve(port.Transactions, 500, 0) == nil {
+			t.Fatalf("round %d: the first principal got more than its allowance", round)
+		}
+		if l.ActFor(2); l.Reserve(port.Transactions, 1500, 0) != nil {
+			t.Fatalf("round %d: the second principal was rejected", round)
+		}
+	}
+}
+
+func TestConsumersCanSubscribeToAFullBroker(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	subscribe := func(i int) *proto.Error {
+		return n.One(mail.Request{Kind: mail.RequestSubscribe, Conn: mail.ConnRef{Slot: uint32(i)}, ID: 1,
+			Partition: id, LeaderEpoch: -1, LastEpoch: -1}).Err
+	}
+	for i := range fillState(n, subscribe) {
+		n.Machines[0].Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: mail.ConnRef{Slot: uint32(i)}})
+	}
+	if s := stateOf(n); s.GroupMemory > stateBytes/64 {
+		t.Errorf("%d bytes are still counted after the consumers have left", s.GroupMemory)
+	}
+	fillState(n, func(i int) *proto.Error {
+		_, err := n.CommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: fmt.Sprint("g", i), Owner: 1})
+		return err
+	})
+	for i := range 10 {
+		if err := subscribe(i); err != nil {
+			t.Fatalf("subscription %d: %v", i, err)
+		}
+	}
+}

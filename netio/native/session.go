@@ -131,6 +131,7 @@ func (s *session) OnClose() {
 	s.in.drop(r)
 	for _, sub := range s.subscriptions {
 		sub.credit.drop()
+		r.Release(&sub.memory)
 	}
 	r.windows.release(s.window.enforced)
 	r.countWindows()

@@ -5,6 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -126,6 +127,25 @@ func TestSubscribeErrors(t *testing.T) {
 	if e := wantError(t, b.ask(s, c, 999, &proto.SubscribeRequest{}), 999,
 		proto.CodeTooManySubscriptions); e.Limit != subscriptionsMax {
 		t.Fatalf("limit %d", e.Limit)
+	}
+}
+
+func TestSubscriptionsReserveMemoryUntilTheyEnd(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	s, c := b.connect()
+	for id := range uint64(freeSubscriptionsMax + 2) {
+		decode(t, b.ask(s, c, 100+id, &proto.SubscribeRequest{}), &proto.SubscribeResponse{})
+	}
+	var rest netio.Reservation
+	s.conn.Reserve(&rest, s.reactor.ReservationMax()/3*4-s.reactor.Reserved())
+	wantError(t, b.ask(s, c, 7, &proto.SubscribeRequest{}), 7, proto.CodeOverloaded)
+	s.reactor.Release(&rest)
+	b.ask(s, c, 8, &proto.SubscribeRequest{Subscription: 100 + freeSubscriptionsMax, Close: true})
+	if got := s.reactor.Reserved(); got != subscriptionBytes {
+		t.Errorf("%d bytes are reserved, want those of one subscription", got)
+	}
+	if s.conn.OnClose(); s.reactor.Reserved() != 0 {
+		t.Errorf("%d bytes are reserved after the connection has closed", s.reactor.Reserved())
 	}
 }
 

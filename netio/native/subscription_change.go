@@ -2,6 +2,7 @@ package native
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -78,6 +79,8 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	case len(s.subscriptions) >= subscriptionsMax:
 		return tooManySubscriptions("the connection has reached its subscription limit; close a subscription first",
 			subscriptionsMax)
+	case len(s.subscriptions) >= freeSubscriptionsMax && !s.conn.CanReserve(subscriptionBytes):
+		return errNoSubscriptionMemory
 	}
 	s.lastKey++
 	c.sub = &subscription{
@@ -85,11 +88,17 @@ func (c *subscriptionChange) find(s *session, leases bool,
 		partitions: make(map[core.PartitionID]*subscribedPartition),
 		perShard:   make([]int, s.reactor.Shards()),
 	}
+	if len(s.subscriptions) >= freeSubscriptionsMax {
+		s.conn.Reserve(&c.sub.memory, subscriptionBytes)
+	}
 	c.sub.credit = newCredit(c.sub)
 	s.subscriptions = append(s.subscriptions, c.sub)
 	s.reactor.Stats.Subscriptions++
 	return nil
 }
+
+var errNoSubscriptionMemory = &proto.Error{Code: proto.CodeOverloaded, WaitMs: netio.ErrOverloaded.WaitMs,
+	Text: "the broker has no memory for more subscriptions: close unused ones, or raise memory.limit"}
 
 func tooManySubscriptions(text string, limit uint64) *proto.Error {
 	return &proto.Error{Code: proto.CodeTooManySubscriptions, Text: text, Limit: limit}

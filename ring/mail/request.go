@@ -154,7 +154,9 @@ type Request struct {
 	Uncommitted bool
 
 	Conn ConnRef
-	ID   uint64 // the request ID from the wire, or the subscription ID
+	// Principal is a hash of the sender's name, or 0 if it has not authenticated.
+	Principal uint32
+	ID        uint64 // the request ID from the wire, or the subscription ID
 
 	Partition   core.PartitionID
 	LeaderEpoch core.LeaderEpoch // as known to the client; -1 if unknown

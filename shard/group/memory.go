@@ -49,7 +49,7 @@ func (c *Coordinator) reserveMember(e *groupState, id, instance string) *proto.E
 		return nil
 	}
 	ledger := &c.shard().Ledger
-	return ledger.Reserve(port.Groups, 0, memberMemoryBytes-ledger.Overdraft()/2)
+	return ledger.Reserve(port.Groups, memberMemoryBytes, -ledger.Overdraft()/2)
 }
 
 // growthMax returns how many bytes a group's record can grow before the memory runs out.

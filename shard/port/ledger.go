@@ -61,6 +61,10 @@ type Ledger struct {
 	loans  [stateKinds]core.Loan
 	errors [admittedKinds]*proto.Error
 
+	allowances allowances
+	settled    Usage // what was charged at the last count
+	subscribed int   // see ReserveSubscription
+
 	heap          core.Loan
 	lent, tiering int // this shard's part of the node's counters
 
@@ -77,6 +81,8 @@ const (
 	shortShare = 16
 	// overdraftShare is the fraction of the memory that Overdraft returns.
 	overdraftShare = 32
+	// subscribedShare is the fraction of the memory that subscriptions have in addition to it.
+	subscribedShare = 16
 	// fullTime is how long Full is true after a rejection.
 	fullTime = 5 * time.Minute
 )
@@ -117,7 +123,10 @@ func (l *Ledger) TieringBytes() int {
 func (l *Ledger) Used(kind StateKind) int { return l.used[kind] }
 
 // Room returns how much a kind can still grow. It is negative while the node has too much state.
-func (l *Ledger) Room(kind StateKind) int { return l.loans[kind].Limit() - l.used[kind] }
+func (l *Ledger) Room(kind StateKind) int { return l.loans[kind].Limit() - l.charged(kind) }
+
+// charged returns the memory of a kind that counts toward the limit.
+func (l *Ledger) charged(kind StateKind) int { return l.used[kind] - l.allowances.total[kind] }
 
 // Overdraft returns how far state that was admitted earlier may grow beyond the limit. Without that, a
 // full broker would stop the groups that it already has.
@@ -128,15 +137,29 @@ func (l *Ledger) Overdraft() int { return l.Share() / overdraftShare }
 func Headroom(held int) int { return held / 8 }
 
 // Reserve admits new state, unless that would leave less than keepFree of room. A negative keepFree allows
-// an overdraft.
+// an overdraft. A principal's allowance admits some state even then.
 func (l *Ledger) Reserve(kind StateKind, bytes, keepFree int) *proto.Error {
 	if l.Room(kind) < bytes+keepFree {
-		l.Reject(bytes + keepFree)
-		return l.errors[kind]
+		if l.Reject(bytes + keepFree); !l.allowances.take(kind, bytes, l.Share()/allowanceShare) {
+			return l.errors[kind]
+		}
 	}
 	l.Add(kind, bytes)
 	return nil
 }
+
+// ReserveSubscription returns an error if there is no memory for another partition in a subscription.
+// Subscriptions have some memory of their own, so that consumers can connect to a full broker. Beyond
+// that, they count as groups.
+func (l *Ledger) ReserveSubscription(bytes int) *proto.Error {
+	if l.subscribed+bytes <= l.Share()/subscribedShare {
+		return nil
+	}
+	return l.Reserve(Groups, bytes, 0)
+}
+
+// AddSubscribed records that subscriptions have grown or shrunk.
+func (l *Ledger) AddSubscribed(bytes int) { l.subscribed += bytes }
 
 // Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
 func (l *Ledger) Reject(bytes int) { l.wanted, l.urgent, l.rejected = max(l.wanted, bytes), true, true }
@@ -144,7 +167,7 @@ func (l *Ledger) Reject(bytes int) { l.wanted, l.urgent, l.rejected = max(l.want
 // Add records growth that cannot be rejected, or that the caller has checked against Room.
 func (l *Ledger) Add(kind StateKind, bytes int) {
 	l.used[kind] += bytes
-	l.loans[kind].Use(l.used[kind])
+	l.loans[kind].Use(l.charged(kind))
 	// Much of the growth may be over already, and other leaders may be using the same room.
 	l.added += bytes
 	l.urgent = l.urgent || l.added > l.Room(kind)/4
@@ -166,13 +189,20 @@ func (l *Ledger) Excess(kind StateKind) int {
 
 // Set replaces the usage of all kinds with a new count.
 func (l *Ledger) Set(counted *Usage) {
+	free := min(l.subscribed, l.Share()/subscribedShare)
 	if l.used = *counted; l.node == nil {
 		return
 	}
-	for kind := range l.loans {
-		l.loans[kind].Use(l.used[kind])
+	l.used[Groups] += l.subscribed - free
+	for kind := range stateKinds {
+		// Growth since the last count stays with the allowances, unless the memory is no longer short.
+		l.allowances.repay(kind, l.settled[kind]-l.charged(kind))
+		l.loans[kind].Use(l.charged(kind))
+		l.allowances.repay(kind, l.Room(kind)-l.Share()/shortShare)
+		l.settled[kind] = l.charged(kind)
+		l.loans[kind].Use(l.settled[kind])
 	}
-	n, total := l.node, l.used.Total()
+	n, total := l.node, l.used.Total()+free
 	lent := min(max(0, total-n.plan.StateInPool/n.shards), n.plan.IngestLendable/n.shards)
 	l.heap.Use(total - lent)
 	n.lent.Add(int64(lent - l.lent))

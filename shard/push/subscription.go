@@ -78,8 +78,29 @@ func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	return found
 }
 
+// These estimate the heap of a subscription on a shard, and of each partition there and on the reactor.
+const (
+	subscriptionMemoryBytes = 400
+	partitionMemoryBytes    = 300
+)
+
+// Reserve returns an error if there is no memory to add a partition to a subscription.
+func Reserve(shard *port.Shard) *proto.Error {
+	return shard.Ledger.ReserveSubscription(partitionMemoryBytes)
+}
+
+// nextMemory returns the memory that another partition adds.
+func (s *Subscription[S]) nextMemory() int {
+	if len(s.Partitions) == 0 {
+		return subscriptionMemoryBytes + partitionMemoryBytes
+	}
+	return partitionMemoryBytes
+}
+
 // Add adds a partition to the subscription and to its source's list.
 func (s *Subscription[S]) Add(h S, source *[]S) {
+	s.Shard.Ledger.AddSubscribed(s.nextMemory())
+	s.Shard.TrackMemory()
 	add(&s.Partitions, h, ofSubscription)
 	add(source, h, ofSource)
 }
@@ -92,6 +113,8 @@ func (s *Subscription[S]) Remove(h S, source *[]S) bool {
 	h.base().Ended = true
 	remove(&s.Partitions, h, ofSubscription)
 	remove(source, h, ofSource)
+	s.Shard.Ledger.AddSubscribed(-s.nextMemory())
+	s.Shard.TrackMemory()
 	return true
 }
 

@@ -69,6 +69,9 @@ func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.E
 func (p *Partition) Lease(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Lease)
 	err := p.leasable(b)
+	if err == nil {
+		err = push.Reserve(m.Shard)
+	}
 	var l *leaseSubscription
 	if err == nil {
 		l, err = m.leaseSubscription(r)

@@ -56,6 +56,9 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
+	if err := push.Reserve(p.Shard); err != nil {
+		return err
+	}
 	s, err := p.shard.subscription(r)
 	if err != nil {
 		return err
