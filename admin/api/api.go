@@ -97,6 +97,8 @@ func New(o Options) *API {
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
 	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Guaranteed),
 		byPrincipal: map[string]int{}}
+	a.callers.leaseMemory = &memory{max: a.memory.max / 2, loan: o.Pool.Loan(o.Memory.Guaranteed / 2),
+		byPrincipal: map[string]int{}}
 	return a
 }
 

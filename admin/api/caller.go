@@ -62,6 +62,8 @@ type caller struct {
 // callers is the pool of the API's clients.
 type callers struct {
 	connect func(context.Context, Login) (*pulsemq.Client, error)
+	// leaseMemory is apart from the memory for bodies, because a worker must be able to settle its jobs.
+	leaseMemory *memory
 
 	// turns limits each address to one sign-in attempt at a time. The broker delays failed
 	// attempts, but it sees all of them as coming from the API.

@@ -116,6 +116,12 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		}
 		lease := cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout)
 		receipt := m.hold(message, lease)
+		if receipt == "" {
+			if message.Release(); len(jobs.Items) == 0 {
+				err = errNoLeaseMemory
+			}
+			continue
+		}
 		handOffs = append(handOffs, message.HandOff(lease))
 		jobs.Items = append(jobs.Items, Job{receipt, message.Attempt, message.Last,
 			operate.NewMessage(&message.Record, math.MaxInt)})

@@ -329,3 +329,23 @@ func TestAnAdministratorKeepsItsShareWhenTheBudgetIsFull(t *testing.T) {
 		t.Errorf("%d bytes are charged after the release, want %d", m.total, m.max)
 	}
 }
+
+func TestLeasedJobsAreCharged(t *testing.T) {
+	a := newSmallAPI(t)
+	leases := a.callers.leaseMemory
+	leases.max = queueMemberBytes * 4 / 3
+	fit := (leases.max - queueMemberBytes) / heldJobBytes
+	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t","partitions":1}`), http.StatusCreated)
+	a.expect(newRequest(t.Context(), "POST", "/topics/t/messages", `{"messages":[{}`+strings.Repeat(",{}", 2*fit)+"]}"), http.StatusOK)
+	lease := func(group string, status int) string {
+		return a.expect(newRequest(t.Context(), "POST", "/groups/"+group+"/lease", `{"topic":"t","max":1,"lease_seconds":600}`), status)
+	}
+	var receipt string
+	for range fit {
+		receipt = regexp.MustCompile(`"receipt":"[^"]+"`).FindString(lease("g", http.StatusOK))
+	}
+	lease("g", http.StatusServiceUnavailable)
+	lease("other", http.StatusServiceUnavailable)
+	a.expect(newRequest(t.Context(), "POST", "/groups/g/settle", `{"jobs":[{`+receipt+`,"outcome":"ack"}]}`), http.StatusNoContent)
+	lease("g", http.StatusOK)
+}

@@ -22,6 +22,15 @@ const (
 	memberIdleTime = 30 * time.Second
 )
 
+// These estimate the heap of a member and of a held job, whose contents have been dropped.
+const (
+	queueMemberBytes = 32 << 10
+	heldJobBytes     = 1 << 10
+)
+
+var errNoLeaseMemory = pulsemq.ErrOverloaded.Errorf(
+	"the broker has no memory for more jobs that are leased over HTTP: ack or nack some, or raise memory.limit")
+
 // queues joins queue groups on behalf of HTTP workers, which have no connection of their own. It
 // leases jobs only while a request is waiting. It holds each job until its lease ends, because a
 // lease that the broker could not store lasts only as long as its member.
@@ -39,6 +48,7 @@ type queueMember struct {
 	consumer *pulsemq.QueueConsumer
 	users    int // requests and held jobs; -1 once it has left
 	idle     *time.Timer
+	memory   account                          // guarded by queues.mu
 	receipts map[*pulsemq.QueueMessage]string // of its held jobs
 	tooLarge atomic.Pointer[error]            // why a job was passed over; nil once a worker has been told
 }
@@ -74,10 +84,14 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
 	}
 	m = &queueMember{queueKey: key, caller: c, users: 1, receipts: map[*pulsemq.QueueMessage]string{}}
+	if m.memory = (account{memory: c.pool.leaseMemory, principal: c.principal}); m.memory.take(queueMemberBytes) != nil {
+		return nil, errNoLeaseMemory
+	}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
 		pulsemq.QueueOnDemand(),
 		pulsemq.QueueOnError(m.onError))
 	if err != nil {
+		m.memory.release()
 		return nil, operate.Inputf("%w", err)
 	}
 	c.retain()
@@ -114,6 +128,7 @@ func (m *queueMember) leave() {
 	unused := m.users == 0
 	if unused {
 		m.users = -1
+		m.memory.release()
 		maps.DeleteFunc(q.members, func(_ queueKey, other *queueMember) bool { return other == m })
 	}
 	q.mu.Unlock()
@@ -125,10 +140,15 @@ func (m *queueMember) leave() {
 	}
 }
 
-// hold keeps a message until it is settled or its lease is over, and returns its receipt.
+// hold keeps a message until it is settled or its lease is over, and returns its receipt. It returns ""
+// if there is no memory.
 func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) string {
 	q, receipt := &m.caller.queues, formatReceipt(m.caller.principal, message.Receipt(), lease)
 	q.mu.Lock()
+	if m.memory.take(heldJobBytes) != nil {
+		q.mu.Unlock()
+		return ""
+	}
 	m.users++
 	q.held[receipt], m.receipts[message] = &heldJob{m, message, lease, time.Now().Add(lease)}, receipt
 	q.mu.Unlock()
@@ -155,7 +175,9 @@ func (m *queueMember) drop(message *pulsemq.QueueMessage) {
 	q.mu.Lock()
 	receipt, held := m.receipts[message]
 	delete(m.receipts, message)
-	delete(q.held, receipt)
+	if delete(q.held, receipt); held {
+		m.memory.keep(m.memory.bytes - heldJobBytes)
+	}
 	q.mu.Unlock()
 	if held {
 		m.release()
