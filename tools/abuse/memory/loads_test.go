@@ -36,9 +36,11 @@ var loads = append([]load{
 	{"transactional-ids", (*scenario).transactionalIDs, true, 0, nil},
 	{"groups", (*scenario).groups, true, 4, nil},
 	{"offsets", (*scenario).offsets, true, wide, nil},
+	{"subscriptions", (*scenario).subscriptions, true, wide, nil},
 	{"message-ids", (*scenario).messageIDs, true, 16, map[string]string{"dedup.window.ms": "1h"}},
 	{"windows", (*scenario).windows, true, queuePartitions, map[string]string{"queue.window.max": strconv.Itoa(jobs)}},
 	{"compaction", (*scenario).compaction, false, 1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16MiB"}},
+	{"small-batches", (*scenario).smallBatches, false, wide, nil},
 	{"small-requests", (*scenario).smallRequests, false, 1, nil},
 }, traffic...)
 
@@ -148,6 +150,35 @@ func (s *scenario) offsets(topic string) (int, int, error) {
 			err = kerr.ErrorForCode(r.Topics[0].Partitions[p].ErrorCode)
 		}
 		return err
+	})
+}
+
+// subscriptions subscribes to all partitions of a topic, 50 times on each connection.
+func (s *scenario) subscriptions(topic string) (int, int, error) {
+	const each = 50
+	var request proto.SubscribeRequest
+	for p := range uint32(wide) {
+		request.Add = append(request.Add, proto.SubscribePartition{TopicID: s.topics[topic], Partition: p,
+			LeaderEpoch: -1, LastEpoch: -1})
+	}
+	return s.attempt(s.times(s.plan.State, each*wide*300), 4, func(*client, int) error {
+		c, err := s.dial()
+		var rejected error
+		for i := 0; err == nil && i < each; i++ {
+			var r proto.SubscribeResponse
+			if err = c.Call(s.ctx, &request, &r); len(r.Errors) > 0 {
+				rejected = &r.Errors[0].Error
+			}
+		}
+		return cmp.Or(err, rejected)
+	})
+}
+
+// smallBatches fills the journal and the segments with frames, each of which the restart has to list.
+func (s *scenario) smallBatches(topic string) (int, int, error) {
+	batch := batchOf(1, false, tiny)
+	return s.attempt(s.times(s.plan.Recovery, wide*384), 1, func(c *client, _ int) error {
+		return s.produceToAll(c, nil, topic, wide, batch)
 	})
 }
 
