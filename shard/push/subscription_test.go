@@ -20,6 +20,9 @@ func (s *testShare) PartitionID() core.PartitionID { return s.id }
 func TestSharesLeaveBothLists(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	subscriptions := make([]Subscription[*testShare], 3)
+	for i := range subscriptions {
+		subscriptions[i].Shard = new(port.Shard)
+	}
 	sources := make([][]*testShare, 5)
 	there := map[[2]int]*testShare{}
 	for range 5_000 {
