@@ -196,7 +196,7 @@ func (c *Coordinator) end(k *call) {
 		switch {
 		case !k.Commit || k.Native || !c.hasForgotten(p.ID):
 			k.respond(k.errStale(id))
-		case c.forgottenCommits.has(p):
+		case c.forgottenCommits.has(p) || c.resumables.find(k.ID).committed == p:
 			k.succeed(p)
 		default:
 			k.respond(errForgotten(k.ID, p))

@@ -32,7 +32,7 @@ import (
 //	11 history loss u8 (only in a snapshot; the last frame's number takes the place of the key)
 //	12 retire  (retires all producers after a loss; the counter takes the place of the key)
 //	13 commits length u16 | bytes of a commitSet, whose position takes the place of the key (core.LevelJobs)
-//	14 holder  producer | previous | reused u8 | holders to keep u16
+//	14 holder  producer | previous | committed | reused u8 | holders to keep u16
 //	           (a hash of the forgotten ID takes the place of the key; core.LevelJobs)
 //
 //	producer  ID i64 | epoch i16
@@ -127,7 +127,8 @@ func appendCommits(b []byte, at int64, bits []byte) []byte {
 }
 
 func appendHolder(b []byte, r resumable, keep int) []byte {
-	b = append(appendProducer(appendProducer(appendHeader(b, entryHolder, int64(r.name)), r.producer), r.previous), 0)
+	b = appendProducer(appendHeader(b, entryHolder, int64(r.name)), r.producer)
+	b = append(appendProducer(appendProducer(b, r.previous), r.committed), 0)
 	if r.reused {
 		b[len(b)-1] = 1
 	}
@@ -264,7 +265,7 @@ func (s *state) apply(r *reader) error {
 			s.forgottenCommits.add(key, bits)
 		}
 	case entryHolder:
-		holder := resumable{uint64(key), r.producer(), r.producer(), r.u8() != 0}
+		holder := resumable{uint64(key), r.producer(), r.producer(), r.producer(), r.u8() != 0}
 		if keep := int(r.u16()); r.require(keep <= resumableMax) {
 			s.resumables.add(holder, keep)
 		}

@@ -170,13 +170,13 @@ func TestAbortsDoNotFillTheCoordinator(t *testing.T) {
 
 // When Flink restores a checkpoint, it repeats that checkpoint's commits. It continues after
 // PRODUCER_FENCED, but fails on every restart after INVALID_PRODUCER_ID_MAPPING.
-func TestARepeatedCommitOfAForgottenKafkaIDIsFenced(t *testing.T) {
+func TestARepeatedCommitOfAForgottenKafkaIDSucceedsOrIsFenced(t *testing.T) {
 	w := newWorld(t, "flink-0-1")
-	w.producer = w.ok(initialize(1)).Producer // only the outcomes of epoch 0 outlast their IDs
+	w.producer = w.ok(initialize(1)).Producer // an outcome after epoch 0 lasts only until the ID has a successor
 	w.ok(w.add(1))
 	w.ok(w.endOld(1, true))
 	w.wait(8 * 24 * time.Hour)
-	w.expect(w.endOld(2, true), proto.CodeInvalidProducerEpoch)
+	w.ok(w.endOld(2, true))
 	w.expect(w.endOld(2, false), proto.CodeUnknownTransaction)
 	w.expect(w.add(2), proto.CodeUnknownTransaction)
 

@@ -117,3 +117,14 @@ func TestASuccessorFencesAProducerWhoseIDHasExpired(t *testing.T) {
 	w.expect(as(w.producer, initialize(1)), proto.CodeInvalidProducerEpoch)
 	w.ok(as(successor, initialize(2)))
 }
+
+// With pooled IDs, Flink repeats commits of later epochs.
+func TestARepeatedCommitOfAReusedIDSucceedsAfterItIsForgotten(t *testing.T) {
+	for commit, want := range map[bool]proto.Code{true: proto.CodeNone, false: proto.CodeInvalidProducerEpoch} {
+		w := newWorld(t, "app")
+		w.producer = w.ok(w.end(true)).Producer
+		w.ok(w.end(commit))
+		w.expire()
+		w.expect(w.endOld(2, true), want)
+	}
+}

@@ -21,7 +21,8 @@ type resumable struct {
 	name uint64 // see hashName
 	// The holder has producer, or still has previous if it has yet to learn of a timeout.
 	producer, previous core.Producer
-	reused             bool // the ID was of class reusedByKafka
+	committed          core.Producer // of the last transaction, or zero if it was aborted
+	reused             bool          // the ID was of class reusedByKafka
 }
 
 // resumables holds at most resumableMax records, oldest first. None is for an ID that exists.
@@ -50,12 +51,19 @@ func (s *resumables) remove(name string) {
 	}
 }
 
+// find returns the record of a forgotten ID, or the zero value.
+func (s resumables) find(name string) resumable {
+	hash := hashName(name)
+	if at := slices.IndexFunc(s, func(r resumable) bool { return r.name == hash }); at >= 0 {
+		return s[at]
+	}
+	return resumable{}
+}
+
 // has reports whether p was the last holder of a forgotten ID.
 func (s resumables) has(name string, p core.Producer) bool {
-	hash := hashName(name)
-	return p.ID != 0 && slices.ContainsFunc(s, func(r resumable) bool {
-		return r.name == hash && (r.producer == p || r.previous == p)
-	})
+	r := s.find(name)
+	return p.ID != 0 && (r.producer == p || r.previous == p)
 }
 
 // holderOf returns the record for an ID that is about to be forgotten, and reports whether it needs one.
@@ -63,7 +71,11 @@ func (c *Coordinator) holderOf(id *identity) (resumable, bool) {
 	if id.forSDK() || id.producer.ID == 0 || !c.shard.hasLevel(core.LevelJobs) {
 		return resumable{}, false
 	}
-	return resumable{hashName(id.name), id.producer, id.previous, id.class == reusedByKafka}, true
+	r := resumable{name: hashName(id.name), producer: id.producer, previous: id.previous, reused: id.class == reusedByKafka}
+	if id.last.ending == committed {
+		r.committed = id.last.of
+	}
+	return r, true
 }
 
 // resumablesKept returns how many records fit in a sixteenth of the memory for IDs.
