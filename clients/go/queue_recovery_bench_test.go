@@ -1,0 +1,91 @@
+package pulsemq_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// BenchmarkQueueRecovery measures the time from a kill -9 of a queue's leader until a new job has been sent,
+// leased and acked. One node restarts, and three fail over. The partition has a million older jobs, which
+// are either done or waiting for a retry. Run it with -benchtime 5x.
+func BenchmarkQueueRecovery(b *testing.B) {
+	for _, kind := range []string{"restart", "failover"} {
+		for _, older := range []string{"done", "waiting"} {
+			b.Run(fmt.Sprintf("%s/%s", kind, older), func(b *testing.B) {
+				benchmarkQueueRecovery(b, kind == "failover", older == "waiting")
+			})
+		}
+	}
+}
+
+func benchmarkQueueRecovery(b *testing.B, failover, waiting bool) {
+	const jobs = 1_000_000
+	nodes := 1
+	if failover {
+		nodes = 3
+	}
+	c := processtest.NewCluster(b, nodes, "memory.limit=1GiB")
+	c.Nodes[0].Standalone = !failover
+	c.Start()
+	ctx, quick := b.Context(), pulsemq.ClientReconnect(time.Millisecond, 5*time.Millisecond)
+	client := c.Connect(quick)
+	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "jobs", Partitions: 1, Replicas: uint16(nodes),
+		Config: map[string]string{"queue.backoff.ms": "1h", "queue.backoff.jitter.percent": "20"}})
+	processtest.Must(b, err)
+	produceJobs(b, client, jobs, 8_192, pulsemq.CompressionNone)
+	processtest.Must(b, settleJobs(b, client, jobs, waiting).Close(ctx))
+	for b.Loop() {
+		b.StopTimer()
+		if failover {
+			c.Ctl.Run("cluster health --exit-when-healthy")
+		}
+		topic, err := client.Admin().AwaitLeaders(ctx, "jobs")
+		processtest.Must(b, err)
+		leader := c.Nodes[topic.Partitions[0].Leader-1]
+		leader.Crash()
+		b.StartTimer()
+		if !failover {
+			leader.Start()
+		}
+		fresh := c.Connect(quick) // an older client would be in a backoff
+		produceJobs(b, fresh, 1, 1, pulsemq.CompressionNone)
+		worker := settleJobs(b, fresh, 1, false)
+		b.StopTimer()
+		if failover {
+			leader.Start()
+		}
+		processtest.Must(b, errors.Join(worker.Close(ctx), fresh.Close()))
+		b.StartTimer()
+	}
+	queue, err := client.Admin().DescribeQueue(ctx, "workers")
+	processtest.Must(b, err)
+	b.ReportMetric(float64(queue[0].Delayed), "waiting-jobs")
+}
+
+// settleJobs acks or nacks a number of jobs, and returns their worker.
+func settleJobs(b *testing.B, client *pulsemq.Client, jobs int, nack bool) *pulsemq.QueueConsumer {
+	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
+	defer cancel()
+	worker, err := client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
+	processtest.Must(b, err)
+	for jobs > 0 {
+		messages, err := worker.PollBatch(ctx, 4096)
+		processtest.Must(b, err)
+		var last *pulsemq.QueueOutcome
+		for _, m := range messages {
+			if jobs--; nack {
+				last = m.Nack(0, "the service is down")
+			} else {
+				last = m.Ack()
+			}
+		}
+		processtest.Must(b, last.Wait(ctx))
+	}
+	return worker
+}
