@@ -146,7 +146,7 @@ func (p *Partition) Start() {
 	for _, group := range p.Offsets.Table.QueueNames() {
 		q := p.queueFor(group)
 		for _, v := range q.levels {
-			v.window.RecoverHandOffs(p.shard.Now, p.shard.SteadyWall())
+			v.window.RecoverHandOffs(p.shard.Now, q.delayTime())
 			v.window.Recover(p.shard.Now, func(attempts uint16) int64 {
 				if p.shard.Options.Cluster != nil {
 					return max(q.backoff(attempts), int64(failoverGrace))

@@ -24,7 +24,7 @@ func (v *level) storeLease(member string, r *proto.SettledRange) bool {
 		return false
 	}
 	v.add(window.Op{Kind: window.HandOff, Base: r.BaseOffset, Next: r.NextOffset, Attempts: info.Attempts,
-		Time: m.SteadyWall() + (info.Lease-m.Now)/int64(time.Millisecond) + 1, Text: member,
+		Time: v.queue.delayTime() + (info.Lease-m.Now)/int64(time.Millisecond) + 1, Text: member,
 		Identity: r.FencingToken})
 	return true
 }
