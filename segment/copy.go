@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -20,6 +21,7 @@ type Copy struct {
 	store   *Store
 	log     *Log
 	dataDir transfer.Writer
+	copyReuse
 
 	// The Write in progress. done is nil if there is none.
 	piece *transfer.Piece
@@ -49,11 +51,8 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	return r.copy, nil
 }
 
-// HasRoomForCopy reports whether the free disk space exceeds twice the log's size.
-func (s *Store) HasRoomForCopy(l *Log) bool { return s.space.free > 2*l.SizeBytes() }
-
 // Next returns the index to request from ReadPiece. It is valid while no Write is in progress.
-func (c *Copy) Next() core.Index { return c.dataDir.Next.Index }
+func (c *Copy) Next() core.Index { return cmp.Or(c.cutAt, c.dataDir.Next.Index) }
 
 // Write takes ownership of the next piece and calls done later. After an error the copy is over and
 // the log is unchanged.
@@ -64,6 +63,7 @@ func (c *Copy) Next() core.Index { return c.dataDir.Next.Index }
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done
+	c.admit(p)
 	at := c.dataDir.Next
 	if p.First.Index != 0 {
 		at = p.First
@@ -92,7 +92,7 @@ func (c *Copy) write() {
 	if c.store.full {
 		c.err = core.ErrDiskFull
 	}
-	if r.paused || !c.log.following {
+	if c.align(c.piece); r.paused || !c.log.following {
 		c.piece.State = nil // the next piece carries it again
 	}
 	r.paused = r.paused || c.piece.State != nil
@@ -122,6 +122,7 @@ func (c *Copy) written(err error) {
 	case c.piece.State != nil:
 		c.store.installing = append(c.store.installing, c)
 	default:
+		c.keepIntact()
 		c.notify(false, nil)
 	}
 }

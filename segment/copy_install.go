@@ -9,15 +9,16 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
 // A finished copy replaces its log in four steps:
 //
 // 1. The log quiesces and releases its memory and files. 2. A checkpoint records that the copy
 // supersedes the log, and restates the replica's Promise. Startup removes the copy if it finds no
-// such checkpoint, and otherwise performs step 3. 3. The log's directory is removed, and the copy's
-// directory is renamed to it. 4. The log takes on the copy's contents, and an ordinary checkpoint
-// records that.
+// such checkpoint, and otherwise performs step 3. 3. The segments that a repair has kept move to
+// the copy's directory. The log's directory is removed, and the copy's is renamed to it. 4. The log
+// takes on the copy's contents, and an ordinary checkpoint records that.
 
 var errCopyGap = errors.New("this log was copied from a replica that was also missing these records")
 
@@ -34,7 +35,7 @@ func (s *Store) stepInstalls() {
 		switch {
 		case c.cancelled || s.stopping:
 			c.fail(ErrCopyCancelled)
-		case s.closeFiles(c.log):
+		case c.log.retention.lastRemoval == nil && s.closeFiles(c.log):
 			c.swap()
 		default:
 			s.installing = append(s.installing, c)
@@ -53,6 +54,10 @@ func (s *Store) closeFiles(l *Log) bool {
 
 func (c *Copy) swap() {
 	s, l := c.store, c.log
+	if err := c.checkKept(); err != nil {
+		c.fail(err)
+		return
+	}
 	// The owner must reject a bad state now, because the later steps cannot be undone.
 	before := l.owner.Snapshot(nil)
 	err := l.owner.Restore(c.piece.State.Owner)
@@ -93,6 +98,7 @@ func (c *Copy) swap() {
 func swapDirs(files core.FS, copied, dir string) error {
 	if _, err := files.List(copied); err == nil {
 		if err := runSteps(
+			func() error { return transfer.MoveKept(files, dir, copied) },
 			func() error { return removeDir(files, dir) },
 			func() error { return files.MakeDir(path.Dir(dir)) },
 			func() error { return files.SyncDir(format.TopicsDir) },

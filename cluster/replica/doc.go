@@ -69,7 +69,7 @@
 //	restart.go          elections in which a replica may have started from a disk snapshot
 //	catch_up.go         log reads for lagging followers
 //	log_copy.go         a follower copies the whole log, like Raft's InstallSnapshot, if the leader
-//	                    no longer has the entries that it needs or if its own log is corrupt
+//	                    no longer has the entries that it needs, or a part if its own log is corrupt
 //	log_copy_source.go  the leader's side of that copy
 //	refill.go           lets the shard fill an empty log from the bucket before an epoch opens
 //	repair.go           decides whether a copy would repair a corrupt log

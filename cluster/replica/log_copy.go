@@ -11,10 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// A follower copies its leader's whole log in two cases: it needs entries that the leader no longer
-// has, or its own log is corrupt. It requests the log in chunks, called pieces, one at a time, and
-// retries on timeout. Pieces contain only committed entries, so they stay valid after a leader
-// change or a reconnect.
+// A follower copies its leader's whole log if it needs entries that the leader no longer has. If its
+// own log is corrupt, it repairs it with a copy that keeps the intact segments. It requests the log in
+// chunks, called pieces, one at a time, and retries on timeout. Pieces contain only committed entries,
+// so a copy continues after a leader change or a reconnect.
 
 const (
 	// copiesMax limits the copies that a shard receives concurrently. Others are queued.
@@ -23,6 +23,7 @@ const (
 	// pieceTimeout is the timeout after which a piece is requested again.
 	pieceTimeout = int64(2 * time.Second)
 	// copyStallTimeout is how long a copy may go without a piece before a queued copy replaces it.
+	// A copy whose leader has changed ends after that time in any case.
 	copyStallTimeout = int64(30 * time.Second)
 	// repairPauseMax limits how long at a time a replica rejects new entries while it copies the
 	// leader's log to repair its own. The pause lets the copy catch up with the log that it is
@@ -39,6 +40,7 @@ type logCopy struct {
 	copy     *segment.Copy // nil while queued
 	isRepair bool          // the replica keeps following during the copy
 	writing  bool
+	resumed  bool // its source has changed
 	// divergedIn is the epoch in which the leader's log contradicted entries that this replica has
 	// committed, or 0 if there is none.
 	divergedIn core.Term
@@ -75,11 +77,26 @@ func (r *Replicator) queueCopy(p *partition, source *peer, isRepair bool) {
 	}
 }
 
-// wanted reports whether the copy is still needed: the node that it comes from must still be this
-// replica's leader.
+// wanted reports whether the copy is still needed. Only a copy that has begun outlasts its source, and
+// only if it was not started because the logs have diverged.
 func (f *logCopy) wanted() bool {
 	p := f.log.partition()
-	return p.logCopy == f && p.Promise.Leader == f.source.Node && p.leader.peer == f.source
+	return p.logCopy == f && (f.hasSource() || f.copy != nil && f.divergedIn == 0 && p.role == roleFollower)
+}
+
+// hasSource reports whether the node that the copy comes from is still this replica's leader.
+func (f *logCopy) hasSource() bool {
+	p := f.log.partition()
+	return p.Promise.Leader == f.source.Node && p.leader.peer == f.source
+}
+
+// followLeader makes a new leader the copy's source, once that leader has contacted this replica.
+func (f *logCopy) followLeader() {
+	p := f.log.partition()
+	if c := p.leader.peer; c != nil && c != f.source && c.Node == p.Promise.Leader {
+		f.source, f.resumed, f.requestAt = c, true, 0
+		f.copy.SourceChanged()
+	}
 }
 
 // startCopies starts queued copies while there is capacity.
@@ -87,8 +104,12 @@ func (r *Replicator) startCopies() {
 	for len(r.copies) < copiesMax && r.copyQueue.count > 0 {
 		f := *r.copyQueue.at(0)
 		r.copyQueue.drop(1)
+		begin := f.log.store.BeginCopy
+		if f.isRepair {
+			begin = f.log.store.BeginRepair
+		}
 		if f.wanted() {
-			f.copy, _ = f.log.store.BeginCopy(f.log.log) // on failure, the next check requeues it
+			f.copy, _ = begin(f.log.log) // on failure, the next check requeues it
 		}
 		if f.copy == nil {
 			r.endCopy(f)
@@ -112,11 +133,13 @@ func (r *Replicator) endCopy(f *logCopy) {
 
 func (r *Replicator) tickCopies() {
 	for _, f := range slices.Clone(r.copies) {
-		switch {
-		case !f.wanted(), r.copyQueue.count > 0 && r.now-f.progressAt >= copyStallTimeout:
+		stalled := r.now-f.progressAt >= copyStallTimeout
+		if !f.wanted() || stalled && (r.copyQueue.count > 0 || f.resumed || !f.hasSource()) {
 			r.endCopy(f)
-		case !f.writing && r.now >= f.requestAt:
-			r.requestPiece(f)
+		} else if !f.writing {
+			if f.followLeader(); f.hasSource() && r.now >= f.requestAt {
+				r.requestPiece(f)
+			}
 		}
 	}
 	r.startCopies()
@@ -192,6 +215,9 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	r.startCopies()
 	if err != nil {
 		l.copyAt = r.now + copyRetryDelay
+		if f.isRepair {
+			l.repaired()
+		}
 	}
 	if !installed || l.removed {
 		return

@@ -79,7 +79,7 @@ func (r *Replicator) readPiece(c *peer, l *Replicated, w pieceRequest, charged i
 	})
 }
 
-// IsCopying reports whether a follower is copying this log. A leader change would restart the copy.
+// IsCopying reports whether a follower is copying this log. That follower would end its copy if it led.
 func (l *Replicated) IsCopying(node core.NodeID) bool {
 	p := l.partition()
 	at := p.followerIndex(node)

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// A follower with a corrupt log reports it in every periodic check, and copies the log if the
+// A follower with a corrupt log reports it in every periodic check, and repairs the log if the
 // leader has the records. If all replicas have the same corruption, only those messages are lost.
 
 // CorruptionReportDelay is how long a leader needs to learn of corruption on its followers.
@@ -75,19 +75,20 @@ func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
 }
 
 // handleIntact handles the leader's response that it has the records that are corrupt here. It
-// starts the repair, which copies the leader's log, if the disk has room for the copy.
+// starts the repair if the disk has room for it.
 func (r *Replicator) handleIntact(c *peer, d corruptionReport) {
 	if s, known := r.slots[d.partition]; known {
 		p := &r.partitions[s]
 		if l := p.stored; l != nil && len(l.corruptRanges()) > 0 && r.now >= l.repairAt &&
-			l.store.HasRoomForCopy(l.log) {
+			l.store.HasRoomForRepair(l.log) {
 			r.queueCopy(p, c, true)
 		}
 	}
 }
 
-// repaired runs after a repair. If corruption remains, it doubles the delay before the next repair,
-// because the source of the copy may lack the records without knowing it.
+// repaired runs after a repair has finished or failed. If corruption remains, it doubles the delay
+// before the next repair, because the source may lack the records without knowing it, or the disk may
+// be too small.
 func (l *Replicated) repaired() {
 	if l.repairBackoff = max(2*l.repairBackoff, copyRetryDelay); len(l.corruptRanges()) == 0 {
 		l.repairBackoff = 0

@@ -47,6 +47,9 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer) {
 		}
 		return
 	}
+	if f := p.logCopy; f != nil && (f.isRepair || f.resumed) {
+		r.endCopy(f) // it has entries that the leader lacks
+	}
 	if r.queueCopy(p, leader, false); p.logCopy != nil && !p.awaitsCopy() {
 		p.logCopy.divergedIn = p.Promise.Epoch
 		r.ports.Owner.Diverged(s)

@@ -25,12 +25,17 @@ type Writer struct {
 	// Header is the next segment's header, except for its base.
 	Header       format.FileHeader
 	SegmentBytes int64
+	// Before is the number of a segment that may be kept after the next piece, or 0. The piece goes into
+	// a segment with the preceding number if possible, even if that then exceeds SegmentBytes.
+	Before core.SegmentNumber
 
 	Next     Point // the next expected entry; zero before the first piece
 	Segments []Segment
 	Gaps     []Gap
 
-	index   *format.Index // of the last segment
+	emptied bool          // the directory has no files of an earlier copy
+	writing int           // position in Segments of the last one that is not kept
+	index   *format.Index // of that segment
 	pending []byte        // its next write
 	marked  int           // position of the last mark in pending
 }
@@ -39,6 +44,7 @@ type Writer struct {
 type Segment struct {
 	Header format.FileHeader
 	End    format.SealedPoint
+	Kept   bool // see Writer.Keep
 }
 
 // Gap is a range [Start, Next) that the source lost to corruption.
@@ -47,9 +53,10 @@ type Gap struct{ Start, Next Point }
 // Write appends the frames of a piece and syncs them. After an error, the copy is unusable.
 func (d *Writer) Write(p *Piece) error {
 	if p.First.Index != 0 {
-		d.Next, d.Segments, d.Gaps = p.First, nil, nil
+		d.Next, d.Segments, d.Gaps, d.index, d.emptied = p.First, nil, nil, nil, false
 	}
-	if p.First.Index != 0 && d.Files != nil {
+	if !d.emptied && d.Files != nil {
+		d.emptied = true
 		if err := errors.Join(d.Files.RemoveAll(d.Dir), d.Files.MakeDir(d.Dir)); err != nil {
 			return err
 		}
@@ -89,10 +96,19 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss
 		d.Gaps = append(d.Gaps, Gap{d.Next, Point{h.Index, h.BaseOffset}})
 		d.Next = Point{h.Index, h.BaseOffset}
 	}
-	if gap || len(d.Segments) == 0 || compacted != (d.last().Header.ReplacesNext != 0) ||
-		d.last().End.Position+int64(len(d.pending)+len(payload)) > d.SegmentBytes ||
+	number, bytesMax := d.Header.Segment, d.SegmentBytes
+	renumber := false
+	if n := d.Before - 1; d.Before > 1 && !compacted {
+		if len(d.Segments) > 0 && d.last().Header.Segment == n {
+			bytesMax *= 2
+		} else if renumber = d.Fits(n); renumber {
+			number = n
+		}
+	}
+	if gap || renumber || len(d.Segments) == 0 || d.last().Kept || compacted != (d.last().Header.ReplacesNext != 0) ||
+		d.last().End.Position+int64(len(d.pending)+len(payload)) > bytesMax ||
 		d.index.Markers.Aborted.Len()+format.CountAborted(h.Kind, payload) > format.SegmentRangesMax {
-		if err := d.roll(); err != nil {
+		if err := d.roll(number); err != nil {
 			return err
 		}
 	}
@@ -116,20 +132,22 @@ func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted, afterLoss
 }
 
 // roll ends the last segment, and begins the next.
-func (d *Writer) roll() error {
+func (d *Writer) roll(number core.SegmentNumber) error {
 	if err := d.flush(); err != nil {
 		return err
 	}
-	if len(d.Segments) > 0 && d.Files != nil {
-		g := d.last()
+	if d.index != nil && d.Files != nil {
+		g := &d.Segments[d.writing]
 		if err := format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension, &g.Header, d.index); err != nil {
 			return err
 		}
 	}
-	d.Header.BaseIndex, d.Header.BaseOffset = d.Next.Index, d.Next.Offset
-	d.Segments = append(d.Segments, Segment{d.Header,
-		format.SealedPoint{Segment: d.Header.Segment, Position: format.FileHeaderBytes}})
-	d.Header.Segment++
+	h := d.Header
+	h.Segment, h.BaseIndex, h.BaseOffset = number, d.Next.Index, d.Next.Offset
+	d.writing = len(d.Segments)
+	d.Segments = append(d.Segments, Segment{Header: h,
+		End: format.SealedPoint{Segment: number, Position: format.FileHeaderBytes}})
+	d.Header.Segment = max(d.Header.Segment, number+1)
 	d.Header.Salt++
 	d.index = format.NewIndex(d.Next.Offset, d.Next.Index)
 	return nil
@@ -164,7 +182,7 @@ func (d *Writer) flush() error {
 
 // Finish writes the state as of the last frame, and makes the directory and its entries durable.
 func (d *Writer) Finish(s *format.State) error {
-	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
+	if len(d.Segments) == 0 || d.last().Kept || d.Next != (Point{s.Index + 1, s.NextOffset}) {
 		return fmt.Errorf("%w: received a state at index %d, offset %d, but expected %+v", ErrPiece, s.Index,
 			s.NextOffset, d.Next)
 	}
@@ -177,5 +195,5 @@ func (d *Writer) Finish(s *format.State) error {
 	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment,
 		g.End.Position
 	w.Run()
-	return errors.Join(w.Err, d.Files.SyncDir(path.Dir(d.Dir)), d.Files.SyncDir("."))
+	return errors.Join(w.Err, d.writeKept(), d.Files.SyncDir(path.Dir(d.Dir)), d.Files.SyncDir("."))
 }

@@ -1,0 +1,79 @@
+package transfer
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// keptName is the file in a copy's directory that lists the kept segments, one name per line and without
+// the extension. It needs core.LevelJobs.
+const keptName = "kept"
+
+// Keep continues the copy with a segment of the log that it replaces. The segment's files stay where
+// they are until MoveKept. Keep does not block.
+func (d *Writer) Keep(h format.FileHeader, end format.SealedPoint) {
+	d.Segments = append(d.Segments, Segment{Header: h, End: end, Kept: true})
+	d.Next = Point{end.Index + 1, end.NextOffset}
+	d.Header.Segment = max(d.Header.Segment, h.Segment+1)
+}
+
+// Fits reports whether the copy's next segment may have a number. See format.SegmentsOverlap.
+func (d *Writer) Fits(number core.SegmentNumber) bool {
+	if n := len(d.Segments); n > 0 && d.last().Header.ReplacesNext == 0 && d.last().Header.Segment >= number {
+		return false
+	}
+	return !slices.ContainsFunc(d.Segments, func(g Segment) bool { return g.Header.Segment == number })
+}
+
+// writeKept durably lists the kept segments, if there are any.
+func (d *Writer) writeKept() error {
+	var list []byte
+	for _, g := range d.Segments {
+		if g.Kept {
+			list = append(format.AppendSegmentName(list, g.Header.BaseOffset, g.Header.Segment), '\n')
+		}
+	}
+	if list == nil {
+		return nil
+	}
+	f, err := d.Files.Create(path.Join(d.Dir, keptName))
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(list, 0)
+	return errors.Join(err, f.Sync(), f.Close(), d.Files.SyncDir(d.Dir))
+}
+
+// MoveKept durably moves the segments that a finished copy has kept from the log's directory into the
+// copy's. It may be repeated after an error or a crash.
+func MoveKept(files core.FS, dir, copyDir string) error {
+	name := path.Join(copyDir, keptName)
+	list, err := format.ReadFile(files, name, math.MaxInt32)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for stem := range strings.FieldsSeq(string(list)) {
+		for _, file := range []string{stem + format.LogExtension, stem + format.IndexExtension} {
+			if err := files.Rename(path.Join(dir, file), path.Join(copyDir, file)); err != nil &&
+				!errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	if err := files.SyncDir(copyDir); err != nil {
+		return err
+	}
+	if err := files.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return errors.Join(files.Remove(name), files.SyncDir(copyDir))
+}
