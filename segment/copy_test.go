@@ -17,7 +17,11 @@ import (
 func (r *fixtureReplica) copyFrom(source *fixtureReplica, between func()) error {
 	r.t.Helper()
 	r.settle()
-	c, err := r.store.BeginCopy(r.log)
+	begin := r.store.BeginCopy
+	if r.repairs {
+		begin = r.store.BeginRepair
+	}
+	c, err := begin(r.log)
 	for installed, pieces := false, 0; !installed && err == nil; pieces++ {
 		p, readErr := source.readPiece(c.Next(), 150<<10)
 		if readErr != nil || pieces > 1000 {

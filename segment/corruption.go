@@ -115,7 +115,7 @@ func (s *Store) RecordLostState(l *Log) {
 }
 
 // HasLostState reports whether RecordLostState has marked the log, and no copy has replaced it since.
-// The mark is not stored, so the owner must record it again after a restart.
+// A mark that is made before Start survives restarts.
 func (l *Log) HasLostState() bool { return l.stateLost }
 
 var errStateLost = errors.New("the state of its groups or transactions could not be fully recovered")

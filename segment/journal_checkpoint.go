@@ -50,6 +50,9 @@ func (l *Log) checkpoint() format.Checkpoint {
 		if r.suspect || r.trustAt != 0 {
 			c.Flags |= format.CheckpointSuspect
 		}
+		if l.stateLost && !l.swapping() {
+			c.Flags |= format.CheckpointStateLost
+		}
 		if r.setAside {
 			c.Flags |= format.CheckpointSetAside
 		}

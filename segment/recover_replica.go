@@ -139,6 +139,9 @@ func (r *recovery) finishReplica() error {
 	}
 	l.replica.suspect = l.replica.suspect || s.replay.suspectAll
 	l.replica.setAside = c.Flags&format.CheckpointSetAside != 0
+	if c.Flags&format.CheckpointStateLost != 0 {
+		s.RecordLostState(l)
+	}
 	if s.replay.marked[l.id.Partition] {
 		s.applySuspectMarker(l)
 	}

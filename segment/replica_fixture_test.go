@@ -18,8 +18,9 @@ const (
 // fixtureReplica is a store with a replicated log. Its state is a sum over the applied entries.
 type fixtureReplica struct {
 	*fixture
-	log    *Log
-	filler *storeFixtureOwner
+	repairs bool // copyFrom keeps the intact segments
+	log     *Log
+	filler  *storeFixtureOwner
 
 	applied core.Index
 	sum     uint64

@@ -268,7 +268,9 @@ func (m *replicaModel) replicate(n *fixtureReplica) {
 // for the last of them to be written.
 func (m *replicaModel) copyTo(n *fixtureReplica) {
 	c := n.log.replica.copy
-	if c == nil {
+	if c == nil && n.log.index%2 == 0 {
+		c, _ = n.store.BeginRepair(n.log)
+	} else if c == nil {
 		c, _ = n.store.BeginCopy(n.log)
 	}
 	for pieces := 1 + m.dice.IntN(5); pieces > 0 && c != nil && c == n.log.replica.copy &&

@@ -137,9 +137,9 @@ func (s *partitionState) recovered(log *segment.Log) {
 		tailLost = tailLost || lost.IndexNext > log.LastIndex()
 	}
 	for watcher := range each[port.GapWatcher](s) {
-		incomplete = watcher.Recovered(tailLost) || incomplete || s.CorruptUntil != 0
+		incomplete = watcher.Recovered(tailLost) || incomplete
 	}
-	if incomplete {
+	if incomplete || s.CorruptUntil != 0 {
 		s.machine.Store.RecordLostState(log)
 	}
 	if s.CorruptUntil != 0 && s.kind == kindData {

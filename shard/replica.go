@@ -45,7 +45,8 @@ type localReplica struct {
 	scrubs   []*followerScrub // scrubs that this leader has requested
 	ownScrub *ownScrub        // the last scrub requested of this follower
 
-	corruptTransferAt int64 // monotonic; earliest next leadership transfer because of corruption
+	corruptTransferAt int64     // monotonic; earliest next leadership transfer because of corruption
+	handOverEpoch     core.Term // the last epoch in which it waited for a replica with the whole state
 	missingOffer      missingOffer
 
 	receivedTransaction bool // the log has had a transactional batch or a marker, possibly not applied yet
@@ -136,6 +137,10 @@ func (r *localReplica) notLeader() *proto.Error {
 	if r.refill != nil && r.isAssignedLeader() && r.applied.Log.LastIndex() == 0 {
 		return proto.CodeNotLeader.Errorf("partition %d of topic %s has no data on any replica, and %s",
 			p.Number, p.TopicLabel(), r.refill.status())
+	}
+	if r.log != nil && r.log.MayServe() && r.log.AwaitsWholeState() {
+		return proto.CodeNotLeader.Errorf("partition %d of topic %s is corrupt on its leader, and waits for a healthy replica to take over; try again",
+			p.Number, p.TopicLabel())
 	}
 	leader, epoch := r.assignment.Leader, r.assignment.Epoch
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {

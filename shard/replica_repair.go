@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -73,14 +74,39 @@ type missingOffer struct {
 
 func (r *localReplica) corrupt() bool { return r.log.CorruptOn(r.machine().Options.Rules.Node) }
 
+func (r *localReplica) lostState() bool { return r.applied.Log.HasLostState() }
+
 func (r *localReplica) transferIfCorrupt() {
-	now := r.machine().Now
-	if now < r.corruptTransferAt || !r.serving.Unreadable && !r.corrupt() {
+	if r.serving.Unreadable || r.corrupt() {
+		r.transferToHealthier(corruptTransferInterval)
+	}
+}
+
+// handOverLostState runs instead of serve while another voter may have the state that this one has lost.
+// The first successor may have lost state too. If the leadership returns, the next attempt waits for
+// the followers' reports.
+func (r *localReplica) handOverLostState() {
+	if r.handOverEpoch != r.assignment.Epoch {
+		r.handOverEpoch = r.assignment.Epoch
+		r.machine().Ports.Log.Warn("a corrupt replica is waiting for a healthy one to take over",
+			"topic", r.applied.Topic.Name, "partition", int(r.applied.Number))
+	}
+	r.transferToHealthier(int64(replica.CorruptionReportDelay))
+}
+
+// transferToHealthier transfers leadership to an intact voter. A leader that has lost state also accepts
+// one that has lost only records. The next attempt must wait for the given delay.
+func (r *localReplica) transferToHealthier(delay int64) {
+	now, voters := r.machine().Now, r.assignment.Voters[:]
+	if now < r.corruptTransferAt {
 		return
 	}
-	intact := func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.CorruptOn(node) }
-	if i := slices.IndexFunc(r.assignment.Voters[:], intact); i >= 0 {
-		r.corruptTransferAt = now + corruptTransferInterval
-		r.transferLeadership(core.LeaderEpoch(r.assignment.Epoch), r.assignment.Voters[i])
+	i := slices.IndexFunc(voters, func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.CorruptOn(node) })
+	if i < 0 && r.lostState() {
+		i = slices.IndexFunc(voters, func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.LostStateOn(node) })
+	}
+	if i >= 0 {
+		r.corruptTransferAt = now + delay
+		r.transferLeadership(core.LeaderEpoch(r.assignment.Epoch), voters[i])
 	}
 }

@@ -26,6 +26,9 @@ func (r *localReplica) tick() bool {
 		r.transferee, r.transfereeCaughtUp = 0, false
 		r.advance()
 	}
+	if r.serving == nil && r.log != nil && r.lostState() {
+		r.advance()
+	}
 	if !r.caughtUp() {
 		r.stopFollowerReads()
 	}
@@ -114,7 +117,9 @@ func (s *replicas) handleCommands(message *mail.Message) {
 		r := s.byID[n.Partition]
 		switch {
 		case n.Kind == controller.ReportTransfer && r != nil:
-			r.transferLeadership(n.Epoch, n.Node)
+			if s.ineligible() || r.log != nil && !r.awaitsRepair(n.Node) {
+				r.transferLeadership(n.Epoch, n.Node)
+			}
 		case n.Kind != controller.ReportPositionRequest:
 		case r == nil || r.log == nil || r.applied.replayErr != nil:
 			s.queueReport(controller.Report{Kind: controller.ReportAbsent, Partition: n.Partition})

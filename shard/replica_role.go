@@ -28,7 +28,11 @@ func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
 // advance resumes the work that waited for the replica to serve or to learn the new leader.
 func (r *localReplica) advance() {
 	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
-		r.serve()
+		if r.log.AwaitsWholeState() {
+			r.handOverLostState()
+		} else {
+			r.serve()
+		}
 	}
 	if r.transferee != 0 && !r.transfereeCaughtUp && r.log.HasWholeLog(r.transferee) {
 		r.transfereeCaughtUp = true
@@ -45,8 +49,6 @@ func (r *localReplica) serve() {
 	m := r.machine()
 	r.startServing(r.log.Replica(), nil).local = r
 	m.counts.Elections++
-	// Check for corruption before the first request, because state that was recovered from a
-	// corrupt log is incomplete.
 	r.transferIfCorrupt()
 	r.corruptTransferAt = m.Now + int64(replica.CorruptionReportDelay)
 }

@@ -114,12 +114,17 @@ func (s *replicas) Expire() {
 	}
 	s.tickedAt = m.Now
 	s.tickWatched()
-	if s.shuttingDown || m.Store.Full() || s.replicator.Stalled() {
+	if s.ineligible() {
 		s.queueReport(controller.Report{Kind: controller.ReportIneligible})
 	}
 	if m.Ports.ClusterClock.Correction() != 0 {
 		s.queueReport(controller.Report{Kind: controller.ReportClockSkewed})
 	}
+}
+
+// ineligible reports whether this shard should give up its leaderships.
+func (s *replicas) ineligible() bool {
+	return s.shuttingDown || s.machine.Store.Full() || s.replicator.Stalled()
 }
 
 func (s *replicas) tickWatched() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 )
 
 // A leader may be unable to read an uncommitted entry that its followers lack. That blocks the
@@ -92,17 +93,30 @@ func (r *Replicator) allFollowersStuck(p *partition, index core.Index) bool {
 
 // neverAcked reports whether a node is known not to have acknowledged an entry in an earlier epoch.
 //
-// It is not enough that the node has a different entry at that index, because corruption may have
-// removed a whole term from this leader's log. A suspect replica (see State.Suspect) may have
-// acknowledged the entry and then lost it. Its response therefore counts only on a topic without
-// fsync, and only if this leader cannot read the entry either.
+// A node with a different entry at that index has not helped to commit this one. That is certain only if
+// the leader knows the entry's term, because recovery may have skipped a whole corrupt term.
+//
+// A suspect replica (see State.Suspect) may have acknowledged the entry and then lost it. Its response
+// therefore counts only on a topic without fsync, and only if this leader cannot read the entry either.
 func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bool {
 	if !p.stuckBy(node, index, now) {
 		return false
 	}
 	f := &p.followers[p.followerIndex(node)]
-	return f.last.olderThan(Position{p.log.TermAt(index), index}) &&
+	differs := 0 < f.commonIndex && f.commonIndex < index && p.stored != nil && p.stored.knowsTermAt(index)
+	return (differs || f.last.olderThan(Position{p.log.TermAt(index), index})) &&
 		(!f.response.Suspect || !p.synced && p.unreadable(index))
+}
+
+// knowsTermAt reports whether TermAt is exact for an entry: recovery has skipped no entries, or the
+// intact entries around this one have the same term.
+func (l *Replicated) knowsTermAt(index core.Index) bool {
+	return !l.log.HasLostState() || slices.ContainsFunc(l.log.CorruptRanges(), func(d segment.CorruptRange) bool {
+		return d.IndexFirst <= index && index < d.IndexNext && l.TermAt(d.IndexFirst-1) == l.TermAt(d.IndexNext) &&
+			!slices.ContainsFunc(l.log.CorruptRanges(), func(next segment.CorruptRange) bool {
+				return next.IndexFirst == d.IndexNext
+			})
+	})
 }
 
 // unreadable reports whether this leader has failed to read an entry for a follower.

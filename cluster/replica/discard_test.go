@@ -53,3 +53,24 @@ func TestUnreadableEntryIsKeptIfAReducedBaseMayHaveACopy(t *testing.T) {
 		}
 	}
 }
+
+// Nodes 2 and 3 have an entry from a later term where the leader has one that it cannot read.
+func TestUnreadableEntryIsDiscardedIfFollowersHaveAnother(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	s.produce(1)
+	leader, base := s.nodes[0], Voters{1, 2, 3}
+	index := leader.Last().Index
+	p := &partition{State: State{Node: 1}, log: leader.Replicated, stored: leader.Replicated}
+	p.AssignLeader(LeaderAssignment{Epoch: 3, Leader: 1, Voters: base, Base: base}, p.log)
+	p.role, p.epochStart = roleLeader, index+1
+	for node := core.NodeID(2); node <= 3; node++ {
+		p.followers = append(p.followers, follower{node: node, state: stateNeedsCopy, next: index,
+			commonIndex: index - 1, last: Position{2, index}})
+	}
+	if !p.mayDiscardByResponses(index, s.now) {
+		t.Error("the partition hangs on an entry that was never committed")
+	}
+	if leader.store.RecordLostState(leader.log); p.mayDiscardByResponses(index, s.now) {
+		t.Error("the entry is discarded, although recovery may have skipped term 2")
+	}
+}

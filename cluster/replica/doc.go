@@ -73,6 +73,7 @@
 //	log_copy_source.go  the leader's side of that copy
 //	refill.go           lets the shard fill an empty log from the bucket before an epoch opens
 //	repair.go           decides whether a copy would repair a corrupt log
+//	lost_state.go       keeps a leader that has skipped corrupt entries from serving
 //	replace.go          lets a replica that cannot be opened start over
 //	full.go             followers whose disks are full
 //	throttle.go         the copy rate limit for learners (new replicas that do not vote yet)

@@ -38,7 +38,8 @@ const (
 	messagePieceRequest
 	// messagePiece is the response: the fields of messagePieceRequest, then a transfer.Piece.
 	messagePiece
-	// messageCorrupt reports that a follower's log is corrupt: partition u64, offset u64.
+	// messageCorrupt reports that a follower's log is corrupt: partition u64, offset u64. See also
+	// offsetLostState.
 	messageCorrupt
 	// messageIntact responds that the leader's log has no known corruption at that offset. It has
 	// the same fields.

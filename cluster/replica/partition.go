@@ -43,6 +43,8 @@ type partition struct {
 	// log contradicts entries that the replica has committed and fsynced. It is the last epoch in
 	// which that happened. See replaceDiverged.
 	setAsideIn core.Term
+	// setAsideReported is set once this process has told the owner that.
+	setAsideReported bool
 	// divergedAt is the offset at which the leader's log was last found to contradict this one.
 	divergedAt core.Offset
 
@@ -124,6 +126,7 @@ type follower struct {
 	copyingUntil     int64        // monotonic; it requested a piece recently
 	throttledRequest pieceRequest // a request held by the rate limit; none if partition is 0
 	corruptUntil     int64        // monotonic; it reported corruption recently
+	stateLostUntil   int64        // monotonic; it reported lost state recently
 
 	// noRoomAt is the entry that the follower rejected for lack of disk space. The rejection expires
 	// at the monotonic time noRoomUntil.

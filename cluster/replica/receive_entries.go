@@ -68,7 +68,7 @@ func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	if p.diverges(&entry) && p.acceptsLeader(e.Epoch, c.Node) {
 		if e.Epoch == p.Promise.Epoch {
 			p.divergedAt = h.BaseOffset
-			r.replaceDiverged(s, p, c)
+			r.replaceDiverged(s, p, c, format.IsUnsynced(h, payload))
 		}
 		r.sendResponse(c, &response{partition: p.id, epoch: e.Epoch, flags: responseRetry})
 		p.rejected = true

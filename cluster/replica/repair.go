@@ -45,6 +45,10 @@ func (r *Replicator) reportCorruption(p *partition) {
 	if p.stored == nil || c == nil || c.Node != p.Promise.Leader {
 		return
 	}
+	if p.stored.log.HasLostState() {
+		c.responses.add(messageCorrupt,
+			appendCorruptionReport(c.responses.body, corruptionReport{p.id, offsetLostState}))
+	}
 	if all := p.stored.corruptRanges(); len(all) > 0 {
 		offset := all[r.ticks/ticksPerCheck%len(all)].Start
 		c.responses.add(messageCorrupt,
@@ -66,7 +70,10 @@ func (r *Replicator) handleCorruption(c *peer, d corruptionReport) {
 		return
 	}
 	p.followers[at].corruptUntil = r.now + int64(CorruptionReportDelay)
-	if !slices.ContainsFunc(p.stored.corruptRanges(), func(own segment.CorruptRange) bool {
+	if d.offset == offsetLostState {
+		p.followers[at].stateLostUntil = p.followers[at].corruptUntil
+	}
+	if p.stored.mayRepair(c.Node) && !slices.ContainsFunc(p.stored.corruptRanges(), func(own segment.CorruptRange) bool {
 		return own.Start <= d.offset && d.offset < own.Next
 	}) {
 		c.outbox.add(messageIntact, appendCorruptionReport(c.outbox.body, d))

@@ -186,6 +186,9 @@ func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, boo
 	// the gap look smaller.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
 	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
+	if !l.synced && l.replicator.SelfRepair {
+		payload = format.AppendUnsynced(payload)
+	}
 	index, err := l.store.OpenEpoch(l.log, epoch, payload)
 	return index, err == nil
 }

@@ -33,19 +33,23 @@ func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverg
 // rolled back, and this replica may have the only copy of acknowledged messages. It is set aside
 // instead: it keeps its log and accepts no entries until an operator removes it.
 //
-// Only the current durability is known here, so a replica is also set aside if its topic was raised
-// to sync after an unclean election. Lowering the durability again lets it take the copy.
-func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer) {
+// The topic may have been raised to sync after an unclean election. The unsynced argument is set if the
+// contradicting entry shows that. Entries from before core.LevelJobs don't, so the replica is then set
+// aside until the durability is lowered again.
+func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer, unsynced bool) {
 	p.leader.peer = leader
-	if p.synced {
-		known := p.setAsideIn != 0
+	if p.synced && !unsynced {
 		if r.setAside(p, p.Promise.Epoch); p.logCopy != nil {
 			r.endCopy(p.logCopy)
 		}
-		if !known {
+		if !p.setAsideReported {
+			p.setAsideReported = true
 			r.ports.Owner.Diverged(s)
 		}
 		return
+	}
+	if p.setAsideIn != 0 {
+		r.setAside(p, 0)
 	}
 	if f := p.logCopy; f != nil && (f.isRepair || f.resumed) {
 		r.endCopy(f) // it has entries that the leader lacks
@@ -58,7 +62,7 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer) {
 
 // setAside sets a replica aside in an epoch, or releases it if epoch is 0. This survives a restart.
 func (r *Replicator) setAside(p *partition, epoch core.Term) {
-	p.setAsideIn = epoch
+	p.setAsideIn, p.setAsideReported = epoch, p.setAsideReported && epoch != 0
 	if l := p.stored; l != nil && (r.Safeguards || epoch == 0) {
 		l.store.SetAside(l.log, epoch != 0)
 	}

@@ -131,3 +131,15 @@ func TestMarkAllSuspectAppliesToASyncedReplica(t *testing.T) {
 		t.Error("the replica is not suspect after MarkAllSuspect")
 	}
 }
+
+func TestReplicaIsNotSetAsideForALossFromBeforeItsTopicUsedSync(t *testing.T) {
+	s, returned, leader := diverge(t, core.DurabilityBatch)
+	leader.replicator.SelfRepair = true
+	returned.SetDurability(core.DurabilitySync)
+	s.until("the opening of the epoch", leader.MayServe)
+	leader.SetDurability(core.DurabilitySync)
+	s.until("the copy", func() bool { return leader.InSync(1) || returned.SetAside() })
+	if returned.SetAside() || returned.Last() != leader.Last() {
+		t.Errorf("the replica ends at %v (set aside: %v), want %v", returned.Last(), returned.SetAside(), leader.Last())
+	}
+}

@@ -52,6 +52,9 @@ const (
 	// CheckpointSetAside means that a leader contradicted entries that the log had committed, so
 	// the log must not be overwritten. It requires core.LevelSafeguards.
 	CheckpointSetAside
+	// CheckpointStateLost means that the log's state files lack the effect of corrupt entries. Releases
+	// before 0.4 ignore it.
+	CheckpointStateLost
 )
 
 const checkpointCommitMask = 1<<56 - 1

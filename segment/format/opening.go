@@ -24,3 +24,12 @@ func AppendOpening(b []byte, voters []core.NodeID, restored bool) []byte {
 func IsRestored(h *FrameHeader, payload []byte) bool {
 	return h.Kind == FrameMembership && len(payload) >= 4 && binary.BigEndian.Uint32(payload) == 0
 }
+
+// AppendUnsynced appends the ID 0 to the result of AppendOpening. It says that the topic did not use
+// fsync when the epoch began, so the election was allowed to lose entries. It needs core.LevelJobs.
+func AppendUnsynced(b []byte) []byte { return binary.BigEndian.AppendUint32(b, 0) }
+
+// IsUnsynced reports whether a frame opens an epoch and has the mark of AppendUnsynced.
+func IsUnsynced(h *FrameHeader, payload []byte) bool {
+	return h.Kind == FrameMembership && len(payload) >= 8 && binary.BigEndian.Uint32(payload[len(payload)-4:]) == 0
+}

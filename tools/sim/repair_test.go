@@ -10,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
@@ -77,13 +78,22 @@ func (s *repairScene) produceRequest(b proto.Batch) proto.Message {
 func (s *repairScene) produce(batches int) {
 	s.t.Helper()
 	for range batches {
-		s.Builder.Reset(proto.CodecNone)
-		s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6,
-			Value: bytes.Repeat([]byte{byte(1 + len(s.batches))}, 100<<10)})
-		s.batches = append(s.batches, s.BuildBatch())
-		if s.try(s.produceRequest(s.batches[len(s.batches)-1])) == nil {
-			s.t.Fatalf("batch %d was not acknowledged (%v): %s", len(s.batches), s.Failed, s.Describe())
-		}
+		s.produceWith(nil)
+	}
+}
+
+// produceWith produces one batch. If id is not nil, it is that producer's first batch.
+func (s *repairScene) produceWith(id *proto.InitProducerResponse) {
+	s.t.Helper()
+	s.Builder.Reset(proto.CodecNone)
+	s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6,
+		Value: bytes.Repeat([]byte{byte(1 + len(s.batches))}, 100<<10)})
+	b := s.BuildBatch()
+	if id != nil {
+		b.SetProducer(id.ProducerID, id.ProducerEpoch, 0)
+	}
+	if s.batches = append(s.batches, b); s.try(s.produceRequest(b)) == nil {
+		s.t.Fatalf("batch %d was not acknowledged (%v): %s", len(s.batches), s.Failed, s.Describe())
 	}
 }
 
@@ -193,6 +203,92 @@ func TestReplicasWithTheOnlyCopyOfAMessageAreNotReplaced(t *testing.T) {
 		undo()
 		s.start(nodes[0])
 		s.wait("the replacement", func() bool { return s.count(world.ReplacedReplica) == 1 })
+		s.expectAll()
+	})
+}
+
+// corruptBatch changes a byte of a batch in a stopped replica, and returns the size of its segment.
+func (s *repairScene) corruptBatch(n *world.Node, offset int) int {
+	for _, name := range s.files(n, format.LogExtension) {
+		b, err := format.ReadFile(n.Files, name, 32<<20)
+		s.must(err)
+		if at := bytes.Index(b, s.batches[offset].Records()); at >= 0 {
+			s.must(fault.Overwrite(n.Files, name, at+1000, 0))
+			return len(b)
+		}
+	}
+	s.t.Fatalf("%v has no segment with offset %d", n, offset)
+	return 0
+}
+
+func TestRepairContinuesAfterALeaderChange(t *testing.T) {
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.produce(60)
+		nodes := s.replicas()
+		n, limit, corrupt := nodes[1], 3*len(s.batches[0]), []int{3, 23, 43}
+		s.stop(n)
+		for _, offset := range corrupt {
+			limit += s.corruptBatch(n, offset)
+		}
+		s.start(n)
+		s.Sleep(1e9)
+		s.call(nodes[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+		copyDir := format.CopyDir(s.NewestView().TopicByName(s.topic.Name).Partitions[0].ID)
+		s.wait("half of the repair", func() bool { files, _ := n.Files.List(copyDir); return len(files) >= 2 })
+		nodes[0].KeptDown = true
+		nodes[0].Kill()
+		s.wait("the repair", func() bool { return s.count(world.CopiedReplica) > 0 })
+		s.start(nodes[0])
+		s.expectAll()
+		copied := 0
+		for _, shard := range n.Step.Snapshots() {
+			copied += int(shard.Store.CopiedBytes)
+		}
+		if copied > limit || s.count(world.CopiedReplica) != 1 {
+			t.Errorf("%d repairs have copied %d bytes, want one with at most %d", s.count(world.CopiedReplica), copied, limit)
+		}
+	})
+}
+
+// The only intact replica is down. Of the others, one has lost a producer's sequence, and one lags.
+func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.produce(1)
+		nodes := s.replicas()
+		intact, corrupt, lagging := nodes[0], nodes[1], nodes[2]
+		id := s.call(intact, &proto.InitProducerRequest{}).(*proto.InitProducerResponse)
+		s.stop(lagging)
+		s.Sleep(5e9)
+		s.produceWith(id)
+		retry := s.produceRequest(s.batches[1])
+		s.produce(3)
+		s.Sleep(1e9)
+		s.stop(corrupt)
+		s.corruptBatch(corrupt, 1)
+		for _, name := range s.files(corrupt, format.StateExtension) {
+			s.must(corrupt.Files.Remove(name))
+		}
+		s.Plan.DiskFaults = true
+		s.Inject(corrupt, &mem.Fault{Kind: core.DiskWrite, Path: "copies/*", Count: -1})
+		s.start(corrupt)
+		s.produce(1)
+		s.Sleep(1e9)
+		s.stop(corrupt) // its new state file hides the corrupt entry from the next recovery
+		s.start(corrupt)
+		s.produce(1)
+		s.Sleep(1e9)
+		s.stop(intact)
+		s.start(lagging)
+		s.Sleep(10e9)
+		if response := s.try(retry); response != nil || s.count("a corrupt replica is waiting") == 0 {
+			t.Fatalf("the partition does not wait for its intact replica, and responds with %+v", response)
+		}
+		s.Heal()
+		s.start(intact)
+		if response, _ := s.try(retry).(*proto.ProduceResponse); response == nil || !response.Duplicate {
+			t.Fatalf("the response to a retry is %+v, want a duplicate", response)
+		}
+		s.Sleep(30e9)
 		s.expectAll()
 	})
 }
