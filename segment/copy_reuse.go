@@ -44,7 +44,8 @@ func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 	}
 	c.keeps = true
 	first := &l.segments[0].header
-	if !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool {
+	// The copy begins where the source says if the log lacks its start, or if the bucket has the records.
+	if l.lastCorruptSegment(l.offloadLimit()) < 0 && !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool {
 		return d.Start < first.BaseOffset && d.Next > l.start || d.IndexNext != 0 && d.IndexFirst < first.BaseIndex
 	}) {
 		c.dataDir.Next = transfer.Point{Index: first.BaseIndex, Offset: first.BaseOffset}
@@ -126,7 +127,7 @@ func (c *Copy) keepIntact() {
 }
 
 func (c *Copy) keep(g *segment, end format.SealedPoint) {
-	c.dataDir.Keep(g.header, end)
+	c.dataDir.Keep(g.header, end, end.Index < g.lastIndex)
 	term, _ := exactTerm(&c.log.epochs, end.Index)
 	c.noteTerm(term, end.Index)
 	c.mixed = true

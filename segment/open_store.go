@@ -39,7 +39,7 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	}
 	s.replay = &startup{Journal: found,
 		source: replay.Source{Location: dir.Journal(shard)}}
-	if err := runSteps(s.listQuarantined, s.listSuspectMarkers); err != nil {
+	if err := runSteps(s.listQuarantined, s.listSuspectMarkers, s.listDiscards); err != nil {
 		return nil, err
 	}
 	if s.journal, err = openJournal(s, found); err != nil {

@@ -100,3 +100,32 @@ func TestOnlyCorruptionAllowsReplacingAReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOperatorCanDiscardAReplicaThatIsSetAside(t *testing.T) {
+	for _, size := range []int{10, 70 << 10} { // in the journal, and in a segment
+		leader, r := newReplica(t, nil), newReplica(t, nil)
+		r.lead(1)
+		r.write(4, size)
+		r.commitAll()
+		r.store.SetAside(r.log, true)
+		r.promise(2)
+		f, err := r.fs.Create(format.DiscardPath(replicaID))
+		if err != nil || errors.Join(f.Close(), r.fs.SyncDir(".")) != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			r.powerCut()
+			if r.settle(); r.log.LastIndex() != 0 || r.log.IsSetAside() || !r.log.Suspect() || r.log.Promise().Epoch != 2 {
+				t.Fatalf("index %d, set aside %t, suspect %t, promise %+v; want an empty suspect replica with its promise",
+					r.log.LastIndex(), r.log.IsSetAside(), r.log.Suspect(), r.log.Promise())
+			}
+		}
+		leader.lead(2)
+		leader.write(2, 20)
+		r.catchUp(leader)
+		r.restart()
+		if r.commitAll(); !bytes.Equal(r.records(), leader.records()) {
+			t.Fatal("the replica was discarded again")
+		}
+	}
+}

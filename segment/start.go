@@ -21,6 +21,7 @@ func (s *Store) Start() {
 			"took_ms", (s.ports.Clock.Monotonic()-s.mono)/1e6)
 	}
 	s.dropUnopened()
+	s.endDiscards()
 	s.removeCopies()
 	s.replay.source.Close()
 	s.replay = nil

@@ -19,6 +19,7 @@ type startup struct {
 
 	suspectAll bool
 	marked     map[core.PartitionID]bool // replicas that have a suspect marker
+	discards   map[core.PartitionID]bool // replicas that an operator wants to discard
 }
 
 // scannerPool reuses scanners and their buffers during startup. It is safe for concurrent use.

@@ -68,8 +68,8 @@ var Table = []*Alert{down, {
 	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s holds acknowledged messages that the other nodes have lost",
 	Meaning: "a replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them",
-	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. This alert can also fire if the topic's durability was raised to `sync` after an unclean election. In that case, see docs/operations/cluster.md before you replace the node.",
-	Next:    "Stop the node, save its whole data directory, and export the messages with `pulsectl debug export`. Then replace the node with `pulsectl cluster replace`.",
+	Check:   "Another node has lost fsynced data, for example because it was restored from a snapshot. This node's log has the partition ID and the first offset that the leader lacks.",
+	Next:    "Stop the node, and save the messages with `pulsectl debug export`. Then run `pulsectl debug discard` and start the node.",
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
 	Name: "DiskStalled", Severity: Act, Scope: Node, Page: "operations/cluster.md",

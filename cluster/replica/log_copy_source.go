@@ -54,6 +54,9 @@ func (r *Replicator) handlePieceRequest(c *peer, w pieceRequest) {
 	if f.state == stateNeedsCopy && w.acked >= f.next { // it already has the entry that could not be resent
 		r.startStream(s, p, at, w.acked)
 	}
+	if l.AwaitsWholeState() || f.state == stateReplicate && !l.mayRepair(c.Node) {
+		return
+	}
 	f.copyingUntil = r.now + 2*pieceTimeout
 	if !p.isLearner(f) || f.peer == nil {
 		r.readPiece(c, l, w, 0)
@@ -72,9 +75,6 @@ func (r *Replicator) readPiece(c *peer, l *Replicated, w pieceRequest, charged i
 	bytes := cmp.Or(charged, pieceBytes)
 	l.store.ReadPiece(l.log, w.from, bytes, func(piece *transfer.Piece, err error) {
 		if c.pieceReads--; err == nil && c.node.shards > 0 {
-			if !l.removed && l.AwaitsWholeState() {
-				piece.State = nil
-			}
 			r.refund(charged, len(piece.Frames))
 			c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
 			r.queueFlush(c)

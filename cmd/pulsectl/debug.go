@@ -20,14 +20,14 @@ func newDebug(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "debug",
 		Short: "Inspect a data directory offline",
-		Long: `Reads the files of a local data directory without a broker. These commands never change a
-file, and only export prints message payloads.`,
+		Long: `Reads the files of a local data directory without a broker. Only discard changes the
+directory, and only export prints message payloads.`,
 		Args: noArgument,
 		RunE: func(*cobra.Command, []string) error {
 			return usagef("missing subcommand, such as debug verify")
 		},
 	}
-	cmd.AddCommand(newDebugDump(s), newDebugExport(s), newDebugVerify(s))
+	cmd.AddCommand(newDebugDiscard(s), newDebugDump(s), newDebugExport(s), newDebugVerify(s))
 	return cmd
 }
 

@@ -104,3 +104,16 @@ func ScrubPositionPath(shard core.ShardID) string {
 func CorruptionPath(shard core.ShardID) string {
 	return fmt.Sprintf("%s/corrupt-%02d", MetaDir, shard)
 }
+
+const discardPrefix = "discard-"
+
+// DiscardPath returns the empty file that asks the next startup to discard a partition's replica.
+func DiscardPath(id core.PartitionID) string {
+	return discardPrefix + strconv.FormatUint(uint64(id), 10)
+}
+
+// ParseDiscardPath parses the result of DiscardPath.
+func ParseDiscardPath(name string) (core.PartitionID, bool) {
+	id, err := strconv.ParseUint(strings.TrimPrefix(name, discardPrefix), 10, 64)
+	return core.PartitionID(id), err == nil && name == DiscardPath(core.PartitionID(id))
+}

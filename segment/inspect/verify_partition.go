@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 
@@ -425,6 +426,7 @@ func (p *partitionVerifier) coveredUpTo(index core.Index) core.Index {
 
 // checkRuns looks for frames that are missing, duplicated or out of sequence.
 func (p *partitionVerifier) checkRuns() {
+	kept := p.takeRepairedRuns()
 	all := slices.Clone(p.runs)
 	if len(p.segments) > 0 {
 		// Ignore journal frames that belong to removed segments.
@@ -440,7 +442,7 @@ func (p *partitionVerifier) checkRuns() {
 	for _, r := range all {
 		p.journaled.recordGeneration(r.generation, r.first)
 	}
-	live, discarded := liveRuns(all, p.journaled.starts)
+	live, discarded := liveRuns(append(all, kept...), p.journaled.starts)
 	p.sum.Discarded += discarded
 	if len(live) == 0 {
 		if p.durable > 0 && len(p.segments) > 0 {
@@ -473,6 +475,34 @@ func (p *partitionVerifier) checkRuns() {
 	if p.durable >= next {
 		p.reportGap(next, p.durable+1, end, -1, p.dir)
 	}
+}
+
+// takeRepairedRuns removes and returns the runs before the last point where the generation falls. Only a
+// repair causes that, by keeping some segments. Their generations void nothing, and each of them ends
+// where the next segment begins.
+func (p *partitionVerifier) takeRepairedRuns() (kept []frameRun) {
+	n := len(p.runs) - 1
+	for n > 0 && (p.runs[n].generation >= p.runs[n-1].generation || p.runs[n].file == p.runs[n-1].file) {
+		n--
+	}
+	if n <= 0 || p.journaled.flags&format.CheckpointReplicated == 0 {
+		return nil
+	}
+	maps.DeleteFunc(p.journaled.starts, func(_ core.Generation, at core.Index) bool { return at < p.runs[n].first })
+	i := 0
+	for _, r := range p.runs[:n] {
+		for p.segments[i].name != r.file {
+			i++
+		}
+		if h := &p.segments[i+1].header; r.next > h.BaseIndex {
+			r.next, r.end = h.BaseIndex, h.BaseOffset
+		}
+		if r.first < r.next {
+			kept = append(kept, r)
+		}
+	}
+	p.runs = p.runs[n:]
+	return kept
 }
 
 // reportGap reports frames that are missing everywhere, unless a hole was already reported for

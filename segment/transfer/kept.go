@@ -12,14 +12,14 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// keptName is the file in a copy's directory that lists the kept segments, one name per line and without
-// the extension. It needs core.LevelJobs.
+// keptName is the file in a copy's directory that lists the kept files, one name per line. It
+// needs core.LevelJobs.
 const keptName = "kept"
 
 // Keep continues the copy with a segment of the log that it replaces. The segment's files stay where
-// they are until MoveKept. Keep does not block.
-func (d *Writer) Keep(h format.FileHeader, end format.SealedPoint) {
-	d.Segments = append(d.Segments, Segment{Header: h, End: end, Kept: true})
+// they are until MoveKept. If the segment is cut short, its index file is not kept. Keep does not block.
+func (d *Writer) Keep(h format.FileHeader, end format.SealedPoint, cut bool) {
+	d.Segments = append(d.Segments, Segment{Header: h, End: end, Kept: true, cut: cut})
 	d.Next = Point{end.Index + 1, end.NextOffset}
 	d.Header.Segment = max(d.Header.Segment, h.Segment+1)
 }
@@ -36,8 +36,12 @@ func (d *Writer) Fits(number core.SegmentNumber) bool {
 func (d *Writer) writeKept() error {
 	var list []byte
 	for _, g := range d.Segments {
+		stem := format.SegmentName(g.Header.BaseOffset, g.Header.Segment)
 		if g.Kept {
-			list = append(format.AppendSegmentName(list, g.Header.BaseOffset, g.Header.Segment), '\n')
+			list = append(list, stem+format.LogExtension+"\n"...)
+		}
+		if g.Kept && !g.cut {
+			list = append(list, stem+format.IndexExtension+"\n"...)
 		}
 	}
 	if list == nil {
@@ -61,12 +65,10 @@ func MoveKept(files core.FS, dir, copyDir string) error {
 	} else if err != nil {
 		return err
 	}
-	for stem := range strings.FieldsSeq(string(list)) {
-		for _, file := range []string{stem + format.LogExtension, stem + format.IndexExtension} {
-			if err := files.Rename(path.Join(dir, file), path.Join(copyDir, file)); err != nil &&
-				!errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
+	for file := range strings.FieldsSeq(string(list)) {
+		if err := files.Rename(path.Join(dir, file), path.Join(copyDir, file)); err != nil &&
+			!errors.Is(err, fs.ErrNotExist) {
+			return err
 		}
 	}
 	if err := files.SyncDir(copyDir); err != nil {

@@ -45,6 +45,7 @@ type Segment struct {
 	Header format.FileHeader
 	End    format.SealedPoint
 	Kept   bool // see Writer.Keep
+	cut    bool
 }
 
 // Gap is a range [Start, Next) that the source lost to corruption.

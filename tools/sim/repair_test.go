@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"path"
 	"slices"
@@ -253,18 +254,18 @@ func TestRepairContinuesAfterALeaderChange(t *testing.T) {
 // The only intact replica is down. Of the others, one has lost a producer's sequence, and one lags.
 func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 	withRepairScene(t, 3, func(s *repairScene) {
-		s.produce(1)
+		s.produce(4) // later batches bypass the journal, which would restore them
 		nodes := s.replicas()
 		intact, corrupt, lagging := nodes[0], nodes[1], nodes[2]
 		id := s.call(intact, &proto.InitProducerRequest{}).(*proto.InitProducerResponse)
 		s.stop(lagging)
 		s.Sleep(5e9)
 		s.produceWith(id)
-		retry := s.produceRequest(s.batches[1])
+		retry := s.produceRequest(s.batches[4])
 		s.produce(3)
 		s.Sleep(1e9)
 		s.stop(corrupt)
-		s.corruptBatch(corrupt, 1)
+		s.corruptBatch(corrupt, 4)
 		for _, name := range s.files(corrupt, format.StateExtension) {
 			s.must(corrupt.Files.Remove(name))
 		}
@@ -281,7 +282,7 @@ func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 		s.start(lagging)
 		s.Sleep(10e9)
 		if response := s.try(retry); response != nil || s.count("a corrupt replica is waiting") == 0 {
-			t.Fatalf("the partition does not wait for its intact replica, and responds with %+v", response)
+			t.Fatalf("the partition does not wait for its intact replica, and responds with %+v; log: %q", response, s.logged)
 		}
 		s.Heal()
 		s.start(intact)
@@ -291,4 +292,49 @@ func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 		s.Sleep(30e9)
 		s.expectAll()
 	})
+}
+
+func TestAReplicaRepairsItsFiles(t *testing.T) {
+	truncate := func(segment int, size int64) func(*repairScene, *world.Node) {
+		return func(s *repairScene, n *world.Node) {
+			f, err := n.Files.Open(s.files(n, format.LogExtension)[segment])
+			s.must(err)
+			s.must(errors.Join(f.Truncate(size), f.Sync(), f.Close()))
+		}
+	}
+	remove := func(segment int) func(*repairScene, *world.Node) {
+		return func(s *repairScene, n *world.Node) { s.must(n.Files.Remove(s.files(n, format.LogExtension)[segment])) }
+	}
+	for name, corrupt := range map[string]func(*repairScene, *world.Node){
+		"first segment empty":    truncate(0, 0),
+		"middle segment empty":   truncate(1, 0),
+		"middle segment cut off": truncate(1, 300<<10),
+		"last segment cut off":   truncate(2, 150<<10),
+		"first segment missing":  remove(0),
+		"middle segment missing": remove(1),
+		"last segment missing":   remove(2),
+		"directory missing": func(s *repairScene, n *world.Node) {
+			s.must(n.Files.RemoveAll(path.Dir(s.files(n, "")[0])))
+		},
+		"first segment missing and states corrupt": func(s *repairScene, n *world.Node) {
+			remove(0)(s, n)
+			for _, name := range s.files(n, format.StateExtension) {
+				s.must(fault.Overwrite(n.Files, name, format.FileHeaderBytes, 0xff))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRepairScene(t, 3, func(s *repairScene) {
+				s.produce(25)
+				n := s.replicas()[0]
+				s.stop(n)
+				corrupt(s, n)
+				s.start(n)
+				s.Sleep(2e9)
+				s.call(s.replicas()[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+				s.Sleep(5e9)
+				s.expectAll()
+			})
+		})
+	}
 }

@@ -1,0 +1,69 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// An operator can discard a replica that the node won't replace by itself, because it may have the only
+// copy of some messages. The request is an empty file (format.DiscardPath). The next startup
+// quarantines the replica's files, and removes the request once the journal has the outcome.
+
+// listDiscards finds the requests for this shard's replicas.
+func (s *Store) listDiscards() error {
+	s.replay.discards = make(map[core.PartitionID]bool)
+	entries, err := s.ports.FS.List(".")
+	if err != nil {
+		return fmt.Errorf("cannot list the data directory: %w", err)
+	}
+	for _, e := range entries {
+		if id, ok := format.ParseDiscardPath(e.Name); ok && core.ShardOf(id, s.dataDir.Shards()) == s.shard {
+			s.replay.discards[id] = true
+		}
+	}
+	return nil
+}
+
+// discards reports whether a log that is being opened must start over. An only replica never does.
+func (s *Store) discards(l *Log) bool {
+	return s.replay.discards[l.id.Partition] && l.replica != nil && !l.options.OnlyReplica
+}
+
+// discardIfRequested leaves nothing of a log but its promise.
+func (r *recovery) discardIfRequested() error {
+	s, id := r.store, r.log.id
+	if !s.discards(r.log) {
+		return nil
+	}
+	r.journal.Frames = nil
+	r.journal.Checkpoint.Flags &^= format.CheckpointSetAside | format.CheckpointStateLost
+	r.journal.Checkpoint.Flags |= format.CheckpointSuspect
+	if _, err := s.ports.FS.List(id.dir()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
+	if err == nil {
+		s.log.Warn("discarded a replica as requested; it will be copied from its leader", "log", id.String(), "to", to)
+	}
+	return err
+}
+
+// endDiscards removes the requests, also those that name no replica, so that none applies later.
+func (s *Store) endDiscards() {
+	for _, id := range slices.Sorted(maps.Keys(s.replay.discards)) {
+		remove := &removeFilesJob{environment: s.environment, dir: ".", names: []string{format.DiscardPath(id)}}
+		if l := s.logs.byID[id]; l != nil && s.discards(l) {
+			s.logs.checkpointFirst(l, func() { s.jobs.submit(remove) })
+		} else {
+			s.log.Warn("ignored a request to discard a replica; it is the only one, or this node doesn't have it open",
+				"partition_id", id)
+			s.jobs.submit(remove)
+		}
+	}
+}
