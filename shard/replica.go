@@ -138,7 +138,7 @@ func (r *localReplica) notLeader() *proto.Error {
 		return proto.CodeNotLeader.Errorf("partition %d of topic %s has no data on any replica, and %s",
 			p.Number, p.TopicLabel(), r.refill.status())
 	}
-	if r.log != nil && r.log.MayServe() && r.log.AwaitsWholeState() {
+	if r.log != nil && r.awaitsWholeState() {
 		return proto.CodeNotLeader.Errorf("partition %d of topic %s is corrupt on its leader, and waits for a healthy replica to take over; try again",
 			p.Number, p.TopicLabel())
 	}

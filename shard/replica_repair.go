@@ -76,6 +76,10 @@ func (r *localReplica) corrupt() bool { return r.log.CorruptOn(r.machine().Optio
 
 func (r *localReplica) lostState() bool { return r.applied.Log.HasLostState() }
 
+func (r *localReplica) awaitsWholeState() bool {
+	return r.log.State().IsLeader() && r.log.AwaitsWholeState()
+}
+
 func (r *localReplica) transferIfCorrupt() {
 	if r.serving.Unreadable || r.corrupt() {
 		r.transferToHealthier(corruptTransferInterval)

@@ -27,12 +27,12 @@ func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
 
 // advance resumes the work that waited for the replica to serve or to learn the new leader.
 func (r *localReplica) advance() {
-	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
-		if r.log.AwaitsWholeState() {
-			r.handOverLostState()
-		} else {
-			r.serve()
-		}
+	switch {
+	case r.serving != nil || r.log == nil || r.machine().Stopping:
+	case r.awaitsWholeState():
+		r.handOverLostState()
+	case r.log.MayServe():
+		r.serve()
 	}
 	if r.transferee != 0 && !r.transfereeCaughtUp && r.log.HasWholeLog(r.transferee) {
 		r.transfereeCaughtUp = true

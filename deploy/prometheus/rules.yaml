@@ -59,7 +59,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} holds acknowledged messages that the other nodes have lost"
-          description: "A replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them. Stop the node, save its whole data directory, and export the messages with `pulsectl debug export`. Then replace the node with `pulsectl cluster replace`."
+          description: "A replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them. Stop the node, and save the messages with `pulsectl debug export`. Then run `pulsectl debug discard` and start the node."
       - alert: PulseMQDiskStalled
         expr: |
           sum by (job, instance) (pulsemq_disk_stalled_shards) > 0

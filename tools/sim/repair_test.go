@@ -21,13 +21,14 @@ import (
 // repairScene is a cluster of three nodes with one partition, whose replicas a test corrupts.
 type repairScene struct {
 	deposedScene
-	batches []proto.Batch // acknowledged; each has one record, so its index is its offset
-	logged  []string
+	batches    []proto.Batch // acknowledged; each has one record, so its index is its offset
+	logged     []string
+	valueBytes int
 }
 
 func withRepairScene(t *testing.T, replicas int, test func(*repairScene)) {
 	withHealthyCluster(t, 3, func(c *client.Cluster) {
-		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t}}
+		s := &repairScene{deposedScene: deposedScene{Cluster: c, t: t}, valueBytes: 100 << 10}
 		s.OnLog = append(s.OnLog, func(_ *world.Node, r slog.Record) { s.logged = append(s.logged, r.Message) })
 		s.topic = c.NewTopic()
 		s.topic.Factor = replicas
@@ -88,7 +89,7 @@ func (s *repairScene) produceWith(id *proto.InitProducerResponse) {
 	s.t.Helper()
 	s.Builder.Reset(proto.CodecNone)
 	s.AppendRecord(&proto.Record{Timestamp: s.Clock.Now() / 1e6,
-		Value: bytes.Repeat([]byte{byte(1 + len(s.batches))}, 100<<10)})
+		Value: bytes.Repeat([]byte{byte(1 + len(s.batches))}, s.valueBytes)})
 	b := s.BuildBatch()
 	if id != nil {
 		b.SetProducer(id.ProducerID, id.ProducerEpoch, 0)
@@ -254,7 +255,7 @@ func TestRepairContinuesAfterALeaderChange(t *testing.T) {
 // The only intact replica is down. Of the others, one has lost a producer's sequence, and one lags.
 func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 	withRepairScene(t, 3, func(s *repairScene) {
-		s.produce(4) // later batches bypass the journal, which would restore them
+		s.produce(4)
 		nodes := s.replicas()
 		intact, corrupt, lagging := nodes[0], nodes[1], nodes[2]
 		id := s.call(intact, &proto.InitProducerRequest{}).(*proto.InitProducerResponse)
@@ -262,7 +263,8 @@ func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 		s.Sleep(5e9)
 		s.produceWith(id)
 		retry := s.produceRequest(s.batches[4])
-		s.produce(3)
+		s.valueBytes = 50 << 10
+		s.produce(100) // enough to recycle the journal, which would restore the batch
 		s.Sleep(1e9)
 		s.stop(corrupt)
 		s.corruptBatch(corrupt, 4)
@@ -282,7 +284,7 @@ func TestAReplicaThatHasLostStateWaitsForAnIntactOne(t *testing.T) {
 		s.start(lagging)
 		s.Sleep(10e9)
 		if response := s.try(retry); response != nil || s.count("a corrupt replica is waiting") == 0 {
-			t.Fatalf("the partition does not wait for its intact replica, and responds with %+v; log: %q", response, s.logged)
+			t.Fatalf("the partition does not wait for its intact replica, and responds with %+v", response)
 		}
 		s.Heal()
 		s.start(intact)
