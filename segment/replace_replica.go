@@ -56,6 +56,10 @@ func (s *Store) corruptReplica(q *LogRequest, found *replay.Partition) *CorruptR
 // caller must know that another replica has all committed entries, and that the node's metadata has
 // the promised epoch or a later one.
 func (s *Store) QuarantineReplica(c *CorruptReplica, done func(to string, err error)) {
+	if s.journal.pinned { // the replica's journal data could still be saved after its files have moved
+		done("", core.ErrDiskFull)
+		return
+	}
 	to, sequence := "", s.journal.sequence
 	s.jobs.submit(&copyJob{
 		run: func() (err error) {
