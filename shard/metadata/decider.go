@@ -59,4 +59,6 @@ type decider interface {
 	quorum() (controller core.NodeID, voters, expected []core.NodeID)
 	// transferLeadership asks a partition's leader to hand over to another voter.
 	transferLeadership(id core.PartitionID, to core.NodeID)
+	// handOver asks another live voter to become the controller, and reports whether there is one.
+	handOver() bool
 }

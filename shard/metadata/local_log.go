@@ -153,3 +153,5 @@ func (localLog) leaderTerm() core.Term                            { return 1 }
 func (localLog) reportWaiting()                                   {}
 func (localLog) mayServe() bool                                   { return true }
 func (localLog) transferLeadership(core.PartitionID, core.NodeID) {}
+
+func (localLog) handOver() bool { return false }

@@ -252,6 +252,19 @@ func (rn *raftNode) transferLeadership(id core.PartitionID, to core.NodeID) {
 	}
 }
 
+// handOver chooses the live voter with the next ID, so that repeated handovers reach all of them.
+func (rn *raftNode) handOver() bool {
+	voters := slices.Sorted(slices.Values(rn.group.Members().Voters))
+	at := slices.Index(voters, rn.group.Status().Leader)
+	for i := 1; i < len(voters); i++ {
+		if next := voters[(at+i)%len(voters)]; !rn.down(next) {
+			rn.group.TransferLeadership(next)
+			return true
+		}
+	}
+	return false
+}
+
 // down reports whether another node has not been heard from recently.
 func (rn *raftNode) down(node core.NodeID) bool {
 	at, heard := rn.lastHeard[node]

@@ -13,6 +13,10 @@ import (
 // cluster's snapshot expires. A process that was suspended knows nothing about the bucket.
 const overdueIntervals = 2
 
+// handOverIntervals is for how many check intervals a controller fails to upload a change before it lets
+// another node try.
+const handOverIntervals = 5
+
 // remoteControl decides whether this node may use the bucket, and on the controller it keeps the
 // metadata there. It works in rounds, one at a time (remote_round.go). It does nothing at all until a
 // topic is tiered. See ADRs 85 and 94.
@@ -42,6 +46,11 @@ type remoteControl struct {
 	sightAt  int64 // since when every check has found it
 	seenAt   int64 // when the last of those checks began
 	recheck  bool  // an operator has asked for a check since the last round began
+
+	// failingSince is when this controller first failed to upload the pending change, or 0. A node hands
+	// over only once per outage, because the bucket may be unavailable to all of them.
+	failingSince int64
+	handedOver   bool
 
 	resume *port.RequestTimeout // an operator's request that has no response yet
 	purge  purge
@@ -97,7 +106,7 @@ func (r *remoteControl) abandon(why *proto.Error) {
 	r.purge.stopScan()
 	r.respondToResume(why)
 	r.shard.Wheel.Disarm(&r.timer)
-	r.round, r.checkAt, r.uploadAt = nil, 0, 0
+	r.round, r.checkAt, r.uploadAt, r.failingSince = nil, 0, 0, 0
 	r.token, r.previous, r.stored = 0, 0, storedSnapshot{}
 }
 
@@ -245,4 +254,21 @@ func (r *remoteControl) setProblem(problem string) {
 		r.shard.Ports.Log.Info("the bucket is available again")
 	}
 	r.status.Problem = problem
+	r.handOverIfFailing()
+}
+
+// handOverIfFailing keeps the uploaded metadata current if only the controller can't reach the bucket.
+func (r *remoteControl) handOverIfFailing() {
+	state, now := r.service.state, r.shard.Now
+	switch {
+	case r.status.Problem == "":
+		r.failingSince, r.handedOver = 0, false
+	case r.term == 0 || r.handedOver || state.Uploaded() || state.Remote().Mode != cluster.RemoteActive:
+	case r.failingSince == 0:
+		r.failingSince = now
+	case now-r.failingSince >= handOverIntervals*int64(r.shard.Options.Remote.CheckInterval):
+		if r.handedOver = r.service.decider.handOver(); r.handedOver {
+			r.shard.Ports.Log.Warn("the controller cannot upload the metadata, and hands over to another node")
+		}
+	}
 }

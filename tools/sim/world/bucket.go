@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -221,6 +222,11 @@ func (b *bucket) Interrupt(n *Node) {
 	b.Count(eventOutage)
 	b.outages = append(b.outages, bucketOutage{of: n, until: b.Clock.Elapsed + b.Between(100e6, 1500e6),
 		err: Pick(b.World, mem.ErrTimeout, errBucketBusy, core.ErrBucketDenied)})
+}
+
+// Deny denies a node's requests until the faults are healed.
+func (b *bucket) Deny(n *Node) {
+	b.outages = append(b.outages, bucketOutage{of: n, until: math.MaxInt64, err: core.ErrBucketDenied})
 }
 
 // mislead restarts a node with a wrong remote.url, and later with the right one.

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// unwatched lets a test change the bucket as it likes.
+type unwatched struct{}
+
+func (unwatched) Sending(*world.Node, *core.BucketOp) {}
+func (unwatched) Observe(string)                      {}
+func (unwatched) Stored(*world.BucketChange)          {}
+func (unwatched) Deleted(string)                      {}
+func (unwatched) Fetched(string)                      {}
+
+// withTieredTopic runs a test in a healthy cluster of three, whose topic has one partition and offloads at once.
+func withTieredTopic(t *testing.T, test func(*client.Cluster, *client.Topic)) {
+	c := client.NewCluster(world.New(1, 3))
+	c.AddBucket(unwatched{})
+	c.OnShard = append(c.OnShard, func(o *port.Options) {
+		o.Remote = port.RemoteOptions{MemoryBytes: o.Remote.MemoryBytes, ObjectAge: 200e6, RestorePointInterval: 250e6,
+			SweepInterval: 1e9, FullSweepInterval: 1e9, SnapshotInterval: 100e6, CheckInterval: 250e6, IdleCheckInterval: 250e6,
+			BackoffMax: 100e6}
+	})
+	defer c.AbandonProcesses()
+	defer c.ReplaceEntropy()()
+	c.StartNodes()
+	c.Heal()
+	c.WriteAfter = math.MaxInt64 // producers keep sending
+	c.Await(world.HealTime, c.AllServe)
+	topic := c.NewTopic()
+	topic.Factor, topic.Partitions = 3, topic.Partitions[:1]
+	topic.Set("remote.storage.enable", true)
+	topic.Set("local.retention.ms", 300)
+	c.CreateAll(topic)
+	c.Sleep(5e9) // all nodes become voters of the metadata
+	if c.Failed == nil {
+		test(c, topic)
+	}
+	if c.Failed != nil {
+		t.Fatal(c.Failed)
+	}
+}
+
+func TestFollowerUploadsTheLastCopyOfMissingObjects(t *testing.T) {
+	withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
+		p := c.NewestView().TopicByName(topic.Name).Partitions[0]
+		leader := c.Nodes[p.Leader-1]
+		// A node that can't reach the bucket offloads nothing.
+		follower := c.Nodes[slices.IndexFunc(c.Nodes, func(n *world.Node) bool {
+			return n != leader && !n.Step.RemoteStatus.Load().Controller
+		})]
+		c.Bucket.Deny(follower)
+		c.Sleep(1e9)
+		producer := c.NewProducer(topic.Partitions[0])
+		c.Await(world.HealTime, func() string {
+			if leader.Step.Parts(p.ID).Log.LocalStart() == 0 {
+				return "the leader has offloaded nothing"
+			}
+			return ""
+		})
+		if producer.Stopped = true; c.Failed != nil {
+			return
+		}
+		first := c.Bucket.Store.Keys(object.DataPrefix(c.NewestView().ClusterID(), p.ID))[0]
+		c.Bucket.Store.Delete(first)
+		c.Await(world.HealTime, func() string {
+			if leader.Step.Parts(p.ID).Manifest.MissingNext == 0 {
+				return "the leader misses no object"
+			}
+			return ""
+		})
+		c.Sleep(1e9) // the follower applies that manifest
+		c.Heal()
+		c.Await(world.HealTime, func() string {
+			for _, n := range c.Nodes {
+				if parts := n.Step.Parts(p.ID); parts.Partition != nil && parts.Manifest.MissingNext == 0 && parts.Log.LocalStart() > 0 {
+					return ""
+				}
+			}
+			return "no leader has uploaded and offloaded the missing records"
+		})
+		c.AuditLogs()
+	})
+}
+
+func TestControllerThatCannotReachTheBucketHandsOver(t *testing.T) {
+	for _, denied := range []int{1, 3} {
+		withTieredTopic(t, func(c *client.Cluster, topic *client.Topic) {
+			controller := func() int {
+				return slices.IndexFunc(c.Nodes, func(n *world.Node) bool { return n.Step.RemoteStatus.Load().Controller })
+			}
+			prefix := object.MetadataPrefix(c.NewestView().ClusterID())
+			before, first := slices.Max(c.Bucket.Store.Keys(prefix)), controller()
+			for i := range denied {
+				c.Bucket.Deny(c.Nodes[(first+i)%3])
+			}
+			c.Configure(topic, "retention.ms", 86_400_000, func() {})
+			changes := 0
+			for last, end := first, c.Clock.Elapsed+8e9; c.Clock.Elapsed < end && c.Failed == nil; c.Sleep(100e6) {
+				if now := controller(); now >= 0 && now != last {
+					changes, last = changes+1, now
+				}
+			}
+			if uploaded := slices.Max(c.Bucket.Store.Keys(prefix)) > before; uploaded != (denied == 1) || changes != denied {
+				t.Errorf("with %d nodes denied, the controller has changed %d times, and uploaded=%v", denied, changes, uploaded)
+			}
+		})
+	}
+}
