@@ -138,6 +138,10 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 				}
 			}
 		}
+		var settingsErr error
+		if g.queue && !g.share && len(commits) > 0 && (all || len(previous[g.name]) == 0) {
+			settingsErr = m.copyQueueSettings(ctx, g.name)
+		}
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
 				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
@@ -157,7 +161,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if result.Partitions > 0 {
 			results = append(results, result)
 		}
-		if err = errors.Join(g.err, err, unavailable); err != nil {
+		if err = errors.Join(g.err, err, unavailable, settingsErr); err != nil {
 			return fmt.Errorf("group %s: %w", core.Quote(g.name), err)
 		}
 		return nil
@@ -288,7 +292,7 @@ func (m *Mirror) confirmLowered(ctx context.Context, g *sourceGroup, stored map[
 	if len(stored) == 0 {
 		return nil
 	}
-	now := &sourceGroup{name: g.name}
+	now := &sourceGroup{name: g.name, queue: g.queue}
 	m.source.readCommits(ctx, []*sourceGroup{now}, false, slices.Collect(maps.Keys(stored)))
 	for key, offset := range stored {
 		if now.commits[key].offset >= offset {

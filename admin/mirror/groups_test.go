@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -231,13 +232,26 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers", Partitions: 1})
 	must(t, err)
 	source.produce("jobs", 0, "a", "b", "c")
-	runMirror(source, destination, Options{})
+	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{
+		Set: map[string]string{"order": "key", "max.rate": "90/m", "breaker.pause.ms": "2s", "paused": "true"}}))
+	must(t, destination.admin.AlterQueue(destination.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"max.in.flight": "1"}}))
+	m := runMirror(source, destination, Options{})
 	for _, finished := range []int64{1, 2} {
 		source.commit("workers", "jobs", finished)
 		destination.awaitCommitted("workers", "jobs", finished)
 	}
 	if g, err := destination.admin.DescribeGroup(destination.ctx, "workers"); err != nil || g.Kind != pulsemq.GroupQueue {
 		t.Errorf("want a queue group, got %+v and %v", g, err)
+	}
+	must(t, source.admin.ResumeQueue(source.ctx, "workers")) // a pause is not copied
+	want, err := source.admin.QueueConfig(source.ctx, "workers")
+	must(t, err)
+	if got, err := destination.admin.QueueConfig(destination.ctx, "workers"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("want the settings %v, got %v and %v", want, got, err)
+	}
+	shared := &sourceGroup{name: "workers", commits: map[partitionKey]commit{}}
+	if must(t, m.source.readShareOffsets(source.ctx, shared, nil)); shared.commits[partitionKey{"jobs", 0}].offset != 2 {
+		t.Errorf("read as a share group, it has the offsets %v, want 2", shared.commits)
 	}
 	worker, err := destination.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
 	must(t, err)

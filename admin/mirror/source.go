@@ -78,18 +78,26 @@ func (s *Source) topics(ctx context.Context, o *Options) ([]sourceTopic, error) 
 
 // settings returns a topic's effective settings.
 func (s *Source) settings(ctx context.Context, topic string) (map[string]string, error) {
+	settings, err := s.describeConfigs(ctx, kmsg.DescribeConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the topic's settings at the source (DescribeConfigs): %w", err)
+	}
+	return settings, nil
+}
+
+func (s *Source) describeConfigs(ctx context.Context, resource kmsg.DescribeConfigsRequestResource) (map[string]string, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
+	request.Resources = []kmsg.DescribeConfigsRequestResource{resource}
 	response, err := request.RequestWith(ctx, s.client)
 	if err == nil && len(response.Resources) != 1 {
-		err = fmt.Errorf("the response describes %d topics", len(response.Resources))
+		err = fmt.Errorf("the response describes %d resources", len(response.Resources))
 	}
 	if err == nil {
 		err = kerr.ErrorForCode(response.Resources[0].ErrorCode)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the topic's settings at the source (DescribeConfigs): %w", err)
+		return nil, err
 	}
 	settings := map[string]string{}
 	for _, c := range response.Resources[0].Configs {

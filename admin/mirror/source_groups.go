@@ -20,7 +20,8 @@ const (
 type sourceGroup struct {
 	name    string
 	state   string // as Kafka spells it, or "" before Kafka 2.6
-	queue   bool   // a PulseMQ queue group, whose offsets are those of its oldest unfinished jobs
+	queue   bool   // a queue or share group, whose offsets are those of its oldest unfinished jobs
+	share   bool   // one of Kafka's share groups
 	commits map[partitionKey]commit
 	err     error // why some or all commits are missing
 }
@@ -84,6 +85,12 @@ func (s *Source) readCommits(ctx context.Context, groups []*sourceGroup, stable 
 			noteOffsets(byName, shard.Req.(*kmsg.OffsetFetchRequest), shard.Resp, shard.Err)
 		}
 	}
+	_ = inParallel(parallelMax, groups, func(g *sourceGroup) error {
+		if g.queue && g.err == nil && len(g.commits) == 0 {
+			g.err = s.readShareOffsets(ctx, g, topics)
+		}
+		return nil
+	})
 }
 
 // noteOffsets stores one coordinator's response in its groups.

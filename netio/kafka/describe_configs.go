@@ -43,13 +43,30 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
 		p.shareGroup(proto.RightSee, group, func(_ *mail.Response, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {
-				show(groupConfigs(group.Settings), nil)
+				show(append(groupConfigs(group.Settings), s.queueConfigs(requested)...), nil)
 			} else {
 				show(nil, e)
 			}
 		})
 	}
 	p.respond(&kmsg.DescribeConfigsResponse{Resources: results})
+}
+
+// queueConfigs returns a queue group's own settings, which pulsectl mirror copies. They can't be changed
+// through Kafka's protocol, so only a request that names settings gets them.
+func (s *session) queueConfigs(r kmsg.DescribeConfigsRequestResource) (configs []describedConfig) {
+	if len(r.ConfigNames) == 0 {
+		return nil
+	}
+	config := core.QueueGroupDefaults()
+	if g := s.reactor.View().QueueGroup(r.ResourceName); g != nil {
+		config = g.Config
+	}
+	for _, key := range core.QueueGroupKeys() {
+		configs = append(configs, describedConfig{Name: key.Name, Value: new(key.Value(config)), ReadOnly: true,
+			Source: kmsg.ConfigSourceGroupConfig, ConfigType: kmsg.ConfigTypeString})
+	}
+	return configs
 }
 
 var errTooManyConfigs = &proto.Error{Code: proto.CodeInvalidRequest,

@@ -1,0 +1,77 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// readShareOffsets sets the commits of one of Kafka's share groups to its start offsets in the given
+// topics, or in all if there are none.
+func (s *Source) readShareOffsets(ctx context.Context, g *sourceGroup, topics []kmsg.OffsetFetchRequestGroupTopic) error {
+	requested := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.name}
+	for _, t := range topics {
+		requested.Topics = append(requested.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	response, err := (&kmsg.DescribeShareGroupOffsetsRequest{
+		Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{requested}}).RequestWith(ctx, s.client)
+	if err != nil {
+		if ctx.Err() == nil && !s.hasRequest(ctx, kmsg.DescribeShareGroupOffsets) {
+			return nil
+		}
+		return err
+	}
+	for _, group := range response.Groups {
+		if group.ErrorCode != kerr.GroupIDNotFound.Code { // otherwise it was just deleted
+			err = kerr.ErrorForCode(group.ErrorCode)
+		}
+		for _, t := range group.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					err = kerr.ErrorForCode(p.ErrorCode)
+				} else if p.StartOffset >= 0 {
+					g.commits[partitionKey{t.Topic, p.Partition}], g.share = commit{offset: p.StartOffset}, true
+				}
+			}
+		}
+	}
+	return err
+}
+
+// queueSettings returns a queue group's effective settings, or none if the source is older than release 0.4.
+// A pause is left out, because it is often part of a cutover.
+func (s *Source) queueSettings(ctx context.Context, group string) (map[string]string, error) {
+	names := slices.DeleteFunc(core.QueueGroupKeyNames(), func(name string) bool { return name == "paused" })
+	return s.describeConfigs(ctx, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: group, ConfigNames: names})
+}
+
+// copyQueueSettings gives a queue group the settings that it has at the source.
+func (m *Mirror) copyQueueSettings(ctx context.Context, group string) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	source, err := m.source.queueSettings(ctx, group)
+	if err != nil {
+		return fmt.Errorf("cannot read its settings at the source: %w", err)
+	}
+	stored, err := m.admin.QueueConfig(ctx, group)
+	changes := map[string]string{}
+	for _, entry := range stored {
+		if value, known := source[entry.Key]; known && value != entry.Value {
+			changes[entry.Key] = value
+		}
+	}
+	if len(changes) > 0 {
+		err = m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: changes})
+	}
+	if err != nil {
+		return fmt.Errorf("cannot copy its settings: %w", err)
+	}
+	return nil
+}
