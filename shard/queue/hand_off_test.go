@@ -79,3 +79,18 @@ func TestAReleaseInTheSameFrameEndsAHandedOffLease(t *testing.T) {
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after the restart", w.Credit(2), shardtest.Records(1, 0, 2))
 }
+
+func TestAGatewayThatLeavesCleanlyKeepsItsHandedOffLeases(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 2)
+	gateway, other := n.Worker(id, 1), n.Worker(id, 2)
+	gateway.Lease(0)
+	gateway.Credit(2)
+	gateway.MustSettle(receipt(proto.SettlementExtend, 0, 7))
+	r := gateway.Request(mail.RequestUnlease)
+	r.Partition, r.Body = 0, mail.ReleaseLeases{}
+	n.Owner(id).Receive(&r)
+	gateway.Disconnect()
+	other.Lease(-1)
+	wantOffsets(t, "after the gateway left", append(other.Credit(2), other.Wait(time.Second)...), 1)
+	gateway.MustSettle(receipt(proto.SettlementAck, 0, 7))
+}

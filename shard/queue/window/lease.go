@@ -33,10 +33,16 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 }
 
 // TakeAll is like Take, for all records that a holder has leased. It passes every record to the
-// each callback.
+// each callback, except for those with stored leases, which pass to Detached.
 func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)) {
 	for i := range w.all(classLeased) {
-		if r := w.at(i); r.mark == leased && r.tag == holder {
+		r := w.at(i)
+		if r.mark != leased || r.tag != holder {
+			continue
+		}
+		if _, stored := w.handOffs.byOffset[r.offset]; stored {
+			r.tag = Detached
+		} else {
 			w.set(i, r, Available, settling, false)
 			each(w.offsetOf(i), r.attempts)
 		}
