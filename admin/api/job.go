@@ -109,6 +109,7 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		return jobs, errNoMemory
 	}
 	var handOffs []*pulsemq.QueueOutcome
+	outOfMemory := false
 	for _, message := range messages {
 		if ctx.Err() != nil { // the worker has disconnected, and will never see the job
 			message.Release()
@@ -117,9 +118,8 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		lease := cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout)
 		receipt := m.hold(message, lease)
 		if receipt == "" {
-			if message.Release(); len(jobs.Items) == 0 {
-				err = errNoLeaseMemory
-			}
+			message.Release()
+			outOfMemory = true
 			continue
 		}
 		handOffs = append(handOffs, message.HandOff(lease))
@@ -127,6 +127,9 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 			operate.NewMessage(&message.Record, math.MaxInt)})
 		// The message is retained for its lease, which may last hours, so drop its contents.
 		message.Key, message.Value, message.Headers = nil, nil, nil
+	}
+	if outOfMemory && len(jobs.Items) == 0 {
+		return jobs, errNoLeaseMemory
 	}
 	// Until the broker has a hand-off, it could undo an extension through another node, and the job's
 	// earlier receipts still work. After other errors, the lease is restored on the next connection.
