@@ -253,7 +253,7 @@ func (j *journal) buildGroup() *journalGroup {
 	if len(j.free) == 0 {
 		room -= j.reserveBytes()
 	}
-	if (room < min(whole, core.DiskAlignment) || j.current.replayBytes > j.replayBytesMax()/4) && len(j.free) > 0 {
+	if (room < min(whole, core.DiskAlignment) || j.current.replayBytes > j.replayBytesMax()/4 && !j.pinned) && len(j.free) > 0 {
 		j.rollWanted = true
 	}
 	if j.rollWanted && !j.roll() {
