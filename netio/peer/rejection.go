@@ -73,6 +73,6 @@ func (r *Router) checkSecondCluster(s *link.Session, rejection *link.Rejection) 
 		return
 	}
 	r.notifyMetadata(&mail.Message{Kind: mail.MessageExpelled, Body: fmt.Appendf(nil,
-		"node %d of cluster %v expects its own node %d at this address, but this node has bootstrapped a second cluster, %v. To rejoin, move this data directory away, set the full cluster.seeds, and run pulsectl cluster replace %d. If the clusters are unrelated, give this one a different cluster.name",
+		"node %d of cluster %v expects its own node %d at this address, but this node has bootstrapped a second cluster, %v. If the clusters are unrelated, give this one a different cluster.name. If this node lost its disk and should rejoin, move this data directory away, set the full cluster.seeds, and run pulsectl cluster replace %d",
 		peer.Node, peer.Cluster, r.options.Node, r.cluster, r.options.Node)})
 }
