@@ -195,6 +195,23 @@ chaos: build ## Inject faults into a real broker: make chaos SCENARIO=full-disk,
 	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && \
 		bin/chaos -bin bin/pulsemq -forgetful bin/forgetful -rounds "$(ROUNDS)" -faults "$(FAULTS)" -scenario "$(SCENARIO)" -seed $(SEED)
 
+CRASHES ?= 20
+
+.PHONY: machine-crash
+machine-crash: ## Kill a QEMU machine under load, and verify every message; needs root: make machine-crash CRASHES=4
+	@"$(ROOT)/tools/chaos/guest/build" "$(ROOT)/bin/guest"
+	@cd "$(ROOT)/tools/chaos/forgetful" && go build -o "$(ROOT)/bin/forgetful" .
+	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && unshare --net sh -c 'ip link set lo up && \
+		exec bin/chaos -scenario machine -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
+
+# The packages whose threads share memory without locks. qemu-user ignores requests for huge pages.
+LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port ./segment/disk/posix
+
+.PHONY: test-arm
+test-arm: ## Run the quick tests of the lock-free packages for arm64, under qemu-user: make test-arm ONLY=./ring
+	@cd "$(ROOT)" && $(AS_BUILT) GOARCH=arm64 RAPID_SEED=1 \
+		go test -short -skip '^TestSystem|UseHugePages' -exec qemu-aarch64 $(or $(ONLY),$(LOCK_FREE))
+
 .PHONY: mutants
 mutants: ## Remove safety rules one at a time and expect their tests to fail: make mutants ONLY=journal
 	@cd "$(ROOT)" && go run ./tools/mutants -run '$(ONLY)'

@@ -21,6 +21,8 @@ jobs:
           - {target: deploy-check, conda: true}
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}
+          - {target: machine-crash, packages: mmdebstrap debian-archive-keyring qemu-system-x86 cpio}
+          - {target: test-arm, packages: qemu-user}
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}

@@ -23,12 +23,13 @@ type scenario struct {
 // scenarios are all there are, in the order in which they are played.
 var scenarios = slices.Concat(roundScenarios,
 	[]scenario{ackedKill, queueRounds, terminate, pause, fullDisk, blockedUring, descriptorLimit,
-		fileLimit, littleMemory, restart, restartFull, steady}, clusterScenarios)
+		fileLimit, littleMemory, restart, restartFull, steady, machineCrash}, clusterScenarios)
 
 // env is where a scenario plays, and how far it goes.
 type env struct {
 	program   string // the broker
 	forgetful string // the program of the disk that forgets; empty where there is none
+	guest     string // the directory that guest/build filled; empty if there is none
 	dir       string // of this scenario alone
 	seed      uint64
 	long      bool     // the long form: everything as large as the faults list has it
