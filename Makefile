@@ -121,7 +121,8 @@ tutorial-check: ## Follow the first-worker tutorial in every language
 	@cd "$(ROOT)" && $(AS_BUILT) TUTORIAL_LANGUAGES=python,java,node go test -count=1 ./examples
 
 .PHONY: sdk-installs
-sdk-installs: ## Install each SDK into an empty project and run its README's examples
+sdk-installs: ## Package each SDK, install it into an empty project and run its quick start: make sdk-installs ONLY=node
+	@"$(ROOT)/deploy/release" $(or $(subst spring,java,$(ONLY)),python node java rust dotnet)
 	@"$(ROOT)/clients/check-installs" $(ONLY)
 
 # Where Kafka and its clients are kept between runs.
@@ -288,8 +289,7 @@ kubernetes-check: ## Run the chart on a real Kubernetes, in a container; needs r
 systemd-check: ## Run the deb and the rpm under systemd, in a container; needs root
 	@"$(ROOT)/deploy/test/systemd"
 
-ENGINE         ?= docker
-RELEASE_CONFIG ?= deploy/packages/goreleaser.yaml
+ENGINE ?= docker
 
 .PHONY: image
 image: ## Build the container image pulsemq: make image ENGINE=podman
@@ -297,10 +297,13 @@ image: ## Build the container image pulsemq: make image ENGINE=podman
 		$(ENGINE) build --platform "linux/$$(go env GOARCH)" --tag pulsemq bin/image
 
 .PHONY: release
-release: ## Build archives, deb, rpm, SBOMs and checksums into bin/release; needs goreleaser and syft
-	@cd "$(ROOT)" && RELEASE=$$(sed -n 's/^const Release = "\(.*\)"/\1/p' core/version.go) \
-		goreleaser release --clean --skip=publish --config "$(RELEASE_CONFIG)" \
-		$$(git describe --tags --exact-match >/dev/null 2>&1 || echo --snapshot)
+release: ## Build the binaries, packages, image, chart and SDKs into bin/release: make release ONLY=binaries
+	@"$(ROOT)/deploy/release" $(ONLY)
+
+.PHONY: release-check
+release-check: ## Install everything in bin/release as a user would, and run the quick starts; needs root
+	@"$(ROOT)/deploy/test/release"
+	@"$(ROOT)/clients/check-installs"
 
 .PHONY: clean
 clean: ## Remove build output, but not data directories

@@ -23,6 +23,7 @@ jobs:
           - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: machine-crash, packages: mmdebstrap debian-archive-keyring qemu-system-x86 cpio}
           - {target: test-arm, packages: qemu-user}
+          - {target: release release-check, conda: true, packages: mmdebstrap debian-archive-keyring doxygen}
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}

@@ -12,133 +12,91 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  versions:
+  build:
     runs-on: ubuntu-24.04
+    environment: release
+    env:
+      IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
     steps:
       - uses: actions/checkout@v4
-      - name: Check that the programs and SDKs have the tag's version
-        run: deploy/packages/check-version.sh "${GITHUB_REF_NAME#v}"
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version-file: go.mod}
+      - uses: ./.github/actions/toolchains
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends mmdebstrap debian-archive-keyring doxygen
+      - run: sudo --preserve-env env "PATH=$PATH" make release release-check
+      - uses: actions/upload-artifact@v4
+        with: {name: release, path: bin/release}
 
-  binaries:
-    needs: [ci, versions]
+  # Each registry has a job of its own, so that one upload can be retried.
+  publish:
+    needs: [ci, build]
     runs-on: ubuntu-24.04
     environment: release
     permissions:
       contents: write
+      id-token: write
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [binaries, image, python, node, java, rust, dotnet]
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0}
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
-      - uses: goreleaser/goreleaser-action@v6
-        with: {version: v2.11.2, install-only: true}
-      - uses: anchore/sbom-action/download-syft@v0
-      - run: make release
-      - env:
+      - uses: actions/download-artifact@v4
+        with: {name: release, path: bin/release}
+
+      - if: matrix.part == 'binaries'
+        working-directory: bin/release/binaries
+        env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          cd bin/release
           gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." \
-            ./*.tar.gz ./*.zip ./*.deb ./*.rpm ./*.sbom.json SHA256SUMS
+            ./*.tar.gz ./*.zip ./*.deb ./*.rpm ./*.sbom.json SHA256SUMS ../chart/*.tgz
 
-  image:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    env:
-      IMAGE: ${{ vars.IMAGE_REPOSITORY }}
-    steps:
-      - uses: actions/checkout@v4
-        with: {fetch-depth: 0}
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
-      - env:
+      - if: matrix.part == 'image'
+        env:
+          IMAGE: ${{ vars.IMAGE_REPOSITORY }}
           REGISTRY_USER: ${{ vars.IMAGE_USER }}
           REGISTRY_TOKEN: ${{ secrets.IMAGE_TOKEN }}
-        run: docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_TOKEN"
-      - run: |
-          tag=$IMAGE:${GITHUB_REF_NAME#v}
-          for arch in amd64 arm64; do
-            GOARCH=$arch make image
-            docker tag pulsemq "$tag-$arch"
-            docker push "$tag-$arch"
-          done
-          docker manifest create "$tag" "$tag-amd64" "$tag-arm64"
-          docker manifest push "$tag"
-
-  python:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    permissions:
-      contents: read
-      id-token: write
-    steps:
-      - uses: actions/checkout@v4
-      - run: pipx run build --outdir dist clients/python
-      - uses: pypa/gh-action-pypi-publish@release/v1
-
-  node:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    permissions:
-      contents: read
-      id-token: write
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
-        with: {node-version: 24} # its npm supports trusted publishing
-      - working-directory: clients/node
         run: |
-          npm pkg set "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
-          npm ci
-          npm publish --access public
+          skopeo login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_TOKEN"
+          skopeo copy --all oci-archive:bin/release/image/pulsemq.tar "docker://$IMAGE:${GITHUB_REF_NAME#v}"
 
-  rust:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    steps:
-      - uses: actions/checkout@v4
-      - working-directory: clients/rust
-        env:
-          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_TOKEN }}
-        run: cargo publish --workspace --locked
+      - if: matrix.part == 'python'
+        uses: pypa/gh-action-pypi-publish@release/v1
+        with: {packages-dir: bin/release/python}
 
-  java:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-java@v4
+      - if: matrix.part == 'node'
+        uses: actions/setup-node@v4
+        with: {node-version: 24} # its npm supports trusted publishing
+      - if: matrix.part == 'node'
+        run: npm publish --access public ./bin/release/node/*.tgz
+
+      # Maven and Cargo can upload only what they package themselves.
+      - if: matrix.part == 'java'
+        uses: actions/setup-java@v4
         with:
           distribution: temurin
           java-version: 17
           server-id: releases
           server-username: MAVEN_USER
           server-password: MAVEN_TOKEN
-      - env:
+      - if: matrix.part == 'java'
+        env:
           MAVEN_USER: ${{ vars.MAVEN_USER }}
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
-          REPOSITORY: releases::${{ vars.MAVEN_REPOSITORY }}
-        run: |
-          mvn -B -f clients/java -P release -pl '!conformance' deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
-          mvn -B -f clients/spring -P release -pl '!boot3-test' deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
+          MAVEN_REPOSITORY: ${{ vars.MAVEN_REPOSITORY }}
+        run: make release ONLY=java
 
-  dotnet:
-    needs: [ci, versions]
-    runs-on: ubuntu-24.04
-    environment: release
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-dotnet@v4
-        with: {dotnet-version: 10.0.x}
-      - env:
+      - if: matrix.part == 'rust'
+        working-directory: clients/rust
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_TOKEN }}
+        run: cargo publish --workspace --locked
+
+      - if: matrix.part == 'dotnet'
+        env:
           NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
           NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
-        run: |
-          dotnet pack clients/dotnet/src/PulseMQ --configuration Release --output dist
-          dotnet pack clients/dotnet/src/PulseMQ.Testing --configuration Release --output dist
-          dotnet nuget push dist/*.nupkg --source "$NUGET_SOURCE" --api-key "$NUGET_TOKEN"
+        run: dotnet nuget push 'bin/release/dotnet/*.nupkg' --source "$NUGET_SOURCE" --api-key "$NUGET_TOKEN"

@@ -1,11 +1,14 @@
 #!/bin/sh
-# Fills the folder $1 with what the image is built from. GOARCH chooses another processor.
+# Prepares the image's build context: context.sh DIRECTORY [PULSEMQ PULSECTL]. Without the two
+# binaries, it builds them for GOARCH.
 set -eu
 mkdir -p "$1/empty"
 context=$(cd "$1" && pwd)
+shift
+[ $# = 0 ] || cp "$@" "$context/"
 cd "$(dirname "$0")/../.."
 
-CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o "$context/" \
+[ $# != 0 ] || CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o "$context/" \
 	./cmd/pulsemq ./cmd/pulsectl
 cp deploy/image/Dockerfile "$context/"
 for bundle in "${CA_BUNDLE:-}" /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt \

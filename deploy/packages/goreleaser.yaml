@@ -1,7 +1,7 @@
-# `make release` builds these artifacts in bin/release. It publishes nothing.
+# `make release` builds these artifacts in bin/release/binaries. It publishes nothing.
 version: 2
 project_name: pulsemq
-dist: bin/release
+dist: bin/release/binaries
 
 before:
   hooks: [deploy/packages/manuals.sh]

@@ -17,7 +17,7 @@ daemon() { inside systemd-run --quiet --unit "$1" --working-directory /shared "/
 import_image() {
 	build_image "$1" "$2"
 	rm -f "$shared/image.tar"
-	podman push --quiet --signature-policy "$work/policy.json" "$1" "docker-archive:$shared/image.tar:$1"
+	podman push --quiet "$1" "docker-archive:$shared/image.tar:$1"
 	inside ctr --namespace k8s.io images import /shared/image.tar >/dev/null
 }
 

@@ -64,7 +64,7 @@ previous_release() {
 	local commit
 	commit=$(awk 'END { print $1 }' tools/upgrade/releases.txt)
 	if [[ ! -d $work/previous ]]; then
-		git clone --quiet --shared --no-checkout . "$work/previous"
+		git clone --quiet --shared --no-tags --no-checkout . "$work/previous"
 		git -C "$work/previous" checkout --quiet "$commit"
 	fi
 	echo "$work/previous"
@@ -82,9 +82,9 @@ build_packages() {
 		goreleaser release --clean --skip=publish --config "$work/goreleaser.yaml" "${snapshot[@]}"
 }
 
-# podman keeps its images and containers in this run's directory.
+# podman keeps its settings, images and containers in this run's directory.
 podman() {
-	PODMAN_IGNORE_CGROUPSV1_WARNING=1 CONTAINERS_CONF=$work/containers.conf command podman \
+	HOME=$work PODMAN_IGNORE_CGROUPSV1_WARNING=1 CONTAINERS_CONF=$work/containers.conf command podman \
 		--root "$work/containers" --runroot "$work/run" --tmpdir "$work/podman" --storage-driver vfs \
 		--runtime "$tools/bin/runc" --cgroup-manager cgroupfs --events-backend none "$@"
 }
@@ -95,7 +95,8 @@ build_image() {
 	printf '[engine]\nhelper_binaries_dir = ["%s/lib/podman", "%s/bin"]\n' "$tools" "$tools" \
 		>"$work/containers.conf"
 	# The package has no policy for images. This run pulls none, and copies only those that it built.
+	mkdir -p "$work/.config/containers"
 	echo '{"default": [{"type": "reject"}],
-		"transports": {"containers-storage": {"": [{"type": "insecureAcceptAnything"}]}}}' >"$work/policy.json"
-	podman build --quiet --signature-policy "$work/policy.json" --tag "$1" "${@:3}" "$2" >/dev/null
+		"transports": {"containers-storage": {"": [{"type": "insecureAcceptAnything"}]}}}' >"$work/.config/containers/policy.json"
+	podman build --quiet --tag "$1" "${@:3}" "$2" >/dev/null
 }

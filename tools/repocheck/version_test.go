@@ -31,7 +31,6 @@ func versionCopies(t *testing.T) map[string]string {
 		"clients/rust/pulsemq/Cargo.toml":           `(pulsemq-protocol = \{ version = ")`,
 		"clients/dotnet/Directory.Build.props":      `(<Version>)`,
 		"clients/dotnet/README.md":                  `(PulseMQ --version )`,
-		"clients/check-installs":                    `(PulseMQ --version )`,
 		"clients/java/pom.xml":                      mavenVersion,
 		"clients/java/README.md":                    mavenVersion,
 		"clients/spring/README.md":                  mavenVersion,

@@ -12,6 +12,7 @@
   <description>The adapter for clients/conformance</description>
 
   <properties>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
     <module.name>io.pulsemq.conformance</module.name>
     <maven.javadoc.skip>true</maven.javadoc.skip>

@@ -12,6 +12,7 @@
   <description>Runs the jars that are built for Spring Boot 4 in a Spring Boot 3 application</description>
 
   <properties>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
     <module.name>io.pulsemq.boot3</module.name>
     <maven.javadoc.skip>true</maven.javadoc.skip>

@@ -13,6 +13,7 @@
   <description>A mail sender with a work queue</description>
 
   <properties>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
     <module.name>io.pulsemq.samples.mail</module.name>
     <maven.javadoc.skip>true</maven.javadoc.skip>

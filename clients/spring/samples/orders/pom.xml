@@ -13,6 +13,7 @@
   <description>An order service with a consumer group</description>
 
   <properties>
+    <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
     <module.name>io.pulsemq.samples.orders</module.name>
     <maven.javadoc.skip>true</maven.javadoc.skip>
