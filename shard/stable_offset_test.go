@@ -153,9 +153,20 @@ func TestTrimStopsAtAnOpenTransaction(t *testing.T) {
 	if a := trim(-1); a.Err != nil || a.LogStartOffset != 2 {
 		t.Errorf("got %+v, want the log to start at the stable offset", a)
 	}
-	shardtest.WantCode(t, trim(3).Err, proto.CodePartitionUnavailable)
+	blocked := mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 3}
+	after := func(d time.Duration) mail.Response {
+		n.Clock.Advance(d)
+		n.RunUntilIdle()
+		return onlyResponse(n)
+	}
+	n.Ask(blocked)
+	shardtest.WantCode(t, after(3*time.Second).Err, proto.CodePartitionUnavailable)
+	n.Ask(blocked)
 	tx.Commit()
 	wantOffsets(t, "after the commit", n.One(n.FetchRequest(id, 2)), 2, 3, 4, 5)
+	if a := after(time.Second); a.Err != nil || a.LogStartOffset != 3 {
+		t.Errorf("the waiting trim got %+v, want the log to start at 3", a)
+	}
 	if a := trim(6); a.Err != nil || a.LogStartOffset != 6 {
 		t.Errorf("after the commit, got %+v, want the log to start at 6", a)
 	}

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -27,12 +29,14 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 		p.respondToTrim(r)
 		return nil
 	}
-	if stable := p.StableOffset(); before > stable {
-		return proto.CodePartitionUnavailable.Errorf("nothing was deleted, because partition %d of topic %s has an open transaction at offset %d: try again when it has ended, or abort it with pulsectl transaction abort",
-			p.Number, p.TopicLabel(), stable)
-	}
 	if p.trims >= trimsPerPartitionMax {
 		return errOverloadedTrim
+	}
+	if before > p.StableOffset() {
+		p.trims++
+		t := &blockedTrim{partition: p, request: *r, until: p.Shard.Now + trimWaitMax}
+		p.Shard.Wheel.Arm(&t.timer, t, p.Shard.Now+trimCheckInterval)
+		return nil
 	}
 	index, err := p.Replica.MoveLogStart(before)
 	if err != nil {
@@ -58,6 +62,36 @@ func (r *localReplica) trimEarly(before core.Offset) {
 	}
 	if before <= stable {
 		r.log.TrimEarly(before)
+	}
+}
+
+const (
+	trimWaitMax       = int64(2 * time.Second)
+	trimCheckInterval = int64(10 * time.Millisecond)
+)
+
+// blockedTrim is a trim that waits for an open transaction. A client learns of its commit before the
+// partition does, and may trim right away.
+type blockedTrim struct {
+	timer     port.Timer
+	partition *partition
+	request   mail.Request
+	until     int64 // monotonic
+}
+
+// Expire handles the request again, rejects it, or keeps waiting.
+func (t *blockedTrim) Expire() {
+	p, m := t.partition, t.partition.Shard
+	switch {
+	case p.Retired || m.Stopping || t.request.Offset <= p.StableOffset():
+		p.trims--
+		p.machine.Receive(&t.request)
+	case m.Now < t.until:
+		m.Wheel.Arm(&t.timer, t, m.Now+trimCheckInterval)
+	default:
+		p.trims--
+		m.Reject(&t.request, proto.CodePartitionUnavailable.Errorf("nothing was deleted, because partition %d of topic %s has an open transaction at offset %d: try again when it has ended, or abort it with pulsectl transaction abort",
+			p.Number, p.TopicLabel(), p.StableOffset()))
 	}
 }
 
