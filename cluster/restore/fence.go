@@ -30,3 +30,14 @@ func Fence(ctx context.Context, store Store, cluster string, now time.Time) erro
 	}
 	return nil
 }
+
+// finishedNonce identifies the marker of a finished restore. Resuming the old cluster deletes it, like
+// any other marker.
+const finishedNonce = 0
+
+// MarkFinished records that a restore has replaced a cluster, which allows pruning it. A fence alone
+// doesn't show that, because the restore may have failed.
+func MarkFinished(ctx context.Context, store Store, cluster, successor string) error {
+	text := fmt.Sprintf("Cluster %s has replaced this cluster.\n", successor)
+	return put(ctx, store, object.RestoredKey(cluster, finishedNonce), []byte(text))
+}

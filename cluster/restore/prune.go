@@ -32,12 +32,12 @@ func NewPruning(ctx context.Context, o Options) (*Pruning, error) {
 	if err != nil {
 		return nil, err
 	}
-	metadata, fenced, err := listMetadata(ctx, o.Store, o.Cluster)
+	metadata, replaced, err := listMetadata(ctx, o.Store, o.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	if !fenced {
-		return nil, fmt.Errorf("no restore has fenced cluster %s, so it may still be in use", o.Cluster)
+	if !replaced {
+		return nil, fmt.Errorf("no finished restore has replaced cluster %s, so it may still be in use", o.Cluster)
 	}
 	p := &Pruning{options: o, needed: map[string]bool{}}
 	if err := p.findNeeded(ctx, old); err != nil {
@@ -62,10 +62,10 @@ func NewPruning(ctx context.Context, o Options) (*Pruning, error) {
 	return p, err
 }
 
-// listMetadata returns a cluster's snapshots and markers, and whether a restore has fenced it.
-func listMetadata(ctx context.Context, store Store, cluster string) (keys []core.BucketKey, fenced bool, err error) {
+// listMetadata returns a cluster's snapshots and markers, and whether a finished restore has replaced it.
+func listMetadata(ctx context.Context, store Store, cluster string) (keys []core.BucketKey, replaced bool, err error) {
 	keys, err = list(ctx, store, object.MetadataPrefix(cluster), false)
-	return keys, slices.ContainsFunc(keys, func(k core.BucketKey) bool { return object.IsRestoredKey(cluster, k.Key) }), err
+	return keys, slices.ContainsFunc(keys, func(k core.BucketKey) bool { return k.Key == object.RestoredKey(cluster, finishedNonce) }), err
 }
 
 // findNeeded reads the restore points of all other clusters.
@@ -99,7 +99,8 @@ func (p *Pruning) findNeeded(ctx context.Context, old *Snapshot) error {
 	return nil
 }
 
-// readCluster marks the keys that a cluster needs, and reports whether it has the old one's data.
+// readCluster marks the keys that a cluster needs, and reports whether it has taken over the old one's
+// data. A cluster that has been replaced has not, because it may be the old one's predecessor.
 func (p *Pruning) readCluster(ctx context.Context, old, other *Snapshot) (related bool, err error) {
 	var unknown []core.PartitionID
 	before := len(p.needed)
@@ -122,7 +123,7 @@ func (p *Pruning) readCluster(ctx context.Context, old, other *Snapshot) (relate
 			p.needed[object.PartitionPrefix(old.Cluster, id)] = true
 		}
 	}
-	return related, err
+	return related && !replaced, err
 }
 
 // readPartition marks what a partition's restore points list. It reports whether one of them was complete.

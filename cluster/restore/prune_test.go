@@ -29,11 +29,19 @@ func (n *node) fence(cluster string) {
 	}
 }
 
+// replace restores a cluster as the command does.
+func (n *node) replace(cluster string) {
+	n.fence(cluster)
+	n.restore()
+	if err := restore.MarkFinished(n.T.Context(), n.Bucket.Store, cluster, n.View.ClusterID()); err != nil {
+		n.T.Fatal(err)
+	}
+}
+
 func TestPruningKeepsWhatAnyRestoredClusterNeeds(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	first, want := n.options(), n.ReadAll(id)
-	n.fence(first.Cluster)
-	n.restore()
+	n.replace(first.Cluster)
 	second := n.options()
 	trim := func(offset core.Offset) {
 		n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: offset})
@@ -45,8 +53,7 @@ func TestPruningKeepsWhatAnyRestoredClusterNeeds(t *testing.T) {
 		t.Fatal("no trimmed object was deleted")
 	}
 
-	n.fence(second.Cluster)
-	n.restore()
+	n.replace(second.Cluster)
 	n.prune(second)
 	n.prune(first)
 	n.wantRecords(id, want[40:])
@@ -65,9 +72,9 @@ func TestPruningDeletesNothingInDoubt(t *testing.T) {
 	}
 	wantRefusal("may still be in use")
 	n.fence(old.Cluster)
-	wantRefusal("only copy")
+	wantRefusal("may still be in use")
 
-	n.restore()
+	n.replace(old.Cluster)
 	prefix := object.PartitionPrefix(old.Cluster, id)
 	before := n.objects(prefix)
 	for _, key := range n.points(id) {
@@ -80,4 +87,19 @@ func TestPruningDeletesNothingInDoubt(t *testing.T) {
 		n.Bucket.Store.Delete(key)
 	}
 	wantRefusal("may be unfinished")
+}
+
+func TestAPredecessorDoesNotAllowPruningItsSuccessor(t *testing.T) {
+	n, _ := uploadedNode(t, "delete")
+	n.replace(n.options().Cluster)
+	second := n.options()
+	n.fence(second.Cluster) // its restore fails
+	_, err := restore.NewPruning(t.Context(), second)
+	wantError(t, err, "may still be in use")
+
+	if err := restore.MarkFinished(t.Context(), n.Bucket.Store, second.Cluster, "deleted"); err != nil {
+		t.Fatal(err)
+	}
+	_, err = restore.NewPruning(t.Context(), second)
+	wantError(t, err, "only copy")
 }

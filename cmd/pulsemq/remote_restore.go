@@ -147,6 +147,11 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 		return nil, err
 	}
 	report.clusterContents, report.Warnings = describeContents(plan), plan.Warnings
+	if execute && !rehearsal {
+		if err := restore.MarkFinished(ctx, b, o.Cluster, report.NewCluster); err != nil {
+			fmt.Fprintf(progress, "The restore is complete, but pulsemq remote prune will reject the old cluster: %v\n", b.explain(err))
+		}
+	}
 	return report, nil
 }
 
