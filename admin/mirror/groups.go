@@ -140,7 +140,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		var settingsErr error
 		if g.queue && !g.share && len(commits) > 0 && (all || len(previous[g.name]) == 0) {
-			settingsErr = m.copyQueueSettings(ctx, g.name)
+			settingsErr = m.copyQueueSettings(ctx, g.name, commits, confirm)
 		}
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {

@@ -260,4 +260,10 @@ func TestQueueGroupStaysAQueueGroup(t *testing.T) {
 	if must(t, err); job.Offset != 2 {
 		t.Errorf("a worker got the job at offset %d, want the unfinished one at 2", job.Offset)
 	}
+
+	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"max.rate": "1/m"}}))
+	must(t, m.copyQueueSettings(source.ctx, "workers", shared.commits, m.confirmOnce(source.ctx)))
+	if got, err := destination.admin.QueueConfig(destination.ctx, "workers"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the settings of a group with a worker changed to %v (%v)", got, err)
+	}
 }

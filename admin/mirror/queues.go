@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -53,7 +54,7 @@ func (s *Source) queueSettings(ctx context.Context, group string) (map[string]st
 }
 
 // copyQueueSettings gives a queue group the settings that it has at the source.
-func (m *Mirror) copyQueueSettings(ctx context.Context, group string) error {
+func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits map[partitionKey]commit, confirm confirmer) error {
 	ctx, cancel := m.request(ctx)
 	defer cancel()
 	source, err := m.source.queueSettings(ctx, group)
@@ -67,11 +68,23 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string) error {
 			changes[entry.Key] = value
 		}
 	}
-	if len(changes) > 0 {
+	if len(changes) > 0 && m.mayChange(ctx, group, commits, confirm) {
 		err = m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: changes})
 	}
 	if err != nil {
 		return fmt.Errorf("cannot copy its settings: %w", err)
 	}
 	return nil
+}
+
+// mayChange reports whether a group has no members at the destination, and its topics are still mirrors.
+// If not, copyGroup reports the reason.
+func (m *Mirror) mayChange(ctx context.Context, group string, commits map[partitionKey]commit, confirm confirmer) bool {
+	for key := range commits {
+		if _, err := confirm(key.topic); err != nil {
+			return false
+		}
+	}
+	d, err := m.admin.DescribeGroup(ctx, group)
+	return err == nil && len(d.Members) == 0 || errors.Is(err, pulsemq.ErrUnknownGroup)
 }
