@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
+	"path"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -48,6 +50,16 @@ func (r *recovery) discardIfRequested() error {
 		return nil
 	}
 	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
+	// Startup deletes the held files, but only after a checkpoint has the promise that they contain.
+	for _, f := range s.replay.quarantined[id.Partition] {
+		var b []byte
+		if err == nil {
+			b, err = format.ReadFile(s.ports.FS, f.path, math.MaxInt32)
+		}
+		if err == nil {
+			err = errors.Join(format.WriteFile(s.ports.FS, path.Join(to, path.Base(f.path)), b, true), s.ports.FS.SyncDir(to))
+		}
+	}
 	if err == nil {
 		s.log.Warn("discarded a replica as requested; it will be copied from its leader", "log", id.String(), "to", to)
 	}
