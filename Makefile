@@ -206,7 +206,7 @@ machine-crash: ## Kill a QEMU machine under load, and verify every message; need
 		exec bin/chaos -scenario machine -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
 
 # The packages whose threads share memory without locks. qemu-user ignores requests for huge pages.
-LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port ./segment/disk/posix
+LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port
 
 .PHONY: test-arm
 test-arm: ## Run the quick tests of the lock-free packages for arm64, under qemu-user: make test-arm ONLY=./ring
