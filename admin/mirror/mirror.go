@@ -62,6 +62,7 @@ type Mirror struct {
 	// heldRounds counts the rounds since safe offsets were last written. hasProvisional is set while some of
 	// the destination's offsets may not be safe.
 	heldRounds     int
+	heldSince      time.Time
 	hasProvisional bool
 	// namePartitions is set while the source can't list all offsets of a group. See readGroups.
 	namePartitions bool
@@ -137,7 +138,11 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		m.writeOffsets(ctx, c)
 		m.pending, m.heldRounds = nil, 0
 	}
-	held := m.heldRounds > heldRoundsMax
+	if m.heldRounds <= 1 {
+		m.heldSince = time.Now()
+	}
+	// While a broker is down, a round can take several timeouts.
+	held := m.heldRounds > heldRoundsMin && time.Since(m.heldSince) >= heldRoundsMax*m.options.Interval
 	c, reading := &checkpoint{at: time.Now()}, m.pending == nil || held
 	if reading {
 		var err error

@@ -17,8 +17,9 @@ import (
 // offset, and a forced promotion resets them to it. A consumer's own commit ends that.
 
 const (
-	// heldRoundsMax is how many rounds offsets wait to become safe before they are copied as provisional.
-	heldRoundsMax = 10
+	// Offsets wait for heldRoundsMax intervals to become safe, and for at least heldRoundsMin rounds. They
+	// are then copied as provisional.
+	heldRoundsMin, heldRoundsMax = 2, 10
 	// provisionalFormat begins the metadata of a provisional offset. It has the offset and the safe one.
 	provisionalFormat = "pulsectl-mirror offset=%d safe=%d;"
 )
