@@ -47,6 +47,9 @@ type refill struct {
 	// found no restore point.
 	epoch   core.Term
 	missing bool
+	// foreign is set once a restore point was for another topic. The objects may be that topic's too, and
+	// they don't say so.
+	foreign bool
 
 	busy           bool   // an attempt is queued or running
 	problem        string // why the last attempt failed
@@ -128,7 +131,9 @@ func (f *refill) request(op *core.BucketOp, next func() error) error {
 		if err == nil {
 			err = next()
 		}
-		if point.Unusable(err) {
+		if f.foreign && errors.Is(err, object.ErrForeign) {
+			err = fmt.Errorf("cannot use %s: %w; move all of the partition's keys out of the bucket to start empty", op.Key, err)
+		} else if point.Unusable(err) {
 			err = fmt.Errorf("cannot use %s: %w; recover that object, or delete it and the partition's restore points to continue from the other objects",
 				op.Key, err)
 		}

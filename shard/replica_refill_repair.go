@@ -42,6 +42,7 @@ func (f *refill) choose(corrupt []string) error {
 		case errors.Is(err, object.ErrCorrupt):
 			return f.choose(append(corrupt, f.point.Key))
 		case err != nil:
+			f.foreign = f.foreign || errors.Is(err, object.ErrForeign)
 			return err
 		case len(corrupt) == 0 && left > 1: // a leader keeps two, so none is missing
 			return f.begin()
@@ -65,7 +66,7 @@ func (f *refill) repair(corrupt []string) error {
 	_, isSchedule := proto.ScheduledFor(p.Topic.Name)
 	r := &pointRepair{refill: f, cluster: f.replica.machine().RemoteStatus().ClusterID, corrupt: corrupt,
 		manifest: &object.Manifest{Offloads: !isSchedule && !p.Topic.Config.Cleanup.Compacts()}}
-	if p.kind == kindGroups { // it has no objects
+	if p.kind == kindGroups || f.foreign { // __groups has no objects
 		return r.withoutObjects()
 	}
 	if f.reader != nil {
