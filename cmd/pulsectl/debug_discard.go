@@ -22,9 +22,10 @@ func newDebugDiscard(s *session) *cobra.Command {
 		Short: "Make a node copy one replica again",
 		Long: `Marks one replica in a stopped node's data directory. At its next startup, the node moves the
 replica's files to quarantine/ and copies the partition from its leader. It ignores the mark
-if it has the partition's only replica.
+and logs a warning if it has no such replica, or the partition's only one.
 
-The partition loses the messages that no other replica has. Save them first with debug export.`,
+The partition loses the messages that no other replica has, and the newest ones may not be in
+those files. Save them first with debug export.`,
 		Example: `  pulsectl debug discard ./data --partition-id 4294967312 --execute`,
 		Args:    oneArgument("DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {

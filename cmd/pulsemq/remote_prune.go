@@ -23,7 +23,8 @@ func newRemotePrune(sources *config.Sources) *cobra.Command {
 deletes those that no other cluster in the bucket needs anymore. CLUSTER is the old cluster's
 ID. The restored cluster may be running.
 
-Afterward, the old cluster can't be restored again. Without --execute, nothing is deleted.
+Afterward, restoring the old cluster would lose messages and committed offsets. Without
+--execute, nothing is deleted.
 
 Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		Example: "  pulsemq remote prune 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute",
