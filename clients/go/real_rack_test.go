@@ -11,14 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// countedConn counts the bytes that are read.
+// countedConn counts the bytes that are read. It embeds a TCPConn to keep vectored writes. The race detector
+// records a plain write's access only after the call, when the response may have freed the batch already.
 type countedConn struct {
-	net.Conn
+	*net.TCPConn
 	bytes *atomic.Int64
 }
 
 func (c countedConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
+	n, err := c.TCPConn.Read(b)
 	c.bytes.Add(int64(n))
 	return n, err
 }
@@ -38,7 +39,7 @@ func TestClusterReadsInTheRack(t *testing.T) {
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, address)
 			if err == nil && address != nodes[2].Clients {
-				c = countedConn{c, &far}
+				c = countedConn{c.(*net.TCPConn), &far}
 			}
 			return c, err
 		}))
