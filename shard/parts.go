@@ -335,6 +335,7 @@ type Parts struct {
 	Queue       *queue.Partition    // nil while no group reads the partition
 	Scheduler   *schedule.Scheduler // nil except on a schedule topic
 	Remote      *remote.Part        // nil unless the partition is, was or may become tiered
+	Intents     *intent.State       // may be nil if no transaction has used the partition
 }
 
 // Parts returns a partition's components, or only the shard-wide ones if it is not here.
@@ -345,7 +346,7 @@ func (m *Machine) Parts(id core.PartitionID) Parts {
 		parts.Partition, parts.Log, parts.Readers = &s.Partition, s.Log, p.readers
 		parts.Coordinator, parts.Offsets = existing[*group.Coordinator](s), existing[*progress.Log](s)
 		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
-		parts.Remote = existing[*remote.Part](s)
+		parts.Remote, parts.Intents = existing[*remote.Part](s), existing[*intent.State](s)
 	}
 	return parts
 }

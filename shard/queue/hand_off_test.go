@@ -81,7 +81,7 @@ func TestAReleaseInTheSameFrameEndsAHandedOffLease(t *testing.T) {
 }
 
 func TestAGatewayThatLeavesCleanlyKeepsItsHandedOffLeases(t *testing.T) {
-	n, id := shardtest.NewQueue(t, 2)
+	n, id := shardtest.NewQueue(t, 5)
 	gateway, other := n.Worker(id, 1), n.Worker(id, 2)
 	gateway.Lease(0)
 	gateway.Credit(2)
@@ -91,6 +91,6 @@ func TestAGatewayThatLeavesCleanlyKeepsItsHandedOffLeases(t *testing.T) {
 	n.Owner(id).Receive(&r)
 	gateway.Disconnect()
 	other.Lease(-1)
-	wantOffsets(t, "after the gateway left", append(other.Credit(2), other.Wait(time.Second)...), 1)
+	wantOffsets(t, "after the gateway left", append(other.Credit(5), other.Wait(time.Second)...), 1, 2, 3, 4)
 	gateway.MustSettle(receipt(proto.SettlementAck, 0, 7))
 }

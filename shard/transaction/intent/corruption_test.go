@@ -154,7 +154,8 @@ func TestAReplicaThatLostAllItsTransactionsStaysMarkedForRepair(t *testing.T) {
 	}
 }
 
-func TestAClusterWithoutTransactionsStoresNoLoss(t *testing.T) {
+// Release 0.2 must be able to read the state file, so only the journal remembers the loss.
+func TestAClusterWithoutTransactionsStoresNoLossInItsStateFile(t *testing.T) {
 	f := &fixture{Node: shardtest.New(t, 2), t: t}
 	f.topic = f.Create("orders", 1)
 	f.id = f.topic.Partitions[0].ID
@@ -166,7 +167,10 @@ func TestAClusterWithoutTransactionsStoresNoLoss(t *testing.T) {
 	}
 	f.loseEntries(entry, entry+1)
 	f.restart(true)
-	f.expectMarkedForRepair("after a restart from a newer state file", false)
+	f.expectMarkedForRepair("after a restart from a newer state file", shardtest.Clustered())
+	if s := f.partition().Intents; s != nil && len(s.AppendState(nil)) > 0 {
+		t.Errorf("the partition stores a state of transactions: %x", s.AppendState(nil))
+	}
 }
 
 // The leader's marker would not list the lost batch, which the other replicas still have.
