@@ -82,11 +82,14 @@ func withPartitions(ctx context.Context, a *pulsemq.Admin,
 	current := make([]pulsemq.Transaction, 0, len(listed))
 	for _, t := range listed {
 		if t.PartitionCount > 0 && t.Partitions == nil {
-			var err error
-			if t, err = a.DescribeTransaction(ctx, t.ID); errors.Is(err, pulsemq.ErrUnknownTransaction) {
+			described, err := a.DescribeTransaction(ctx, t.ID)
+			if errors.Is(err, pulsemq.ErrUnknownTransaction) {
 				continue // it has expired since it was listed
 			} else if err != nil {
 				return nil, err
+			}
+			if described.PartitionCount > 0 { // otherwise it has ended since, and is shown as it was listed
+				t = described
 			}
 		}
 		current = append(current, t)
