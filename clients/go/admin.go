@@ -435,56 +435,6 @@ func (a *Admin) learn(ctx context.Context, topic string) error {
 	return err
 }
 
-type responseMessage[R any] interface {
-	*R
-	proto.Message
-}
-
-// ask calls any broker. A read-only request is retried once if the connection ends, so that the
-// caller doesn't notice a broker restart since the last call.
-func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
-	error) {
-	for r := (failover{client: a.client}); ; {
-		live, err := a.client.cluster.Any(ctx)
-		if err != nil {
-			return nil, err
-		}
-		response, err := conn.Call[R, P](ctx, live, request)
-		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
-			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
-				ClusterID: m.ClusterID, Brokers: m.Brokers})
-		}
-		harmless := errors.Is(err, ErrShuttingDown) // a rejection: nothing was done
-		if errors.Is(err, ErrDisconnected) {
-			harmless = readOnly(request.Command())
-		}
-		if !harmless || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
-			return response, err
-		}
-	}
-}
-
-func readOnly(command proto.Command) bool {
-	return command == proto.CommandMetadata || command == proto.CommandDescribeTopic ||
-		command == proto.CommandVerifyTopic
-}
-
-// askNode calls one broker. Like ask, it repeats a read-only request once if the connection ends,
-// because the broker may have closed the connection before the request was sent.
-func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node uint32,
-	request proto.Message) (*R, error) {
-	for repeated := false; ; repeated = true {
-		live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
-		if err != nil {
-			return nil, err
-		}
-		response, err := conn.Call[R, P](ctx, live, request)
-		if repeated || !errors.Is(err, ErrDisconnected) || !readOnly(request.Command()) {
-			return response, err
-		}
-	}
-}
-
 // timeoutMs returns the broker-side timeout: the context's remaining time, less a margin for the
 // response.
 func timeoutMs(ctx context.Context) uint32 {

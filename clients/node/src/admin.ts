@@ -4,7 +4,7 @@ import { toOffset } from './defaults.js';
 import { PulseError } from './errors.js';
 import { checkOptions } from './known-options.js';
 import { type Cluster, placeIn, type Topic } from './net/cluster.js';
-import type { Call } from './net/connection.js';
+import type { Call, Connection } from './net/connection.js';
 import { checkCoverage, leadersOf } from './net/coverage.js';
 import type { Start } from './options.js';
 import type { DescribeDeadLettersResponse } from './protocol/describe-dead-letters.js';
@@ -80,11 +80,20 @@ export class Admin {
     return (await live).ask(call, request);
   }
 
+  /** Returns a connection whose broker is still there, for a change that can't be repeated. */
+  private checkedConnection(): Promise<Connection> {
+    return this.retry(async () => {
+      const live = await this.cluster.any();
+      await live.ask(calls.ping, { opaque: 0n });
+      return live;
+    });
+  }
+
   private async change<Q extends { name: string }>(
     call: Call<Q, unknown>,
     request: NoInfer<Q>,
   ): Promise<void> {
-    await (await this.retry(() => this.cluster.any())).ask(call, request);
+    await (await this.checkedConnection()).ask(call, request);
     this.cluster.topics.delete(request.name);
   }
 
@@ -217,7 +226,7 @@ export class Admin {
   async alterQueue(group: string, config: Record<string, string | null>): Promise<void> {
     const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0 };
     await this.guarded(async (guard) => {
-      const live = await this.retry(() => this.cluster.any());
+      const live = await this.checkedConnection();
       await live.ask(calls.alterQueue, { ...request, ...guard });
     });
   }

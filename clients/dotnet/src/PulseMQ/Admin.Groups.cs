@@ -132,7 +132,7 @@ public sealed partial class Admin
             TimeoutMs = TimeoutMs,
         };
         return Guarded(
-            epoch => cluster.CallAny<AlterQueueResponse>((request with { MetadataEpoch = epoch }).Write),
+            epoch => cluster.Change<AlterQueueResponse>((request with { MetadataEpoch = epoch }).Write),
             cancel);
     }
 

@@ -137,7 +137,7 @@ public sealed partial class Admin : IAdmin
         {
         return cluster.Loop.Run(async () =>
         {
-            await cluster.CallAny<T>(request);
+            await cluster.Change<T>(request);
             cluster.Metadata.Forget(topic);
         }, cancel);
     }

@@ -10,7 +10,7 @@ from typing import NamedTuple, TypeVar
 from pulsemq import _create_queue, _dead_letters
 from pulsemq._backoff import retry
 from pulsemq._cluster import GROUPS, Cluster, Place, Topic
-from pulsemq._connection import M
+from pulsemq._connection import Connection, M
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.commit_offset import (
@@ -38,6 +38,7 @@ from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
 from pulsemq._protocol.metadata import MetadataRequest, MetadataTopic, TopicSelection
+from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq._protocol.shared import Coverage, TopicConfig
 from pulsemq._transaction_names import Names
 from pulsemq._wire import Message
@@ -90,6 +91,12 @@ class Admin:
         reach = self._cluster.any if node is None else partial(self._cluster.node, "produce", node)
         return await (await reach()).ask(request, kind)
 
+    async def _checked_connection(self) -> Connection:
+        """Return a connection whose broker is still there, for a change that can't be repeated."""
+        live = await self._cluster.any()
+        await live.ask(PingRequest(0), PingResponse)
+        return live
+
     async def _change_topic(self, name: str, request: Message, kind: type[M]) -> M:
         answer = await self._change(request, kind)
         self._cluster.topics.pop(name, None)
@@ -98,13 +105,13 @@ class Admin:
     async def _change(self, request: Message, kind: type[M]) -> M:
         """Send a change. Its metadata epoch keeps a delayed request from undoing a later one."""
         if not isinstance(request, AlterTopicRequest | DeleteTopicRequest | AlterQueueRequest):
-            return await (await self._retry(self._cluster.any)).ask(request, kind)
+            return await (await self._retry(self._checked_connection)).ask(request, kind)
         brokers = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
         metadata = await self._retry(lambda: self._cluster.metadata(brokers))
         request.metadata_epoch = metadata.metadata_epoch
         while True:
             try:
-                return await (await self._retry(self._cluster.any)).ask(request, kind)
+                return await (await self._retry(self._checked_connection)).ask(request, kind)
             except Refused as e:
                 if e.code != Code.STALE_EPOCH or e.details.limit <= request.metadata_epoch:
                     raise

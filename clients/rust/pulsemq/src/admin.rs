@@ -75,13 +75,22 @@ impl Admin {
         self.0.options().request_timeout
     }
 
+    /// Sends a change once. A PING goes first, to avoid a connection whose broker is already gone.
+    async fn change<R: Request>(&self, request: &R) -> Result<R::Response> {
+        let checked = || async {
+            let live = self.0.any(Role::Produce).await?;
+            live.ask(&PingRequest::default()).await?;
+            Ok(live)
+        };
+        retry(self.limit(), checked).await?.ask(request).await
+    }
+
     /// Sends a change with the metadata epoch, so that a delayed request can't undo a later one.
     async fn guarded<R: Request>(&self, request: impl Fn(u64) -> R) -> Result<()> {
         let brokers = MetadataRequest { selection: TopicSelection::NAMES, ..Default::default() };
         let mut epoch = retry(self.limit(), || self.0.metadata(&brokers)).await?.metadata_epoch;
         loop {
-            let live = retry(self.limit(), || self.0.any(Role::Produce)).await?;
-            let Err(e) = live.ask(&request(epoch)).await else { return Ok(()) };
+            let Err(e) = self.change(&request(epoch)).await else { return Ok(()) };
             match e.details().filter(|d| d.code == Code::STALE_EPOCH && d.limit > epoch) {
                 Some(newer) => epoch = newer.limit, // the caller still wants the change
                 None => return Err(e),
@@ -131,7 +140,7 @@ impl Admin {
             validate_only,
             ..Default::default()
         };
-        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
+        self.change(&request).await?;
         self.0.doubt(name);
         Ok(())
     }

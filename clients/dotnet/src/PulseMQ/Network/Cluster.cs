@@ -66,6 +66,24 @@ internal sealed class Cluster
     public async Task<T> CallAny<T>(Action<Writer> request)
         where T : IMessage<T> => await (await Pool.Any()).Call<T>(request);
 
+    /// <summary>
+    /// Sends a change once. A PING goes first, to avoid a connection whose broker is already gone.
+    /// </summary>
+    public async Task<T> Change<T>(Action<Writer> request)
+        where T : IMessage<T>
+    {
+        var connection = await Pool.Any();
+        try
+        {
+            await connection.Ping();
+        }
+        catch (MqException e) when (e.Kind == ErrorKind.Connection)
+        {
+            connection = await Pool.Any();
+        }
+        return await connection.Call<T>(request);
+    }
+
     /// <summary>The partition whose leader coordinates a group or a transaction.</summary>
     public Partition Coordinator(string name, string topic = GroupsTopic)
     {

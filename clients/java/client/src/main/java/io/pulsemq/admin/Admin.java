@@ -417,7 +417,7 @@ public class Admin {
         epoch -> {
           var sent = request.withMetadataEpoch(epoch);
           var call = new Call<>(Command.ALTER_QUEUE, sent::write, AlterQueueResponse::read);
-          deadline().await(cluster.callAny(call));
+          deadline().await(ask(cluster::anyChecked).call(call));
         });
   }
 
@@ -590,7 +590,7 @@ public class Admin {
 
   private void change(String topic, Call<?> call) {
     try {
-      deadline().await(cluster.callAny(call));
+      deadline().await(ask(cluster::anyChecked).call(call));
     } finally {
       cluster.metadata().forget(topic);
     }

@@ -94,6 +94,11 @@ public final class Cluster {
     return any().thenCompose(connection -> connection.call(call));
   }
 
+  /** Returns a connection whose broker is still there, for a change that can't be repeated. */
+  public CompletableFuture<Connection> anyChecked() {
+    return any().thenCompose(connection -> connection.ping().thenApply(response -> connection));
+  }
+
   /** Asks one broker. */
   public <T> CompletableFuture<T> callNode(long node, Lane lane, Call<T> call) {
     return node(node, lane).thenCompose(connection -> connection.call(call));

@@ -1,0 +1,77 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+type responseMessage[R any] interface {
+	*R
+	proto.Message
+}
+
+// ask calls any broker. It retries as long as that is safe, so that the caller doesn't notice a
+// broker that has died or restarted since the last call.
+func ask[R any, P responseMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
+	error) {
+	for r := (failover{client: a.client}); ; {
+		live, err := a.client.cluster.Any(ctx)
+		if err != nil {
+			return nil, err
+		}
+		response, resend, err := askOnce[R, P](ctx, live, request)
+		if m, ok := any(response).(*proto.MetadataResponse); ok && err == nil {
+			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
+				ClusterID: m.ClusterID, Brokers: m.Brokers})
+		}
+		rejected := errors.Is(err, ErrShuttingDown) && !errors.Is(err, ErrDisconnected)
+		if !resend && !rejected || !r.again(ctx, a.client.respondedBy(live.Hello.NodeID, err)) {
+			return response, err
+		}
+	}
+}
+
+// askNode calls one broker. If the connection ends, it retries once, provided that this is safe.
+func askNode[R any, P responseMessage[R]](ctx context.Context, a *Admin, node uint32,
+	request proto.Message) (*R, error) {
+	for repeated := false; ; repeated = true {
+		live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
+		if err != nil {
+			return nil, err
+		}
+		if response, resend, err := askOnce[R, P](ctx, live, request); repeated || !resend {
+			return response, err
+		}
+	}
+}
+
+// askOnce sends a request. The resend result is true if the connection ended and nothing was changed.
+//
+// A change can't be repeated once it has been sent. A PING therefore goes first, so that the change
+// isn't sent over a connection whose broker is already gone.
+func askOnce[R any, P responseMessage[R]](ctx context.Context, live *conn.Conn,
+	request proto.Message) (response *R, resend bool, err error) {
+	change := !readOnly(request.Command())
+	if change {
+		_, err := conn.Call[proto.PingResponse](ctx, live, &proto.PingRequest{})
+		if lost := errors.Is(err, ErrDisconnected); lost || err != nil && ctx.Err() != nil {
+			return nil, lost, err
+		}
+	}
+	response, err = conn.Call[R, P](ctx, live, request)
+	return response, !change && errors.Is(err, ErrDisconnected), err
+}
+
+func readOnly(command proto.Command) bool {
+	switch command {
+	case proto.CommandMetadata, proto.CommandDescribeTopic, proto.CommandVerifyTopic,
+		proto.CommandDescribeAccess, proto.CommandDescribeQueue, proto.CommandDescribeQueueConfig,
+		proto.CommandListGroups, proto.CommandFetchOffsets:
+		return true
+	}
+	return false
+}
