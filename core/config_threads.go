@@ -4,7 +4,7 @@ package core
 type OptimizeFor uint8
 
 const (
-	// OptimizeBalanced spins briefly, and only while that finds work.
+	// OptimizeBalanced spins briefly, and only while that finds work. It reads a steady load in batches.
 	OptimizeBalanced OptimizeFor = iota
 	// OptimizeLatency keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is
 	// spare, but replication threads never do.

@@ -26,7 +26,9 @@ type loop struct {
 	cpu          int         // CPU to pin to, or -1 for any
 	optimizeFor  core.OptimizeFor
 	gatherUntil  time.Time // see gatherTime
-	bulkTicks    int       // ticks until the loop may gather again; see bulkEventBytes
+	gathering    bool      // the last round was followed by a pause
+	steady       steadyLoad
+	bulkTicks    int // ticks until the loop may gather again; see bulkEventBytes
 
 	// used to pick the loop for a new connection
 	connections atomic.Int64
@@ -78,7 +80,7 @@ func (l *loop) spin() time.Duration {
 		return 0
 	case l.optimizeFor == core.OptimizeLatency:
 		return wake.SpinForever
-	case l.roundEvents > spinRoundMax:
+	case l.gathering || l.roundEvents > spinRoundMax:
 		return 0
 	case l.singleClient:
 		return spinForFsync
@@ -88,14 +90,14 @@ func (l *loop) spin() time.Duration {
 
 // received finishes handling a socket event. A round is a series of socket events that ends with a
 // Reactor.Turn. The first event of a round wakes the shards immediately. Small events later in the
-// round leave that to the Reactor.Turn.
+// round leave that to the Reactor.Turn. So do all events after a pause, so that they share one fsync.
 func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
 	if bytes >= bulkEventBytes {
 		l.bulkTicks = 2 // the first tick may come at once
 	}
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
-	l.reactor.kickLater = l.roundEvents > 1 && bytes <= smallEventBytes
+	l.reactor.kickLater = l.gathering || l.roundEvents > 1 && bytes <= smallEventBytes
 	l.scheduleTurn(l.reactor.Flush())
 	l.reactor.kickLater = false
 }
@@ -109,7 +111,7 @@ func (l *loop) serve() {
 		began := time.Now()
 		kicked = l.wake.AwaitKick(l.gatherTimeLeft(began)) || l.wake.Await(l.events, l.spin())
 		// A loop that gathers requests expects many events at once, and must read them all.
-		l.waited = time.Since(began) >= waitedMin && l.optimizeFor != core.OptimizeCPU
+		l.waited = time.Since(began) >= waitedMin && !l.gathering && l.optimizeFor != core.OptimizeCPU
 		l.roundEvents = 0
 	}
 	// When a full socket becomes writable, gnet writes its buffered output without a callback. The
@@ -121,13 +123,26 @@ func (l *loop) serve() {
 
 // gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
 func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
-	if l.optimizeFor != core.OptimizeCPU || l.bulkTicks > 0 || len(l.reactor.blocked) > 0 {
+	if l.optimizeFor == core.OptimizeLatency || l.bulkTicks > 0 || len(l.reactor.blocked) > 0 {
+		l.gathering = false
 		return 0
 	}
-	if l.roundEvents > 0 && l.load.level.Load() < gatherLevelMax {
-		l.gatherUntil = now.Add(gatherTime)
+	if l.roundEvents > 0 {
+		pause := l.pause(now)
+		l.gathering, l.gatherUntil = pause > 0, now.Add(pause)
 	}
 	return l.gatherUntil.Sub(now)
+}
+
+// pause returns the time between the round that has just ended and the next read.
+func (l *loop) pause(now time.Time) time.Duration {
+	switch {
+	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
+		return gatherTime
+	case wake.CanWait && l.steady.update(now, l.reactor.Stats.FramesReceived):
+		return steadyPause
+	}
+	return 0
 }
 
 // turn handles a wake-up.

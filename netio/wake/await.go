@@ -75,7 +75,7 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 	if w.state.CompareAndSwap(watched, 0) {
 		fd := w.readFD.Load()
 		fds := [1]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}
-		_, _ = unix.Poll(fds[:], int((timeout + time.Millisecond - 1).Milliseconds()))
+		pollFor(fds[:], timeout)
 		if w.Watch() {
 			return false
 		}

@@ -58,6 +58,12 @@ func (w *Waker) poll(loop gnet.EventLoop, wait time.Duration) bool {
 	return n > 0
 }
 
+// pollFor waits until a descriptor is ready, the timeout has passed or a signal arrives.
+func pollFor(fds []unix.PollFd, timeout time.Duration) {
+	limit := unix.NsecToTimespec(int64(timeout))
+	_, _ = unix.Ppoll(fds, &limit, nil)
+}
+
 // Sleep is like Wait, but for an idle loop, where it is cheaper than letting gnet wait. It has no
 // timeout, so a task that gnet has noticed but not yet run is delayed until the next event.
 func (w *Waker) Sleep(loop gnet.EventLoop) {

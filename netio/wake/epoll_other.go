@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+	"golang.org/x/sys/unix"
 )
 
 // CanWait is true if Await itself waits for events, instead of leaving that to gnet.
@@ -16,6 +17,11 @@ func checkEpoll(any, int) error { return nil }
 
 // poll leaves the waiting to gnet.
 func (w *Waker) poll(gnet.EventLoop, time.Duration) bool { return true }
+
+// pollFor waits until a descriptor is ready, or for the timeout in whole milliseconds.
+func pollFor(fds []unix.PollFd, timeout time.Duration) {
+	_, _ = unix.Poll(fds, int((timeout + time.Millisecond - 1).Milliseconds()))
+}
 
 // Sleep leaves the waiting to gnet.
 func (w *Waker) Sleep(gnet.EventLoop) {}

@@ -1,0 +1,69 @@
+package netio
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// steadyPause is how long a reactor under a steady load lets requests gather between two reads.
+	steadyPause = 800 * time.Microsecond
+
+	// These rates, in requests per second, bound a steady load. Below them, too few requests would
+	// share a pause. Above them, requests gather anyway while the reactor works.
+	steadyRateMin = 2_000
+	steadyRateMax = 50_000
+
+	// A measurement of the request rate needs this many requests and this much time.
+	baselineRequests = 256
+	baselineTime     = 20 * time.Millisecond
+
+	// steadyPeriod is how long a measurement stays valid.
+	steadyPeriod = 2 * time.Second
+
+	// steadyTolerance is the fraction by which the rate may differ from the measurement, in addition
+	// to three standard deviations of random arrivals.
+	steadyTolerance = 0.1
+
+	// steadyRetryMin is the first backoff after the pauses have slowed clients down. It doubles up to
+	// steadyPeriod.
+	steadyRetryMin = 50 * time.Millisecond
+)
+
+// steadyLoad detects requests that arrive at their own pace, however fast the broker responds. Reading
+// those in batches saves wakeups and fsyncs, and costs no throughput (ADR 101).
+//
+// A reactor can't see whether a client waits for each response, so it experiments. It measures the
+// request rate without pauses, and then pauses for as long as that rate holds.
+type steadyLoad struct {
+	rate     float64       // measured without pauses, per second; 0 while it is being measured
+	since    time.Time     // when the measurement or the pauses began
+	requests uint64        // the reactor's total at that time
+	backoff  time.Duration // how much longer the current measurement lasts
+}
+
+// update takes the total number of requests so far, and reports whether the reactor should pause.
+func (s *steadyLoad) update(now time.Time, total uint64) bool {
+	elapsed, count := now.Sub(s.since), float64(total-s.requests)
+	expected := s.rate * elapsed.Seconds()
+	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1
+	switch {
+	case s.rate == 0:
+		if count < baselineRequests || elapsed < baselineTime+s.backoff {
+			return false
+		}
+		if rate := count / elapsed.Seconds(); rate >= steadyRateMin && rate <= steadyRateMax {
+			s.rate = rate
+		}
+	case count < expected-margin:
+		s.rate, s.backoff = 0, min(max(2*s.backoff, steadyRetryMin), steadyPeriod)
+	case count > expected+margin: // the additional requests may come from a client that waits
+		s.rate = 0
+	case elapsed >= steadyPeriod:
+		s.rate, s.backoff = 0, 0
+	default:
+		return true
+	}
+	s.since, s.requests = now, total
+	return s.rate > 0
+}

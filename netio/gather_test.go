@@ -1,0 +1,59 @@
+package netio
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// pausedShare simulates ten seconds of reads, and returns the fraction of the time that the reactor
+// spent pausing. Independent requests arrive at random at the given rate, and each waiting client sends
+// one request per read.
+func pausedShare(s *steadyLoad, rate float64, waitingClients uint64) float64 {
+	const duration, roundTrip = 10 * time.Second, 250 * time.Microsecond
+	random := rand.New(rand.NewPCG(1, 2))
+	start, total := s.since, s.requests
+	var now, arrival, paused time.Duration
+	for now < duration {
+		for total += waitingClients; rate > 0 && arrival <= now; total++ {
+			arrival += time.Duration(random.ExpFloat64() / rate * 1e9)
+		}
+		if s.update(start.Add(now), total) {
+			now, paused = now+steadyPause, paused+steadyPause
+		} else {
+			now += roundTrip
+		}
+	}
+	return float64(paused) / float64(now)
+}
+
+func TestOnlySteadyLoadsAreReadInBatches(t *testing.T) {
+	for name, c := range map[string]struct {
+		rate        float64
+		waiting     uint64
+		least, most float64
+	}{
+		"light load":             {rate: 1000},
+		"3,000 a second":         {rate: 3000, least: 0.85, most: 1},
+		"30,000 a second":        {rate: 30_000, least: 0.95, most: 1},
+		"heavy load":             {rate: 100_000},
+		"one client that waits":  {waiting: 1, most: 0.01},
+		"ten clients that wait":  {waiting: 10, most: 0.01},
+		"both kinds of requests": {rate: 3000, waiting: 1, most: 0.03},
+	} {
+		if got := pausedShare(&steadyLoad{}, c.rate, c.waiting); got < c.least || got > c.most {
+			t.Errorf("%s: paused for %.3f of the time, want %v to %v", name, got, c.least, c.most)
+		}
+	}
+}
+
+func TestPausesEndWhenAWaitingClientJoinsAndResumeWhenItLeaves(t *testing.T) {
+	var s steadyLoad
+	pausedShare(&s, 3000, 0)
+	if got := pausedShare(&s, 3000, 1); got > 0.05 {
+		t.Errorf("paused for %.3f of the time with a waiting client, want almost none", got)
+	}
+	if got := pausedShare(&s, 3000, 0); got < 0.7 {
+		t.Errorf("paused for %.3f of the time after it left, want most of it", got)
+	}
+}
