@@ -77,6 +77,25 @@ class ClientTest {
   }
 
   @Test
+  void reusedBuffersKeepMessagesIntactAcrossRetries() {
+    fill(1, 0);
+    Producer producer =
+        client.newProducer().topic(topic).bufferBytes(2 << 20).deliveryTimeout(PATIENCE).build();
+    List<String> values =
+        IntStream.range(0, 8000)
+            .mapToObj(i -> (i + ",").repeat(i % 500 == 0 ? 9000 : i % 400))
+            .toList();
+    values.subList(0, 4000).forEach(producer::send);
+    BROKER.restart();
+    values.subList(4000, 8000).forEach(producer::send);
+    producer.flush();
+    assertThat(producer.bufferedBytes()).isZero();
+    List<String> stored = read(client.consumer(topic, Position.EARLIEST), values.size());
+    assertThat(IntStream.range(0, 8000).filter(i -> !stored.get(i).equals(values.get(i))))
+        .isEmpty();
+  }
+
+  @Test
   void groupQueriesWaitForALeader() {
     fill(1, 1);
     Admin admin = client.admin().withTimeout(PATIENCE);

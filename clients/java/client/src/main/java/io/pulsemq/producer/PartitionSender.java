@@ -20,6 +20,7 @@ import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.Limits;
 import io.pulsemq.protocol.ProduceRequest;
 import io.pulsemq.protocol.ProduceResponse;
+import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -216,8 +217,10 @@ final class PartitionSender {
               next.producerEpoch(),
               (next.base() + batch.records.size()) & Integer.MAX_VALUE);
     }
-    ByteBuffer bytes =
-        BatchWriter.build(batch.records, context.settings().compression(), batch.sequence);
+    int capacity = BatchWriter.capacity(batch.records);
+    BlockPool.Block scratch = blockFor(capacity);
+    ByteBuffer bytes = scratch == null ? ByteBuffer.allocate(capacity) : scratch.bytes;
+    BatchWriter.build(batch.records, context.settings().compression(), batch.sequence, bytes);
     long bytesMax = to.hello().limits().batchBytesMax();
     CompletableFuture<ProduceResponse> answer;
     if (bytes.remaining() > bytesMax) {
@@ -244,14 +247,49 @@ final class PartitionSender {
       var request =
           new ProduceRequest(
               topicId, partition.number(), Cluster.NO_EPOCH, Acks.DURABLE, timeout, bytes);
-      answer = to.call(new Call<>(Command.PRODUCE, request::write, ProduceResponse::read, timeout));
+      answer = call(to, request, timeout);
       batch.attempts++;
+    }
+    if (scratch != null) {
+      scratch.release();
     }
     batch.inFlight = true;
     inFlight++;
     context
         .loop()
         .when(answer, stored -> stored(batch, stored), failure -> refused(batch, failure));
+  }
+
+  /** Sends a request. The connection copies the batch before this method returns. */
+  private CompletableFuture<ProduceResponse> call(
+      Connection to, ProduceRequest request, int timeout) {
+    BlockPool.Block frame = blockFor(request.batch().remaining());
+    Consumer<Writer> write =
+        writer -> {
+          if (frame != null) {
+            writer.moveTo(frame.bytes);
+          }
+          request.write(writer);
+        };
+    var answer = to.call(new Call<>(Command.PRODUCE, write, ProduceResponse::read, timeout));
+    if (frame != null) {
+      // Only a response proves that the connection has finished writing the frame.
+      answer.whenComplete(
+          (stored, failure) -> {
+            if (failure == null) {
+              frame.release();
+            } else {
+              frame.discard();
+            }
+          });
+    }
+    return answer;
+  }
+
+  /** Returns a pooled block, or null if none is left or the size is a poor fit. */
+  private BlockPool.@Nullable Block blockFor(int size) {
+    boolean fits = size > BlockPool.BLOCK_BYTES / 8 && size <= BlockPool.BLOCK_BYTES;
+    return fits ? context.requestPool().take() : null;
   }
 
   private void stored(PendingBatch batch, ProduceResponse answer) {

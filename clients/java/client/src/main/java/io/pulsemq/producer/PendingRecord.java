@@ -7,7 +7,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A record from the sending until its result. The partition is -1 if the producer chooses; the id
- * stands in for a missing key.
+ * stands in for a missing key. If the body is in a pooled block, it must not be read once the
+ * record has a result.
  */
 record PendingRecord(
     String topic,
@@ -15,6 +16,9 @@ record PendingRecord(
     byte @Nullable [] key,
     long timestamp,
     byte[] body,
+    int bodyOffset,
+    int bodySize,
+    BlockPool.@Nullable Block block,
     boolean hasAttributes,
     long sentNanos,
     SendBuffer.Generation generation,
@@ -25,7 +29,7 @@ record PendingRecord(
   }
 
   int size() {
-    return body.length + BatchWriter.RECORD_OVERHEAD_BYTES;
+    return bodySize + BatchWriter.RECORD_OVERHEAD_BYTES;
   }
 
   Deadline after(Duration duration) {

@@ -13,6 +13,7 @@ import io.pulsemq.internal.batch.Codecs;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -30,6 +31,8 @@ import org.jspecify.annotations.Nullable;
  */
 public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
+  private static final long BURST_PAUSE_NANOS = 250_000;
+  private static final long REQUEST_POOL_BYTES = 8 << 20;
 
   private final ProducerContext context;
   private final SendBuffer buffer;
@@ -57,13 +60,14 @@ public class Producer implements AutoCloseable {
             settings,
             new Loop("producer", topics),
             buffer,
+            new BlockPool(REQUEST_POOL_BYTES),
             new ProducerIds(cluster),
             new CallbackThread("partitioner"));
     exitFlush = new ExitFlush(buffer);
     cluster.register(this, deadline -> close(deadline.remaining()));
     exitFlush.install();
     cluster.fitKeepalive(settings.deliveryTimeout);
-    context.loop().every(EXPIRY_INTERVAL, () -> topics.values().forEach(TopicSender::expire));
+    context.loop().every(EXPIRY_INTERVAL, this::expire);
   }
 
   /** Sends a value to the producer's default topic. */
@@ -160,11 +164,13 @@ public class Producer implements AutoCloseable {
     BooleanSupplier flushed = buffer.flushed();
     Deadline.after(timeout).awaitUninterruptibly(buffer, flushed);
     synchronized (topics) {
-      accept();
+      accept(buffer.drain());
       var closed =
           new MqException(Kind.CLOSED, "the producer was closed before the broker responded");
       topics.values().forEach(sender -> sender.failAll(closed));
       context.loop().close();
+      buffer.pool().clear();
+      context.requestPool().clear();
     }
     Deadline.after(Membership.GRACE).awaitUninterruptibly(buffer, flushed);
     exitFlush.remove();
@@ -176,7 +182,7 @@ public class Producer implements AutoCloseable {
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     try {
       if (buffer.add(intercepted, result, wait)) {
-        context.loop().execute(() -> accept().forEach(TopicSender::route));
+        context.loop().execute(this::drain);
       }
     } catch (MqException e) {
       var failure = new SendException(record.topic(), e, 0, false);
@@ -189,16 +195,36 @@ public class Producer implements AutoCloseable {
     return result;
   }
 
+  /** Routes new records. In a burst, polling costs less than a wakeup for every few records. */
+  private void drain() {
+    List<PendingRecord> records = buffer.drain();
+    if (records.size() >= SendBuffer.BURST_RECORDS) {
+      long pause = Math.min(BURST_PAUSE_NANOS, context.settings().linger.toNanos());
+      context.loop().after(Duration.ofNanos(pause), this::drain);
+    }
+    accept(records).forEach(TopicSender::route);
+  }
+
   /** Hands new records to the senders of their topics, and returns those. */
-  private Set<TopicSender> accept() {
+  private Set<TopicSender> accept(List<PendingRecord> records) {
     Set<TopicSender> touched = new HashSet<>();
-    for (PendingRecord record : buffer.drain()) {
-      TopicSender sender =
-          topics.computeIfAbsent(record.topic(), name -> new TopicSender(context, name));
+    String topic = null;
+    TopicSender sender = null;
+    for (PendingRecord record : records) {
+      if (!record.topic().equals(topic)) {
+        topic = record.topic();
+        sender = topics.computeIfAbsent(topic, name -> new TopicSender(context, name));
+        touched.add(sender);
+      }
       sender.add(record);
-      touched.add(sender);
     }
     return touched;
+  }
+
+  private void expire() {
+    topics.values().forEach(TopicSender::expire);
+    buffer.pool().trim();
+    context.requestPool().trim();
   }
 
   private String topic() {

@@ -13,6 +13,7 @@ record ProducerContext(
     Producer.Settings settings,
     Loop loop,
     SendBuffer buffer,
+    BlockPool requestPool,
     ProducerIds ids,
     Executor partitionerThread) {
   boolean expired(PendingRecord record) {

@@ -2,6 +2,7 @@ package io.pulsemq.producer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.RecordHeader;
 import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Topic;
@@ -9,6 +10,7 @@ import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.protocol.Code;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -19,6 +21,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Where the application's threads and the producer's meet: bounds the records without a result, and
@@ -27,11 +30,20 @@ import java.util.function.Supplier;
 final class SendBuffer {
   private static final Logger LOG = System.getLogger(Producer.class.getName());
 
+  /** After draining this many records, the producer's thread comes back without being woken. */
+  static final int BURST_RECORDS = 64;
+
+  /** Larger bodies would waste the ends of blocks, and take too long to copy under the lock. */
+  private static final int POOLED_BYTES_MAX = 16 << 10;
+
   private final Producer.Settings settings;
+  private final BlockPool pool;
   private final CallbackThread results = new CallbackThread("results");
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
   private final AtomicBoolean warned = new AtomicBoolean();
   private List<PendingRecord> incoming = new ArrayList<>();
+  private BlockPool.@Nullable Block block;
+  private boolean drainScheduled;
   private long bytes;
   private int count;
   private long failures;
@@ -44,6 +56,7 @@ final class SendBuffer {
 
   SendBuffer(Producer.Settings settings) {
     this.settings = settings;
+    pool = new BlockPool(settings.bufferBytes());
   }
 
   SendFuture<SendResult> newFuture() {
@@ -52,7 +65,10 @@ final class SendBuffer {
 
   /** Takes a record; true if the producer's thread has to be told. */
   boolean add(ProducerRecord record, SendFuture<SendResult> result, boolean wait) {
-    byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
+    List<RecordHeader> headers = record.headers();
+    int size = BatchWriter.bodySize(record.key(), record.value(), headers);
+    byte[] body =
+        size > POOLED_BYTES_MAX ? BatchWriter.body(record.key(), record.value(), headers) : null;
     String warning = record.attributes().warning();
     if (warning != null && warned.compareAndSet(false, true)) {
       LOG.log(Level.WARNING, warning);
@@ -69,21 +85,24 @@ final class SendBuffer {
     }
     long timestamp = record.timestamp() < 0 ? System.currentTimeMillis() : record.timestamp();
     synchronized (this) {
-      if (!fits(body)) {
-        // A callback cannot wait for room: its own thread is the one that makes it.
-        Duration patience = wait && !inCallback() ? settings.deliveryTimeout() : Duration.ZERO;
-        if (!Deadline.after(patience).await(this, () -> closed || fits(body))) {
-          throw new MqException(
-              Kind.BUFFER_FULL,
-              "the producer's buffer is full (" + count + " messages, " + bytes + " bytes)");
-        }
+      if (!fits(size)) {
+        awaitRoom(size, wait);
       }
       if (closed) {
         throw new MqException(Kind.CLOSED, "the producer is closed");
       }
+      BlockPool.Block pooled = null;
+      int offset = 0;
+      if (body == null) {
+        pooled = reserve(size);
+        ByteBuffer out = pooled == null ? ByteBuffer.allocate(size) : pooled.bytes;
+        body = out.array();
+        offset = out.position();
+        BatchWriter.putBody(out, record.key(), record.value(), headers);
+      }
       Generation generation = generations.getLast();
       generation.open++;
-      bytes += body.length;
+      bytes += size;
       count++;
       incoming.add(
           new PendingRecord(
@@ -92,17 +111,50 @@ final class SendBuffer {
               key,
               timestamp,
               body,
+              offset,
+              size,
+              pooled,
               record.attributes().any(),
               System.nanoTime(),
               generation,
               result));
-      return incoming.size() == 1;
+      boolean wake = !drainScheduled;
+      drainScheduled = true;
+      return wake;
     }
   }
 
-  private boolean fits(byte[] body) {
-    return count == 0
-        || count < settings.bufferRecords() && bytes + body.length <= settings.bufferBytes();
+  private void awaitRoom(int size, boolean wait) {
+    // A callback cannot wait for room: its own thread is the one that makes it.
+    Duration patience = wait && !inCallback() ? settings.deliveryTimeout() : Duration.ZERO;
+    if (!Deadline.after(patience).await(this, () -> closed || fits(size))) {
+      throw new MqException(
+          Kind.BUFFER_FULL,
+          "the producer's buffer is full (" + count + " messages, " + bytes + " bytes)");
+    }
+  }
+
+  private boolean fits(int size) {
+    return count == 0 || count < settings.bufferRecords() && bytes + size <= settings.bufferBytes();
+  }
+
+  /** Retains a block with room for a body, or returns null. Only a backlog uses the pool. */
+  private BlockPool.@Nullable Block reserve(int size) {
+    if (block != null && block.bytes.remaining() < size) {
+      block.release();
+      block = null;
+    }
+    if (block == null && bytes >= BlockPool.BLOCK_BYTES) {
+      block = pool.take();
+    }
+    if (block != null) {
+      block.retain();
+    }
+    return block;
+  }
+
+  BlockPool pool() {
+    return pool;
   }
 
   boolean inCallback() {
@@ -125,6 +177,7 @@ final class SendBuffer {
   synchronized List<PendingRecord> drain() {
     List<PendingRecord> taken = incoming;
     incoming = new ArrayList<>();
+    drainScheduled = taken.size() >= BURST_RECORDS;
     return taken;
   }
 
@@ -176,7 +229,10 @@ final class SendBuffer {
     for (PendingRecord record : records) {
       futures.add(record.result());
       open.add(record.generation());
-      freed += record.body().length;
+      freed += record.bodySize();
+      if (record.block() != null) {
+        record.block().release();
+      }
     }
     synchronized (this) {
       bytes -= freed;

@@ -105,12 +105,16 @@ final class TopicSender {
     if (!sender(sticky).isGathering()) {
       sticky = (sticky + 1) % topic.size();
     }
+    PartitionSender previous = null;
     while (!unrouted.isEmpty() && ready.test(unrouted.peek())) {
       PendingRecord record = unrouted.remove();
       try {
         PartitionSender sender = sender(choose(record, topic, byKey));
         sender.add(record);
-        touched.add(sender);
+        if (sender != previous) {
+          touched.add(sender);
+          previous = sender;
+        }
       } catch (RuntimeException | Error e) {
         context.buffer().fail(List.of(record), new SendException(name, Loop.unwrap(e), 0, false));
       }
@@ -135,8 +139,12 @@ final class TopicSender {
   }
 
   private PartitionSender sender(int number) {
-    return partitions.computeIfAbsent(
-        number, n -> new PartitionSender(context, new Partition(name, n)));
+    PartitionSender sender = partitions.get(number);
+    if (sender == null) {
+      sender = new PartitionSender(context, new Partition(name, number));
+      partitions.put(number, sender);
+    }
+    return sender;
   }
 
   private void lookupFailed(MqException failure) {

@@ -22,8 +22,18 @@ public final class BatchWriter {
     /** Unix milliseconds. */
     long timestamp();
 
-    /** What {@link BatchWriter#body} made. */
+    /** Returns the array that contains the {@linkplain BatchWriter#body encoded body}. */
     byte[] body();
+
+    /** Returns where the body starts in its array. */
+    default int bodyOffset() {
+      return 0;
+    }
+
+    /** Returns the size of the body in bytes. */
+    default int bodySize() {
+      return body().length;
+    }
 
     /** Whether it has headers that the broker is to act on. */
     default boolean hasAttributes() {
@@ -37,11 +47,24 @@ public final class BatchWriter {
   /** Encodes the part of a record that is the same in any batch. */
   public static byte[] body(
       byte @Nullable [] key, byte @Nullable [] value, List<RecordHeader> headers) {
+    ByteBuffer out = ByteBuffer.allocate(bodySize(key, value, headers));
+    putBody(out, key, value, headers);
+    return out.array();
+  }
+
+  /** Returns the size of the array that {@link #body} would return. */
+  public static int bodySize(
+      byte @Nullable [] key, byte @Nullable [] value, List<RecordHeader> headers) {
     int size = Varint.size(key) + Varint.size(value) + Varint.size(headers.size());
     for (RecordHeader header : headers) {
       size += Varint.size(header.name().getBytes(UTF_8)) + Varint.size(header.value());
     }
-    ByteBuffer out = ByteBuffer.allocate(size);
+    return size;
+  }
+
+  /** Works like {@link #body}, but writes to a buffer. */
+  public static void putBody(
+      ByteBuffer out, byte @Nullable [] key, byte @Nullable [] value, List<RecordHeader> headers) {
     Varint.put(out, key);
     Varint.put(out, value);
     Varint.put(out, headers.size());
@@ -49,33 +72,28 @@ public final class BatchWriter {
       Varint.put(out, header.name().getBytes(UTF_8));
       Varint.put(out, header.value());
     }
-    return out.array();
   }
 
   /** Builds a batch; uncompressed if the codec does not make it smaller. */
   public static ByteBuffer build(
       List<? extends Entry> entries, Compression compression, Sequence sequence) {
-    int capacity = RecordBatch.HEADER_BYTES;
+    return build(entries, compression, sequence, ByteBuffer.allocate(capacity(entries)));
+  }
+
+  /** Builds a batch in an empty buffer that has at least the entries' {@link #capacity}. */
+  public static ByteBuffer build(
+      List<? extends Entry> entries, Compression compression, Sequence sequence, ByteBuffer out) {
     long baseTimestamp = entries.get(0).timestamp();
     long maxTimestamp = baseTimestamp;
-    for (Entry entry : entries) {
-      capacity += RECORD_OVERHEAD_BYTES + entry.body().length;
-      maxTimestamp = Math.max(maxTimestamp, entry.timestamp());
-    }
-    ByteBuffer out = ByteBuffer.allocate(capacity).position(RecordBatch.HEADER_BYTES);
+    boolean hasAttributes = false;
+    out.position(RecordBatch.HEADER_BYTES);
     for (int i = 0; i < entries.size(); i++) {
       Entry entry = entries.get(i);
-      long delta = entry.timestamp() - baseTimestamp;
-      Varint.put(out, 1 + Varint.size(delta) + Varint.size(i) + entry.body().length);
-      out.put((byte) 0);
-      Varint.put(out, delta);
-      Varint.put(out, i);
-      out.put(entry.body());
+      putRecord(out, entry, entry.timestamp() - baseTimestamp, i);
+      maxTimestamp = Math.max(maxTimestamp, entry.timestamp());
+      hasAttributes |= entry.hasAttributes();
     }
-    int flags =
-        entries.stream().anyMatch(Entry::hasAttributes)
-            ? ATTRIBUTES_BIT
-            : compress(out, compression).ordinal();
+    int flags = hasAttributes ? ATTRIBUTES_BIT : compress(out, compression).ordinal();
     out.flip();
     out.duplicate()
         .putLong(0) // base offset
@@ -92,6 +110,23 @@ public final class BatchWriter {
         .putInt(sequence.base)
         .putInt(entries.size());
     return out.putInt(RecordBatch.CRC_AT, RecordBatch.checksum(out));
+  }
+
+  /** Returns an upper bound for the size of a batch with these entries. */
+  public static int capacity(List<? extends Entry> entries) {
+    int capacity = RecordBatch.HEADER_BYTES;
+    for (Entry entry : entries) {
+      capacity += RECORD_OVERHEAD_BYTES + entry.bodySize();
+    }
+    return capacity;
+  }
+
+  private static void putRecord(ByteBuffer out, Entry entry, long timeDelta, int offsetDelta) {
+    Varint.put(out, 1 + Varint.size(timeDelta) + Varint.size(offsetDelta) + entry.bodySize());
+    out.put((byte) 0);
+    Varint.put(out, timeDelta);
+    Varint.put(out, offsetDelta);
+    out.put(entry.body(), entry.bodyOffset(), entry.bodySize());
   }
 
   private static Compression compress(ByteBuffer out, Compression compression) {
