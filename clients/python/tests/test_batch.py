@@ -6,6 +6,7 @@ import json
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from test_vectors import VECTORS
@@ -115,3 +116,45 @@ def test_numbers_of_every_width() -> None:
         builder.add(*record, (), 1 << 30)
     read = [(r.offset, (r.timestamp, r.key, r.value)) for r in builder.records()]
     assert read == list(enumerate(records))
+
+
+@pytest.mark.parametrize("delta", [0, -64, 64, 8191])
+def test_plain_records_are_encoded_like_others(delta: int) -> None:
+    values = [bytes(size) for size in (*range(130), _batch.PLAIN_MAX - 1)]
+    for before in 1, 62, 63, 64:
+        records = [(9000, b"k", b"v", ())] + [(9000 + delta, b"k", b"v", ())] * before
+        builder = _batch.Builder()
+        for record in records:
+            builder.add(*record, 1 << 30)
+        builder.plain += values
+        builder.count += len(values)
+        plain = [(9000 + delta, None, value, ()) for value in values]
+        assert builder.build("none") == build([*records, *plain], "none")
+
+
+@pytest.mark.parametrize("key", [None, b"", b"key"])
+@pytest.mark.parametrize("sizes", [(0,), (1, 5), (70,), (64, 80, 71)])
+def test_reading_by_column_matches_reading_by_record(
+    key: bytes | None, sizes: tuple[int, ...]
+) -> None:
+    records = [(i // 9, key, bytes([i]) * sizes[i % len(sizes)], ()) for i in range(130)]
+    (batch,) = _batch.split(build(records, "none"))
+    with patch.object(_batch.Batch, "_to_records", wraps=batch._to_records) as by_column:
+        assert [record[3:] for record in batch.records("t", 0)] == records
+    assert by_column.call_count == 2
+
+    def read() -> list[Record] | str:
+        try:
+            return batch.records("t", 0)
+        except Malformed as e:
+            return str(e)
+
+    batch._records = area = memoryview(bytearray(batch._records))
+    span = 2 * len(area) // len(records)
+    for at in range(-span, span):  # the last two records and the first two
+        for bit in 1, 2, 0x80:
+            area[at] ^= bit
+            with patch.object(_batch, "_RUN_MIN", 1000):
+                expected = read()
+            assert read() == expected
+            area[at] ^= bit

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import cache
+from itertools import repeat
+from operator import itemgetter
 from struct import Struct
 from struct import error as struct_error
 
 from pulsemq import _attributes, _codec
+from pulsemq._layout import Columns, read_columns
 from pulsemq._wire import Data, Malformed
 from pulsemq.record import Header, Record
 
@@ -35,6 +39,9 @@ _APPEND_TIME = 8
 _HAS_ATTRIBUTES = 0x4000
 _NULL = 1  # the length -1
 
+# Reading by column costs more than it saves unless this many records are left.
+_RUN_MIN = 64
+
 
 def _encode_varint(n: int) -> bytes:
     n = n << 1 ^ n >> 63
@@ -50,6 +57,10 @@ def _encode_varint(n: int) -> bytes:
 _SMALL = 1 << 13
 _VARINTS = [_encode_varint(n) for n in (*range(_SMALL), *range(-_SMALL, 0))]
 
+# A plain record's index, timestamp delta and value size are in range(PLAIN_MAX).
+PLAIN_MAX = _SMALL
+PLAIN_OVERHEAD = 12
+_INDEXES_WITHOUT_KEY = [index + _VARINTS[-1] for index in _VARINTS[:PLAIN_MAX]]
 
 # The value and the width of a varint by its first two bytes; None if it is longer.
 _SHORT: list[list[tuple[int, int] | None]] = [[None] * 256 for _ in range(256)]
@@ -66,16 +77,33 @@ def _varint(n: int) -> bytes:
 
 
 def _sized(data: bytes | None) -> bytes:
-    return _VARINTS[-1] if data is None else _varint(len(data)) + data
+    if data is None:
+        return _VARINTS[-1]
+    size = len(data)
+    return (_VARINTS[size] if size < _SMALL else _encode_varint(size)) + data
+
+
+@cache
+def _lengths(overhead: int) -> list[bytes]:
+    """Return a record's encoded length by its value's size, given the size of its other fields."""
+    return [_varint(overhead + len(_VARINTS[size]) + size) for size in range(PLAIN_MAX)]
 
 
 class Builder:
-    """Gathers records as the bytes of a batch."""
+    """Encodes records as a batch.
+
+    A plain record has only a value, and the timestamp of the record before it. Encoding many of
+    them at once is several times faster than add. A caller may therefore append a value to plain
+    and update count and size itself, within the limits of PLAIN_MAX.
+    """
 
     def __init__(self) -> None:
-        self.area = bytearray()
+        self._area = bytearray()
+        self.plain: list[bytes] = []
         self.has_attributes = False
+        self.size = 0  # of the records; a plain one counts as its value plus PLAIN_OVERHEAD
         self.count = self._base_time = self._latest = 0
+        self._time_delta = b""  # of the last record
 
     def add(
         self,
@@ -86,6 +114,8 @@ class Builder:
         bytes_max: int,
     ) -> int:
         """Add a record and return its size; 0 when it does not fit. The first one always does."""
+        if self.plain:
+            self._encode_plain()
         count, tail = self.count, b"\0"
         if not count:
             self._base_time = self._latest = timestamp
@@ -94,10 +124,11 @@ class Builder:
             tail = _varint(len(pairs)) + b"".join(pairs)
         # Calls are what costs here, so the usual numbers are looked up in place.
         delta, size = timestamp - self._base_time, -1 if value is None else len(value)
+        time_delta = _VARINTS[delta] if 0 <= delta < _SMALL else _varint(delta)
         body = b"".join(
             (
                 b"\0",
-                _VARINTS[delta] if 0 <= delta < _SMALL else _varint(delta),
+                time_delta,
                 _VARINTS[count] if count < _SMALL else _varint(count),
                 b"\1" if key is None else _sized(key),
                 _VARINTS[size] if size < _SMALL else _varint(size),
@@ -106,12 +137,14 @@ class Builder:
             )
         )
         size = len(body)
-        length, area = _VARINTS[size] if size < _SMALL else _varint(size), self.area
+        length, area = _VARINTS[size] if size < _SMALL else _varint(size), self._area
         size += len(length)
-        if count and HEADER_BYTES + len(area) + size > bytes_max:
+        if count and HEADER_BYTES + self.size + size > bytes_max:
             return 0
         area += length
         area += body
+        self.size += size
+        self._time_delta = time_delta
         if headers and not self.has_attributes:
             self.has_attributes = not _attributes.FLAGGED.isdisjoint(dict(headers))
         self.count = count + 1
@@ -119,13 +152,39 @@ class Builder:
             self._latest = timestamp
         return size
 
+    def takes_plain(self) -> bool:
+        """Return whether the last record's timestamp delta fits in PLAIN_OVERHEAD."""
+        return len(self._time_delta) <= 2
+
+    def _encode_plain(self) -> None:
+        """Encode the plain records field by field, which keeps the loops out of the interpreter."""
+        while self.plain:
+            first = self.count - len(self.plain)
+            # From index 64, an offset delta takes two bytes, which changes the record's length.
+            # Joining many more than 256 records at once needs a slow, large allocation.
+            values = self.plain[: 64 - first if first < 64 else 256]
+            del self.plain[: len(values)]
+            lengths = _lengths(len(self._time_delta) + len(_VARINTS[first]) + 3)
+            by_size = itemgetter(0, *map(len, values))  # the 0 makes it return a tuple
+            # length, attributes and timestamp, offset and key, size, value, header count
+            fields = [b"", b"\0" + self._time_delta, b"", b"", b"", b"\0"] * len(values)
+            fields[0::6] = by_size(lengths)[1:]
+            fields[2::6] = _INDEXES_WITHOUT_KEY[first : first + len(values)]
+            fields[3::6] = by_size(_VARINTS)[1:]
+            fields[4::6] = values
+            self._area += b"".join(fields)
+
     def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
         """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
-        packed, flags = bytes(self.area), 0
+        self._encode_plain()
+        packed: bytes | bytearray = self._area
+        flags = 0
         if self.has_attributes:
             flags = _HAS_ATTRIBUTES
-        elif len(smaller := _codec.compress(compression, packed)) < len(packed):
-            packed, flags = smaller, _codec.NUMBERS[compression]
+        elif compression != "none":
+            smaller = _codec.compress(compression, bytes(packed))
+            if len(smaller) < len(packed):
+                packed, flags = smaller, _codec.NUMBERS[compression]
         times = self._base_time, self._latest
         body = _BODY.pack(flags, self.count - 1, *times, *producer, self.count)
         length = HEADER_BYTES + len(packed) - _LENGTH_FROM
@@ -167,24 +226,26 @@ class Batch:
         base, time, scale = self.base, self._base_time, 1
         if self._attributes & _APPEND_TIME:
             time, scale = self._times, 0
-        records, new, short = [], tuple.__new__, _SHORT
+        records: list[Record] = []
+        new, short = tuple.__new__, _SHORT
         at, last_delta, stamp = 0, 0, time
+        left, alike = self._count, True
         try:
-            for _ in range(self._count):
-                # Calls are what costs here, so the usual numbers are looked up in place.
-                size, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
-                end = at + width + size
-                at += width + 1  # and the attributes
-                delta, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
-                at += width
-                offset, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
-                at += width
+            while left:
+                # Function calls are slow, so the usual numbers are looked up in place.
+                length, length_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                end = at + length_width + length
+                at += length_width + 1  # and the attributes
+                delta, time_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += time_width
+                offset, offset_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += offset_width
                 if area[at] == _NULL:
                     key, at = None, at + 1
                 else:
                     key, at = _read_sized(area, at)
-                size, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
-                at += width
+                size, size_width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += size_width
                 value = None if size < 0 else area[at : (at := at + size)]
                 if area[at]:
                     headers, at = _read_headers(area, at)
@@ -196,11 +257,36 @@ class Batch:
                     last_delta, stamp = delta, time + delta * scale
                 fields = (topic, partition, base + offset, stamp, key, value, headers)
                 records.append(new(Record, fields))
+                left -= 1
+                if alike and left >= _RUN_MIN and not headers:
+                    # From 64, an offset delta takes two bytes, which changes the layout.
+                    stop = min(offset + 1 + left, 64 if offset < 64 else _SMALL)
+                    run = range(offset + 1, stop)
+                    widths = length_width, time_width, offset_width, size_width
+                    if run and (columns := read_columns(area, at, run, time, key, widths)):
+                        records += self._to_records(topic, partition, run, columns)
+                        at, left = columns.end, left - len(run)
+                    else:
+                        alike = False
         except IndexError as e:
             raise Malformed(f"the batch at offset {base} is truncated") from e
         if at != len(area):
             raise Malformed(f"the batch at offset {base} has bytes after its last record")
         return records
+
+    def _to_records(
+        self, topic: str, partition: int, run: range, columns: Columns
+    ) -> Iterator[Record]:
+        rows = zip(
+            repeat(topic),
+            repeat(partition),
+            range(self.base + run.start, self.base + run.stop),
+            repeat(self._times) if self._attributes & _APPEND_TIME else columns.timestamps,
+            columns.keys,
+            columns.values,
+            repeat(()),
+        )
+        return map(tuple.__new__, repeat(Record), rows)
 
 
 def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:

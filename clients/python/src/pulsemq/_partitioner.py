@@ -14,8 +14,7 @@ def murmur2(key: bytes) -> int:
     whole = len(key) & ~3
     for word in unpack_from(f"<{whole // 4}I", key):
         k = word * _FACTOR & _MASK
-        k = (k ^ k >> 24) * _FACTOR & _MASK
-        h = h * _FACTOR & _MASK ^ k
+        h = (h * _FACTOR ^ (k ^ k >> 24) * _FACTOR) & _MASK
     if whole < len(key):
         h = (h ^ int.from_bytes(key[whole:], "little")) * _FACTOR & _MASK
     h = (h ^ h >> 13) * _FACTOR & _MASK
@@ -23,4 +22,4 @@ def murmur2(key: bytes) -> int:
 
 
 def partition_for(key: bytes, partitions: int) -> int:
-    return (murmur2(key) & 0x7FFFFFFF) % partitions
+    return (murmur2(key) & 0x7FFFFFFF) % partitions if partitions > 1 else 0

@@ -39,6 +39,7 @@ class Batch(_batch.Builder):
         self.attempts = self.damaged = 0
         self.unsure = 0  # attempts that may have stored it
         self.done = False
+        self.plain_until = 0.0  # when the millisecond of the last record's timestamp ends
 
     def split(self, bytes_max: int, records_max: int) -> list[Batch]:
         parts = [Batch(self.outcome, self.first, self.opened)]
@@ -233,10 +234,10 @@ class Sender:
         old, self.batches, self.open, self._cause = self.batches, deque(), None, None
         for batch in old:
             parts = [batch]
-            if batch is old[0] or len(batch.area) > self.bytes_max:
+            if batch is old[0] or batch.size > self.bytes_max:
                 parts = batch.split(self.bytes_max, (batch.count + 1) // 2)
             self.batches.extend(parts)
-            self._producer._held += sum(len(part.area) for part in parts) - len(batch.area)
+            self._producer._held += sum(part.size for part in parts) - batch.size
 
     def _finish(self, batch: Batch, result: Result | Exception) -> None:
         if batch.done:
@@ -251,5 +252,5 @@ class Sender:
             )
             self._producer._failed += batch.count
         batch.outcome.set(range(batch.first, batch.first + batch.count), result)
-        self._producer._held -= len(batch.area)
+        self._producer._held -= batch.size
         self._producer._changed.notify()

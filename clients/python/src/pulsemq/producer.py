@@ -14,6 +14,7 @@ from typing import Literal, Unpack
 from pulsemq import _attributes, _codec, _headers
 from pulsemq._arguments import to_bytes, to_int
 from pulsemq._backoff import retry
+from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
 from pulsemq._partitioner import partition_for
@@ -32,6 +33,9 @@ _OPEN_MAX = 0.1
 
 # A loop that only submits lets the event loop run after so many seconds.
 _TURN_MAX = 0.002
+
+# The event loop needs this many iterations to get from a response to sending the next batch.
+_BACKLOG_YIELDS = 4
 
 
 class Producer(Closing):
@@ -57,6 +61,7 @@ class Producer(Closing):
         self._cluster, self._compression, self._linger = cluster, compression, linger
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
+        self._plain_records = min(self._batch_records, PLAIN_MAX)
         self._buffer_bytes, self._when_full = buffer_bytes, when_full
         self._delivery_timeout, self._interceptors = delivery_timeout, cluster.settings.interceptors
         self._senders: dict[tuple[str, int], Sender] = {}
@@ -115,6 +120,30 @@ class Producer(Closing):
             key = to_bytes("key", key)
         if type(value) is not bytes and value is not None:
             value = to_bytes("value", value)
+
+        # This fast path for plain records is inline, because calls are most of the cost of sending.
+        if (
+            key is None
+            and partition is None
+            and timestamp is None
+            and value is not None
+            and not (headers or attributes or self._queued or self._closed)
+            and (sender := self._sticky.get(topic)) is not None
+            and (batch := sender.open) is not None
+            and (now := monotonic()) < batch.plain_until
+            and now < self._turn_ends
+            and (index := batch.count) < self._plain_records
+            and (size := len(value) + PLAIN_OVERHEAD) < PLAIN_MAX
+            and (total := batch.size + size) <= sender.bytes_max - HEADER_BYTES
+            and self._held < self._buffer_bytes
+        ):
+            batch.plain.append(value)
+            batch.count, batch.size = index + 1, total
+            self._held += size
+            delivery = Delivery()
+            delivery._outcome, delivery._index = batch.outcome, index
+            return delivery
+
         if partition is not None:
             partition = to_int("partition", partition, "the partition number")
         if timestamp is not None:
@@ -142,8 +171,12 @@ class Producer(Closing):
         sender = self._sticky.get(topic) if placed_by is None and partition is None else None
         if sender is None or sender.open is None:
             sender = self._choose(topic, found, placed_by, partition)
+        plain_until = 0.0
         if timestamp is None:
-            timestamp = time_ns() // 1_000_000
+            nanoseconds = time_ns()
+            timestamp = nanoseconds // 1_000_000
+            if key is None and partition is None and not self._interceptors:
+                plain_until = now + (1_000_000 - nanoseconds % 1_000_000) / 1e9
         elif not 0 <= timestamp < 1 << 62:
             raise ValueError(f"timestamp is {timestamp}; it must be in Unix milliseconds")
         if own or self._interceptors:
@@ -161,6 +194,7 @@ class Producer(Closing):
             batch = Batch(Outcome(), 0, now)
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
             sender.enqueue(batch)
+        batch.plain_until = plain_until if plain_until and batch.takes_plain() else 0.0
         self._held += size
         delivery = Delivery()
         delivery._outcome, delivery._index = batch.outcome, batch.count - 1
@@ -215,7 +249,8 @@ class Producer(Closing):
         try:
             async with self._admission:
                 if monotonic() > self._turn_ends and self._held:
-                    await asyncio.sleep(0)
+                    for _ in range(_BACKLOG_YIELDS if self._held > self._batch_bytes else 1):
+                        await asyncio.sleep(0)
                 self._turn_ends = monotonic() + _TURN_MAX
                 if has_id and partition is None and not self._closed:
                     await self._refresh_partitions(name, deadline - monotonic())
