@@ -89,6 +89,9 @@ func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
 					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 1))
 				})
 			}
+			for _, peer := range l.clients[1:] {
+				f.addRatios(l.clients[0].name, peer.name)
+			}
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", l.name, err))
 			}

@@ -1,6 +1,7 @@
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -15,8 +16,10 @@ public final class Speed {
   /** Takes BROKERS TOPIC COUNT SIZE. */
   public static void main(String[] args) {
     int count = Integer.parseInt(args[2]);
-    produce(args[0], args[1], count, new byte[Integer.parseInt(args[3])]);
-    consume(args[0], new TopicPartition(args[1], 0), count);
+    byte[] value = new byte[Integer.parseInt(args[3])];
+    new Random(1).nextBytes(value);
+    produce(args[0], args[1], count, value);
+    consume(args[0], new TopicPartition(args[1], 0), (long) count * value.length);
   }
 
   private static void produce(String brokers, String topic, int count, byte[] value) {
@@ -35,7 +38,7 @@ public final class Speed {
     }
   }
 
-  private static void consume(String brokers, TopicPartition partition, int count) {
+  private static void consume(String brokers, TopicPartition partition, long bytesTotal) {
     Map<String, Object> settings =
         Map.of("bootstrap.servers", brokers, "max.poll.records", 1000, "receive.buffer.bytes", -1);
     var bytes = new ByteArrayDeserializer();
@@ -44,8 +47,10 @@ public final class Speed {
       consumer.assign(List.of(partition));
       consumer.seek(partition, 0);
       long began = System.nanoTime();
-      for (int read = 0; read < count; ) {
-        read += consumer.poll(Duration.ofSeconds(30)).count();
+      for (long left = bytesTotal; left > 0; ) {
+        for (var record : consumer.poll(Duration.ofSeconds(30))) {
+          left -= record.value().length;
+        }
       }
       System.out.println("consume " + (System.nanoTime() - began) / 1e9);
     }

@@ -24,7 +24,7 @@ def main(brokers: str, topic: str, count: int, size: int) -> None:
 
     # By default it pauses for a second whenever its queue is full.
     settings = {"bootstrap.servers": brokers, "group.id": topic, "fetch.queue.backoff.ms": 1}
-    consumer = Consumer({**settings, "enable.auto.commit": False})
+    consumer = Consumer({**settings, "enable.auto.commit": False, "check.crcs": True})
     consumer.list_topics(topic)
     consumer.assign([TopicPartition(topic, 0, 0)])
     consumer.poll()

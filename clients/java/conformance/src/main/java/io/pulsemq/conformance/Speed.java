@@ -25,12 +25,14 @@ public final class Speed {
       producer.flush();
       long sent = System.nanoTime();
       PartitionConsumer consumer = client.consumer(args[1], Position.EARLIEST);
-      for (int read = 0; read < count; ) {
-        int polled = consumer.poll(1000, Duration.ofSeconds(30)).size();
-        if (polled == 0) {
-          throw new IllegalStateException("only " + read + " of " + count + " records are stored");
+      for (long left = (long) count * value.length; left > 0; ) {
+        var records = consumer.poll(1000, Duration.ofSeconds(30));
+        if (records.isEmpty()) {
+          throw new IllegalStateException(left + " bytes were not stored");
         }
-        read += polled;
+        for (var record : records) {
+          left -= record.value().length;
+        }
       }
       System.out.println("produce " + (sent - began) / 1e9);
       System.out.println("consume " + (System.nanoTime() - sent) / 1e9);
