@@ -67,7 +67,9 @@ func (s *partitionState) copyFrom(from *partitionState) {
 
 // copyPart loads the state of another copy's part.
 func (s *partitionState) copyPart(from hostedPart) {
-	if state := from.AppendState(nil); len(state) > 0 {
+	if _, ok := from.Part.(port.Cloner); ok {
+		s.part(from.order).(port.Cloner).CloneFrom(from.Part)
+	} else if state := from.AppendState(nil); len(state) > 0 {
 		to := s.part(from.order)
 		core.Assert(to.Restore(state) == nil, "a state that was just encoded must be readable")
 		if copier, ok := to.(port.Copier); ok {

@@ -82,6 +82,12 @@ type Copier interface {
 	CopyFrom(committed Part)
 }
 
+// Cloner is a part whose state is too large to copy with AppendState and Restore during a failover.
+type Cloner interface {
+	// CloneFrom is called instead of Restore with the committed instance that this one is a copy of.
+	CloneFrom(committed Part)
+}
+
 // RetentionHolder is a part that still needs some records, however old they are. Retention
 // asks the committed instance, and keeps everything from the lowest offset that any part returns.
 type RetentionHolder interface {

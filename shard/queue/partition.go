@@ -51,6 +51,11 @@ func (p *Partition) AppendState(b []byte) []byte {
 // Restore loads the windows, after the committed offsets have been restored.
 func (p *Partition) Restore(state []byte) error { return p.Offsets.Table.RestoreQueues(state) }
 
+// CloneFrom implements port.Cloner.
+func (p *Partition) CloneFrom(committed port.Part) {
+	p.Offsets.Table.CloneQueues(&committed.(*Partition).Offsets.Table)
+}
+
 // Restored is called when the log may have lost committed entries. It gives each window a new
 // identity, derived from era, a number that rises with each such loss (see port.EraCounter).
 func (p *Partition) Restored(era int64) { p.Offsets.Table.Restored(era) }

@@ -161,8 +161,7 @@ func heapMiB() float64 {
 
 // BenchmarkMillionWaitingJobs is BenchmarkQueueTurn after a million jobs have begun to wait, each
 // followed by a finished job. Compare each case with its baseline, in which none waits. It also reports
-// the heap that they take, and the time to save and load their state. A startup loads it twice, and a
-// new leader saves and loads it once.
+// the heap that they take, and the time to save and load their state.
 func BenchmarkMillionWaitingJobs(b *testing.B) {
 	const jobs = 1_000_000
 	for _, name := range []string{"retries-baseline", "retries", "key-baseline", "key"} {

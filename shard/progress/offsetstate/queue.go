@@ -296,6 +296,13 @@ func (t *Table) AppendQueues(b []byte) []byte {
 	return b
 }
 
+// CloneQueues adds copies of another table's windows to a table that was restored from its snapshot.
+func (t *Table) CloneQueues(from *Table) {
+	for p, w := range from.allWindows {
+		t.addWindow(t.byGroup[p.group], w.Clone(), p.startEpoch)
+	}
+}
+
 // RestoreQueues adds the windows that AppendQueues wrote to a restored table.
 func (t *Table) RestoreQueues(b []byte) error {
 	bad := func(why string) error {

@@ -106,7 +106,7 @@ func (w *Window) AppendDeadRanges(list []DeadRange, from int64, limit int) []Dea
 func (w *Window) appendDeadSlots(list []DeadRange, from int64, limit int) []DeadRange {
 	first := len(list)
 	for i, left := w.slotOf(from), w.byState[Dead]; i < w.high && left > 0; i++ {
-		r := w.at(i)
+		r := w.peek(i)
 		if r.state != Dead {
 			continue
 		}

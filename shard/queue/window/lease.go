@@ -200,7 +200,7 @@ func (w *Window) backOff(i slot, r *record, now, wait int64) {
 // their worker to return.
 func (w *Window) ShortenBackoffs(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
 	for i, to := w.slots(from, next); i < to && w.byMark[backingOff] > 0; i++ {
-		if r := w.at(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
+		if r := w.peek(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
 			w.setDeadline(i, min(r.at, latest(r.offset)))
 		}
 	}
@@ -240,7 +240,11 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 
 // expireBlock is Expire for the slots from i to the end of its block.
 func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax uint16, backoff BackoffFunc) {
-	for end := w.blockEnd(i); i < end; i++ {
+	for b, end := w.block(i), w.blockEnd(i); i < end; i++ {
+		if r := w.peek(i); r.state == Delayed && r.mark == free && r.at > wall && r.at-wall <= delayMax {
+			b.delayDue = min(b.delayDue, r.at)
+			continue
+		}
 		r := w.at(i)
 		switch {
 		case (r.mark == leased || r.mark == backingOff) && r.at > now:
@@ -260,25 +264,28 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 				continue
 			}
 			w.backOff(i, r, now, 0)
-		case r.state == Delayed && r.mark == free && (r.at <= wall || r.at-wall > delayMax):
-			w.set(i, r, Delayed, free, true)
 		case r.state == Delayed && r.mark == free:
-			w.setDelay(i, r.at)
+			w.set(i, r, Delayed, free, true)
 		}
 	}
 }
 
-// Recover prepares a window recovered at startup. The next Expire checks every delay, because the
-// clock may have gone back. Records whose last delivery has no outcome back off first, as if their
-// worker had disconnected.
-func (w *Window) Recover(now int64, backoff BackoffFunc) {
-	for i := w.low; i < w.high; i++ {
-		if r := w.at(i); r.mark == free && r.state == Available && r.attempts > 0 {
-			w.backOff(i, r, now, backoff(r.attempts))
+// Recover prepares a window for a new leader. Records whose last delivery has no outcome back off first,
+// as if their worker had disconnected. If the clock has gone back, the next Expire checks every delay.
+func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
+	for i, left := w.high-1, w.byState[Available]; left > 0; i-- { // most of them are among the newest
+		r := w.peek(i)
+		if r.state != Available {
+			continue
 		}
-		w.block(i).delayDue = 0
+		if left--; r.mark == free && r.attempts > 0 {
+			w.backOff(i, w.at(i), now, backoff(r.attempts))
+		}
 	}
-	if w.byState[Delayed] > 0 {
+	if w.delayEnd-wall > delayMax {
+		for i := range w.blocks {
+			w.blocks[i].delayDue = 0
+		}
 		w.delayDue = 0
 	}
 }

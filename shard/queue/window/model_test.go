@@ -21,7 +21,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	var byMark [marks]int
 	ready, text, lowest := 0, 0, w.high
 	for o := w.low; o < w.high; o++ {
-		r := w.at(o)
+		r := w.peek(o)
 		byState[r.state]++
 		byMark[r.mark]++
 		is, b := w.is(classReady, o), w.block(o)
@@ -69,7 +69,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	case w.low > w.high || w.first > lowest || w.first < w.low:
 		t.Fatalf("low %d, high %d, first %d, the lowest that is ready %d", w.low, w.high, w.first,
 			lowest)
-	case w.low < w.high && (w.at(w.low).state == Settled || w.at(w.low).state == Dead && !w.Sparse):
+	case w.low < w.high && (w.peek(w.low).state == Settled || w.peek(w.low).state == Dead && !w.Sparse):
 		t.Fatalf("low %d is settled or dead", w.low)
 	case passed != w.deadBelowLow:
 		t.Fatalf("%d dead records are passed, the window says %d", passed, w.deadBelowLow)
@@ -82,7 +82,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 // get returns the record at an offset, whether or not it has a slot.
 func (w *Window) get(offset int64) (record, durable) {
 	if i, ok := w.lookup(offset); ok {
-		return *w.at(i), w.durable(i)
+		return *w.peek(i), w.durable(i)
 	} else if offset < w.High() {
 		return record{state: Settled}, durable{state: Settled}
 	}
@@ -303,6 +303,7 @@ func TestQueueModel(t *testing.T) {
 			}
 			return w
 		}
+		committed, committedAt := start(t), 0 // a new leader's window is a clone of it
 		t.Repeat(map[string]func(*rapid.T){
 			"produce": func(t *rapid.T) { r.end += rapid.Int64Range(1, 40).Draw(t, "records") },
 			"claim": func(t *rapid.T) {
@@ -492,7 +493,7 @@ func TestQueueModel(t *testing.T) {
 			},
 			"lose": func(t *rapid.T) {
 				old := r.w
-				r.w = start(t)
+				r.w = committed.Clone()
 				r.w.InheritLeases(old, r.end)
 				r.frames, r.ops, r.flights = nil, nil, nil
 				for o, holder := range r.reserved {
@@ -535,6 +536,12 @@ func TestQueueModel(t *testing.T) {
 				if !maps.Equal(positions, r.plain.passed) {
 					t.Fatalf("places of dead records are %v, by the list %v", positions,
 						r.plain.passed)
+				}
+				for ; committedAt < len(r.stored); committedAt++ {
+					committed.Apply(&r.stored[committedAt], core.QueueTextBytesMax)
+				}
+				if committed.check(t); !slices.Equal(committed.AppendSnapshot(nil), r.w.AppendSnapshot(nil)) {
+					t.Fatal("the committed window differs from the serving one")
 				}
 				again := start(t)
 				again.check(t)

@@ -14,14 +14,14 @@ type DeadLetteringRecord struct {
 func (w *Window) AppendDeadLettering(list []DeadLetteringRecord, number uint64, limit int) []DeadLetteringRecord {
 	for rest, passed := w.deadLettering, true; !rest.empty() && len(list) < limit; {
 		i, ok := w.lookup(rest.pop())
-		if !ok || w.at(i).state != DeadLettering {
+		if !ok || w.peek(i).state != DeadLettering {
 			if passed {
 				w.deadLettering = rest
 			}
 			continue
 		}
 		passed = false
-		if r := w.at(i); uint64(r.at) >= number {
+		if r := w.peek(i); uint64(r.at) >= number {
 			reason, text := w.causes.of(r)
 			list = append(list, DeadLetteringRecord{r.offset, uint64(r.at), r.attempts, reason, text})
 		}
@@ -70,7 +70,7 @@ func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool
 		}
 	}
 	for i := w.slotOf(from); i < w.high; i++ {
-		if r := w.at(i); r.state != Settled {
+		if r := w.peek(i); r.state != Settled {
 			if l := w.info(i, r); which == nil || which(l) {
 				if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
 					l.Text = w.errors.byOffset[l.Offset]
@@ -102,14 +102,14 @@ func (w *Window) info(i slot, r *record) RecordInfo {
 // Pending reports whether the window holds a record that may still be delivered.
 func (w *Window) Pending(offset int64) bool {
 	i, ok := w.lookup(offset)
-	return ok && !w.at(i).state.ended()
+	return ok && !w.peek(i).state.ended()
 }
 
 // Unsettled returns the number of unsettled records from Low to an offset, including those not yet in the
 // window.
 func (w *Window) Unsettled(below int64) (records int64) {
 	for i, to := w.slots(w.Low(), below); i < to; i++ {
-		if w.at(i).state != Settled {
+		if w.peek(i).state != Settled {
 			records++
 		}
 	}

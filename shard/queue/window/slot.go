@@ -53,11 +53,16 @@ type block struct {
 	delayDue    int64  // of the ends of delays; milliseconds
 	throttleDue int64  // of the next tokens for throttled records; monotonic
 	attempts    uint16 // of the attempt counts of ready records
+
+	shared bool // another window may read the same records; see Clone
 }
 
 func (w *Window) block(i slot) *block { return &w.blocks[uint(i)/blockSlots] }
 
-func (w *Window) at(i slot) *record { return &w.block(i).records[uint(i)%blockSlots] }
+func (w *Window) at(i slot) *record { return &w.block(i).writable()[uint(i)%blockSlots] }
+
+// peek is like at, but the record is read-only, and may not show later changes.
+func (w *Window) peek(i slot) *record { return &w.block(i).records[uint(i)%blockSlots] }
 
 func (i slot) bit() uint64 { return 1 << (uint(i) % blockSlots) }
 
@@ -94,7 +99,7 @@ func (w *Window) blockEnd(i slot) slot { return min(i+blockSlots-i%blockSlots, w
 // offsetOf returns the offset of a slot from low to high, inclusive.
 func (w *Window) offsetOf(i slot) int64 {
 	if i < w.high {
-		return w.at(i).offset
+		return w.peek(i).offset
 	}
 	return w.next
 }
@@ -112,13 +117,13 @@ func (w *Window) slotOf(offset int64) slot {
 		return first
 	}
 	return first + slot(sort.Search(int(w.high-first), func(n int) bool {
-		return w.at(first+slot(n)).offset >= offset
+		return w.peek(first+slot(n)).offset >= offset
 	}))
 }
 
 // slots returns the slots of the records in [base, next).
 func (w *Window) slots(base, next int64) (from, to slot) {
-	if n := w.next - base; uint64(n-1) < uint64(w.high-w.low) && w.at(w.high-slot(n)).offset == base {
+	if n := w.next - base; uint64(n-1) < uint64(w.high-w.low) && w.peek(w.high-slot(n)).offset == base {
 		return w.high - slot(n), w.high - slot(min(n, max(0, w.next-next))) // every later record has a slot
 	}
 	return w.slotOf(base), w.slotOf(next)
@@ -127,7 +132,7 @@ func (w *Window) slots(base, next int64) (from, to slot) {
 // lookup returns the slot of a record, or false if the record has none.
 func (w *Window) lookup(offset int64) (slot, bool) {
 	i := w.slotOf(offset)
-	return i, i < w.high && w.at(i).offset == offset
+	return i, i < w.high && w.peek(i).offset == offset
 }
 
 // extendTo adds available records up to the offset next.
@@ -166,8 +171,9 @@ func (w *Window) pushRun(next int64, m mark, tag uint32) {
 	for w.next < next {
 		b, first := w.lastBlock(), int(w.high%blockSlots)
 		n := int(min(next-w.next, int64(blockSlots-first)))
+		records := b.writable()
 		for j := range n {
-			b.records[first+j] = record{offset: w.next + int64(j), tag: tag, mark: m}
+			records[first+j] = record{offset: w.next + int64(j), tag: tag, mark: m}
 		}
 		if m == free {
 			b.bits[classReady] |= (uint64(1)<<n - 1) << first
@@ -182,7 +188,7 @@ func (w *Window) pushRun(next int64, m mark, tag uint32) {
 // lastBlock returns the block of the slot high, and adds it if necessary.
 func (w *Window) lastBlock() *block {
 	if int(w.high) == len(w.blocks)*blockSlots {
-		w.blocks = append(w.blocks, block{records: new([blockSlots]record)})
+		w.blocks = append(w.blocks, block{records: new([blockSlots]record), leaseDue: never, delayDue: never})
 	}
 	return w.block(w.high)
 }

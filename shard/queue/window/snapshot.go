@@ -62,7 +62,7 @@ type durable struct {
 }
 
 func (w *Window) durable(i slot) durable {
-	r := w.at(i)
+	r := w.peek(i)
 	d := durable{state: r.state, attempts: r.attempts}
 	switch r.state {
 	case Settled:

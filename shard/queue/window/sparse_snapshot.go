@@ -51,17 +51,17 @@ func (w *Window) appendEntries(b []byte, end slot, next int64) []byte {
 	b = append(b, 0, 0, 0, 0)
 	repeat := durable{state: Settled}
 	for i := w.low; i < end; {
-		if w.at(i).state == Settled {
+		if w.peek(i).state == Settled {
 			i++
 			continue
 		}
-		d, base := w.durable(i), w.at(i).offset
+		d, base := w.durable(i), w.peek(i).offset
 		gap := uint64(base - at)
 		if at = base + 1; d != repeat {
 			b = binary.BigEndian.AppendUint64(binary.AppendUvarint(b, 2*gap), w.word(&d))
 			b, repeat, i = append(b, d.text...), d.repeated(), i+1
 		} else {
-			for i, repeat = i+1, d.repeated(); i < end && w.at(i).offset == at && w.durable(i) == repeat; i++ {
+			for i, repeat = i+1, d.repeated(); i < end && w.peek(i).offset == at && w.durable(i) == repeat; i++ {
 				at, repeat = at+1, repeat.repeated()
 			}
 			b = binary.AppendUvarint(binary.AppendUvarint(b, 2*gap+1), uint64(at-base))

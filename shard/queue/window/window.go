@@ -108,6 +108,7 @@ type Window struct {
 	tags     uint32 // the last claim tag issued
 	leaseDue int64  // lower bound on lease deadlines; monotonic
 	delayDue int64  // lower bound on the ends of delays; milliseconds
+	delayEnd int64  // upper bound on the ends of delays; milliseconds
 }
 
 // never is a deadline that is never reached.
@@ -286,6 +287,7 @@ func (w *Window) setDeadline(i slot, at int64) {
 func (w *Window) setDelay(i slot, at int64) {
 	b := w.block(i)
 	w.at(i).at, b.delayDue, w.delayDue = at, min(b.delayDue, at), min(w.delayDue, at)
+	w.delayEnd = max(w.delayEnd, at)
 }
 
 // advance moves Low past settled and dead records. Dead records block nothing. A sparse window keeps
