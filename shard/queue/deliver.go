@@ -102,7 +102,7 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
-	if v = s.takesAlone(); v != nil && (below == 0 || below >= int(q.attemptsMax())) {
+	if v = s.takesAlone(); v != nil {
 		if span, changed = s.claimAlone(v); span.Records > 0 || changed {
 			return v, span, changed
 		}

@@ -27,7 +27,7 @@
 //
 // # Which record is next
 //
-//	isolate.go            runs a last attempt alone after a crash, one partition at a time (isolate_turn.go)
+//	isolate.go            runs a job alone after crashes, one partition at a time (isolate_turn.go)
 //	settings.go           the group's settings, from the metadata
 //	level.go              a window for each priority level, and the round robin between them
 //	scan.go               reads ahead for keys and priorities (classifier.go), for per-key limits

@@ -8,8 +8,8 @@ import (
 )
 
 // A job that crashes its worker costs the worker's other jobs an attempt too. So that they are not
-// dead-lettered with it, a job whose worker has disconnected has its last attempt alone: it goes to a
-// worker without other jobs from this shard, which gets none until the attempt ends.
+// dead-lettered with it, a job runs alone after two crashes in a row, or after one that leaves it a single
+// attempt. It goes to a worker without other jobs from this shard, which gets none until the attempt ends.
 //
 // If no worker is idle, one is drained: it gets no more jobs until it is. A slow job must not block the
 // queue, so after one lease timeout, any worker will do. Likewise, a job runs alone for at most one
@@ -35,14 +35,22 @@ type isolation struct {
 	until     int64 // monotonic
 }
 
-// aloneLevel returns the highest level with a job that waits to run alone, or nil.
+// aloneLevel returns the highest level with a job that waits to run alone, or nil. It ignores jobs that
+// the circuit breaker or a download holds back.
 func (q *queueGroup) aloneLevel() *level {
 	for _, v := range slices.Backward(q.levels) {
-		if v.window.ReadyAlone() > 0 {
+		if v.window.ReadyAlone() == 0 {
+			continue
+		}
+		if _, found := v.nextAlone(); found {
 			return v
 		}
 	}
 	return nil
+}
+
+func (v *level) nextAlone() (offset int64, found bool) {
+	return v.window.NextAlone(&window.ClaimLimits{Start: v.claimStart(), AttemptsBelow: v.queue.attemptsBelow()})
 }
 
 // idle reports whether the worker has no jobs from this shard.
@@ -113,8 +121,9 @@ func (s *consumer) takesAlone() *level {
 
 // claimAlone is like claim, for a job that must run alone.
 func (s *consumer) claimAlone(v *level) (window.Span, bool) {
-	offset, limits := v.window.NextAlone(), s.claimLimits(v, 1)
-	limits.Start, limits.End, limits.SkipAlone = max(limits.Start, offset), min(limits.End, offset+1), false
+	limits := s.claimLimits(v, 1)
+	offset, _ := v.nextAlone()
+	limits.Start, limits.End, limits.SkipAlone = offset, min(limits.End, offset+1), false
 	span, changed := v.claim(&limits)
 	if span.Records > 0 {
 		s.subscription.isolation = isolation{level: v, offset: offset, holder: s.holder,

@@ -33,6 +33,41 @@ func TestLastAttemptAfterACrashRunsAlone(t *testing.T) {
 	})
 }
 
+func TestLastAttemptRunsAloneAfterABrokerRestart(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id := shardtest.NewQueue(t, 5, append(settings, "queue.max.deliveries", "2")...)
+		crashWith(t, n.Worker(id, 1), 3)
+		shardtest.PowerLoss(n)
+		w := n.Worker(id, 2)
+		w.Lease(-1)
+		w.Wait(2 * time.Second)
+		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+	})
+}
+
+// With unlimited attempts, a poison job would otherwise take its neighbors down forever.
+func TestJobsRunAloneAfterTwoCrashes(t *testing.T) {
+	for _, attempts := range []string{"10", "unlimited"} {
+		n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", attempts)
+		crashWith(t, n.Worker(id, 1), 2)
+		w := n.Worker(id, 2)
+		w.Lease(-1)
+		wantOffsets(t, "after one crash", w.Credit(3), 0, 1, 2)
+		w.Disconnect()
+		w = n.Worker(id, 3)
+		w.Lease(-1)
+		wantOffsets(t, "the poison job", w.Credit(10), 0)
+		w.Disconnect()
+		w = n.Worker(id, 4)
+		w.Lease(-1)
+		wantOffsets(t, "the other suspect goes first", w.Credit(10), 1)
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 1, 2))
+		wantOffsets(t, "the poison job again", w.Wait(time.Second), 0)
+		w.Ack(4, 0, 1)
+		wantOffsets(t, "a nacked job is no suspect", w.Wait(time.Second), 1, 2, 3, 4)
+	}
+}
+
 func TestLastAttemptsInTwoPartitionsDoNotShareAWorker(t *testing.T) {
 	n := shardtest.New(t, 1)
 	partitions := n.Create("jobs", 2, "queue.max.deliveries", "2").Partitions

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A crashed worker's jobs reach their last attempts together, but a shard knows only which of its own jobs
+// A crashed worker's jobs come up for their retries together, but a shard knows only which of its own jobs
 // a worker has. A group's partitions therefore take turns to run jobs alone (isolate.go), and the group's
 // coordinator says whose turn it is. A partition waits for its turn for at most one lease timeout.
 

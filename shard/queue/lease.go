@@ -398,7 +398,12 @@ func (s *consumer) end(abandon bool) {
 func (s *consumer) abandonLeases() {
 	q := s.queue
 	for _, v := range q.levels {
-		v.window.AbandonLeases(s.holder, q.shard().Now, q.attemptsMax(), q.backoff, int64(disconnectGrace))
+		marks := v.window.AbandonLeases(s.holder, q.shard().Now, q.attemptsMax(), q.backoff, int64(disconnectGrace))
+		if !q.partition.Retired && !q.shard().Stopping {
+			for _, op := range marks {
+				v.add(op)
+			}
+		}
 		v.shortenBackoffs(0, v.window.High())
 		q.arm()
 	}

@@ -223,7 +223,7 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 	}
 	for i := range ops {
 		op, room := &ops[i], 0
-		if op.Text != "" {
+		if op.Text != "" || op.Kind == window.HandOff {
 			room = t.textCapacity()
 		}
 		if level := int(op.Level); op.Kind == window.MakeSparse {

@@ -1,7 +1,31 @@
 package window
 
-// A record is marked to run alone if its worker disconnected and its next attempt is its last. The
-// record may have crashed the worker, or only shared it with one that did. The mark is not stored.
+// A record whose worker disconnected may have crashed the worker, or only shared it with one that did. It
+// is marked to run alone if that happens twice in a row, or if its next attempt is its last.
+
+// aloneMark returns the op that stores the mark for the next leader. It is a stored lease without an end
+// (hand_off.go), so it lasts until the record's next op, and the worker may still report an outcome.
+func aloneMark(r *record) Op {
+	return Op{Kind: HandOff, Base: r.offset, Next: r.offset + 1, Attempts: r.attempts}
+}
+
+// noteCrash is called for a record whose delivery has ended without an outcome.
+func (w *Window) noteCrash(i slot, attemptsMax uint16) {
+	if w.is(classAlone, i) {
+		w.aloneFrom = w.offsetOf(i) + 1
+	}
+	next := int(w.peek(i).attempts) + 1
+	w.setAlone(i, next == int(attemptsMax) || w.is(classCrashed, i) && (attemptsMax == 0 || next < int(attemptsMax)))
+	w.block(i).put(classCrashed, i, true)
+}
+
+// clearCrash is called for a record whose worker has survived it.
+func (w *Window) clearCrash(i slot) {
+	if w.is(classCrashed, i) {
+		w.block(i).put(classCrashed, i, false)
+		w.setAlone(i, false)
+	}
+}
 
 func (w *Window) setAlone(i slot, alone bool) {
 	ready := w.setReady(i, false)
@@ -12,13 +36,18 @@ func (w *Window) setAlone(i slot, alone bool) {
 // ReadyAlone returns the number of ready records that must run alone.
 func (w *Window) ReadyAlone() int { return w.readyAlone }
 
-// NextAlone returns the offset of the first such record, which must exist.
-func (w *Window) NextAlone() int64 {
-	i := w.nextOf(classAlone, w.first)
-	for !w.is(classReady, i) {
-		i = w.nextOf(classAlone, i+1)
+// NextAlone returns the offset of such a record that the limits don't pass over. The search starts after
+// the last record that crashed its worker again, so that the others get their turns first.
+func (w *Window) NextAlone(limits *ClaimLimits) (offset int64, found bool) {
+	first := w.startAt(w.first, limits)
+	for _, from := range [...]slot{max(first, w.slotOf(w.aloneFrom)), first} {
+		for i := w.nextOf(classAlone, from); i < w.high; i = w.nextOf(classAlone, i+1) {
+			if w.is(classReady, i) && (limits.AttemptsBelow == 0 || int(w.peek(i).attempts) < limits.AttemptsBelow) {
+				return w.offsetOf(i), true
+			}
+		}
 	}
-	return w.offsetOf(i)
+	return 0, false
 }
 
 // Running reports whether a record is claimed, or leased to the holder.

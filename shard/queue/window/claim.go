@@ -115,8 +115,12 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 	if fits && !limits.isFinalAttempt(0) {
 		return true
 	}
-	if w.nextReadyBelow(w.startAt(w.first, limits), limits.finalAttempts()) < w.high {
-		return true
+	for i := w.startAt(w.first, limits); ; i++ {
+		if i = w.nextReadyBelow(i, limits.finalAttempts()); i == w.high {
+			break
+		} else if !limits.SkipAlone || !w.is(classAlone, i) {
+			return true
+		}
 	}
 	return (fits || w.hasReady(limits)) && w.finalAttemptsLeft(limits) > 0
 }

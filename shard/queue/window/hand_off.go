@@ -29,7 +29,7 @@ const (
 type HandedOff struct {
 	Member string
 	Token  uint64 // the fencing token
-	until  int64  // milliseconds
+	until  int64  // milliseconds; 0 for an aloneMark
 }
 
 // handOffs holds the stored leases. One that has expired stays until its record's next op.
@@ -42,8 +42,11 @@ type handOffs struct {
 
 // put stores or renews a lease. A new one that does not fit is not stored.
 func (h *handOffs) put(offset int64, lease HandedOff, room int) {
-	size := handOffBytes + len(lease.Member)
-	if freed := h.drop(offset); freed < size && room+freed-size < handOffReserved {
+	size, reserved := handOffBytes+len(lease.Member), handOffReserved
+	if lease.until == 0 {
+		reserved = textReserved
+	}
+	if freed := h.drop(offset); freed < size && room+freed-size < reserved {
 		return
 	}
 	if h.byOffset == nil {
@@ -94,13 +97,16 @@ func (w *Window) DetachedLease(offset int64) (HandedOff, bool) {
 	return w.handOffs.byOffset[offset], w.Holds(Detached, offset)
 }
 
-// RecoverHandOffs leases the records whose stored leases have not expired to Detached. It must be called
-// before Recover. now is in monotonic nanoseconds and wall is in milliseconds.
+// RecoverHandOffs leases the records whose stored leases have not expired to Detached, and marks those that
+// must run alone. It must be called before Recover. now is in monotonic nanoseconds and wall is in milliseconds.
 func (w *Window) RecoverHandOffs(now, wall int64) {
 	for _, offset := range slices.Sorted(maps.Keys(w.handOffs.byOffset)) {
-		left := min(w.handOffs.byOffset[offset].until-wall, core.QueueAckTimeoutMax.Milliseconds())
-		if left > 0 {
-			w.Resume(Detached, w.at(w.slotOf(offset)).attempts, offset, offset+1, now+left*int64(time.Millisecond))
+		i, until := w.slotOf(offset), w.handOffs.byOffset[offset].until
+		if until == 0 {
+			w.block(i).put(classCrashed, i, true)
+			w.setAlone(i, true)
+		} else if left := min(until-wall, core.QueueAckTimeoutMax.Milliseconds()); left > 0 {
+			w.Resume(Detached, w.at(i).attempts, offset, offset+1, now+left*int64(time.Millisecond))
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)
 		if r.mark != leased || r.tag != holder {
 			continue
 		}
-		if _, stored := w.handOffs.byOffset[r.offset]; stored {
+		if w.handOffs.byOffset[r.offset].until != 0 {
 			r.tag = Detached
 		} else {
 			w.set(i, r, Available, settling, false)
@@ -88,7 +88,7 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 		r.tag = holder
 		w.setDeadline(i, deadline)
 		w.set(i, r, Available, leased, false)
-		w.setAlone(i, false)
+		w.clearCrash(i)
 		records++
 	}
 	return records
@@ -163,14 +163,15 @@ type BackoffFunc func(attempts uint16) int64
 // AbandonLeases ends the leases of a holder that has disconnected. The records become available
 // after a backoff. Those with no attempts left wait for the grace period, in case their worker
 // returns with an outcome, and are then ended by Expire. Stored leases don't end, but pass to Detached.
+// It returns the ops that store which records must now run alone.
 func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc,
-	grace int64) {
+	grace int64) (marks []Op) {
 	for i := range w.all(classLeased) {
 		r := w.at(i)
 		if r.mark != leased || r.tag != holder {
 			continue
 		}
-		if _, stored := w.handOffs.byOffset[r.offset]; stored {
+		if w.handOffs.byOffset[r.offset].until != 0 {
 			r.tag = Detached
 			continue
 		}
@@ -178,9 +179,12 @@ func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, bac
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
 			wait = grace
 		}
-		w.setAlone(i, r.attempts+1 == attemptsMax)
+		if w.noteCrash(i, attemptsMax); w.Sparse && w.is(classAlone, i) {
+			marks = append(marks, aloneMark(r))
+		}
 		w.backOff(i, r, now, wait)
 	}
+	return marks
 }
 
 // backOff ends a lease and makes the record available after wait.

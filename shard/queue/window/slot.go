@@ -36,7 +36,8 @@ const (
 	classLeased              // leased or settling
 	classSettled
 	classThrottled
-	classAlone // see alone.go
+	classCrashed // see alone.go
+	classAlone
 
 	classes
 )
@@ -199,6 +200,7 @@ func (w *Window) forget(i slot) {
 	w.byState[r.state]--
 	w.byMark[r.mark]--
 	b.bits[classSettled] &^= i.bit()
+	b.bits[classCrashed] &^= i.bit()
 	b.bits[classAlone] &^= i.bit()
 }
 

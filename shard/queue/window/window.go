@@ -91,6 +91,7 @@ type Window struct {
 
 	readyCount int
 	readyAlone int
+	aloneFrom  int64 // see NextAlone
 	byState    [states]int
 	byMark     [marks]int
 	waiting    int // delayed records that are not due yet
@@ -445,6 +446,9 @@ func (w *Window) lease(i slot, r *record, attempts uint16) {
 func (w *Window) retry(i slot, r *record, op *Op) {
 	if r.state == DeadLettering || r.state == Dead {
 		return
+	}
+	if r.mark == settling && op.Attempts == r.attempts { // a nack, unlike a release, shows that it has run
+		w.clearCrash(i)
 	}
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
 	if r.attempts == 0 {
