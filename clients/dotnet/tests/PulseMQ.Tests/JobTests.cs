@@ -86,6 +86,24 @@ internal static class JobTests
         async Task<ConsumerRecord> Next() => (await reader.PollAsync(1, Assert.Patience))[0];
     }
 
+    public static async Task AJobAtTheSizeLimitIsReplayed()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address, new() { OnWarning = (_, _) => { } });
+        var dead = new Partition("t.dead", 0);
+        await client.Admin.CreateQueueAsync(new("t", 1) { Settings = { ["queue.max.deliveries"] = "1" } });
+        var largest = new string('x', (1 << 20) - 76); // The rest is the batch's overhead.
+        await client.CreateProducer().SendAsync("t", largest);
+        var worker = client.CreateQueueConsumer("t", ["t"]);
+        var working = worker.HandleAsync(Fail);
+        var reader = client.CreateConsumer();
+        await reader.AssignAsync(dead, Position.Earliest);
+        await reader.PollAsync(1, Assert.Patience);
+        await worker.DisposeAsync();
+        await working;
+        Assert.Equal(true, await client.Admin.ReplayDeadLetterAsync(dead, 0));
+    }
+
     public static async Task AnIdleProducerSeesNewPartitionsBeforeItSends()
     {
         using var broker = await TestBroker.StartAsync();

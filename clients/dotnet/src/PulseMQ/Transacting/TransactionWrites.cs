@@ -17,6 +17,10 @@ internal sealed class TransactionBatch(Partition partition)
 internal sealed class TransactionWrites(Cluster cluster)
 {
     private const int BatchBytesMax = 256 << 10;
+
+    // How far the broker lets a replayed job exceed the size limit, for its extra header.
+    private const int ReplayRoomBytes = 1 << 10;
+
     private const int BatchRecordsMax = 8192;
     private const int BufferBytesMax = 4 << 20;
 
@@ -172,7 +176,7 @@ internal sealed class TransactionWrites(Cluster cluster)
         Task Call(Guid topicId, Connection leader)
         {
             var limit = leader.Hello.Limits.BatchBytesMax;
-            if (batch.Length > limit)
+            if (batch.Length > limit + ReplayRoomBytes)
             {
                 // The broker would close the connection, which other partitions share.
                 throw new MqException(

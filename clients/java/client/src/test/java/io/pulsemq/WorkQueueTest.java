@@ -155,6 +155,17 @@ class WorkQueueTest {
   }
 
   @Test
+  void aJobAtTheSizeLimitIsReplayed() {
+    byte[] largest = new byte[(1 << 20) - 76]; // The rest is the batch's overhead.
+    producer.send(largest).join();
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    next(worker).reject("broken").join();
+    client.consumer(dead, Position.EARLIEST).iterator().next();
+    assertThat(admin.replayDeadLetters(dead)).isOne();
+    assertThat(next(worker).record().value().length).isEqualTo(largest.length);
+  }
+
+  @Test
   void aForgedDeadLetterIsNotReplayedIntoAnotherTopic() {
     String victim = topic + "-victim";
     admin.createTopic(victim, 1);

@@ -40,6 +40,10 @@ public final class TransactionBatches {
   private static final Logger LOG = System.getLogger(Producer.class.getName());
   private static final AtomicBoolean WARNED = new AtomicBoolean();
   private static final int BATCH_BYTES_MAX = 256 << 10;
+
+  /** How far the broker lets a replayed job exceed the size limit, for its extra header. */
+  private static final int REPLAY_ROOM_BYTES = 1 << 10;
+
   private static final int BATCH_RECORDS_MAX = 8192;
   private static final int BUFFER_BYTES_MAX = 4 << 20;
 
@@ -219,7 +223,7 @@ public final class TransactionBatches {
               Compression.NONE,
               new BatchWriter.Sequence(ref.producerId(), ref.producerEpoch(), base));
       long limit = route.connection().hello().limits().batchBytesMax();
-      if (batch.remaining() > limit) {
+      if (batch.remaining() > limit + REPLAY_ROOM_BYTES) {
         // The broker would close the connection, which other partitions share.
         return failedFuture(
             new MqException(
