@@ -118,6 +118,18 @@ func TestTheSDKReplaysAndDiscardsOneDeadLetter(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUnnamedDestinationMustBeDescribed(t *testing.T) {
+	client := processtest.StartCluster(t, 1).Connect()
+	processtest.Must(t, client.Close())
+	for _, to := range []string{"", "jobs"} {
+		r := &Replay{client: client, topics: map[string]int{"jobs": 1}, destinations: map[string]*destination{}}
+		r.options.To = to
+		if _, err := r.destination(t.Context(), "jobs"); (err == nil) != (to != "") {
+			t.Errorf("with --to %q, a destination that can't be described gives the error %v", to, err)
+		}
+	}
+}
+
 func TestAReplaySkipsWhatFilteredReplaysSentBeforeLevel9(t *testing.T) {
 	n := processtest.Start(t)
 	client := n.Connect()

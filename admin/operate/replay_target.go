@@ -120,12 +120,15 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 	if to := r.destinations[topic]; to != nil {
 		return to, nil
 	}
-	to := &destination{allGroups: true, failedIn: map[string]bool{}}
+	to := &destination{allGroups: true, bytesMax: core.BatchBytesMax, failedIn: map[string]bool{}}
 	if _, exists := r.topics[topic]; exists {
 		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 		defer cancel()
 		d, err := r.client.Admin().DescribeTopic(ctx, topic)
-		if err != nil {
+		if err != nil && r.options.To != "" { // only the size limit is missing, and the broker enforces it
+			r.destinations[topic] = to
+			return to, nil
+		} else if err != nil {
 			return nil, err
 		}
 		if to.bytesMax, err = core.ParseSize(settingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
