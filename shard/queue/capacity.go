@@ -31,7 +31,7 @@ const (
 // windowMax returns the current limit for the window's Records.
 func (v *level) windowMax() int {
 	q, w := v.queue, v.window
-	limit, capacity := q.config().WindowMax, v.capacity()
+	limit, capacity := q.config().WindowMax+v.stranded, v.capacity()
 	if waiting := w.KeyWaiting(); !w.Sparse && waiting > 0 && q.settings.LimitsKeys() {
 		limit = max(limit, min(limit+slotsPerWaitingJob*waiting, core.QueueWindowMax,
 			w.Records()+capacity-roomForOtherGroups))

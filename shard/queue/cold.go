@@ -22,8 +22,15 @@ type deliveryDownload struct {
 	download *port.Download
 	wait     port.DownloadWait
 	timer    port.Timer
-	retry    bool // the job has been delivered before, and the group has reached the local jobs
+	retry    bool // local jobs may pass once the download is late
 	late     bool // no download has succeeded for retryDownloadTime
+}
+
+func (w *deliveryDownload) await(q *queueGroup, d *port.Download, retry bool) {
+	w.queue, w.download, w.retry = q, d, retry
+	if w.wait.Await(d, w); retry && !w.late && !w.timer.Armed {
+		q.shard().Wheel.Arm(&w.timer, w, q.shard().Now+retryDownloadTime)
+	}
 }
 
 // holdsAll reports whether all of the group's deliveries must wait, including those of local jobs.
@@ -50,14 +57,9 @@ func (w *deliveryDownload) Downloaded() {
 func (g *grant) awaitDownload(d *port.Download) {
 	q, v, w := g.consumer.queue, g.level, &g.consumer.queue.download
 	_, _, attempts := v.window.Claimed(g.span.Tag, g.span.Base, g.span.Next)
-	w.queue, w.download = q, d
-	w.retry = attempts > 0 && v.reachedLocalJobs() && q.partition.Offloaded(g.Read.Offset)
-	w.wait.Await(d, w)
+	w.await(q, d, (attempts > 0 || v.window.Overtaken(g.span.Base)) && v.reachedLocalJobs() && q.partition.Offloaded(g.Read.Offset))
 	g.drop()
-	switch {
-	case w.retry && !w.late && !w.timer.Armed:
-		q.shard().Wheel.Arm(&w.timer, w, q.shard().Now+retryDownloadTime)
-	case d.Failure != nil && (!w.retry || w.late && v.blockedByFullWindow()):
+	if v.countStranded(); d.Failure != nil && (!w.retry || w.late && v.blockedByFullWindow()) {
 		q.failIdleConsumers(d.Failure)
 	}
 }
@@ -80,6 +82,13 @@ func (v *level) claimStart() int64 {
 	return int64(v.queue.partition.OffloadedEnd())
 }
 
+// countStranded updates level.stranded.
+func (v *level) countStranded() {
+	if v.stranded = 0; v.window.Sparse && v.claimStart() > 0 {
+		v.stranded = v.window.ReadyBelow(v.claimStart())
+	}
+}
+
 // Downloaded resumes the deliveries.
 func (q *queueGroup) Downloaded() {
 	if !q.dropped && !q.partition.Retired {
@@ -94,16 +103,6 @@ func (q *queueGroup) failIdleConsumers(err *proto.Error) {
 		if s.started && s.leaseDeadline <= q.shard().Now && len(q.grants) == 0 {
 			s.fail(err)
 		}
-	}
-}
-
-// awaitDownload pauses the scanner until a download ends. The jobs that it has already admitted are
-// still delivered.
-func (s *scanner) awaitDownload(d *port.Download) {
-	q := s.level.queue
-	s.download.Await(d, q)
-	if d.Failure != nil && s.level.window.Ready() == 0 && !q.claimable() {
-		q.failIdleConsumers(d.Failure)
 	}
 }
 

@@ -27,6 +27,7 @@ func (q *queueGroup) Serve() push.Next {
 	}
 	for _, v := range q.levels {
 		v.shedDead()
+		v.countStranded()
 	}
 	if q.needsScan() || q.settings.Paused || q.levels[0].outOfCapacity() {
 		defer q.arm()

@@ -37,6 +37,8 @@ type level struct {
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
+
+	stranded int // due retries that wait for a download, and so don't count toward queue.window.max
 }
 
 // loadLevels syncs the levels with the group's windows in the offset table.

@@ -36,7 +36,7 @@ type scanner struct {
 	recordBytes int   // average record size in the latest read
 	locksUntil  int64 // records below this may have held a key lock before the gate existed
 	unreadable  bool  // a read failed permanently; retried only for a worker
-	download    port.DownloadWait
+	download    scanDownload
 }
 
 // rescan rebuilds all state derived from keys and priorities.
@@ -106,7 +106,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 	}
 	for _, v := range q.levels {
 		before := v.window.Unread()
-		for s := v.scanner; !s.busy && !s.download.Waiting() && !q.stalled && q.needsScan() && s.admit(); s.begin() {
+		for s := v.scanner; !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit(); s.begin() {
 			if q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes) {
 				more = true
 				break
@@ -133,6 +133,9 @@ func (s *scanner) admit() bool {
 			s.pending = s.pending[1:]
 		}
 		if len(s.pending) == 0 {
+			if w.AdmitKnown(s.classifier.keyed) {
+				continue
+			}
 			return v.trimmed == 0 // after a trim, wait until its op is stored
 		}
 		switch r := &s.pending[0]; {
@@ -154,7 +157,7 @@ func (s *scanner) wants(offset int64) bool {
 	if q := s.level.queue; len(q.consumers) == 0 && (!q.needsSweep() || s.unreadable) {
 		return s.level.lagsOtherLevels()
 	}
-	return s.level.window.Ready() < readAheadRecords || offset < s.locksUntil
+	return s.level.window.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned
 }
 
 // compact makes room in a full window that has nothing to deliver, so that waiting records don't
@@ -168,7 +171,7 @@ func (v *level) compact() {
 
 func (s *scanner) begin() {
 	p, r := s.level.queue.partition, &s.read
-	s.busy = true
+	s.busy, s.download.returned = true, false
 	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.StableOffset()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s

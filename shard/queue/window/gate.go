@@ -42,7 +42,7 @@ var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 // the record for as long as the per-key limits require. The gate exists only in memory and can be
 // rebuilt from the log.
 //
-// Invariant: a record that has not ended is unread if and only if its slot is at or after gate.admitted.
+// Invariant: a record below gate.admitted is unread only if it has ended or SeekUnread has passed it.
 type gate struct {
 	admitted    slot
 	unadmitted  int      // unread records that are otherwise ready
@@ -102,7 +102,31 @@ func (w *Window) Ungate() {
 // Unread returns the offset of the next record to pass to Admit or Exclude.
 func (w *Window) Unread() int64 { return w.offsetOf(w.unread()) }
 
-func (w *Window) unread() slot { return max(w.gate.admitted, w.low) }
+func (w *Window) unread() slot {
+	i := max(w.gate.admitted, w.low)
+	for i < w.high && w.gated(i).hold != unread {
+		i++
+	}
+	w.gate.admitted = i
+	return i
+}
+
+// SeekUnread moves Unread to the first unread record at or after an offset. The records that it passes stay
+// blocked until it is moved back. They then lose their places among the records with the same key.
+func (w *Window) SeekUnread(offset int64) { w.gate.admitted = w.slotOf(offset) }
+
+// AdmitKnown admits the next records for as long as they need no reading, and reports whether there were
+// any. A record that has ended never does. Unless keys matter, neither does one that has been delivered from
+// this window, because that shows its priority level.
+func (w *Window) AdmitKnown(keyed bool) (any bool) {
+	for i := w.unread(); i < w.high; i, any = w.unread(), true {
+		if r := w.peek(i); !r.state.ended() && (keyed || r.attempts == 0 && r.state != Delayed) {
+			break
+		}
+		w.setHold(i, open)
+	}
+	return any
+}
 
 // Unadmitted returns the number of available records that are only waiting to be read.
 func (w *Window) Unadmitted() int {

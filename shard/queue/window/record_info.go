@@ -105,6 +105,12 @@ func (w *Window) Pending(offset int64) bool {
 	return ok && !w.peek(i).state.ended()
 }
 
+// Overtaken reports whether a record has been snoozed, or whether a later one has been settled.
+func (w *Window) Overtaken(offset int64) bool {
+	i, ok := w.lookup(offset)
+	return ok && (w.peek(i).state == Delayed || w.next-offset > int64(w.high-i) || w.nextOf(classSettled, i) < w.high)
+}
+
 // Unsettled returns the number of unsettled records from Low to an offset, including those not yet in the
 // window.
 func (w *Window) Unsettled(below int64) (records int64) {

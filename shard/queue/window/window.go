@@ -150,6 +150,18 @@ func (w *Window) Size() int {
 // Ready returns the number of records that can be leased now.
 func (w *Window) Ready() int { return w.readyCount }
 
+// ReadyBelow returns how many of the ready records are below an offset.
+func (w *Window) ReadyBelow(offset int64) (records int) {
+	for i, to := w.first, w.slotOf(offset); i < to; i = w.blockEnd(i) {
+		word := w.block(i).bits[classReady]
+		if to < w.blockEnd(i) {
+			word &= to.bit() - 1
+		}
+		records += bits.OnesCount64(word)
+	}
+	return records
+}
+
 // Leased returns the number of records that are claimed, leased, being settled or held.
 func (w *Window) Leased() int {
 	return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] + w.byState[Reserved]

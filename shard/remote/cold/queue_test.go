@@ -159,7 +159,57 @@ func TestAnOffloadedRetryDoesNotHoldBackLocalJobs(t *testing.T) {
 	}
 }
 
-// A retry that is due takes room in the window, even if it can't be downloaded.
+// The waiting jobs would fill the window, and the new leader doesn't know their keys and priorities.
+func TestOffloadedWaitingJobsDoNotHoldBackLocalJobsAfterARestart(t *testing.T) {
+	for _, c := range []struct{ priorities, setting, value string }{
+		{"1", "key.max.rate", "unlimited"},
+		{"2", "key.max.rate", "unlimited"},
+		{"1", "key.max.rate", "1000"},
+		{"2", "key.max.in.flight", "5"},
+		{"1", "order", "key"},
+	} {
+		for outcome, attempt := range map[proto.Settlement]uint32{proto.SettlementNack: 2, proto.SettlementRelease: 1} {
+			t.Run(fmt.Sprint(c, outcome), func(t *testing.T) {
+				b := newBroker(t, scaled, "queue.priorities", c.priorities, "queue.ack.timeout.ms", "1h", "queue.window.max", "3")
+				b.produce(3)
+				w := b.Worker(b.id, 1)
+				w.Lease(0)
+				w.Credit(3)
+				later := shardtest.Outcome(outcome, 1, 0, 3)
+				later.DelayMs = 1
+				w.MustSettle(later)
+				if a := b.One(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterQueueRequest{Group: "g",
+					Set: []proto.TopicConfig{{Key: c.setting, Value: c.value}}}}); a.Err != nil {
+					t.Fatal(a.Err)
+				}
+				b.offload()
+				b.failWith(mem.ErrTimeout)
+				shardtest.PowerLoss(b.Node)
+				b.produce(1)
+				w = b.Worker(b.id, 2)
+				w.Lease(-1)
+				wait := func() []shardtest.Delivered {
+					return slices.Concat(w.Wait(10*time.Second), w.Wait(10*time.Second), w.Wait(10*time.Second))
+				}
+				retries := shardtest.Records(attempt, 0, 3)
+				if got := append(w.Credit(100), wait()...); c.setting == "order" {
+					retries = retries[:1] // the jobs share a key
+					shardtest.WantRecords(t, "while the older jobs' keys are unknown", got, nil)
+				} else {
+					shardtest.WantRecords(t, "without the bucket", got, shardtest.Records(1, 3, 4))
+					w.Ack(1, 3, 4)
+				}
+				if b.gets == 0 || len(w.Errors) > 0 {
+					t.Fatalf("after %d requests, the worker has the errors %v", b.gets, w.Errors)
+				}
+				b.heal()
+				shardtest.WantRecords(t, "after the bucket is back", wait(), retries)
+			})
+		}
+	}
+}
+
+// Without memory for more waiting jobs, a window holds only queue.window.max of them.
 func TestAMissingRetryIsReportedOnceTheWindowIsFull(t *testing.T) {
 	const window = 4
 	for _, priorities := range []string{"1", "2"} {
@@ -167,6 +217,7 @@ func TestAMissingRetryIsReportedOnceTheWindowIsFull(t *testing.T) {
 			t.Run(fmt.Sprint(priorities, "/", missing), func(t *testing.T) {
 				b := newBroker(t, scaled, "queue.priorities", priorities, "queue.ack.timeout.ms", "1h",
 					"queue.window.max", strconv.Itoa(window))
+				b.Owner(b.id).Options.MemoryBytes = 1
 				b.produce(int(missing))
 				w := b.Worker(b.id, 1)
 				w.Lease(0)
