@@ -25,6 +25,7 @@ const (
 type lastErrors struct {
 	byOffset map[int64]string
 	bytes    int
+	end      int64 // upper bound on the offsets, which saves newer records a lookup
 }
 
 // put replaces a record's last error, and returns the room that is left. A text that does not fit
@@ -38,13 +39,16 @@ func (e *lastErrors) put(offset int64, text string, room int) int {
 	if e.byOffset == nil {
 		e.byOffset = map[int64]string{}
 	}
-	e.byOffset[offset] = text
+	e.byOffset[offset], e.end = text, max(e.end, offset+1)
 	e.bytes += size
 	return room - size
 }
 
 // drop forgets a record's last error, and returns the bytes that this frees.
 func (e *lastErrors) drop(offset int64) int {
+	if offset >= e.end {
+		return 0
+	}
 	text, known := e.byOffset[offset]
 	if !known {
 		return 0

@@ -169,8 +169,9 @@ var errTruncated = errors.New("truncated")
 
 // reader decodes a body or a snapshot, and keeps the first error.
 type reader struct {
-	b   []byte
-	err error
+	b    []byte
+	err  error
+	text string // the last reason, which the next op often repeats
 }
 
 func (r *reader) fail(err error) {
@@ -244,9 +245,11 @@ func (r *reader) reason() (Reason, string) {
 		r.fail(errTruncated)
 		return 0, ""
 	}
-	text := string(r.b[:n])
+	if r.text != string(r.b[:n]) {
+		r.text = string(r.b[:n])
+	}
 	r.b = r.b[n:]
-	return reason, text
+	return reason, r.text
 }
 
 // Parse decodes a body and appends its ops to ops.
