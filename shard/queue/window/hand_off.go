@@ -23,6 +23,9 @@ const (
 
 	// handOffReserved is like textReserved. It is smaller, so that nack reasons cannot crowd out leases.
 	handOffReserved = core.QueueTextBytesMax / 8
+
+	// aloneMarkReserved is between the two: nack reasons cannot crowd out marks, nor marks leases.
+	aloneMarkReserved = core.QueueTextBytesMax / 4
 )
 
 // HandedOff is a stored lease.
@@ -44,7 +47,7 @@ type handOffs struct {
 func (h *handOffs) put(offset int64, lease HandedOff, room int) {
 	size, reserved := handOffBytes+len(lease.Member), handOffReserved
 	if lease.until == 0 {
-		reserved = textReserved
+		reserved = aloneMarkReserved
 	}
 	if freed := h.drop(offset); freed < size && room+freed-size < reserved {
 		return

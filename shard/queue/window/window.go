@@ -402,6 +402,7 @@ func (w *Window) Apply(op *Op, room int) {
 		case Requeue:
 			if r.state == Dead {
 				w.causes.drop(r)
+				w.clearCrash(i)
 				r.attempts, r.tag, w.live = 0, NoHolder, min(w.live, r.offset)
 				w.set(i, r, Available, free, true)
 			}

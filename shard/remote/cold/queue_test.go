@@ -185,6 +185,7 @@ func TestOffloadedWaitingJobsDoNotHoldBackLocalJobsAfterARestart(t *testing.T) {
 				b.offload()
 				b.failWith(mem.ErrTimeout)
 				shardtest.PowerLoss(b.Node)
+				b.wait(time.Second) // the retries become due
 				b.produce(1)
 				w = b.Worker(b.id, 2)
 				w.Lease(-1)
