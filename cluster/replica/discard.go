@@ -14,8 +14,8 @@ import (
 // It does the same with an entry that its followers have no disk space for.
 //
 // The leader knows that the entry was never committed if enough followers report that they lack it,
-// or if it wrote the entry itself in the previous epoch. The second way works even while a replica
-// is down.
+// or if it wrote the entry itself, and no other leader has committed anything since. The second way
+// works even while a replica is down, but not after a restart.
 
 // MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
 // resign. It may only if no majority of the last active epoch's voters can have the entry.
@@ -38,13 +38,34 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 	return 2*holders <= all
 }
 
-// MayDiscardOwn is like MayDiscard, but for entries that this leader wrote itself before it
-// resigned. The own argument is the position of the first entry to discard, which it had not
-// committed. If it now leads the very next epoch, no other leader has had a chance to commit that
-// entry or any later one.
-func (s *State) MayDiscardOwn(index core.Index, own Position) bool {
+// OwnEntries describes the entries that only this process can have committed, so that its commit index
+// is exact for them. It must be reset when the log loses its tail. The zero value has no entries.
+type OwnEntries struct {
+	First core.Index
+	Epoch core.Term // the last one that this process has opened
+}
+
+// ExtendOwn returns the OwnEntries of a leader that has just opened its epoch. They include the earlier
+// ones if no epoch in between has committed anything. Such an epoch would have left an entry in this
+// log, whose previous end is last, unless a replica has lost data.
+func (s *State) ExtendOwn(own OwnEntries, last Position, mayHaveLostData bool) OwnEntries {
+	uninterrupted := own.Epoch+1 == s.Promise.Epoch || last.Term == own.Epoch && !mayHaveLostData
+	if own.First == 0 || !uninterrupted {
+		own.First = s.epochStart
+	}
+	return OwnEntries{own.First, s.Promise.Epoch}
+}
+
+// MayDiscardOwn is like MayDiscard, but for an entry that this leader wrote itself in an earlier epoch.
+func (s *State) MayDiscardOwn(index core.Index, own OwnEntries) bool {
 	return s.role == roleLeader && s.commit < min(index, s.epochStart) &&
-		own.Term != 0 && own.Term+1 == s.Promise.Epoch && own.Index <= index
+		own.Epoch == s.Promise.Epoch && own.First <= index
+}
+
+// mayHaveLostData reports whether a replica that this leader's election relied on may have lost entries.
+func (p *partition) mayHaveLostData() bool {
+	return p.Suspect || p.baseReduced ||
+		slices.ContainsFunc(p.followers, func(f follower) bool { return f.responded && f.response.Suspect })
 }
 
 // stuckAt returns the index of the entry at which a follower is stuck, or 0. A follower is stuck if
@@ -148,9 +169,8 @@ func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.epochStart:
-		p.uncommitted = Position{p.Promise.Epoch, index}
 		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
-	case (p.mayDiscardByResponses(index, r.now) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):
+	case (p.mayDiscardByResponses(index, r.now) || p.MayDiscardOwn(index, p.own)) && p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)
 		p.stored.lostTail()
 	}

@@ -18,10 +18,11 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 		s.produce(20)
 		s.hurt(leader, 4)
 		follower.State().Suspect, s.cuts = suspect, !suspect
+		leader.partition().own = OwnEntries{} // as after a restart
 		leader.replicator.Connected(2, 1)
 		for range 10 {
 			s.pass(1e9)
-			s.reappoint(both, 2) // a leader in between may have committed the records
+			s.reappoint(both, 2)
 		}
 		if leader.MayServe() == suspect {
 			t.Fatalf("with a suspect follower: %v, the leader serves: %v", suspect, suspect)
@@ -72,5 +73,28 @@ func TestUnreadableEntryIsDiscardedIfFollowersHaveAnother(t *testing.T) {
 	}
 	if leader.store.RecordLostState(leader.log); p.mayDiscardByResponses(index, s.now) {
 		t.Error("the entry is discarded, although recovery may have skipped term 2")
+	}
+}
+
+// Node 3 is down, and node 1 resigns when it loses node 2 as well. The controller prefers intact
+// replicas, so node 2 tries to lead before each of node 1's later epochs.
+func TestUnreadableOwnEntryIsDiscardedWhileAFollowerIsDown(t *testing.T) {
+	all := Voters{1, 2, 3}
+	s := newStored(t, all)
+	leader := s.nodes[0]
+	s.produce(2)
+	s.until("replication", s.same)
+	s.disconnect()
+	s.produce(20)
+	s.hurt(leader, 4)
+	leader.replicator.resign(leader.Slot, leader.partition())
+	s.cuts = true
+	leader.replicator.Connected(2, 1)
+	for range 10 {
+		s.reappoint(all, 2)
+		s.pass(1e9)
+	}
+	if end := leader.log.EndOffset(); end != 4 || !leader.MayServe() {
+		t.Errorf("the log has %d records, want 4; serving: %v", end, leader.MayServe())
 	}
 }

@@ -49,7 +49,7 @@
 //     it may have been replaced.
 //  8. A leader discards an entry that it cannot read, or that its followers have no room for, only
 //     if no leader can have committed that entry: either no majority of the base can have it, or
-//     this leader wrote it in the previous epoch and did not commit it.
+//     this leader wrote it and did not commit it, and no other leader has committed anything since.
 //  9. A follower deletes its log to free space only if an entry after its log's end is committed.
 //
 // # Where to look

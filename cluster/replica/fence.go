@@ -129,6 +129,8 @@ func (r *Replicator) openEpoch(s Slot, p *partition) {
 		return // retried in the next periodic check
 	}
 	p.Open(first)
+	p.own = p.ExtendOwn(p.own, last, p.mayHaveLostData())
+	p.backlogEnd, p.earlyStart = 0, 0
 	p.opened, p.closed, p.openedAt = true, last, r.now
 	for i := range p.followers {
 		if f := &p.followers[i]; f.responded && f.commonKnown {

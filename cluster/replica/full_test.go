@@ -27,8 +27,9 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	s.fill(follower)
 	s.append() // the leader has not heard of the full disk yet
 	s.cuts = true
+	leader.partition().own = OwnEntries{} // so that only the follower's response allows the discard
 	s.until("discarding the batch", func() bool {
-		s.reappoint(both, 2) // so that only the follower's response allows the discard
+		s.reappoint(both, 2)
 		return leader.log.EndOffset() == 2 && leader.MayServe()
 	})
 	appender := leader.Replica()
@@ -141,11 +142,15 @@ func (s *stored) reappoint(voters Voters, step core.Term) {
 }
 
 // Node 3 is down, so it cannot report that it lacks the batch. The leader may still discard its own
-// batch if it leads the very next epoch. If an epoch was skipped, it must keep the batch, because
-// another leader may have committed it with node 3 in that epoch. The follower then stores it in the
-// space that is left.
+// batch, even if an epoch was skipped. After a restart it must keep the batch, because it may have
+// committed it with node 3. The follower then stores it in the space that is left.
 func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
-	for step, want := range map[core.Term]core.Offset{1: 2, 2: 3} {
+	for _, c := range []struct {
+		step      core.Term
+		restarted bool
+		want      core.Offset
+	}{{1, false, 2}, {2, false, 2}, {1, true, 3}} {
+		step, want := c.step, c.want
 		all := Voters{1, 2, 3}
 		s := newStored(t, all)
 		leader := s.nodes[0]
@@ -154,7 +159,9 @@ func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
 		s.fill(s.nodes[1])
 		total, free, _ := s.nodes[1].fs.Space()
 		s.nodes[1].fs.SetCapacity(total - free + 450<<10) // still full, but the batch fits in half of this
-		s.append()
+		if s.append(); c.restarted {
+			leader.partition().own = OwnEntries{}
+		}
 		s.cuts = true
 		for range 10 {
 			s.pass(1e9)

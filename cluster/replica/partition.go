@@ -67,9 +67,7 @@ type partition struct {
 	restartChecks uint8
 	// baseReduced is a copy of LeaderAssignment.BaseReduced for the epoch that this replica leads.
 	baseReduced bool
-	// The uncommitted field is set when this leader resigns in order to discard entries. It is the
-	// position of the first entry that the leader could not commit.
-	uncommitted Position
+	own         OwnEntries
 	// backlogEnd is the last entry that followers should store on a full disk, or 0. earlyStart is the
 	// log start of a trim that waits for them, or 0. See checkBacklog.
 	backlogEnd core.Index

@@ -215,6 +215,7 @@ func (r *Replicator) LostTail(s Slot) {
 	p := &r.partitions[s]
 	last := p.log.Last().Index
 	resigned := p.LostTail(last)
+	p.own = OwnEntries{}
 	if resigned {
 		r.ports.Owner.Resigned(s, p.Promise.Epoch)
 	}

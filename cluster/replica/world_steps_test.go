@@ -266,16 +266,15 @@ func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 		at := uint8(index)
 		if index >= n.epochStart {
 			try(step{kind: "resign", node: n.Node, n: at}, func(w *world) bool {
-				n := &w.nodes[i]
-				n.uncommitted = Position{n.Promise.Epoch, index}
-				n.Resign()
+				w.nodes[i].Resign()
 				return true
 			})
-		} else if n.MayDiscardOwn(index, n.uncommitted) {
+		} else if n.MayDiscardOwn(index, n.own) {
 			try(step{kind: "discard own", node: n.Node, n: at}, func(w *world) bool {
 				n := &w.nodes[i]
 				n.log.cut(at - 1)
 				n.LostTail(index - 1)
+				n.own = OwnEntries{}
 				return true
 			})
 		}

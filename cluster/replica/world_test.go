@@ -64,9 +64,7 @@ type worldNode struct {
 	log       smallLog
 	responses [nodesMax]Response // promise responses in flight to this node
 	gone      bool               // its disk was wiped, and it has not rejoined yet
-	// The uncommitted field is set when the node resigns in order to discard entries. It is the
-	// position of the first such entry, and is kept in memory only.
-	uncommitted Position
+	own       OwnEntries         // kept in memory only
 }
 
 type worldEpoch struct {
@@ -177,6 +175,9 @@ func (b *bounds) open(w *world, n *worldNode) bool {
 		w.fault = faultLeaderLacks
 	}
 	n.Open(core.Index(n.log.end) + 1)
+	if b.full {
+		n.own = n.ExtendOwn(n.own, n.log.Last(), !n.majority(isBase, hasPromised))
+	}
 	n.responses = [nodesMax]Response{}
 	return b.append(w, n, 0)
 }

@@ -109,10 +109,10 @@ var cluster = []mutant{
 	},
 	{
 		Name:  "accident-full-own-tail-next-epoch",
-		Rule:  "A leader discards its own uncommitted records only if no other leader came in between.",
-		Find:  "own.Term+1 == s.Promise.Epoch",
-		Put:   "own.Term < s.Promise.Epoch",
-		Tests: []string{"TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull", "TestEveryState"},
+		Rule:  "A leader discards its own uncommitted records only if no other leader has committed anything since.",
+		Find:  "last.Term == own.Epoch && ",
+		Put:   "",
+		Tests: []string{"TestEveryState"},
 	},
 	{
 		Name:  "accident-full-new-leader-rejects",
