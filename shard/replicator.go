@@ -55,12 +55,12 @@ func (s *replicas) add(at Placement) *localReplica {
 
 // servesAll reports whether this shard serves every partition that it led at r's metadata epoch. A
 // group query is sent to all shards. If each shard responds only once servesAll is true, the query
-// misses no partition.
+// misses no partition. The topics that the group has never used don't count.
 func (s *replicas) servesAll(r *mail.Message) bool {
-	view := s.machine.Ports.View()
+	view, topics := s.machine.Ports.View(), r.Topics()
 	return view != nil && view.Epoch() >= r.Epoch && s.deposedAt <= r.Epoch &&
 		!slices.ContainsFunc(s.watched, func(r *localReplica) bool {
-			return r.log != nil && r.isAssignedLeader() && r.serving == nil
+			return r.log != nil && r.isAssignedLeader() && r.serving == nil && topics.MayHave(r.applied.Topic.Name)
 		})
 }
 

@@ -44,7 +44,8 @@ var ErrMessage = errors.New("malformed message between shards")
 //	REPLICA_ORDER        request u64 (0) | body
 //	TOKEN                request u64 (0) | body
 //
-// Group and batch extend to the end of the body.
+// Group and batch extend to the end of the body. In FIND_GROUP and in the messages with an epoch, a
+// zero byte and a TopicFilter may precede the group.
 func (m *Message) AppendBody(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, m.RequestID)
 	switch m.Kind {
@@ -65,7 +66,9 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
 		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
-	case MessageFindGroup, MessageGetOffset:
+	case MessageFindGroup:
+		return m.appendTopicsAndGroup(binary.BigEndian.AppendUint64(b, uint64(m.Partition)))
+	case MessageGetOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
@@ -82,8 +85,15 @@ func (m *Message) AppendBody(b []byte) []byte {
 	return nil
 }
 
+func (m *Message) appendTopicsAndGroup(b []byte) []byte {
+	if len(m.Body) == TopicFilterBytes {
+		b = append(append(b, 0), m.Body...)
+	}
+	return append(b, m.Group...)
+}
+
 func (m *Message) appendGroupAndEpoch(b []byte) []byte {
-	if b = append(b, m.Group...); m.Epoch != 0 {
+	if b = m.appendTopicsAndGroup(b); m.Epoch != 0 {
 		b = binary.BigEndian.AppendUint64(append(b, 0), m.Epoch)
 	}
 	return b
@@ -123,10 +133,12 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageListLagging:
 		r.short = r.short || len(r.rest) > 0
 	case MessageFindOffsets, MessageListOffsets:
-		m.Epoch = r.epochAfterGroup()
+		m.Body, m.Epoch = r.topicsBeforeGroup(), r.epochAfterGroup()
 	case MessageDeleteOffsets:
-		m.Owner, m.Epoch = int64(r.u64()), r.epochAfterGroup()
-	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
+		m.Owner, m.Body, m.Epoch = int64(r.u64()), r.topicsBeforeGroup(), r.epochAfterGroup()
+	case MessageFindGroup:
+		m.Partition, m.Body = core.PartitionID(r.u64()), r.topicsBeforeGroup()
+	case MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset:
@@ -188,6 +200,14 @@ func (r *bodyReader) epochAfterGroup() (epoch uint64) {
 		}
 	}
 	return epoch
+}
+
+// topicsBeforeGroup reads an optional TopicFilter. A group's name never contains a zero byte.
+func (r *bodyReader) topicsBeforeGroup() []byte {
+	if len(r.rest) <= TopicFilterBytes || r.rest[0] != 0 {
+		return nil
+	}
+	return r.take(1 + TopicFilterBytes)[1:]
 }
 
 func (r *bodyReader) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }

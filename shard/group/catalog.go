@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // topicScanInterval is the minimum time between topic scans for patterns, unless a member joins.
@@ -95,6 +96,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		}
 		if mine == nil {
 			mine, changed = &Topic{ID: t.ID, Name: name}, true
+			g.useTopics(mail.OnlyTopic(name))
 		}
 		delete(old, t.ID)
 		for fits && len(mine.Partitions) < len(t.Partitions) {

@@ -87,7 +87,11 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 	if err := c.reserveGroup(name); err != nil {
 		return nil, err
 	}
-	return c.add(New(name, kind, c.epochFloor, c.stampMillis())), nil
+	g := New(name, kind, c.epochFloor, c.stampMillis())
+	if c.shard().TracksGroupTopics() {
+		g.usedTopics = mail.NoTopics()
+	}
+	return c.add(g), nil
 }
 
 // newGroupSize is an upper bound on the size of an empty group, excluding its name.

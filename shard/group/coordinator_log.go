@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -34,12 +35,13 @@ func (c *Coordinator) Start() {
 }
 
 // Restored is called when the log may have lost committed entries. Partitions may still store owner
-// epochs that the lost entries issued, so Restored raises all epochs above those.
+// epochs that the lost entries issued, so Restored raises all epochs above those. A group may also
+// have used any topic.
 func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
 	c.epochFloor = max(c.epochFloor, first)
 	for _, e := range c.ByName {
-		e.LastEpoch = max(e.LastEpoch, first)
+		e.LastEpoch, e.usedTopics = max(e.LastEpoch, first), mail.TopicFilter{}
 		e.record = e.AppendRecord(nil)
 	}
 }

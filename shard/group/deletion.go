@@ -26,6 +26,7 @@ const deletionsMax = 64
 // deletion is a group deletion in progress.
 type deletion struct {
 	coordinator *Coordinator
+	group       *groupState
 	name        string
 	request     *mail.Request // the DELETE_GROUP; nil if the group expired
 	// An offset commit after this time (in milliseconds of the steady clock) cancels the deletion,
@@ -64,7 +65,7 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 
 // beginDeletion asks every shard for the group's committed offsets.
 func (c *Coordinator) beginDeletion(e *groupState, d *deletion) {
-	d.coordinator, d.name, d.owner = c, e.Name, e.LastEpoch
+	d.coordinator, d.group, d.name, d.owner = c, e, e.Name, e.LastEpoch
 	e.deletion = d
 	c.deleting++
 	d.broadcast(mail.Message{Kind: mail.MessageFindOffsets, Group: d.name})
@@ -78,8 +79,9 @@ func (d *deletion) broadcast(message mail.Message) {
 		message.Epoch = view.Epoch()
 		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 	}
+	message.Body = d.group.usedTopics.Body()
 	d.message = message
-	shards := m.Addresses(view)
+	shards := d.coordinator.groups.shardsToAsk(view, d.group.usedTopics)
 	d.rpcs, d.outstanding = make([]port.RPC, len(shards)), len(shards)
 	for i, to := range shards {
 		message.To = to
@@ -90,10 +92,12 @@ func (d *deletion) broadcast(message mail.Message) {
 // deletionCheckInterval is how often a deletion that waits for shards checks the metadata.
 const deletionCheckInterval = int64(250 * time.Millisecond)
 
-// Expire restarts the step if partition leaders may have changed since the requests were sent.
+// Expire restarts the step if partition leaders may have changed since the requests were sent, or a
+// node that it doesn't need has gone down.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
-	if m.Ports.View().Epoch() == d.message.Epoch {
+	if view := m.Ports.View(); view.Epoch() == d.message.Epoch &&
+		len(d.coordinator.groups.shardsToAsk(view, d.group.usedTopics)) == len(d.rpcs) {
 		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 		return
 	}
@@ -241,6 +245,8 @@ func (c *Coordinator) FindGroup(r *mail.Message) {
 	}
 	if e == nil || e.deletion != nil && e.deletion.deleting {
 		response.Code = proto.CodeUnknownGroup
+	} else if e.useTopics(r.Topics()); e.Dirty { // an offset reset doesn't name its topics in advance
+		c.Changed(e)
 	}
 	c.shard().RespondToRPC(r.From, r.RequestID, response)
 }

@@ -44,6 +44,9 @@ type Group struct {
 	// hadNativeMember is set even if transactions are not in use. It is not stored.
 	hadNativeMember bool
 
+	// usedTopics has every topic in which the group may have state.
+	usedTopics mail.TopicFilter
+
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 

@@ -49,6 +49,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 			}
 			c.reply(r, e, call, nil) // an epoch may be used only once it is durable
 		} else {
+			call.usedTopics = e.usedTopics
 			call.proceed()
 		}
 		return nil
@@ -87,6 +88,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		}
 	}
 	call.state = e
+	e.useTopicsOf(b.Offsets)
 	if call.epoch = e.commitEpoch(); e.Dirty {
 		c.Changed(e)
 	}
@@ -95,8 +97,8 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 }
 
 // NeedsConfirmation reports whether a request is a fetch of offsets that a deposed coordinator could
-// get wrong. It could report no offsets for a group that it does not know, or claim a partition
-// under an old epoch (mixed_group.go).
+// get wrong. It could report no offsets for a group or topic that it does not know, or claim a
+// partition under an old epoch (mixed_group.go).
 func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	command := r.Body.(*mail.GroupCommand).Kafka
 	if command == nil {
@@ -104,7 +106,7 @@ func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
-		(c.ByName[command.Group] == nil || b.Stable && c.shard().transactionsInUse())
+		(c.ByName[command.Group] == nil || b.Op == mail.OffsetsFetchAll || b.Stable && c.shard().transactionsInUse())
 }
 
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
@@ -194,6 +196,7 @@ type offsetsCall struct {
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
 
+	usedTopics  mail.TopicFilter     // for OffsetsFetchAll
 	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
 	state       *groupState          // for writes
 	transaction *transactionalCommit // nil except for TxnOffsetCommit
@@ -227,10 +230,10 @@ func (c *offsetsCall) proceed() {
 		// not be waited for.
 		leads := make(map[core.NodeID]bool)
 		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
-		for _, to := range c.shard.Addresses(c.view) {
+		for _, to := range c.shard.shardsToAsk(c.view, c.usedTopics) {
 			if leads[to.Node] {
 				c.send(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
-					Epoch: c.view.Epoch()})
+					Epoch: c.view.Epoch(), Body: c.usedTopics.Body()})
 			}
 		}
 	}

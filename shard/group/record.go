@@ -12,7 +12,7 @@ import (
 
 // A group's record is all of its stored state, as one value:
 //
-//	version u8 | kind u8 | last, epoch, empty since: uvarint
+//	version u8 | kind u8 | used topics, with flagUsedTopics | last, epoch, empty since: uvarint
 //	members uvarint, each: id, instance, client, host | epoch, session ms, rebalance ms, version | away u8 | pattern | names
 //	topics uvarint, each: id 16 bytes | name | partitions uvarint, each
 //	  of a stream group: holder+1, target+1 (indexes in the list of members) | epoch when held
@@ -27,13 +27,21 @@ const recordVersion = 1
 // core.LevelTransactions.
 const flagFetchesClaim = 0x80
 
+// flagUsedTopics is the bit of the kind byte which says that Group.usedTopics follows. It needs
+// core.LevelJobs.
+const flagUsedTopics = 0x40
+
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
 	kind := byte(g.Kind)
 	if g.fetchesClaim {
 		kind |= flagFetchesClaim
 	}
-	b = append(b, recordVersion, kind)
+	if g.usedTopics.HasAll() {
+		b = append(b, recordVersion, kind)
+	} else {
+		b = append(append(b, recordVersion, kind|flagUsedTopics), g.usedTopics[:]...)
+	}
 	for _, n := range []int64{g.LastEpoch, g.Epoch, g.EmptySince} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
@@ -111,8 +119,11 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), version, recordVersion)
 	}
 	kind := r.byte()
-	g := &Group{Name: name, Kind: Kind(kind &^ flagFetchesClaim), fetchesClaim: kind&flagFetchesClaim != 0,
+	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics)), fetchesClaim: kind&flagFetchesClaim != 0,
 		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
+	if kind&flagUsedTopics != 0 {
+		copy(g.usedTopics[:], r.bytes(uint64(len(g.usedTopics))))
+	}
 	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}

@@ -34,6 +34,9 @@ func (g *Group) assignmentsSize(members, partitions int) int {
 
 func (g *Group) membersSize() int {
 	size := headerSize + g.classic.size()
+	if !g.usedTopics.HasAll() {
+		size += len(g.usedTopics)
+	}
 	for _, m := range g.Members {
 		size += m.size()
 	}

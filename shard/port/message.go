@@ -109,6 +109,12 @@ func (s *Shard) Addresses(view core.View) (list []mail.Address) {
 	return list
 }
 
+// TracksGroupTopics reports whether groups and their messages may have a mail.TopicFilter.
+func (s *Shard) TracksGroupTopics() bool {
+	view := s.Ports.View()
+	return s.Options.Cluster != nil && view != nil && view.Level() >= core.LevelJobs
+}
+
 // CanSendRPC reports whether there is room for another RPC. Callers that send many must wait until
 // there is.
 func (s *Shard) CanSendRPC() bool { return len(s.messages.rpcs) < pendingRPCsMax }

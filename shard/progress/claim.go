@@ -24,8 +24,9 @@ const (
 
 // claim records that a group took ownership of partitions on this shard, and under which epoch.
 type claim struct {
-	group string
-	epoch int64
+	group  string
+	epoch  int64
+	topics mail.TopicFilter
 }
 
 // claimCheck asks whether the group of a claim exists.
@@ -39,13 +40,17 @@ var claimChecks = port.NewPool[claimCheck]()
 
 // claimed queues a claim after a group has taken over a partition. Consecutive takeovers by one
 // group are merged into one claim.
-func (m *Shard) claimed(e *offsetstate.Entry) {
+func (m *Shard) claimed(e *offsetstate.Entry, topic string) {
+	var topics mail.TopicFilter
+	if m.TracksGroupTopics() {
+		topics = mail.OnlyTopic(topic)
+	}
 	if n := m.claims.Len(); n > 0 && m.claims.At(n-1).group == e.Group {
 		last := m.claims.At(n - 1)
-		last.epoch = max(last.epoch, e.Epoch)
+		last.epoch, last.topics = max(last.epoch, e.Epoch), last.topics.Union(topics)
 		return
 	}
-	m.claims.Push(claim{e.Group, e.Epoch})
+	m.claims.Push(claim{e.Group, e.Epoch, topics})
 }
 
 // mayCheck reports whether another claim may be checked now.
@@ -65,7 +70,7 @@ func (m *Shard) CheckClaims() {
 		check := claimChecks.Get(m.Shard)
 		check.shard, check.claim = m, c
 		m.checking++
-		m.SendRPC(&check.RPC, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group,
+		m.SendRPC(&check.RPC, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group, Body: c.topics.Body(),
 			Partition: groupsTopic.Partitions[proto.PartitionForKey([]byte(c.group),
 				uint32(len(groupsTopic.Partitions)))].ID})
 	}

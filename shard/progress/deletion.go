@@ -73,7 +73,7 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 func (m *Shard) deleteOffsets(group string, owner int64, d *offsetDeletion) {
 	d.outstanding = 1
 	for _, cs := range m.logs {
-		d.deleteIn(cs, claim{group, owner})
+		d.deleteIn(cs, claim{group: group, epoch: owner})
 	}
 	d.done()
 }

@@ -220,7 +220,7 @@ func (f *offsetFrame) Committed() {
 				cs.Queues.Changed(&w.Entry)
 			}
 			if w.Entry.Kind != offsetstate.Delete {
-				cs.shard.claimed(&w.Entry)
+				cs.shard.claimed(&w.Entry, cs.Topic.Name)
 			}
 		}
 		w.Waiter.Written(w, outcome)

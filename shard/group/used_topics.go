@@ -1,0 +1,48 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// A group's offsets can be in any partition, so deleting or listing them involves every shard. In a
+// cluster, a group remembers the topics that it has used, so that an outage of other topics doesn't
+// block that (ADR 24).
+
+// useTopics records that the group may have state in more topics.
+func (g *Group) useTopics(topics mail.TopicFilter) {
+	if all := g.usedTopics.Union(topics); all != g.usedTopics {
+		g.usedTopics, g.Dirty = all, true
+	}
+}
+
+// useTopicsOf records the topics of the offsets that a request writes.
+func (g *Group) useTopicsOf(offsets []mail.GroupOffset) {
+	for i := 0; i < len(offsets) && !g.usedTopics.HasAll(); i++ {
+		if i == 0 || offsets[i].Topic != offsets[i-1].Topic {
+			g.useTopics(mail.OnlyTopic(offsets[i].Topic.Name))
+		}
+	}
+}
+
+// shardsToAsk lists the shards that may have a group's offsets. It omits a node only if that node is
+// down and leads none of the group's topics.
+func (m *Shard) shardsToAsk(view core.View, used mail.TopicFilter) []mail.Address {
+	shards := m.Addresses(view)
+	down := func(to mail.Address) bool { return m.Ports.Members.Unreachable(to.Node) }
+	if m.Options.Cluster == nil || !slices.ContainsFunc(shards, down) {
+		return shards
+	}
+	needed := map[core.NodeID]bool{m.Options.Rules.Node: true}
+	view.TopicsAfter("", func(t *core.Topic) bool {
+		if !core.IsCoordinatorTopic(t.Name) && used.MayHave(t.Name) {
+			for i := range t.Partitions {
+				needed[t.Partitions[i].Leader] = true
+			}
+		}
+		return true
+	})
+	return slices.DeleteFunc(shards, func(to mail.Address) bool { return !needed[to.Node] && down(to) })
+}
