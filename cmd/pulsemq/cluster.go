@@ -46,18 +46,30 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 		{Name: core.ListenerNodes, Address: nodes}}, kafka, named)
 	slices.SortFunc(listeners, func(a, b core.Listener) int { return cmp.Compare(a.Name, b.Name) })
 	return &loop.Cluster{
-		Listeners: listeners,
-		Connect:   b.connect, Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
+		Listeners:  listeners,
+		Connect:    func(n *loop.Node, between *mail.Nodes) error { return b.connect(n, between, nodes) },
+		Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
 	}, nil
 }
 
-// connect starts communicating with other nodes.
-func (b *broker) connect(n *loop.Node, between *mail.Nodes) (err error) {
+// connect starts communicating with other nodes, which know this one by the given address.
+func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) error {
 	b.members = &between.Members
+	seeds := b.config.Cluster.SeedList()
+	alone := len(seeds) == 0 || len(seeds) == 1 && seeds[0] == address
+	members := b.members.Load()
+	if alone && len(members.Brokers()) > 1 {
+		b.log.Warn("cluster.seeds lists no other node, so this node could bootstrap a second cluster if it lost its disk")
+	}
+	recordConflict, err := soloBootstrap{Address: address, ClusterName: b.config.Cluster.Name}.watch(b.dir.FS(),
+		len(seeds) <= 1 && members.ClusterID() == "")
+	if err != nil {
+		return err
+	}
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
 		Node: b.config.Broker.NodeID, DirectoryID: n.DirectoryID, Start: n.Starts,
 		History: n.History, ClusterName: b.config.Cluster.Name,
-		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,
+		Listen: b.config.Cluster.Listen, Seeds: seeds, Mail: between, OnSecondCluster: recordConflict,
 		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes, CPUs: b.layout.links,
 	})
 	return err

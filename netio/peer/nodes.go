@@ -26,6 +26,9 @@ type NodesOptions struct {
 	Mail        *mail.Nodes
 	Clock       core.Clock
 	Log         *slog.Logger
+	// OnSecondCluster is set if this node may have bootstrapped a cluster by mistake. It is called once
+	// that is clear, before the node is shut down.
+	OnSecondCluster func(reason string) error
 	// CPUs lists the CPU for each link thread. nil leaves scheduling to the kernel.
 	CPUs []int
 }

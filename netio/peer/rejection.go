@@ -68,11 +68,16 @@ func (r *Router) mayBeReplacement() bool {
 // bootstrapped a cluster because it had no seeds to ask.
 func (r *Router) checkSecondCluster(s *link.Session, rejection *link.Rejection) {
 	peer := s.Peer()
-	if rejection.Reason != link.ReasonCluster || rejection.Remote || peer.To != r.options.Node ||
+	if r.options.OnSecondCluster == nil ||
+		rejection.Reason != link.ReasonCluster || rejection.Remote || peer.To != r.options.Node ||
 		peer.Name != r.options.ClusterName || len(r.seeds) > 1 || len(r.view.Brokers()) != 1 {
 		return
 	}
-	r.notifyMetadata(&mail.Message{Kind: mail.MessageExpelled, Body: fmt.Appendf(nil,
+	reason := fmt.Sprintf(
 		"node %d of cluster %v expects its own node %d at this address, but this node has bootstrapped a second cluster, %v. If the clusters are unrelated, give this one a different cluster.name. If this node lost its disk and should rejoin, move this data directory away, set the full cluster.seeds, and run pulsectl cluster replace %d",
-		peer.Node, peer.Cluster, r.options.Node, r.cluster, r.options.Node)})
+		peer.Node, peer.Cluster, r.options.Node, r.cluster, r.options.Node)
+	if err := r.options.OnSecondCluster(reason); err != nil {
+		r.log.Warn("cannot record that this node is a second cluster; don't restart it", "error", err)
+	}
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageExpelled, Body: []byte(reason)})
 }

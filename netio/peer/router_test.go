@@ -186,6 +186,7 @@ func TestOnlyAClusterOfOneWithoutSeedsStopsForTheClusterThatExpectsIt(t *testing
 		stops bool
 	}{
 		"alone":            {viewOf("2", "a"), nil, true},
+		"established":      {viewOf("2", "a"), nil, false},
 		"its own seed":     {viewOf("2", "a"), []string{"a"}, true},
 		"with other seeds": {viewOf("2", "a"), []string{"a", "x"}, false},
 		"with a member":    {viewOf("2", "a", "x"), nil, false},
@@ -193,6 +194,9 @@ func TestOnlyAClusterOfOneWithoutSeedsStopsForTheClusterThatExpectsIt(t *testing
 		var w routerNet
 		member := w.start(2, "b", viewOf("1", "a", "b"))
 		second := w.start(1, "a", c.view, c.seeds...)
+		if name != "established" {
+			second.options.OnSecondCluster = func(string) error { return nil }
+		}
 		if w.pass(10); second.reported[mail.MessageExpelled] != c.stops || member.reported[mail.MessageExpelled] {
 			t.Errorf("%s: the second cluster was told %v, and the first %v", name, second.reported, member.reported)
 		}
