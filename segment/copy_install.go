@@ -77,6 +77,7 @@ func (c *Copy) swap() {
 	s.tails.reset(l)
 	s.journal.truncate(l, 0)
 	c.swapping, l.segments, l.issued, l.dirtyBytes = true, nil, 0, 0
+	l.stateLost = c.piece.StateLost
 	dir := l.id.dir()
 	job := &copyJob{run: func() error { return swapDirs(s.ports.FS, c.dataDir.Dir, dir) }}
 	job.done = func(err error) {
@@ -152,6 +153,9 @@ func (c *Copy) install() {
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
 				Cause: errCopyGap}, msgMissingRecords)
 		}
+	}
+	if c.piece.StateLost {
+		s.RecordLostState(l)
 	}
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)

@@ -27,7 +27,10 @@ type copyReuse struct {
 	fetched   bool       // it has a piece
 	compacted bool       // its last piece was compacted
 	mixed     bool       // it has a kept segment, or a piece from an earlier source
-	termEnds  []termEnd
+	// clean is the offset up to which the kept segments claim that the log is compacted. No later pass
+	// would apply the tombstones or aborts of records that were fetched below it.
+	clean    core.Offset
+	termEnds []termEnd
 }
 
 // termEnd is a copy's last entry of a term.
@@ -130,7 +133,7 @@ func (c *Copy) keep(g *segment, end format.SealedPoint) {
 	c.dataDir.Keep(g.header, end, end.Index < g.lastIndex)
 	term, _ := exactTerm(&c.log.epochs, end.Index)
 	c.noteTerm(term, end.Index)
-	c.mixed = true
+	c.mixed, c.clean = true, max(c.clean, g.header.Clean.Next())
 }
 
 // SourceChanged records that the next pieces come from another replica.
@@ -144,7 +147,7 @@ func (c *Copy) admit(p *transfer.Piece) {
 		c.copyReuse = copyReuse{keeps: c.keeps}
 		return
 	}
-	if p.Compacted && c.mixed {
+	if p.Compacted && c.mixed || c.dataDir.Next.Offset < c.clean {
 		c.restart(p)
 		return
 	}

@@ -148,3 +148,32 @@ func TestLostStateIsRememberedUntilARepair(t *testing.T) {
 		t.Fatal("the mark is back after a repair")
 	}
 }
+
+func TestACopyInheritsLostState(t *testing.T) {
+	leader, r := behindTheStart(t)
+	r.settle()
+	c, err := r.store.BeginCopy(r.log)
+	for installed := false; !installed && err == nil; {
+		p, _ := leader.readPiece(c.Next(), 1<<20)
+		written := false
+		p.StateLost = true
+		c.Write(p, func(done bool, e error) { written, installed, err = true, done, e })
+		r.until("the write", func() bool { return written })
+	}
+	if err != nil || !r.log.HasLostState() {
+		t.Fatalf("the copy is not marked; error: %v", err)
+	}
+	if r.powerCut(); !r.log.HasLostState() {
+		t.Fatal("a power cut has cleared the mark")
+	}
+}
+
+// Compaction would take the fetched records for compacted ones, and never apply their tombstones.
+func TestRepairFetchesNoRecordsBelowAKeptCleanPoint(t *testing.T) {
+	leader, r := withCorruptRecords(t, 7)
+	r.log.segments[0].header.Clean[0] = format.CleanPoint{Next: 12, Time: 1}
+	r.mustCopy(leader)
+	if next := r.log.segments[0].header.Clean.Next(); next != 0 {
+		t.Errorf("the repaired log claims to be compacted up to offset %d", next)
+	}
+}

@@ -114,7 +114,7 @@ func (s *Store) RecordLostState(l *Log) {
 	}
 }
 
-// HasLostState reports whether RecordLostState has marked the log, and no copy has replaced it since.
+// HasLostState reports whether RecordLostState has marked the log, and no copy has repaired it since.
 // A mark that is made before Start survives restarts.
 func (l *Log) HasLostState() bool { return l.stateLost }
 

@@ -43,27 +43,38 @@ func (r *recovery) discardIfRequested() error {
 	if !s.discards(r.log) {
 		return nil
 	}
+	held := s.replay.quarantined[id.Partition]
 	r.journal.Frames = nil
 	r.journal.Checkpoint.Flags &^= format.CheckpointSetAside | format.CheckpointStateLost
 	r.journal.Checkpoint.Flags |= format.CheckpointSuspect
-	if _, err := s.ports.FS.List(id.dir()); errors.Is(err, fs.ErrNotExist) {
+	if _, err := s.ports.FS.List(id.dir()); errors.Is(err, fs.ErrNotExist) && len(held) == 0 {
 		return nil
 	}
+	if err := s.ports.FS.MakeDir(id.dir()); err != nil {
+		return err
+	}
 	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
-	// Startup deletes the held files, but only after a checkpoint has the promise that they contain.
-	for _, f := range s.replay.quarantined[id.Partition] {
-		var b []byte
-		if err == nil {
-			b, err = format.ReadFile(s.ports.FS, f.path, math.MaxInt32)
-		}
-		if err == nil {
-			err = errors.Join(format.WriteFile(s.ports.FS, path.Join(to, path.Base(f.path)), b, true), s.ports.FS.SyncDir(to))
-		}
+	for i := 0; i < len(held) && err == nil; i++ {
+		err = s.saveHeld(held[i], to)
 	}
 	if err == nil {
 		s.log.Warn("discarded a replica as requested; it will be copied from its leader", "log", id.String(), "to", to)
 	}
 	return err
+}
+
+// saveHeld puts a discarded replica's held file into a directory. An intact file is copied, because it
+// may be deleted only after a checkpoint has the promise that it contains.
+func (s *Store) saveHeld(f *quarantinedFile, dir string) error {
+	files, to := s.ports.FS, path.Join(dir, path.Base(f.path))
+	if !f.read {
+		return errors.Join(files.Rename(f.path, to), files.SyncDir(dir), files.SyncDir(format.QuarantinedFramesDir))
+	}
+	b, err := format.ReadFile(files, f.path, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	return errors.Join(format.WriteFile(files, to, b, true), files.SyncDir(dir))
 }
 
 // endDiscards removes the requests, also those that name no replica, so that none applies later.

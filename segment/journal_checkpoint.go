@@ -50,7 +50,7 @@ func (l *Log) checkpoint() format.Checkpoint {
 		if r.suspect || r.trustAt != 0 {
 			c.Flags |= format.CheckpointSuspect
 		}
-		if l.stateLost && !l.swapping() {
+		if l.stateLost {
 			c.Flags |= format.CheckpointStateLost
 		}
 		if r.setAside {

@@ -77,7 +77,7 @@ type recovery struct {
 	generation       core.Generation // the highest generation in any mark
 	unusable         []*format.State // states that point past the log's data
 	dirMissing       bool            // the log's directory was removed, or not created yet
-	lostStateMarked  bool            // the log's directory has the file LostStateName
+	lossAccepted     bool            // the log's directory has the file LostStateName
 
 	frames        []recoveredFrame
 	holes         []format.Hole
@@ -120,7 +120,7 @@ func (r *recovery) listSegments() error {
 			}
 			continue
 		}
-		r.lostStateMarked = r.lostStateMarked || e.Name == LostStateName
+		r.lossAccepted = r.lossAccepted || e.Name == LostStateName
 		base, number, extension, ok := format.ParseSegmentName(e.Name)
 		if !ok || extension != format.LogExtension {
 			continue

@@ -101,6 +101,25 @@ func TestOnlyCorruptionAllowsReplacingAReplica(t *testing.T) {
 	}
 }
 
+func TestAnOperatorCanDiscardAReplicaWithACorruptHeldFile(t *testing.T) {
+	r := newReplica(t, nil)
+	r.lead(1)
+	r.write(4, 10)
+	r.commitAll()
+	held := format.QuarantinedFramesPath(replicaID, 1)
+	if err := errors.Join(r.fs.MakeDir(path.Dir(held)), format.WriteFile(r.fs, held, []byte("corrupt"), true),
+		format.WriteFile(r.fs, format.DiscardPath(replicaID), nil, true),
+		r.fs.SyncDir(path.Dir(held)), r.fs.SyncDir(".")); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		r.powerCut()
+		if r.settle(); r.log.LastIndex() != 0 || !r.log.Suspect() {
+			t.Fatalf("index %d, suspect %t; want an empty suspect replica", r.log.LastIndex(), r.log.Suspect())
+		}
+	}
+}
+
 func TestAnOperatorCanDiscardAReplicaThatIsSetAside(t *testing.T) {
 	for _, size := range []int{10, 70 << 10} { // in the journal, and in a segment
 		leader, r := newReplica(t, nil), newReplica(t, nil)

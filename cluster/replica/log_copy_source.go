@@ -75,6 +75,7 @@ func (r *Replicator) readPiece(c *peer, l *Replicated, w pieceRequest, charged i
 	bytes := cmp.Or(charged, pieceBytes)
 	l.store.ReadPiece(l.log, w.from, bytes, func(piece *transfer.Piece, err error) {
 		if c.pieceReads--; err == nil && c.node.shards > 0 {
+			piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
 			r.refund(charged, len(piece.Frames))
 			c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
 			r.queueFlush(c)

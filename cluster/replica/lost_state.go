@@ -22,10 +22,16 @@ const offsetLostState core.Offset = -1
 // with the whole state.
 func (l *Replicated) AwaitsWholeState() bool {
 	p := l.partition()
-	return l.log.HasLostState() && (!p.opened || l.replicator.now < p.openedAt+stateWaitMax) &&
-		slices.ContainsFunc(p.followers, func(f follower) bool {
-			return p.isVoter(f.node) && f.state != stateNeedsCopy && !l.LostStateOn(f.node)
-		})
+	return l.mayRegainState() && (!p.opened || l.replicator.now < p.openedAt+stateWaitMax)
+}
+
+// mayRegainState reports whether this leader has lost state that another voter may have. Its copies then
+// inherit the mark, so that this voter repairs them too. Otherwise they don't, which accepts the loss.
+func (l *Replicated) mayRegainState() bool {
+	p := l.partition()
+	return l.log.HasLostState() && slices.ContainsFunc(p.followers, func(f follower) bool {
+		return p.isVoter(f.node) && f.state != stateNeedsCopy && !l.LostStateOn(f.node)
+	})
 }
 
 // LostStateOn reports whether a node has lost state: this node, or a follower by its own report.
@@ -40,5 +46,5 @@ func (l *Replicated) LostStateOn(node core.NodeID) bool {
 
 // mayRepair reports whether a follower may replace its state with this leader's.
 func (l *Replicated) mayRepair(node core.NodeID) bool {
-	return !l.log.HasLostState() || l.LostStateOn(node) && !l.AwaitsWholeState()
+	return !l.log.HasLostState() || l.LostStateOn(node) && !l.mayRegainState()
 }

@@ -30,6 +30,9 @@ type Piece struct {
 	// State is the log's derived state after Frames. It is nil if the source has applied later
 	// entries.
 	State *format.State
+	// StateLost is set if State is incomplete, and another replica may be able to repair it. It needs
+	// core.LevelJobs.
+	StateLost bool
 }
 
 // Point is where an entry begins.
@@ -47,6 +50,7 @@ const (
 	pieceCompacted = 1 << iota
 	pieceState
 	pieceAfterLoss
+	pieceStateLost
 
 	pieceHeadBytes = 1 + 8 + 8 + 4
 	stateHeadBytes = 3 * 8
@@ -63,6 +67,9 @@ func (p *Piece) Append(b []byte) []byte {
 	}
 	if p.AfterLoss {
 		flags |= pieceAfterLoss
+	}
+	if p.StateLost {
+		flags |= pieceStateLost
 	}
 	if p.State != nil {
 		flags |= pieceState
@@ -86,14 +93,15 @@ func ParsePiece(b []byte) (*Piece, error) {
 		return nil, fmt.Errorf("%w: the checksum is missing or wrong (%d bytes received)", ErrPiece, len(b))
 	}
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
-	if flags&^(pieceCompacted|pieceState|pieceAfterLoss) != 0 || n > int64(len(rest)) ||
+	if flags&^(pieceCompacted|pieceState|pieceAfterLoss|pieceStateLost) != 0 || n > int64(len(rest)) ||
 		flags&pieceState == 0 && n != int64(len(rest)) {
 		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
 	}
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
 		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}
-	if p.AfterLoss = flags&pieceAfterLoss != 0; flags&pieceState == 0 {
+	p.AfterLoss, p.StateLost = flags&pieceAfterLoss != 0, flags&pieceStateLost != 0
+	if flags&pieceState == 0 {
 		return p, nil
 	}
 	var err error
