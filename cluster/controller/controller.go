@@ -108,7 +108,7 @@ type Controller struct {
 	maintenanceAt int64 // when the non-urgent tasks last ran
 	balancedAt    int64 // when leaders were last found to be balanced
 	balanceDue    int64 // when to check their balance again after an election
-	transferring  map[core.PartitionID]int64
+	transferring  map[core.PartitionID]pendingTransfer
 
 	// The inactive map holds the epochs that were not active at the last check. inactiveAt is the
 	// time of that check.
@@ -124,7 +124,7 @@ type Controller struct {
 func New(own core.NodeID, now int64) *Controller {
 	return &Controller{
 		self: own, startedAt: now, nodes: map[core.NodeID]*node{},
-		resigned: map[core.PartitionID]core.LeaderEpoch{}, transferring: map[core.PartitionID]int64{},
+		resigned: map[core.PartitionID]core.LeaderEpoch{}, transferring: map[core.PartitionID]pendingTransfer{},
 	}
 }
 

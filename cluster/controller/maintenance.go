@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -20,6 +20,12 @@ const (
 	// transferTimeout is the timeout after which a request to transfer leadership is repeated.
 	transferTimeout = int64(2e9)
 )
+
+// pendingTransfer is a request to transfer leadership.
+type pendingTransfer struct {
+	to    core.NodeID
+	since int64
+}
 
 // assignTransferees assigns the targets of leadership transfers that are ready.
 func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderChange *leaderAssignments) {
@@ -40,8 +46,8 @@ func (c *Controller) startWantedTransfers(now int64, m *cluster.Metadata, o *Act
 	for _, y := range c.transfersWanted {
 		a, exists := m.LeaderAssignment(y.Partition)
 		if exists && a.Active && a.Epoch == y.Epoch.Epoch && y.To != a.Leader && slices.Contains(a.Voters, y.To) &&
-			c.transferring[y.Partition] == 0 && c.fit(y.To, now) && c.canLead(y.To, &a, now) {
-			c.transferring[y.Partition] = now
+			c.transferring[y.Partition].to == 0 && c.fit(y.To, now) && c.canLead(y.To, &a, now) {
+			c.transferring[y.Partition] = pendingTransfer{y.To, now}
 			o.Transfers = append(o.Transfers, y)
 		}
 	}
@@ -84,16 +90,28 @@ func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 	a *cluster.LeaderAssignment) (transferee core.NodeID) {
 	least := 0
 	for _, id := range a.Voters {
-		n := m.Node(id)
-		if n == nil || id == a.Leader || n.Draining || !c.canLead(id, a, now) ||
-			c.avoidsLeadership(id, now) {
-			continue
-		}
-		if transferee == 0 || n.Leaders < least {
+		if n := m.Node(id); c.mayTakeOver(now, n, a) && (transferee == 0 || n.Leaders < least) {
 			transferee, least = id, n.Leaders
 		}
 	}
 	return transferee
+}
+
+// nextTransferee returns the eligible voter after the one that was tried last, or 0 if there is none. A
+// leader ignores a transfer to a replica that lags or is corrupt, and the controller can't see that.
+func (c *Controller) nextTransferee(now int64, m *cluster.Metadata, a *cluster.LeaderAssignment,
+	tried core.NodeID) core.NodeID {
+	first := slices.Index(a.Voters, tried) + 1
+	for i := range a.Voters {
+		if id := a.Voters[(first+i)%len(a.Voters)]; c.mayTakeOver(now, m.Node(id), a) {
+			return id
+		}
+	}
+	return 0
+}
+
+func (c *Controller) mayTakeOver(now int64, n *cluster.Node, a *cluster.LeaderAssignment) bool {
+	return n != nil && n.ID != a.Leader && !n.Draining && c.canLead(n.ID, a, now) && !c.avoidsLeadership(n.ID, now)
 }
 
 // replace handles nodes whose data directory is being replaced. It removes them from all voter
@@ -197,9 +215,13 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 // Otherwise leaders stay where an operator put them. The moving argument is true while replica
 // moves are in progress.
 func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Actions) {
-	maps.DeleteFunc(c.transferring, func(_ core.PartitionID, since int64) bool {
-		return now-since >= transferTimeout
-	})
+	timedOut := map[core.PartitionID]core.NodeID{}
+	for id, t := range c.transferring {
+		if now-t.since >= transferTimeout {
+			timedOut[id] = t.to
+			delete(c.transferring, id)
+		}
+	}
 	drains, returned, awaited := false, c.balancedAt < c.balanceDue && c.balanceDue <= now, false
 	for _, n := range m.Nodes() {
 		drains = drains || n.Draining && n.Leaders > 0
@@ -223,9 +245,12 @@ func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Act
 	}
 	for _, move := range moves {
 		id := move.Partition()
-		if move.Active && c.transferring[id] == 0 && len(o.Transfers) < transfersMax &&
+		if tried := timedOut[id]; tried != 0 && m.Node(move.Leader).Draining {
+			move.Transferee = cmp.Or(c.nextTransferee(now, m, &move.LeaderAssignment, tried), move.Transferee)
+		}
+		if move.Active && c.transferring[id].to == 0 && len(o.Transfers) < transfersMax &&
 			c.canLead(move.Transferee, &move.LeaderAssignment, now) {
-			c.transferring[id] = now
+			c.transferring[id] = pendingTransfer{move.Transferee, now}
 			o.Transfers = append(o.Transfers, Transfer{Epoch{Partition: id, Epoch: move.Epoch},
 				move.Transferee})
 		}
