@@ -107,7 +107,7 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 			l.end)
 	}
 	if s.full && h.Kind == format.FrameData {
-		if h.Index != l.replica.backlogIndex || !s.space.fitsBacklog(format.FrameHeaderBytes+len(payload)) {
+		if h.Index != l.replica.backlogIndex || !s.space.fitsBacklog(l, format.FrameHeaderBytes+len(payload)) {
 			return core.ErrDiskFull
 		}
 		return s.checkCapacity(l)

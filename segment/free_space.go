@@ -23,6 +23,8 @@ type freeSpace struct {
 	// While the disk is full, followers may store backlogs in half of the free space. The other half
 	// stays for trims and deletions. mostFree is the most that a check has found since the disk filled.
 	mostFree, backlogBytes int64
+	// trimmedBytes is the size of removed segments that backlogs may use again once the space has returned.
+	trimmedBytes int64
 }
 
 // spaceJob queries the free space on a worker, because the call may block.
@@ -59,10 +61,20 @@ func (j *spaceJob) Done() {
 	if s.mostFree = max(s.mostFree, j.free); !s.full {
 		s.mostFree, s.backlogBytes = 0, 0
 	}
+	returned := min(s.trimmedBytes, max(0, s.backlogBytes-(s.mostFree-j.free)))
+	s.backlogBytes -= returned
+	s.trimmedBytes = min(s.trimmedBytes-returned, s.backlogBytes)
 }
 
-// fitsBacklog reports whether a full disk has room for that many more bytes of backlog.
-func (s *freeSpace) fitsBacklog(bytes int) bool { return s.backlogBytes+int64(bytes) <= s.mostFree/2 }
+// fitsBacklog reports whether a full disk has room for one more entry of a log's backlog. A trimmed last
+// segment can be removed only once an entry has begun the next one, so that entry gets extra room.
+func (s *freeSpace) fitsBacklog(l *Log, bytes int) bool {
+	limit := s.mostFree / 2
+	if g := l.active(); g != nil && l.issued == l.chunks.len() && g.mostlyBefore(l.start) {
+		limit += s.mostFree / 4
+	}
+	return s.backlogBytes+int64(bytes) <= limit
+}
 
 // poll checks the free space periodically.
 func (s *freeSpace) poll() {

@@ -89,7 +89,9 @@ func (s *Store) rollForCompaction(l *Log) {
 // sweep frees as much of the space before the log start as is possible now, and offloads.
 func (s *Store) sweep(l *Log) {
 	l.retention.swept = true
+	size := l.SizeBytes()
 	s.retention.removeTrimmed(l)
+	s.space.trimmedBytes += size - l.SizeBytes()
 	s.rollTrimmed(l)
 	s.offload(l)
 }
@@ -97,16 +99,15 @@ func (s *Store) sweep(l *Log) {
 // rollTrimmed rolls the active segment when most of its records are before the log start, so that
 // its file can be removed.
 func (s *Store) rollTrimmed(l *Log) {
-	g := l.active()
-	if g == nil {
-		return
+	if g := l.active(); g != nil && g.mostlyBefore(l.start) {
+		s.rollNow(l)
 	}
-	records, trimmed := int64(g.next-g.header.BaseOffset),
-		int64(min(l.start, g.next)-g.header.BaseOffset)
-	if records == 0 || trimmed < records && (2*trimmed < records || g.bytes() < rollTrimmedBytesMin) {
-		return
-	}
-	s.rollNow(l)
+}
+
+// mostlyBefore reports whether enough of a segment's records are before an offset to make it worth rolling.
+func (g *segment) mostlyBefore(offset core.Offset) bool {
+	records, before := g.next-g.header.BaseOffset, min(offset, g.next)-g.header.BaseOffset
+	return records > 0 && (before == records || 2*before >= records && g.bytes() >= rollTrimmedBytesMin)
 }
 
 // rollNow rolls the active segment. A new segment needs a first entry. If none is waiting to be

@@ -44,7 +44,7 @@ func RestoreState(state []byte) ([]byte, error) {
 // FollowerReads returns what a partition's readers would see if this replica were a follower.
 func (x *Machine) FollowerReads(id core.PartitionID) *port.Partition {
 	r := x.replicas.byID[id]
-	err := r.serveFollowerRead(&mail.Request{Kind: mail.RequestDescribe, Partition: id, LastEpoch: -1})
+	err := r.serveFollowerRead(&mail.Request{Kind: mail.RequestDescribe, LeaderEpoch: -1, Partition: id, LastEpoch: -1})
 	core.Assert(err == nil, "the replica can describe itself")
 	return &r.followerReads.Partition
 }

@@ -23,7 +23,7 @@ type localReplica struct {
 
 	// The remaining fields are used only in a cluster.
 	log              *replica.Replicated // nil while it recovers, and when it could not be opened
-	followerReads    *partition          // serves follower reads; nil while the replica leads
+	followerReads    *partition          // serves follower reads; nil while serving is set
 	assignment       replica.LeaderAssignment
 	resigned         bool // resigned from the current leader assignment
 	epochEstablished bool // a majority has the first entry of the leader assignment's epoch
@@ -47,6 +47,7 @@ type localReplica struct {
 
 	corruptTransferAt int64     // monotonic; earliest next leadership transfer because of corruption
 	handOverEpoch     core.Term // the last epoch in which it waited for a replica with the whole state
+	declinedEpoch     core.Term // the last epoch in which it declined a transfer to a corrupt replica
 	missingOffer      missingOffer
 
 	receivedTransaction bool // the log has had a transactional batch or a marker, possibly not applied yet
@@ -141,6 +142,10 @@ func (r *localReplica) notLeader() *proto.Error {
 	if r.log != nil && r.awaitsWholeState() {
 		return proto.CodeNotLeader.Errorf("partition %d of topic %s is corrupt on its leader, and waits for a healthy replica to take over; try again",
 			p.Number, p.TopicLabel())
+	}
+	if r.isReadOnlyLeader() {
+		return proto.CodeNotLeader.Errorf("partition %d of topic %s is read-only until a replica with a full disk has caught up: start the nodes that are down, delete a topic, or run pulsectl topic trim with --execute and an offset up to %d",
+			p.Number, p.TopicLabel(), r.committedEnd())
 	}
 	leader, epoch := r.assignment.Leader, r.assignment.Epoch
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {

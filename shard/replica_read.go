@@ -15,9 +15,38 @@ import (
 
 // readsFromFollower reports whether this replica can serve a request as a follower.
 func (r *localReplica) readsFromFollower(q *mail.Request) bool {
+	if r.isReadOnlyLeader() {
+		return r.mayServeReadOnly(q)
+	}
 	return q.LeaderEpoch == proto.LeaderEpochAnyReplica &&
 		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 			q.Kind == mail.RequestDescribe) && r.caughtUp()
+}
+
+// isReadOnlyLeader reports whether full disks keep this leader from committing its epoch's first entry.
+// Like a follower, it can still serve the records that it knows to be committed.
+func (r *localReplica) isReadOnlyLeader() bool {
+	return r.serving == nil && r.log != nil && r.log.AwaitsBacklog() && r.applied.kind == kindData &&
+		r.applied.replayErr == nil && !r.lostState() && !r.machine().Stopping
+}
+
+// mayServeReadOnly reports whether a read-only leader knows the response to a request. It doesn't know
+// the end of the log if the previous leader may have committed more records.
+func (r *localReplica) mayServeReadOnly(q *mail.Request) bool {
+	knowsEnd := r.committedEnd() == r.applied.Replica.LogEndOffset()
+	switch q.Kind {
+	case mail.RequestFetch, mail.RequestSubscribe:
+		return true
+	case mail.RequestListOffset:
+		return knowsEnd || q.Lookup == mail.LookupEarliest || q.Lookup == mail.LookupEpochEnd
+	}
+	return knowsEnd && q.Kind == mail.RequestDescribe
+}
+
+// committedEnd returns the offset before which all records are committed, and in no open transaction.
+func (r *localReplica) committedEnd() core.Offset {
+	committed := followerTransactions{applied: r.applied}
+	return min(r.applied.HighWatermark(), committed.ReadLimit())
 }
 
 // caughtUp reports whether this follower is up to date. That requires every voter to be reachable.
@@ -32,10 +61,11 @@ func (r *localReplica) caughtUp() bool {
 
 // serveFollowerRead handles a read request on a follower.
 func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
-	if r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
+	isLookup := q.Kind == mail.RequestListOffset
+	if !isLookup && r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
 		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
-	if q.Kind != mail.RequestDescribe && r.applied.Replica.LogStartOffset() <= q.Offset &&
+	if !isLookup && q.Kind != mail.RequestDescribe && r.applied.Replica.LogStartOffset() <= q.Offset &&
 		q.Offset < r.applied.Replica.LocalStart() {
 		return mail.ErrOffloadedOnFollower
 	}
@@ -49,7 +79,7 @@ func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 		r.limitFollowerReads()
 		r.watch()
 	}
-	return r.followerReads.receive(q)
+	return r.machine().dispatch(r.followerReads, q)
 }
 
 // stopFollowerReads redirects this follower's readers to the leader.

@@ -29,7 +29,7 @@ func (r *localReplica) tick() bool {
 	if r.serving == nil && r.log != nil && r.lostState() {
 		r.advance()
 	}
-	if !r.caughtUp() {
+	if r.followerReads != nil && !r.caughtUp() && !r.isReadOnlyLeader() {
 		r.stopFollowerReads()
 	}
 	r.expire(&r.parked)
@@ -119,6 +119,10 @@ func (s *replicas) handleCommands(message *mail.Message) {
 		case n.Kind == controller.ReportTransfer && r != nil:
 			if s.ineligible() || r.log != nil && !r.awaitsRepair(n.Node) {
 				r.transferLeadership(n.Epoch, n.Node)
+			} else if r.log != nil && r.declinedEpoch != r.assignment.Epoch {
+				r.declinedEpoch = r.assignment.Epoch
+				s.machine.Ports.Log.Warn("cannot transfer leadership to a replica until it is repaired",
+					"topic", r.applied.Topic.Name, "partition", int(r.applied.Number), "node", int(n.Node))
 			}
 		case n.Kind != controller.ReportPositionRequest:
 		case r == nil || r.log == nil || r.applied.replayErr != nil:

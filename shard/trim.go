@@ -55,8 +55,7 @@ func (r *localReplica) trimEarly(before core.Offset) {
 	if r.log == nil || !r.log.AwaitsBacklog() || r.applied.kind != kindData {
 		return
 	}
-	committed := followerTransactions{applied: r.applied}
-	stable := min(r.applied.HighWatermark(), committed.ReadLimit())
+	stable := r.committedEnd()
 	if before == -1 {
 		before = stable
 	}

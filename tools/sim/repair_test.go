@@ -62,9 +62,11 @@ func (s *repairScene) replicas() []*world.Node {
 }
 
 // try sends a request to the leader, and repeats it for up to 10 seconds. It returns nil if that fails.
-func (s *repairScene) try(m proto.Message) (response proto.Message) {
+func (s *repairScene) try(m proto.Message) proto.Message { return s.tryFor(10e9, m) }
+
+func (s *repairScene) tryFor(nanos int64, m proto.Message) (response proto.Message) {
 	busy := false
-	for end := s.Clock.Elapsed + 10e9; response == nil && s.Failed == nil && s.Clock.Elapsed < end; s.Sleep(20e6) {
+	for end := s.Clock.Elapsed + nanos; response == nil && s.Failed == nil && s.Clock.Elapsed < end; s.Sleep(20e6) {
 		if conn := s.Admin.ConnTo(s.replicas()[0]); conn != nil && !busy && conn.HasRoom(m.Size()+64) {
 			busy = true
 			conn.Request(m, func(m proto.Message, _ *proto.Error) { busy, response = false, m })
@@ -338,5 +340,30 @@ func TestAReplicaRepairsItsFiles(t *testing.T) {
 				s.expectAll()
 			})
 		})
+	}
+}
+
+func TestADrainSkipsASuccessorThatAwaitsARepair(t *testing.T) {
+	warnings := 0
+	for corrupt := 1; corrupt <= 2; corrupt++ {
+		withRepairScene(t, 3, func(s *repairScene) {
+			s.produce(15)
+			nodes := s.replicas()
+			n := nodes[corrupt]
+			s.stop(n)
+			s.corruptBatch(n, 3)
+			s.Plan.DiskFaults = true
+			s.Inject(n, &mem.Fault{Kind: core.DiskWrite, Path: "copies/*", Count: -1})
+			s.start(n)
+			s.Sleep(1e9)
+			s.call(nodes[0], &proto.VerifyTopicRequest{TopicID: s.topic.ID})
+			s.Sleep(3e9)
+			s.call(nodes[0], &proto.AlterClusterRequest{Action: proto.ClusterActionDrain, NodeID: uint32(nodes[0].ID)})
+			s.wait("the intact replica to lead", func() bool { return s.replicas()[0] == nodes[3-corrupt] })
+			warnings += s.count("cannot transfer leadership")
+		})
+	}
+	if warnings != 1 {
+		t.Errorf("%d warnings, want one for the corrupt successor that was tried first", warnings)
 	}
 }
