@@ -40,7 +40,7 @@ var kinds = []kind{
 	{"disk", true, func(c *Injector, _ *world.Node) { c.Plan.DiskFaults = true; c.breakDisk() }},
 	{"read", true, (*Injector).failReads},
 	{"full", true, func(c *Injector, _ *world.Node) { c.Plan.FullDisk = true; c.fillDisk() }},
-	{"flip", false, single((*Injector).flipBits)},
+	{"flip", false, single((*Injector).corruptReplica)},
 	{"address", false, (*Injector).changeAddress},
 	{"stranger", false, single((*Injector).meetStrangers)},
 	{"move", false, (*Injector).move},

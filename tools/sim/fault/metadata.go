@@ -14,6 +14,15 @@ import (
 // corruptMetadata ends a node and corrupts a byte in its metadata log. The node must come back with its
 // partitions, and no checker is relaxed for it.
 func (c *Injector) corruptMetadata(n *world.Node) {
+	c.whileDown(n, func() {
+		if c.flipMetadata(n); c.Seed%2 == 0 {
+			c.overwriteMetadataHeaders(n)
+		}
+	})
+}
+
+// whileDown stops or kills a node once the cluster is at rest, and changes its files before it restarts.
+func (c *Injector) whileDown(n *world.Node, change func()) {
 	c.Once(client.AtRest, func() {
 		clean := c.Chance(2)
 		n.KeptDown = true
@@ -24,11 +33,7 @@ func (c *Injector) corruptMetadata(n *world.Node) {
 				return true
 			}
 			n.Kill()
-			c.WithoutDiskFaults(n, func() {
-				if c.flipMetadata(n); c.Seed%2 == 0 {
-					c.overwriteMetadataHeaders(n)
-				}
-			})
+			c.WithoutDiskFaults(n, change)
 			n.KeptDown = false
 			c.Changes--
 			return false

@@ -158,9 +158,8 @@ func (c *Injector) flipBits(n *world.Node) {
 		Skip: c.Random.IntN(4), Count: 1 + c.Random.IntN(3), Bit: c.Between(0, 8*4096)})
 }
 
-// ExpectCorruption records that a replica is corrupt. After healing, the operator removes it if it
-// cannot be opened.
+// ExpectCorruption records that a replica is corrupt.
 func (c *Injector) ExpectCorruption() {
-	c.Plan.Flips, c.OnLog = true, append(c.OnLog, c.removeCorrupt)
+	c.Plan.Flips = true
 	c.Losses++
 }

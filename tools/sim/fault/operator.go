@@ -2,15 +2,11 @@ package fault
 
 import (
 	"fmt"
-	"log/slog"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
-	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -129,26 +125,6 @@ func (c *Injector) replace(n *world.Node) {
 			})
 		})
 	})
-}
-
-var corruptReplica = regexp.MustCompile(`partition (\d+) \(id \d+, topic id (\w+)\).*(: file header|no usable .state file)`)
-
-// removeCorrupt follows the manual's procedure for a replica that cannot be opened at startup.
-func (c *Injector) removeCorrupt(n *world.Node, line slog.Record) {
-	if line.Message != world.UnreadablePartition || !c.Healed || !c.Clustered {
-		return
-	}
-	for a := range line.Attrs {
-		if found := corruptReplica.FindStringSubmatch(a.Value.String()); found != nil {
-			c.After(1e6, func() {
-				n.Kill()
-				dir := path.Join(format.TopicsDir, found[2], found[1])
-				if err := n.Files.Rename(dir, strings.ReplaceAll(dir, "/", "-")); err != nil {
-					c.Fail("move %s away: %v", dir, err)
-				}
-			})
-		}
-	}
 }
 
 // deleteAnyTopic deletes a topic that a workload can spare, or else one that it creates and fills.

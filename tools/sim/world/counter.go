@@ -85,6 +85,8 @@ var (
 	CountCuts              = faultEvents.Add("cut links")
 	CountPauses            = faultEvents.Add("pauses")
 	CountMoved             = faultEvents.Add("changed addresses")
+	countReplacedReplicas  = faultEvents.Add("quarantined replicas")
+	countCopiedReplicas    = faultEvents.Add("copied or repaired replicas")
 	CountStrangers         = faultEvents.Add("second clusters")
 	CountCommands          = faultEvents.Add("operator commands")
 	CountOldCopies         = faultEvents.Add("old copies")

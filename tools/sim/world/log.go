@@ -18,6 +18,8 @@ const CopiedReplica = "a replica was filled by a copy"
 
 // loggedEvents are the log lines that show that a fault has taken effect.
 var loggedEvents = map[string]Counter{
+	ReplacedReplica: countReplacedReplicas,
+	CopiedReplica:   countCopiedReplicas,
 	"recovered the metadata from the other nodes":                                        CountRecoveries,
 	"quarantined the files of a log that cannot be opened":                               CountQuarantined,
 	"deleting an outdated replica to free disk space; it will be copied from its leader": CountDeletedReplicas,
