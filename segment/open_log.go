@@ -207,7 +207,7 @@ func (s *Store) abandonLog(l *Log) {
 // must not modify the store.
 func (r *recovery) scan() {
 	r.err = func() error {
-		if err := r.store.loadQuarantined(&r.log.id, r.journal); err != nil && !r.store.discards(r.log) {
+		if err := r.store.loadQuarantined(&r.log.id, r.journal, r.store.discards(r.log)); err != nil {
 			return err
 		}
 		if r.journal.Unknown != nil {

@@ -79,15 +79,18 @@ func (s *Store) listQuarantined() error {
 
 // loadQuarantined reads a partition's files in held/, where earlier startups saved its journal
 // data. It puts their contents before the data in the current journal. It may be retried after a
-// failure.
-func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition) error {
+// failure. If the replica is being discarded, files that can't be read are skipped.
+func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition, discarding bool) error {
 	for _, f := range slices.Backward(s.replay.quarantined[identity.Partition]) {
 		// Newest first, because each file is prepended.
 		if f.read = f.read || p.Dropped; f.read {
 			continue
 		}
 		before := &replay.Partition{}
-		if err := s.readQuarantined(identity, f, before); err != nil {
+		if err := s.readQuarantined(identity, f, before); err != nil && discarding {
+			s.log.Warn("cannot read a discarded replica's saved journal data", "file", f.path, "error", err)
+			continue
+		} else if err != nil {
 			return err
 		}
 		f.read = true

@@ -61,8 +61,11 @@ func (r *localReplica) caughtUp() bool {
 
 // serveFollowerRead handles a read request on a follower.
 func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
-	isLookup := q.Kind == mail.RequestListOffset
-	if !isLookup && r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
+	isLookup := q.Kind == mail.RequestListOffset || q.Kind == mail.RequestDescribe && r.isReadOnlyLeader()
+	if err := r.applied.CheckReadOffset(q.Offset, q.LastEpoch); err != nil && !isLookup {
+		if r.isReadOnlyLeader() && q.Offset < r.applied.Replica.LogStartOffset() {
+			return err
+		}
 		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
 	if !isLookup && q.Kind != mail.RequestDescribe && r.applied.Replica.LogStartOffset() <= q.Offset &&

@@ -148,10 +148,8 @@ func (r *Replicator) checkBacklog(p *partition) {
 		return node == r.id || !r.node(node).unreachable && !p.stuckBy(node, p.closed.Index, r.now)
 	}
 	switch {
-	case p.stored == nil || !p.leading():
+	case p.stored == nil || !p.leading() || !p.stored.LacksRoom():
 		p.backlogEnd, p.earlyStart = 0, 0
-	case !p.stored.LacksRoom():
-		p.backlogEnd = 0 // earlyStart stays, because the rest of the backlog may fill the disk again
 	case !p.HasQuorum(follows):
 		p.backlogEnd = max(p.commit, p.epochStart)
 	}

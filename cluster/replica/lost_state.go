@@ -46,5 +46,5 @@ func (l *Replicated) LostStateOn(node core.NodeID) bool {
 
 // mayRepair reports whether a follower may replace its state with this leader's.
 func (l *Replicated) mayRepair(node core.NodeID) bool {
-	return !l.log.HasLostState() || l.LostStateOn(node) && !l.mayRegainState()
+	return !l.log.HasLostState() || l.LostStateOn(node) && !l.AwaitsWholeState()
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -28,16 +29,17 @@ type soloBootstrap struct {
 
 func (s soloBootstrap) store(files core.FS) error {
 	b, _ := json.Marshal(s)
-	return errors.Join(format.WriteFile(files, bootstrapFile, b, true), files.SyncDir("."))
+	const temporary = bootstrapFile + format.TempSuffix
+	if err := format.WriteFile(files, temporary, b, true); err != nil {
+		return err
+	}
+	return errors.Join(files.Rename(temporary, bootstrapFile), files.SyncDir("."))
 }
 
 // watch returns the function that records a conflict, or nil if this node can't be a second cluster. It
 // fails if there has been a conflict. isNew is set if the node may be about to bootstrap on its own.
 func (s soloBootstrap) watch(files core.FS, isNew bool) (func(conflict string) error, error) {
 	record := func(conflict string) error {
-		if s.Conflict != "" { // the process may exit while the file is being rewritten
-			return nil
-		}
 		s.Conflict = conflict
 		return s.store(files)
 	}
@@ -46,7 +48,10 @@ func (s soloBootstrap) watch(files core.FS, isNew bool) (func(conflict string) e
 	}
 	var stored soloBootstrap
 	b, err := format.ReadFile(files, bootstrapFile, bootstrapFileBytesMax)
-	if err != nil || json.Unmarshal(b, &stored) != nil || stored.Address != s.Address || stored.ClusterName != s.ClusterName {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read %s in the data directory: %w", bootstrapFile, err)
+	}
+	if json.Unmarshal(b, &stored) != nil || stored.Address != s.Address || stored.ClusterName != s.ClusterName {
 		return nil, nil
 	}
 	if stored.Conflict != "" {
