@@ -31,10 +31,11 @@ const (
 	removed
 )
 
-// indexKey identifies a page or a header.
+// indexKey identifies a page or a header. It has the whole entry, because a download is verified only
+// against that, and a bucket can give two different entries the same name.
 type indexKey struct {
 	partition core.PartitionID
-	name      object.Name
+	entry     object.Entry
 }
 
 // item is a page, a header or a block, from the moment that somebody wants it.
@@ -87,7 +88,7 @@ func (c *Cache) addIndex(id core.PartitionID, e *object.Entry, parent *item) *it
 		c.indexes = make(map[indexKey]*item)
 	}
 	it := c.add(&item{partition: id, entry: new(*e), parent: parent})
-	c.indexes[indexKey{id, e.Name}] = it
+	c.indexes[indexKey{id, *e}] = it
 	return it
 }
 
@@ -127,7 +128,7 @@ func (c *Cache) remove(it *item) {
 	if it.isBlock() {
 		it.parent.blocks[it.number] = nil
 	} else {
-		delete(c.indexes, indexKey{it.partition, it.entry.Name})
+		delete(c.indexes, indexKey{it.partition, *it.entry})
 	}
 	if parent := it.parent; parent != nil {
 		if parent.children--; parent.children == 0 {

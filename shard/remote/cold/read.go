@@ -100,7 +100,7 @@ func (c *Cache) Page(id core.PartitionID, page *object.Entry) (object.Entries, b
 
 // needIndex returns the page or the header of an entry, or the error for a reader that lacks it.
 func (c *Cache) needIndex(id core.PartitionID, e *object.Entry, parent *item) (*item, error) {
-	it := c.indexes[indexKey{id, e.Name}]
+	it := c.indexes[indexKey{id, *e}]
 	if it == nil {
 		if c.ColdPending >= pendingMax {
 			return nil, errTooManyDownloads

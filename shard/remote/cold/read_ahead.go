@@ -125,7 +125,7 @@ func (a *ahead) mayStart() bool {
 // index returns the page or the header of an entry if it is ready, and otherwise downloads it.
 func (a *ahead) index(e *object.Entry, parent *item) *item {
 	c := a.cache
-	it := c.indexes[indexKey{a.partition, e.Name}]
+	it := c.indexes[indexKey{a.partition, *e}]
 	if it != nil && it.state == ready {
 		c.touch(it)
 		return it

@@ -363,3 +363,14 @@ func TestLookupsByTimeFindOffloadedRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestAPageAndAnObjectWithTheSameNameDoNotShareACacheEntry(t *testing.T) {
+	b := newBroker(t, scaled)
+	b.Owner(b.id).Ports.Nonce = func() uint64 { return 7 } // each page replaces its last object
+	b.produce(130)
+	b.offload()
+	for offset := core.Offset(0); offset < 64; offset += 4 {
+		b.want(b.take(b.fetch(offset).Batches), int64(offset), int64(offset+4))
+	}
+	b.wantError(b.fetch(100), proto.CodeStorageError)
+}
