@@ -48,7 +48,7 @@ type refill struct {
 	epoch   core.Term
 	missing bool
 	// foreign is set once a restore point was for another topic. The objects may be that topic's too, and
-	// they don't say so.
+	// those of release 0.3 don't say so.
 	foreign bool
 
 	busy           bool   // an attempt is queued or running

@@ -94,7 +94,7 @@ func (r *pointRepair) describe(keys []core.BucketKey, done func() error) error {
 			continue
 		}
 		return r.verify(k.Key, object.DescribeBytes(k.Size), func(b []byte) error {
-			e, err := object.Describe(b, id, object.Entry{Cluster: r.cluster, Name: name, Size: k.Size})
+			e, err := object.Describe(b, r.replica.applied.Topic.ID, id, object.Entry{Cluster: r.cluster, Name: name, Size: k.Size})
 			if err == nil {
 				r.found = append(r.found, e)
 			}

@@ -71,8 +71,8 @@ func (n *node) readRange(id core.PartitionID, from, to core.Offset) (records []p
 }
 
 // ownOffsets returns the offsets of the records that only one key has.
-func ownOffsets(t *testing.T, bucket map[string]string, cluster string, id core.PartitionID, key string,
-	end core.Offset) (base, next core.Offset) {
+func ownOffsets(t *testing.T, bucket map[string]string, cluster string, topic core.TopicID,
+	id core.PartitionID, key string, end core.Offset) (base, next core.Offset) {
 	var objectsEnd core.Offset
 	newestPoint := ""
 	for other, b := range bucket {
@@ -83,7 +83,7 @@ func ownOffsets(t *testing.T, bucket map[string]string, cluster string, id core.
 		if !ok {
 			continue
 		}
-		e, err := object.Describe([]byte(b), id, object.Entry{Cluster: cluster, Name: name, Size: int64(len(b))})
+		e, err := object.Describe([]byte(b), topic, id, object.Entry{Cluster: cluster, Name: name, Size: int64(len(b))})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,6 +100,7 @@ func ownOffsets(t *testing.T, bucket map[string]string, cluster string, id core.
 func TestOneBadObjectLosesOnlyItsOwnRecords(t *testing.T) {
 	n, random := newNode(t), rand.New(rand.NewPCG(53, 1))
 	ids := []core.PartitionID{n.tiered("events"), n.tiered("table", "cleanup.policy", "compact")}
+	topics := []core.TopicID{n.View.TopicByName("events").ID, n.View.TopicByName("table").ID}
 	n.upload()
 	o := n.options()
 	o.Verify = true
@@ -163,9 +164,9 @@ func TestOneBadObjectLosesOnlyItsOwnRecords(t *testing.T) {
 			}
 
 			n.start(files)
-			for _, id := range ids {
+			for k, id := range ids {
 				end := core.Offset(len(want[id]))
-				base, next := ownOffsets(t, bucket, o.Cluster, id, key, end)
+				base, next := ownOffsets(t, bucket, o.Cluster, topics[k], id, key, end)
 				if base < next && dryErr == nil && len(warnings) == 0 {
 					t.Fatalf("%s, the offsets [%d, %d) are lost without a warning", what, base, next)
 				}
@@ -180,7 +181,7 @@ func TestOneBadObjectLosesOnlyItsOwnRecords(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"--skip", "The metadata snapshot", "The restore point", "Its newest restore", "The list of",
-		"Offloaded objects are"} {
+		"Offloaded objects are", "The spare restore"} {
 		if !seen[path] && !shardtest.Clustered() {
 			t.Errorf("no case has led to %q, only to %v", path, seen)
 		}

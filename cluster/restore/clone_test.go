@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
 // withClonesTopic returns a node with an empty topic "t". The bucket has only the records of a clone's
@@ -46,5 +47,17 @@ func TestLostPartitionRejectsTheRestorePointOfAClonesTopic(t *testing.T) {
 	n.wantWaiting(id, "for another topic")
 	n.deletePoints(id)
 	n.pass(time.Minute)
+	n.wantRecords(id, nil)
+}
+
+func TestAPartitionIsNotRebuiltFromTheObjectsOfAClonesTopic(t *testing.T) {
+	n, id := withClonesTopic(t)
+	n.deletePoints(id)
+	if shardtest.Clustered() {
+		n.lose("t")
+		n.pass(time.Minute)
+	} else {
+		n.restore()
+	}
 	n.wantRecords(id, nil)
 }

@@ -36,6 +36,8 @@ func (p *partition) chooseSource(ctx context.Context) (s *source, _ error) {
 			p.warn("The restore point %s is corrupt.", keys[i].Key)
 		} else if err != nil {
 			return nil, blame(err, keys[i].Key, true)
+		} else if i > 0 && (p.dry() || p.options.Verify) {
+			p.checkSpare(ctx, keys[i-1])
 		}
 	}
 	// An operator who skips a restore point distrusts the history that it is from, and so its objects.
@@ -43,6 +45,18 @@ func (p *partition) chooseSource(ctx context.Context) (s *source, _ error) {
 		return s, nil
 	}
 	return p.extend(ctx, s)
+}
+
+// checkSpare warns if the restore point before the chosen one is corrupt. The restore doesn't need it, and
+// a live cluster may have just deleted it, so other errors don't count.
+func (p *partition) checkSpare(ctx context.Context, spare point.Key) {
+	err := p.download(ctx, spare.Key, spare.Size, func(b []byte) error {
+		_, err := p.newSource(spare, b)
+		return err
+	})
+	if errors.Is(err, object.ErrCorrupt) {
+		p.warn("The spare restore point %s is corrupt. The restore doesn't need it.", spare.Key)
+	}
 }
 
 func (p *partition) newSource(key point.Key, b []byte) (*source, error) {
@@ -162,7 +176,7 @@ func (p *partition) describe(ctx context.Context, cluster string, from, to core.
 			continue
 		}
 		err := p.download(ctx, k.Key, object.DescribeBytes(k.Size), func(b []byte) error {
-			e, err := object.Describe(b, p.id, object.Entry{Cluster: cluster, Name: name, Size: k.Size})
+			e, err := object.Describe(b, p.topic.ID, p.id, object.Entry{Cluster: cluster, Name: name, Size: k.Size})
 			if err == nil {
 				found = append(found, e)
 			}

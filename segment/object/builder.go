@@ -16,6 +16,7 @@ const timestampOldest = format.TimestampNone + 1
 // Builder writes one object into its caller's buffers. It copies every byte, so it belongs on a
 // worker.
 type Builder struct {
+	Topic     core.TopicID
 	Partition core.PartitionID
 	// Base is the offset at which the previous object ends, or the log start. If the first frame
 	// begins later, the offsets before it read as corrupt.
@@ -141,7 +142,8 @@ func (b *Builder) write(data []byte) {
 // len(data) buffers.
 func (b *Builder) Finish(cluster string, epoch core.Term, nonce uint64) (e Entry, data [][]byte) {
 	core.Assert(!b.Empty(), "an object has at least one frame")
-	b.header.Partition, b.header.Name.Epoch, b.header.Name.Nonce = b.Partition, epoch, nonce
+	b.header.Topic, b.header.Partition = b.Topic, b.Partition
+	b.header.Name.Epoch, b.header.Name.Nonce = epoch, nonce
 	b.header.put(b.Buffers[0])
 	data = append(append(data, b.Buffers[:b.buffer]...), b.Buffers[b.buffer][:b.at])
 	return b.header.Entry(cluster), data

@@ -24,6 +24,9 @@ var (
 	ErrCorrupt = errors.New("corrupt data in tiered storage")
 	// ErrForeign reports an intact object or page that belongs under another key.
 	ErrForeign = errors.New("the object belongs to another partition or key")
+	// ErrOtherTopic is a kind of ErrForeign. A cluster and its clone assign the same partition IDs to the
+	// topics that they create.
+	ErrOtherTopic = fmt.Errorf("%w: a clone of the cluster has uploaded it for another topic", ErrForeign)
 	// ErrVersion reports data that a newer release has written.
 	ErrVersion = errors.New("the data in tiered storage has an unknown version")
 )

@@ -14,7 +14,8 @@
 // The manifest lists a partition's objects, and is stored in the partition's log. To keep it small,
 // a run of entries of one level is uploaded as a page, and replaced by one entry of the next level.
 //
-//	object   [identity|base offset 8|first append time 8|blocks 2][block 28]...[zeros][crc][frames]...
+//	object   [identity|base offset 8|first append time 8|blocks 2][block 28]...[zeros]
+//	         [topic ID 16][crc][frames]...
 //	page     [identity|entries 2][entry]...[crc]
 //	manifest [version 1|flags 1|verified 8|missing 8|awaited 16|gaps]
 //	         [index 8|next offset 8|origins 2][origin]...

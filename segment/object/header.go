@@ -21,11 +21,15 @@ const (
 
 	blockEntryBytes = 28
 
-	_ = uint(HeaderBytes - identityBytes - 18 - BlocksMax*blockEntryBytes - crcBytes)
+	// The topic's ID is at the end of the header, where release 0.3 writes zeros and reads nothing.
+	topicAt = HeaderBytes - crcBytes - len(core.TopicID{})
+
+	_ = uint(topicAt - identityBytes - 18 - BlocksMax*blockEntryBytes)
 )
 
 // Header describes an object's blocks. It has at least one.
 type Header struct {
+	Topic           core.TopicID // zero in the objects of release 0.3
 	Partition       core.PartitionID
 	Name            Name
 	Base            core.Offset
@@ -75,6 +79,7 @@ func (h *Header) put(dst []byte) {
 		b = be.AppendUint32(appendInt(b, k.Next), uint32(k.End))
 		b = appendInt(appendInt(b, k.MaxTimestamp), k.LastAppendTime)
 	}
+	copy(dst[topicAt:], h.Topic[:])
 	be.PutUint32(dst[HeaderBytes-crcBytes:], proto.CRC(dst[:HeaderBytes-crcBytes]))
 }
 
@@ -89,7 +94,7 @@ func ParseHeader(b []byte, id core.PartitionID, e *Entry) (*Header, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &Header{Partition: id, Name: name, Base: d.offset(), FirstAppendTime: d.i64()}
+	h := &Header{Topic: core.TopicID(b[topicAt:]), Partition: id, Name: name, Base: d.offset(), FirstAppendTime: d.i64()}
 	last := Block{Next: h.Base, End: HeaderBytes}
 	for n := d.u16(); n > 0; n-- {
 		last = Block{Base: last.Next, Position: last.End, Next: d.offset(), End: int64(d.u32()),

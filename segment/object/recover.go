@@ -22,7 +22,7 @@ func DescribeBytes(size int64) int64 {
 
 // Describe returns the entry of an object or a page, given its first DescribeBytes bytes. The listed
 // entry has only the cluster, the name and the size.
-func Describe(b []byte, id core.PartitionID, listed Entry) (Entry, error) {
+func Describe(b []byte, topic core.TopicID, id core.PartitionID, listed Entry) (Entry, error) {
 	if d, err := unseal(b, pageMagic, id, listed.Name); err == nil {
 		children, err := d.entries()
 		if err != nil || len(children) == 0 {
@@ -38,6 +38,9 @@ func Describe(b []byte, id core.PartitionID, listed Entry) (Entry, error) {
 	h, err := ParseHeader(b, id, &listed)
 	if err != nil {
 		return Entry{}, err
+	}
+	if h.Topic != topic && h.Topic != (core.TopicID{}) {
+		return Entry{}, ErrOtherTopic
 	}
 	return h.Entry(listed.Cluster), nil
 }

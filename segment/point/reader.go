@@ -64,10 +64,9 @@ func NewReader(topic *core.Topic, id core.PartitionID, name object.PointName, b 
 	if err := verifyFrames(p, id); err != nil {
 		return nil, err
 	}
-	// A cluster and its clone assign the same partition IDs to the topics that they create.
 	var own bool
 	if p.State.Owner, own = bytes.CutSuffix(p.State.Owner, topic.ID[:]); !own {
-		return nil, fmt.Errorf("%w: a clone of the cluster has uploaded it for another topic", object.ErrForeign)
+		return nil, object.ErrOtherTopic
 	}
 	r := &Reader{id: id, point: p}
 	if topic.Name == core.GroupsTopic {

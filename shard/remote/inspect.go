@@ -35,7 +35,7 @@ func (w *sweep) describeUnlisted(found object.Entries, first bool) {
 	op := core.BucketOp{Kind: core.BucketGet, Key: listed.Key(w.ID),
 		Data: [][]byte{make([]byte, max(object.DescribeBytes(listed.Size), 1))}}
 	w.send(&request{BucketOp: op, done: func(op *core.BucketOp) {
-		e, err := object.Describe(op.Data[0][:op.Bytes], w.ID, listed)
+		e, err := object.Describe(op.Data[0][:op.Bytes], w.Topic.ID, w.ID, listed)
 		if err == nil {
 			found = append(found, e)
 		}

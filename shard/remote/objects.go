@@ -114,7 +114,7 @@ type upload struct {
 func (s *session) buildObject(limit core.Offset, buffers, bufferBytes int64) {
 	o, from := s.shared.options(), s.uploadFrom()
 	u := &upload{session: s, appliedBytes: -1, bufferBytes: bufferBytes, builder: object.Builder{
-		Partition: s.ID, Base: from, BlockBytes: int(o.BlockBytes), DataBytes: int(o.ObjectBytes)}}
+		Topic: s.Topic.ID, Partition: s.ID, Base: from, BlockBytes: int(o.BlockBytes), DataBytes: int(o.ObjectBytes)}}
 	if limit == s.Replica.AppliedOffset() {
 		u.appliedBytes = s.Replica.AppliedBytes()
 	}
