@@ -152,6 +152,7 @@ func (b *broker) start(ctx context.Context) error {
 		options.Bucket, options.Device = b.bucket, b.device
 	}
 	directory := b.checkOrigin()
+	options.MayBeImage = directory == origin.Rebooted
 	if directory == origin.Copy {
 		options.AdoptCopy = b.recordOrigin
 	}

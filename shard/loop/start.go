@@ -54,8 +54,9 @@ type Options struct {
 	Stop <-chan struct{}
 	// Bucket is nil if the node has no bucket for tiered topics.
 	Bucket core.BucketDriver
-	// AdoptCopy is passed to port.RemoteOptions.
-	AdoptCopy func()
+	// AdoptCopy and MayBeImage are passed to port.RemoteOptions.
+	AdoptCopy  func()
+	MayBeImage bool
 	// Device lets the bucket's driver share the disk with the shards. If it is nil, the node has its own.
 	Device *bulk.Device
 	// Cluster is nil on a standalone broker.

@@ -184,7 +184,8 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
-			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval, AdoptCopy: n.options.AdoptCopy},
+			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval,
+			AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},
 		DirectoryID: n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -13,9 +14,14 @@ import (
 // cluster's snapshot expires. A process that was suspended knows nothing about the bucket.
 const overdueIntervals = 2
 
-// handOverIntervals is for how many check intervals a controller fails to upload a change before it lets
-// another node try.
-const handOverIntervals = 5
+const (
+	// handOverIntervals is for how many check intervals a controller fails to upload a change before it
+	// lets another node try.
+	handOverIntervals = 5
+	// handOverAgainIntervals applies if the role has come back to the node in the same outage, because the
+	// bucket is then probably unavailable to all nodes.
+	handOverAgainIntervals = 30
+)
 
 // remoteControl decides whether this node may use the bucket, and on the controller it keeps the
 // metadata there. It works in rounds, one at a time (remote_round.go). It does nothing at all until a
@@ -47,10 +53,9 @@ type remoteControl struct {
 	seenAt   int64 // when the last of those checks began
 	recheck  bool  // an operator has asked for a check since the last round began
 
-	// failingSince is when this controller first failed to upload the pending change, or 0. A node hands
-	// over only once per outage, because the bucket may be unavailable to all of them.
+	// failingSince is when this controller first failed to upload the pending change, or 0.
 	failingSince int64
-	handedOver   bool
+	handedOverIn core.Term // the term of its first handover in this outage, or 0
 
 	resume *port.RequestTimeout // an operator's request that has no response yet
 	purge  purge
@@ -69,6 +74,9 @@ func (r *remoteControl) run() {
 		if r.level == 0 {
 			r.ownership.readyEpoch, r.purge.newest = state.Epoch(), state.Remote().Uploaded
 			r.status.ActiveSince = r.shard.Now
+			if r.shard.Options.Remote.MayBeImage {
+				r.status.UncontestedAt = r.shard.Now + r.sightingTime()
+			}
 		}
 		r.level = state.FeatureLevel()
 		r.adoptCopy()
@@ -260,14 +268,19 @@ func (r *remoteControl) setProblem(problem string) {
 // handOverIfFailing keeps the uploaded metadata current if only the controller can't reach the bucket.
 func (r *remoteControl) handOverIfFailing() {
 	state, now := r.service.state, r.shard.Now
+	intervals := int64(handOverIntervals)
+	if r.handedOverIn != 0 && r.handedOverIn != r.term {
+		intervals = handOverAgainIntervals
+	}
 	switch {
 	case r.status.Problem == "":
-		r.failingSince, r.handedOver = 0, false
-	case r.term == 0 || r.handedOver || state.Uploaded() || state.Remote().Mode != cluster.RemoteActive:
+		r.failingSince, r.handedOverIn = 0, 0
+	case r.term == 0 || state.Uploaded() || state.Remote().Mode != cluster.RemoteActive:
 	case r.failingSince == 0:
 		r.failingSince = now
-	case now-r.failingSince >= handOverIntervals*int64(r.shard.Options.Remote.CheckInterval):
-		if r.handedOver = r.service.decider.handOver(); r.handedOver {
+	case now-r.failingSince >= intervals*int64(r.shard.Options.Remote.CheckInterval):
+		if r.service.decider.handOver() {
+			r.failingSince, r.handedOverIn = now, cmp.Or(r.handedOverIn, r.term)
 			r.shard.Ports.Log.Warn("the controller cannot upload the metadata, and hands over to another node")
 		}
 	}

@@ -56,6 +56,8 @@ type RemoteOptions struct {
 	// AdoptCopy is set if the data directory is a copy. It records that the copy has replaced its
 	// original. It blocks, so only workers may call it.
 	AdoptCopy func()
+	// MayBeImage is set if an image of the whole machine would look the same as this node.
+	MayBeImage bool
 }
 
 func (o RemoteOptions) withDefaults() RemoteOptions {

@@ -42,6 +42,9 @@ type RemoteStatus struct {
 	FenceReason string
 	// ActiveSince is the monotonic time of the node's startup, or of a later change of the mode or resume.
 	ActiveSince int64
+	// UncontestedAt is the monotonic time until which a node that may be an image deletes no objects, even
+	// on request. A running original needs that long to notice it.
+	UncontestedAt int64
 	// Pending is true if the metadata has changes that are not in the bucket yet, or if the controller
 	// has yet to check its snapshot. PendingSince is the monotonic time at which that began.
 	Pending      bool

@@ -38,7 +38,7 @@ func (s *session) pointInDoubt() bool {
 	}
 	r, w := &s.rewrites, s.sweeps.running
 	repairable := r.repair != nil || !s.manifest.draft.Offloads && s.missingObjects() > 0
-	return s.sweeps.wantAudit || w != nil && (w.audit || w.dry && !w.flushes) ||
+	return s.sweeps.wantAudit || w != nil && (w.audit || w.dry && !w.flushes && !w.requested) ||
 		repairable && s.rewriteAt <= s.Shard.Now || s.points.newest.rewrites < r.lastRepair
 }
 

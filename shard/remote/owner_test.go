@@ -72,3 +72,20 @@ func TestAFencedClusterStillFencesItsPartitions(t *testing.T) {
 	b.resumeCluster()
 	b.wantFenced(foreign)
 }
+
+func TestVerifyDeletesNothingUntilAnOriginalCouldHaveObjected(t *testing.T) {
+	b := uploaded(t)
+	b.options = func(o *port.Options) {
+		small(&o.Remote)
+		o.Remote.MayBeImage = true
+	}
+	b.restart()
+	before := b.dataKeys()
+	b.trim(70)
+	b.flush()
+	b.verify()
+	b.wantStored(true, before...)
+	b.wait(20 * time.Minute)
+	b.verify()
+	b.wantStored(false, before...)
+}

@@ -108,7 +108,8 @@ func (s *session) stepSweep() {
 		return
 	}
 	b.running++
-	w := &sweep{session: s, full: full, dry: urgent && !s.verified.requested, audit: s.unverified(),
+	dry := urgent && (!s.verified.requested || now < s.Shard.RemoteStatus().UncontestedAt)
+	w := &sweep{session: s, full: full, dry: dry, audit: s.unverified(),
 		logStart: logStart, basis: m, reached: map[dataKey]reachedEntry{}, children: map[object.Name]object.Entries{}}
 	w.budget, w.requested, w.flushes = b, s.verified.requested, flushes
 	if q.running, q.wantAudit = w, q.wantAudit && !urgent; !w.dry {

@@ -113,6 +113,14 @@ func TestControllerThatCannotReachTheBucketHandsOver(t *testing.T) {
 			if uploaded := slices.Max(c.Bucket.Store.Keys(prefix)) > before; uploaded != (denied == 1) || changes != denied {
 				t.Errorf("with %d nodes denied, the controller has changed %d times, and uploaded=%v", denied, changes, uploaded)
 			}
+			c.Heal()
+			c.Bucket.Deny(c.Nodes[first])
+			c.Await(world.HealTime, func() string {
+				if slices.Max(c.Bucket.Store.Keys(prefix)) == before {
+					return "the first controller has not handed over again"
+				}
+				return ""
+			})
 		})
 	}
 }

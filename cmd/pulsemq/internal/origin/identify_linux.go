@@ -9,6 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// ebsPrefix begins the ID of an Amazon EBS disk. It continues with the volume's ID.
+const ebsPrefix = "nvme.1d0f-766f6c"
+
 func identify(path string) (identity, error) {
 	var stat unix.Stat_t
 	if err := unix.Stat(path, &stat); err != nil {
@@ -20,9 +23,11 @@ func identify(path string) (identity, error) {
 	}
 	device := fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev))
 	source := mountSource(read("/proc/self/mountinfo"), device)
-	id := identity{Inode: stat.Ino, Disks: diskIDs("/sys/dev/block/" + device), Volume: source, Machine: machineIDs("/")}
+	id := identity{Inode: stat.Ino, Disks: diskIDs("/sys/dev/block/" + device), Volume: source,
+		Boot: read("/proc/sys/kernel/random/boot_id"), Hardware: hardwareIDs("/")}
+	id.portable = os.Getenv("KUBERNETES_SERVICE_HOST") != "" || len(id.Disks) > 0 && strings.HasPrefix(id.Disks[0], ebsPrefix)
 	if strings.Contains(source, ":/") { // NFS or CephFS, which any machine may mount
-		id.Disks = []string{source}
+		id.Disks, id.portable = []string{source}, true
 	}
 	if uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC { // only this ID distinguishes a snapshot from its subvolume
 		id.Volume = fmt.Sprint(fs.Fsid.Val)
@@ -72,10 +77,10 @@ func diskIDs(device string) (ids []string) {
 	return ids
 }
 
-// machineIDs returns the boot ID, the firmware's UUID and the permanent MAC addresses. Only root can read
+// hardwareIDs returns the firmware's UUID and the permanent MAC addresses. Only root can read
 // the UUID, and a container's own network interfaces have no permanent address.
-func machineIDs(root string) (ids []string) {
-	paths := []string{root + "proc/sys/kernel/random/boot_id", root + "sys/class/dmi/id/product_uuid"}
+func hardwareIDs(root string) (ids []string) {
+	paths := []string{root + "sys/class/dmi/id/product_uuid"}
 	cards, _ := filepath.Glob(root + "sys/class/net/*/device")
 	for _, card := range cards {
 		if dir := filepath.Dir(card); read(dir+"/addr_assign_type") == "0" {

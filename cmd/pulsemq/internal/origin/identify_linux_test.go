@@ -33,11 +33,11 @@ func TestAVolumeHasTheIDsOfItsDisks(t *testing.T) {
 }
 
 func TestOnlyPermanentAddressesIdentifyAMachine(t *testing.T) {
-	root := tree(t, map[string]string{"proc/sys/kernel/random/boot_id": "boot",
+	root := tree(t, map[string]string{"sys/class/dmi/id/product_uuid": "uuid",
 		"sys/class/net/eth0/device": "", "sys/class/net/eth0/addr_assign_type": "0", "sys/class/net/eth0/address": "permanent",
 		"sys/class/net/eth1/device": "", "sys/class/net/eth1/addr_assign_type": "3", "sys/class/net/eth1/address": "set",
 		"sys/class/net/lo/addr_assign_type": "0", "sys/class/net/lo/address": "zero"})
-	if got, want := machineIDs(root), []string{"boot", "permanent"}; !slices.Equal(got, want) {
+	if got, want := hardwareIDs(root), []string{"uuid", "permanent"}; !slices.Equal(got, want) {
 		t.Errorf("the machine has the IDs %q, want %q", got, want)
 	}
 }

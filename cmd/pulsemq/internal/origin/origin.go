@@ -3,7 +3,8 @@
 // A copy has the same bytes as its original, so the evidence must come from outside the files. The file
 // ORIGIN records the time at which the file system created it, and the ID of the disk that it is on.
 // Copying the files changes the first, and restoring a volume from a snapshot changes the second. If the
-// disk has no ID, the directory is the original only on the same volume of the same machine.
+// disk has no ID, the directory is the original only on the same volume of the same machine. A cloned
+// virtual machine can keep its disk's ID, so a disk on other hardware also counts as a copy.
 package origin
 
 import (
@@ -26,8 +27,12 @@ type identity struct {
 	Disks []string `json:"disks,omitempty"`
 	// Volume identifies the file system within a machine.
 	Volume string `json:"volume,omitempty"`
-	// Machine has the boot ID, and the IDs of the hardware, which survive a reboot.
-	Machine []string `json:"machine,omitempty"`
+	Boot   string `json:"boot,omitempty"`
+	// Hardware has the machine's IDs that survive a reboot.
+	Hardware []string `json:"hardware,omitempty"`
+
+	// portable is set if the disk is made to move between machines, and a copy always gets a new ID.
+	portable bool
 }
 
 // differs reports whether a may be a copy of b. Some file systems renumber their inodes, so those count
@@ -44,10 +49,12 @@ func (a identity) differs(b identity) bool {
 
 // sameDisk needs only one ID in common, because disks and network cards can be added and replaced.
 func (a identity) sameDisk(b identity) bool {
-	if len(a.Disks) > 0 && len(b.Disks) > 0 {
-		return overlap(a.Disks, b.Disks)
+	sameMachine := a.Boot == b.Boot || overlap(a.Hardware, b.Hardware)
+	if len(a.Disks) == 0 || len(b.Disks) == 0 {
+		return a.Volume == b.Volume && sameMachine
 	}
-	return a.Volume == b.Volume && (len(b.Machine) == 0 || overlap(a.Machine, b.Machine))
+	otherHardware := !sameMachine && len(a.Hardware) > 0 && len(b.Hardware) > 0
+	return overlap(a.Disks, b.Disks) && (a.portable || !otherHardware)
 }
 
 func overlap(a, b []string) bool {
@@ -62,6 +69,8 @@ const (
 	Unrecorded State = iota
 	// Original means that the directory is where Record left it. It may have been renamed.
 	Original
+	// Rebooted means the same, but the machine has booted since. An image that keeps all IDs looks like this too.
+	Rebooted
 	// Copy means that the directory has been copied, or that the file is unreadable.
 	Copy
 )
@@ -77,8 +86,11 @@ func Check(dir string) State {
 	if err != nil || json.Unmarshal(b, &recorded) != nil {
 		return Copy
 	}
-	if actual, err := identify(path); err != nil || actual.differs(recorded) {
+	switch actual, err := identify(path); {
+	case err != nil || actual.differs(recorded):
 		return Copy
+	case actual.Boot != recorded.Boot:
+		return Rebooted
 	}
 	return Original
 }

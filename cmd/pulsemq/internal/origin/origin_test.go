@@ -42,7 +42,9 @@ func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 
 func TestADirectoryInDoubtIsACopy(t *testing.T) {
 	at := func(disks, volume, machine string) identity {
-		return identity{Created: 1, Inode: 2, Disks: strings.Fields(disks), Volume: volume, Machine: strings.Fields(machine)}
+		ids := strings.Fields(machine)
+		return identity{Created: 1, Inode: 2, Disks: strings.Fields(disks), Volume: volume, Boot: ids[0], Hardware: ids[1:],
+			portable: disks == "ebs"}
 	}
 	withID, withoutID := at("a", "vdb", "boot mac"), at("", "vdb", "boot mac")
 	for name, c := range map[string]struct {
@@ -50,7 +52,9 @@ func TestADirectoryInDoubtIsACopy(t *testing.T) {
 		differs          bool
 	}{
 		"a volume from a snapshot":     {withID, at("b", "vdb", "boot mac"), true},
-		"the disk in another machine":  {withID, at("a", "vdc", "boot2 mac2"), false},
+		"a clone that keeps the ID":    {withID, at("a", "vdb", "boot2 mac2"), true},
+		"a cloud volume that moves":    {at("ebs", "vdb", "boot mac"), at("ebs", "vdc", "boot2 mac2"), false},
+		"a container after a reboot":   {at("a", "vdb", "boot"), at("a", "vdb", "boot2"), false},
 		"a volume that has grown":      {withID, at("b a", "vdb", "boot mac"), false},
 		"an image on a disk of no ID":  {withID, at("", "vdb", "boot2 mac2"), true},
 		"a restart":                    {withoutID, withoutID, false},
