@@ -65,13 +65,21 @@ type DescribeTransactionsRequest struct {
 	OpenOnly bool
 	// Maximum IDs per page. 0 uses the broker's default.
 	PageMax uint32
+	// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it. (Tag 0; omitted if nil.)
+	Watch *ProducerWatch
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeTransactionsRequest) size() int {
-	n := 10 // fixed fields and the count of tags
+	n := 9 // fixed fields
 	n += sizeBytes(len(m.TransactionalID))
 	n += sizeBytes(len(m.After))
+	tags := uint64(0)
+	if m.Watch != nil {
+		tags++
+		n += sizeTag(0, m.Watch.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -82,7 +90,16 @@ func (m *DescribeTransactionsRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.After)
 	b = appendBool(b, m.OpenOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.PageMax))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Watch != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Watch != nil {
+		b = appendTag(b, 0, m.Watch.size())
+		b = m.Watch.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -92,7 +109,17 @@ func (m *DescribeTransactionsRequest) decode(r *reader) {
 	m.After = r.string("describe_transactions_request.after")
 	m.OpenOnly = r.bool("describe_transactions_request.open_only")
 	m.PageMax = r.u32("describe_transactions_request.page_max")
-	r.skipTags("describe_transactions_request")
+	m.Watch = nil
+	tags := r.tags("describe_transactions_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Watch = new(ProducerWatch)
+			m.Watch.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.
@@ -284,4 +311,43 @@ func (m *TransactionPartition) decode(r *reader) {
 	m.Offsets = r.bool("transaction_partition.offsets")
 	m.Jobs = r.bool("transaction_partition.jobs")
 	r.skipTags("transaction_partition")
+}
+
+// ProducerWatch lets a backup find a boundary between transactions that share an epoch. The coordinator notes
+// where the epoch's open and later transactions begin in each partition. The response has one entry, with only
+// those partitions and an empty ID. It has no entry if the epoch was over before the start, or if the
+// coordinator has lost the watch. A watch needs the `consume` permission on any topic.
+type ProducerWatch struct {
+	// The producer ID.
+	ProducerID int64
+	// The epoch.
+	ProducerEpoch int16
+	// A random number that identifies the watch.
+	Token int64
+	// False to start the watch, and true to end it.
+	Finish bool
+}
+
+// size is the number of bytes that append writes.
+func (m *ProducerWatch) size() int {
+	n := 20 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ProducerWatch) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.ProducerID))
+	b = binary.BigEndian.AppendUint16(b, uint16(m.ProducerEpoch))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Token))
+	b = appendBool(b, m.Finish)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ProducerWatch) decode(r *reader) {
+	m.ProducerID = int64(r.u64("producer_watch.producer_id"))
+	m.ProducerEpoch = int16(r.u16("producer_watch.producer_epoch"))
+	m.Token = int64(r.u64("producer_watch.token"))
+	m.Finish = r.bool("producer_watch.finish")
+	r.skipTags("producer_watch")
 }

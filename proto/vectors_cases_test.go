@@ -152,6 +152,9 @@ func frameCases() []frameCase {
 			&EndTransactionResponse{ProducerID: vectorTransaction.ProducerID, ProducerEpoch: 8}},
 		{"describe_transactions.json", "describe transactions request", 92,
 			&DescribeTransactionsRequest{Partition: 3, After: "billing-0", OpenOnly: true, PageMax: 100}},
+		{"describe_transactions.json", "describe transactions request with a watch", 92,
+			&DescribeTransactionsRequest{Partition: 3, Watch: &ProducerWatch{ProducerID: vectorTransaction.ProducerID,
+				ProducerEpoch: 7, Token: 42, Finish: true}}},
 		{"describe_transactions.json", "describe transactions response", 92,
 			&DescribeTransactionsResponse{More: true, Transactions: []TransactionInfo{{
 				TransactionalID: "billing-1", State: TransactionStateOpen,

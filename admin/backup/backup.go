@@ -41,8 +41,8 @@ func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, e
 	return step(ctx)
 }
 
-// Backup adds missing records to the directory, up to the current end of each partition. It returns both
-// topics and an error if it has skipped some. After any other error, the previous backup is unchanged.
+// Backup adds missing records to the directory, up to the current end of each partition. On error, it
+// returns the topics that were completed.
 func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if slices.Contains(j.Topics, core.TransactionsTopic) {
 		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
@@ -92,31 +92,36 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 			return nil, err
 		}
 	}
-	var replaced []string
+	// A transaction can span topics, so they take effect together unless the cluster has never had one.
+	together := j.mayHaveTransactions(ctx)
+	var copies []*Topic
+	var summaries []Summary
 	for _, d := range topics {
-		t := m.topic(d.Name)
-		if t == nil {
-			t = &Topic{Name: d.Name, ID: d.ID.String()}
-			m.Topics = append(m.Topics, t)
+		t := &Topic{Name: d.Name, ID: d.ID.String()}
+		if previous := m.topic(d.Name); previous != nil {
+			*t = *previous
 		}
-		replaced = append(replaced, t.Scheduled.file(j.Dir, t.ID))
 		if t.Time, t.Scheduled = began, scheduled[d.ID]; !outdated { // a group's output may be in a skipped topic
 			t.Groups = groups[d.ID]
 		}
-		s, err := j.backUpTopic(ctx, t, &d, leftOut[d.Name])
+		s, err := j.backUpTopic(ctx, t, m.progress(t), &d, leftOut[d.Name])
 		if err != nil {
-			return nil, fmt.Errorf("topic %s: %w", d.Name, err)
+			return done, fmt.Errorf("topic %s: %w", d.Name, err)
 		}
-		done = append(done, s)
+		if summaries = append(summaries, s); together {
+			copies = append(copies, t)
+			err = m.saveProgress(j.Dir, t, s.Missed)
+		} else if err = m.commit(j.Dir, t); err == nil {
+			done = summaries
+		}
+		if err != nil {
+			return done, err
+		}
 	}
-	// All topics take effect together, because a transaction can span them.
-	if err := m.write(j.Dir); err != nil {
-		return nil, err
+	if err := m.commit(j.Dir, copies...); err != nil {
+		return done, err
 	}
-	for _, name := range replaced {
-		_ = os.Remove(name) // the file may not exist
-	}
-	return done, j.skippedError()
+	return summaries, j.skippedError()
 }
 
 // topicNames returns the topics that this run copies.
@@ -209,7 +214,7 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 	return byTopic, err
 }
 
-func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescription,
+func (j *Job) backUpTopic(ctx context.Context, t *Topic, from Progress, d *pulsemq.TopicDescription,
 	leftOut []Ranges) (Summary, error) {
 	if t.ID != d.ID.String() {
 		return Summary{}, errors.New("the directory holds a backup of a different topic with this name; use a new directory")
@@ -224,7 +229,8 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return Summary{}, err
 	}
-	before, missed := t.summary().Records, int64(0)
+	before, missed := t.summary().Records, from.Missed
+	t.Partitions = slices.Clone(from.Partitions)
 	for i, p := range d.Partitions {
 		if i == len(t.Partitions) {
 			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})

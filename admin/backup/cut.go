@@ -20,13 +20,19 @@ import (
 // A transaction with a record below stable had finished before any floor was read. A transaction with a
 // record below a floor has finished before any end is read. The backup therefore has the rest of those
 // transactions, and leaves out the ones that lie only after the floors. The next run adds them.
+//
+// A transaction is known by its producer's ID and epoch. Older Kafka clients keep one epoch for many
+// transactions, so their coordinators say where the later ones begin (watch.go).
 
 // cut is where a backup ends in a partition.
 type cut struct {
 	topic              string
 	number             uint32
 	stable, floor, end int64
-	leftOut            Ranges
+	// laterFrom has the first offset of each watched producer's transactions that were still undecided
+	// when the watch began.
+	laterFrom map[core.ProducerID]int64
+	leftOut   Ranges
 }
 
 // Range is the offsets [Base, Next).
@@ -54,22 +60,22 @@ func (j *Job) cutTopics(ctx context.Context) ([]pulsemq.TopicDescription, map[st
 	if err != nil {
 		return nil, nil, err
 	}
-	ends, err := j.describeDecided(ctx, floors)
+	read := func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }
+	included, err := includedEpochs(newCuts(first, floors, floors), read)
 	if err != nil {
 		return nil, nil, err
 	}
-	var cuts []cut
-	for i, d := range ends {
-		for n, p := range d.Partitions {
-			if p.Err == nil {
-				cuts = append(cuts, cut{topic: d.Name, number: p.Number, end: p.HighWatermark,
-					stable: max(p.LogStartOffset, highWatermark(&first[i], n)),
-					floor:  max(p.LogStartOffset, highWatermark(&floors[i], n))})
-			}
-		}
-	}
-	if err := leaveOutLater(cuts, func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }); err != nil {
+	ends, later, err := j.describeWatched(ctx, floors, included)
+	if err != nil {
 		return nil, nil, err
+	}
+	cuts := newCuts(first, floors, ends)
+	for i := range cuts {
+		c := &cuts[i]
+		c.laterFrom = later[partitionName{c.topic, c.number}]
+		if err := c.leaveOutLater(included, read); err != nil {
+			return nil, nil, err
+		}
 	}
 	leftOut := map[string][]Ranges{}
 	for _, d := range ends {
@@ -79,6 +85,20 @@ func (j *Job) cutTopics(ctx context.Context) ([]pulsemq.TopicDescription, map[st
 		leftOut[c.topic][c.number] = c.leftOut
 	}
 	return ends, leftOut, nil
+}
+
+// newCuts combines three descriptions of the same topics.
+func newCuts(first, floors, ends []pulsemq.TopicDescription) (cuts []cut) {
+	for i, d := range ends {
+		for n, p := range d.Partitions {
+			if p.Err == nil {
+				cuts = append(cuts, cut{topic: d.Name, number: p.Number, end: p.HighWatermark,
+					stable: max(p.LogStartOffset, highWatermark(&first[i], n)),
+					floor:  max(p.LogStartOffset, highWatermark(&floors[i], n))})
+			}
+		}
+	}
+	return cuts
 }
 
 // highWatermark returns 0 for a partition that didn't exist yet.
@@ -129,42 +149,37 @@ func (j *Job) readBatches(ctx context.Context, c *cut, offset int64) ([]byte, er
 	return batches, err
 }
 
-// leaveOutLater sets the cuts' leftOut. A transaction is known by its producer's ID and epoch.
-func leaveOutLater(cuts []cut, read func(c *cut, offset int64) ([]byte, error)) error {
-	type laterBatch struct {
-		cut *cut
-		Range
-		producer int64
-		epoch    int16
-	}
-	var later []laterBatch
+// epochs has an epoch for each of some producers.
+type epochs map[core.ProducerID]int16
+
+// includedEpochs returns each producer's highest epoch between the stable offsets and the floors.
+func includedEpochs(cuts []cut, read func(*cut, int64) ([]byte, error)) (epochs, error) {
+	included := epochs{}
 	for i := range cuts {
 		c := &cuts[i]
-		if err := c.eachTransactional(c.floor, c.end, read, func(b proto.Batch) {
-			later = append(later, laterBatch{c, Range{b.BaseOffset(), b.NextOffset()}, b.ProducerID(), b.ProducerEpoch()})
-		}); err != nil {
-			return err
-		}
-	}
-	included := map[int64]int16{} // the highest epoch of each producer
-	for i := 0; i < len(cuts) && later != nil; i++ {
-		c := &cuts[i]
 		if err := c.eachTransactional(c.stable, c.floor, read, func(b proto.Batch) {
-			included[b.ProducerID()] = max(included[b.ProducerID()], b.ProducerEpoch())
+			producer := core.ProducerID(b.ProducerID())
+			included[producer] = max(included[producer], b.ProducerEpoch())
 		}); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	for _, b := range later {
-		switch epoch, known := included[b.producer]; {
-		case known && b.epoch <= epoch:
-		case b.cut.leftOut.contain(b.Base - 1):
-			b.cut.leftOut[len(b.cut.leftOut)-1].Next = b.Next
+	return included, nil
+}
+
+// leaveOutLater sets leftOut.
+func (c *cut) leaveOutLater(included epochs, read func(*cut, int64) ([]byte, error)) error {
+	return c.eachTransactional(c.floor, c.end, read, func(b proto.Batch) {
+		producer := core.ProducerID(b.ProducerID())
+		from, hasLater := c.laterFrom[producer]
+		switch epoch, known := included[producer]; {
+		case known && b.ProducerEpoch() <= epoch && (!hasLater || b.BaseOffset() < from):
+		case c.leftOut.contain(b.BaseOffset() - 1):
+			c.leftOut[len(c.leftOut)-1].Next = b.NextOffset()
 		default:
-			b.cut.leftOut = append(b.cut.leftOut, b.Range)
+			c.leftOut = append(c.leftOut, Range{b.BaseOffset(), b.NextOffset()})
 		}
-	}
-	return nil
+	})
 }
 
 // eachTransactional calls visit for the committed batches of transactions in the offsets [from, to).

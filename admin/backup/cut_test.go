@@ -14,6 +14,7 @@ import (
 )
 
 // Three producers keep overlapping, while a backup reads the offsets of one partition after the other.
+// Producer 0 keeps one epoch, like an older Kafka client.
 func TestBackupHasEachTransactionCompletelyOrNotAtAll(t *testing.T) {
 	type transaction struct{ producer, epoch int }
 	type position struct{ partition, offset int }
@@ -32,7 +33,7 @@ func TestBackupHasEachTransactionCompletelyOrNotAtAll(t *testing.T) {
 			var builder proto.BatchBuilder
 			_ = builder.Append(&proto.Record{})
 			b, _ := builder.Build()
-			b.SetProducer(int64(core.TransactionalProducer(0, 1))+int64(producer), int16(epochs[producer]), 0)
+			b.SetProducer(int64(core.TransactionalProducer(0, 1))+int64(producer), int16(epochs[producer]*min(producer, 1)), 0)
 			b.SetBaseOffset(int64(len(logs[n])))
 			x := transaction{producer, epochs[producer]}
 			records[x], logs[n] = append(records[x], position{n, len(logs[n])}), append(logs[n], b)
@@ -66,9 +67,20 @@ func TestBackupHasEachTransactionCompletelyOrNotAtAll(t *testing.T) {
 		each(func(c *cut, n int) { c.stable = stable(n) })
 		each(func(c *cut, n int) { c.floor = int64(len(logs[n])) })
 		each(func(c *cut, n int) { await(n, c.floor) })
+		watchedFrom := epochs[0]
 		each(func(c *cut, n int) { c.end = int64(len(logs[n])) })
 		each(func(c *cut, n int) { await(n, c.end) })
-		if err := leaveOutLater(cuts, func(c *cut, offset int64) ([]byte, error) { return logs[c.number][offset], nil }); err != nil {
+		for epoch := epochs[0]; epoch >= watchedFrom; epoch-- {
+			for _, at := range slices.Backward(records[transaction{0, epoch}]) {
+				cuts[at.partition].laterFrom = map[core.ProducerID]int64{core.TransactionalProducer(0, 1): int64(at.offset)}
+			}
+		}
+		read := func(c *cut, offset int64) ([]byte, error) { return logs[c.number][offset], nil }
+		highest, err := includedEpochs(cuts, read)
+		for n := range cuts {
+			err = errors.Join(err, cuts[n].leaveOutLater(highest, read))
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 

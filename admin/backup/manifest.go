@@ -36,6 +36,15 @@ type Manifest struct {
 	Topics []*Topic `json:"topics"`
 	// Queues holds the explicitly configured settings of each queue group.
 	Queues map[string]map[string]string `json:"queues,omitempty"`
+	// Unfinished has the topics that a failed run has copied, by ID. The next run continues from there,
+	// and a restore ignores them.
+	Unfinished map[string]Progress `json:"unfinished,omitempty"`
+}
+
+// Progress is how far a topic's files have been written.
+type Progress struct {
+	Partitions []Partition `json:"partitions"`
+	Missed     int64       `json:"missed"` // offsets that no run has reported yet
 }
 
 // Topic is the copy of one topic.
@@ -137,6 +146,44 @@ func readManifest(dir string) (*Manifest, error) {
 		return nil, fmt.Errorf("%s is not a valid backup manifest", name)
 	}
 	return &m, nil
+}
+
+// progress returns where the copy of a topic continues.
+func (m *Manifest) progress(t *Topic) Progress {
+	if p, found := m.Unfinished[t.ID]; found {
+		return p
+	}
+	return Progress{Partitions: t.Partitions}
+}
+
+// saveProgress stores how far a topic has been copied, without changing what a restore gets.
+func (m *Manifest) saveProgress(dir string, t *Topic, missed int64) error {
+	if m.Unfinished == nil {
+		m.Unfinished = map[string]Progress{}
+	}
+	m.Unfinished[t.ID] = Progress{t.Partitions, missed}
+	return m.write(dir)
+}
+
+// commit makes new copies of topics take effect together.
+func (m *Manifest) commit(dir string, copies ...*Topic) error {
+	var replaced []string
+	for _, t := range copies {
+		delete(m.Unfinished, t.ID)
+		if previous := m.topic(t.Name); previous != nil {
+			replaced = append(replaced, previous.Scheduled.file(dir, t.ID))
+			*previous = *t
+		} else {
+			m.Topics = append(m.Topics, t)
+		}
+	}
+	if err := m.write(dir); err != nil {
+		return err
+	}
+	for _, name := range replaced {
+		_ = os.Remove(name) // the file may not exist
+	}
+	return nil
 }
 
 func (m *Manifest) write(dir string) error {

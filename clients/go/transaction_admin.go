@@ -139,6 +139,17 @@ func (a *Admin) DescribeTransaction(ctx context.Context, id string) (Transaction
 	return transactionOf(&response.Transactions[0]), nil
 }
 
+// WatchProducer starts or ends a [proto.ProducerWatch] at a partition of [proto.TransactionsTopic], and
+// reports whether the coordinator has the watch. It is intended for backup tools.
+func (a *Admin) WatchProducer(ctx context.Context, coordinator uint32,
+	watch proto.ProducerWatch) (_ []TransactionPartition, found bool, _ error) {
+	page, err := a.transactionsPage(ctx, &proto.DescribeTransactionsRequest{Partition: coordinator, PageMax: 1, Watch: &watch})
+	if err != nil || len(page.Transactions) == 0 || page.Transactions[0].TransactionalID != "" { // 0.3 sends a list
+		return nil, false, err
+	}
+	return page.Transactions[0].Partitions, true, nil
+}
+
 // AbortTransaction aborts an open transaction, as its timeout would. t comes from ListTransactions
 // or DescribeTransaction. If its producer no longer has an open transaction, AbortTransaction returns
 // [ErrInvalidTransactionState].

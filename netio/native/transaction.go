@@ -123,6 +123,8 @@ func (s *session) parseDescribeTransactions(
 	case m.Partition >= core.TransactionsPartitions:
 		return nil, proto.CodeInvalidRequest.Errorf("invalid partition %d: must be 0 to %d", m.Partition,
 			core.TransactionsPartitions-1)
+	case m.Watch != nil:
+		return &mail.TransactionCommand{Op: mail.TransactionList, Watch: m.Watch}, s.conn.AllowAnyTopic(proto.RightConsume)
 	case len(m.After) > transactionalIDBytesMax:
 		return nil, proto.CodeInvalidRequest.Errorf("the after field is too long (%d bytes): use the last ID of the previous page",
 			len(m.After))

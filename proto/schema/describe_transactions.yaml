@@ -26,6 +26,8 @@ request:
     - {name: after, type: string, doc: 'For a list, the last ID of the previous page, or empty for the first page.'}
     - {name: open_only, type: bool, doc: 'For a list, include only IDs in the states open, committing and aborting.'}
     - {name: page_max, type: u32, doc: 'Maximum IDs per page. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 0, name: watch, type: producer_watch, doc: 'Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.'}
 response:
   doc: Carries the IDs.
   fields:
@@ -52,3 +54,14 @@ structs:
       - {name: first_offset, type: i64, doc: 'Offset of the transaction''s first record, at which consumers wait, or -1 if it has no records here.'}
       - {name: offsets, type: bool, doc: 'True if the transaction commits a group''s offset here.'}
       - {name: jobs, type: bool, doc: 'True if the transaction acknowledges jobs here.'}
+  - name: producer_watch
+    doc: >-
+      Lets a backup find a boundary between transactions that share an epoch. The coordinator notes where the epoch's open
+      and later transactions begin in each partition. The response has one entry, with only those partitions and an empty ID.
+      It has no entry if the epoch was over before the start, or if the coordinator has lost the watch. A watch needs the
+      `consume` permission on any topic.
+    fields:
+      - {name: producer_id, type: i64, doc: 'The producer ID.'}
+      - {name: producer_epoch, type: i16, doc: 'The epoch.'}
+      - {name: token, type: i64, doc: 'A random number that identifies the watch.'}
+      - {name: finish, type: bool, doc: 'False to start the watch, and true to end it.'}

@@ -68,6 +68,8 @@ type TransactionCommand struct {
 	// Moved asks for the IDs that this node coordinated until a moment ago. It goes to a partition that
 	// another node leads.
 	Moved bool
+	// Watch starts or ends a backup's watch of an epoch, instead of listing IDs.
+	Watch *proto.ProducerWatch
 }
 
 // Origin tells a coordinator which connection a Kafka request came from, so that it can recognize a

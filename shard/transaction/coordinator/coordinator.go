@@ -39,6 +39,7 @@ type Coordinator struct {
 
 	handover handover
 	orphans  orphanSearch
+	watches  watches
 }
 
 const (

@@ -26,7 +26,11 @@ func (c *Coordinator) describe(k *call) {
 }
 
 func (c *Coordinator) list(k *call) {
-	k.result = c.page(k.TransactionCommand)
+	if k.Watch != nil {
+		k.result.Transactions = c.watch(k.Watch, k.View)
+	} else {
+		k.result = c.page(k.TransactionCommand)
+	}
 	k.respond(nil)
 }
 

@@ -108,6 +108,7 @@ func (c *Coordinator) join(j *mail.Join) mail.JoinResult {
 	}
 	c.begin(id)
 	c.write(appendIntent(c.shard.scratch, id.key, &intent{key, j.Kind, j.First}))
+	c.watches.note(id.producer, j.Partition, j.First)
 	return mail.JoinGranted
 }
 

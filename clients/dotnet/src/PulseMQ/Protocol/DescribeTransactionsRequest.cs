@@ -26,6 +26,11 @@ public sealed record DescribeTransactionsRequest : IMessage<DescribeTransactions
     /// <summary>Maximum IDs per page. 0 uses the broker's default.</summary>
     public required uint PageMax { get; init; }
 
+    /// <summary>
+    /// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.
+    /// </summary>
+    public ProducerWatch? Watch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 92;
 
@@ -46,7 +51,18 @@ public sealed record DescribeTransactionsRequest : IMessage<DescribeTransactions
             OpenOnly = r.Bool("describe_transactions_request.open_only"),
             PageMax = r.U32("describe_transactions_request.page_max"),
         };
-        r.SkipTags("describe_transactions_request");
+        foreach (var tag in r.Tags("describe_transactions_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Watch = ProducerWatch.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -58,6 +74,11 @@ public sealed record DescribeTransactionsRequest : IMessage<DescribeTransactions
         w.Text(After);
         w.Bool(OpenOnly);
         w.U32(PageMax);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Watch is { } watch)
+        {
+            tags.Add(0, t => watch.Write(t));
+        }
+        w.Tags(tags);
     }
 }

@@ -3,12 +3,13 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">I")
 _L1 = Struct(">Bqh")
 _L2 = Struct(">IqI")
 _L3 = Struct(">Iq")
+_L4 = Struct(">qhq")
 
 
 class TransactionState:
@@ -40,6 +41,8 @@ class DescribeTransactionsRequest(Message):
     after: For a list, the last ID of the previous page, or empty for the first page.
     open_only: For a list, include only IDs in the states open, committing and aborting.
     page_max: Maximum IDs per page. 0 uses the broker's default.
+    watch: Starts or ends a watch instead of listing IDs. Brokers before release 0.4
+        ignore it.
     """
 
     __slots__ = (
@@ -48,6 +51,7 @@ class DescribeTransactionsRequest(Message):
         "after",
         "open_only",
         "page_max",
+        "watch",
     )
     COMMAND = 92
     VERSION = 1
@@ -60,12 +64,14 @@ class DescribeTransactionsRequest(Message):
         after: str,
         open_only: bool,
         page_max: int,
+        watch: ProducerWatch | None = None,
     ) -> None:
         self.transactional_id = transactional_id
         self.partition = partition
         self.after = after
         self.open_only = open_only
         self.page_max = page_max
+        self.watch = watch
 
     @classmethod
     def read(cls, r: Reader) -> DescribeTransactionsRequest:
@@ -74,13 +80,19 @@ class DescribeTransactionsRequest(Message):
         after = r.text("describe_transactions_request.after")
         open_only = r.bool("describe_transactions_request.open_only")
         page_max = r.one(_L0, "describe_transactions_request.page_max")
-        r.skip_tags("describe_transactions_request")
+        watch: ProducerWatch | None = None
+        for tag in r.tags("describe_transactions_request"):
+            if tag == 0:
+                watch = ProducerWatch.read(r)
+            else:
+                r.skip_value()
         return cls(
             transactional_id,
             partition,
             after,
             open_only,
             page_max,
+            watch,
         )
 
     def write(self, b: bytearray) -> None:
@@ -89,7 +101,12 @@ class DescribeTransactionsRequest(Message):
         put_bytes(b, self.after.encode())
         b.append(self.open_only)
         b += _L0.pack(self.page_max)
-        b.append(0)
+        tags = TagWriter()
+        if self.watch is not None:
+            value = bytearray()
+            self.watch.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class DescribeTransactionsResponse(Message):
@@ -263,4 +280,54 @@ class TransactionPartition(Structure):
         b += _L3.pack(self.partition, self.first_offset)
         b.append(self.offsets)
         b.append(self.jobs)
+        b.append(0)
+
+
+class ProducerWatch(Structure):
+    """Lets a backup find a boundary between transactions that share an epoch. The coordinator
+    notes where the epoch's open and later transactions begin in each partition. The
+    response has one entry, with only those partitions and an empty ID. It has no entry if
+    the epoch was over before the start, or if the coordinator has lost the watch. A watch
+    needs the `consume` permission on any topic.
+
+    producer_id: The producer ID.
+    producer_epoch: The epoch.
+    token: A random number that identifies the watch.
+    finish: False to start the watch, and true to end it.
+    """
+
+    __slots__ = (
+        "producer_id",
+        "producer_epoch",
+        "token",
+        "finish",
+    )
+
+    def __init__(
+        self,
+        producer_id: int,
+        producer_epoch: int,
+        token: int,
+        finish: bool,
+    ) -> None:
+        self.producer_id = producer_id
+        self.producer_epoch = producer_epoch
+        self.token = token
+        self.finish = finish
+
+    @classmethod
+    def read(cls, r: Reader) -> ProducerWatch:
+        producer_id, producer_epoch, token = r.unpack(_L4, "producer_watch.producer_id")
+        finish = r.bool("producer_watch.finish")
+        r.skip_tags("producer_watch")
+        return cls(
+            producer_id,
+            producer_epoch,
+            token,
+            finish,
+        )
+
+    def write(self, b: bytearray) -> None:
+        b += _L4.pack(self.producer_id, self.producer_epoch, self.token)
+        b.append(self.finish)
         b.append(0)

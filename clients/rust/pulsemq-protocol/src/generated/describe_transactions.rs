@@ -38,18 +38,27 @@ pub struct DescribeTransactionsRequest {
     pub open_only: bool,
     /// Maximum IDs per page. 0 uses the broker's default.
     pub page_max: u32,
+    /// Starts or ends a watch instead of listing IDs. Brokers before release 0.4 ignore it.
+    pub watch: Option<ProducerWatch>,
 }
 
 impl Structure for DescribeTransactionsRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             transactional_id: r.string("describe_transactions_request.transactional_id")?,
             partition: r.u32("describe_transactions_request.partition")?,
             after: r.string("describe_transactions_request.after")?,
             open_only: r.bool("describe_transactions_request.open_only")?,
             page_max: r.u32("describe_transactions_request.page_max")?,
+            ..Self::default()
         };
-        r.skip_tags("describe_transactions_request")?;
+        r.tags("describe_transactions_request", |tag, r| {
+            match tag {
+                0 => m.watch = Some(ProducerWatch::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -59,7 +68,11 @@ impl Structure for DescribeTransactionsRequest {
         b.put_sized(self.after.as_bytes());
         b.put_number(u8::from(self.open_only));
         b.put_number(self.page_max);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.watch {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -195,6 +208,44 @@ impl Structure for TransactionPartition {
         b.put_number(self.first_offset);
         b.put_number(u8::from(self.offsets));
         b.put_number(u8::from(self.jobs));
+        b.put_no_tags();
+    }
+}
+
+/// Lets a backup find a boundary between transactions that share an epoch. The coordinator notes
+/// where the epoch's open and later transactions begin in each partition. The response has one
+/// entry, with only those partitions and an empty ID. It has no entry if the epoch was over
+/// before the start, or if the coordinator has lost the watch. A watch needs the `consume`
+/// permission on any topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ProducerWatch {
+    /// The producer ID.
+    pub producer_id: i64,
+    /// The epoch.
+    pub producer_epoch: i16,
+    /// A random number that identifies the watch.
+    pub token: i64,
+    /// False to start the watch, and true to end it.
+    pub finish: bool,
+}
+
+impl Structure for ProducerWatch {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            producer_id: r.i64("producer_watch.producer_id")?,
+            producer_epoch: r.i16("producer_watch.producer_epoch")?,
+            token: r.i64("producer_watch.token")?,
+            finish: r.bool("producer_watch.finish")?,
+        };
+        r.skip_tags("producer_watch")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.producer_id);
+        b.put_number(self.producer_epoch);
+        b.put_number(self.token);
+        b.put_number(u8::from(self.finish));
         b.put_no_tags();
     }
 }

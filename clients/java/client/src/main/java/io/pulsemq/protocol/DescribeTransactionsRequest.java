@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -12,13 +13,31 @@ import io.pulsemq.wire.Writer;
  * @param after For a list, the last ID of the previous page, or empty for the first page.
  * @param openOnly For a list, include only IDs in the states open, committing and aborting.
  * @param pageMax Maximum IDs per page. 0 uses the broker's default.
+ * @param watch Starts or ends a watch instead of listing IDs. Brokers before release 0.4
+ *     ignore it.
  */
 public record DescribeTransactionsRequest(
     String transactionalId,
     long partition,
     String after,
     boolean openOnly,
-    long pageMax) {
+    long pageMax,
+    ProducerWatch watch) {
+  /** Omits the tagged fields. */
+  public DescribeTransactionsRequest(
+      String transactionalId,
+      long partition,
+      String after,
+      boolean openOnly,
+      long pageMax) {
+    this(transactionalId, partition, after, openOnly, pageMax, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeTransactionsRequest withWatch(ProducerWatch watch) {
+    return new DescribeTransactionsRequest(transactionalId, partition, after, openOnly, pageMax, watch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeTransactionsRequest read(Reader r) {
     String transactionalId = r.string("describe_transactions_request.transactional_id");
@@ -26,8 +45,14 @@ public record DescribeTransactionsRequest(
     String after = r.string("describe_transactions_request.after");
     boolean openOnly = r.bool("describe_transactions_request.open_only");
     long pageMax = r.u32("describe_transactions_request.page_max");
-    r.skipTags("describe_transactions_request");
-    return new DescribeTransactionsRequest(transactionalId, partition, after, openOnly, pageMax);
+    ProducerWatch watch = null;
+    for (Reader.TaggedFields tags = r.tags("describe_transactions_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> watch = ProducerWatch.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new DescribeTransactionsRequest(transactionalId, partition, after, openOnly, pageMax, watch);
   }
 
   /** Writes the structure. */
@@ -37,6 +62,10 @@ public record DescribeTransactionsRequest(
     w.string(after);
     w.bool(openOnly);
     w.u32(pageMax);
-    w.noTags();
+    Tags tags = new Tags();
+    if (watch != null) {
+      tags.add(0, t -> watch.write(t));
+    }
+    w.tags(tags);
   }
 }
