@@ -76,7 +76,8 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	}
 	// For the same reason, read scheduled messages before end offsets.
 	var scheduled map[pulsemq.TopicID]Scheduled
-	if m.Queues, err = j.queueSettings(ctx); err == nil {
+	queues, err := j.queueSettings(ctx)
+	if err == nil {
 		scheduled, err = j.backUpScheduled(ctx, m)
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
@@ -111,14 +112,14 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		if summaries = append(summaries, s); together {
 			copies = append(copies, t)
 			err = m.saveProgress(j.Dir, t, s.Missed)
-		} else if err = m.commit(j.Dir, t); err == nil {
+		} else if err = m.commit(j.Dir, queues, t); err == nil {
 			done = summaries
 		}
 		if err != nil {
 			return done, err
 		}
 	}
-	if err := m.commit(j.Dir, copies...); err != nil {
+	if err := m.commit(j.Dir, queues, copies...); err != nil {
 		return done, err
 	}
 	return summaries, j.skippedError()

@@ -165,8 +165,9 @@ func (m *Manifest) saveProgress(dir string, t *Topic, missed int64) error {
 	return m.write(dir)
 }
 
-// commit makes new copies of topics take effect together.
-func (m *Manifest) commit(dir string, copies ...*Topic) error {
+// commit makes the queue settings and new copies of topics take effect together.
+func (m *Manifest) commit(dir string, queues map[string]map[string]string, copies ...*Topic) error {
+	m.Queues = queues
 	var replaced []string
 	for _, t := range copies {
 		delete(m.Unfinished, t.ID)

@@ -43,7 +43,7 @@ func (j *Job) skipTransactional(ctx context.Context, m *Manifest, topics []pulse
 	kept []pulsemq.TopicDescription, _ error) {
 	read := func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }
 	for _, d := range topics {
-		found := false
+		_, found := m.Unfinished[d.ID.String()] // the broker may no longer have those records to check
 		for i := 0; i < len(d.Partitions) && !found; i++ {
 			p := &d.Partitions[i]
 			from := p.LogStartOffset
