@@ -70,12 +70,12 @@ func New(o Options) *Port {
 	a.mountWeb(mux, admin)
 	mux.HandleFunc("GET /healthz", o.Health.serveAlive)
 	mux.HandleFunc("GET /readyz", o.Health.serveReady)
-	mux.Handle("GET /can-stop", &stopProbe{health: o.Health})
 	mux.HandleFunc("GET /version", serveVersion)
 	settings := make(map[string]string)
 	for _, v := range o.Settings {
 		settings[v.Name] = v.Value
 	}
+	mux.Handle("GET /can-stop", newStopProbe(o.Health, settings["cluster.advertised"]))
 	mux.HandleFunc("GET /config", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, settings)
 	})

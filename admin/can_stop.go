@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -31,7 +33,17 @@ type ClusterProbes interface {
 // stopProbe serves /can-stop, which applies the rules of pulsectl cluster can-stop to this node.
 type stopProbe struct {
 	health  *Health
+	domain  string // the host in cluster.advertised, without its first label
+	lookup  func(ctx context.Context, host string) ([]string, error)
 	waiters atomic.Int32
+}
+
+func newStopProbe(health *Health, advertised string) *stopProbe {
+	host, _, _ := net.SplitHostPort(advertised)
+	_, domain, _ := strings.Cut(host, ".")
+	// With strict errors, a failing DNS server is not mistaken for a name that doesn't exist.
+	resolver := &net.Resolver{PreferGo: true, StrictErrors: true}
+	return &stopProbe{health: health, domain: domain, lookup: resolver.LookupHost}
 }
 
 // stopResponse is the body of /can-stop.
@@ -41,7 +53,8 @@ type stopResponse struct {
 }
 
 // ServeHTTP responds with 200 if the node is safe to stop, and with 503 if it is not. With the wait
-// parameter, it first waits up to that long for temporary problems to end.
+// parameter, it first waits up to that long for temporary problems to end. With the service
+// parameter, it stops waiting when that name no longer exists.
 func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var wait time.Duration
 	if query := r.URL.Query(); query.Has("wait") {
@@ -51,6 +64,12 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 				http.StatusBadRequest)
 			return
 		}
+	}
+	service := r.URL.Query().Get("service")
+	if service != "" && service != p.domain { // anonymous callers must not choose the name to look up
+		http.Error(w, "invalid service "+core.Quote(service)+": must be the host in cluster.advertised without its first label",
+			http.StatusBadRequest)
+		return
 	}
 	if wait > 0 {
 		defer p.waiters.Add(-1)
@@ -62,6 +81,9 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(adminWriteTime))
 	check := p.check(r.Context())
 	for check.Temporary && time.Now().Before(until) && r.Context().Err() == nil {
+		if service != "" && p.serviceDeleted(r.Context()) {
+			break
+		}
 		check = p.check(r.Context())
 	}
 	if len(check.Problems) > 0 {
@@ -69,6 +91,16 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	writeJSON(w, http.StatusOK, stopResponse{true, []string{}})
+}
+
+// serviceDeleted reports whether the Kubernetes Service that gives the nodes their names is gone.
+// The cluster has then been uninstalled, so no other node will return.
+func (p *stopProbe) serviceDeleted(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, stopCheckTimeout)
+	defer cancel()
+	_, err := p.lookup(ctx, p.domain)
+	dns, ok := errors.AsType[*net.DNSError](err)
+	return ok && dns.IsNotFound
 }
 
 // withoutTopics removes the topic that core.StopCheck gives as an example. The probe needs no

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -54,6 +56,30 @@ func TestCanStopProbe(t *testing.T) {
 		(&stopProbe{health: health}).ServeHTTP(w, httptest.NewRequest("GET", "/can-stop"+c.query, nil))
 		if w.Code != c.status || !strings.Contains(w.Body.String(), c.body) {
 			t.Errorf("%s: got %d %s, want %d with %q", name, w.Code, w.Body, c.status, c.body)
+		}
+	}
+}
+
+func TestCanStopWaitsOnlyWhileTheServiceExists(t *testing.T) {
+	for name, c := range map[string]struct {
+		service string
+		dns     error
+		status  int
+	}{
+		"it exists":      {"nodes.test", nil, 200},
+		"it was deleted": {"nodes.test", &net.DNSError{IsNotFound: true}, 503},
+		"DNS is down":    {"nodes.test", &net.DNSError{IsTimeout: true}, 200},
+		"no service":     {"", &net.DNSError{IsNotFound: true}, 200},
+		"another name":   {"other.test", nil, 400},
+	} {
+		health, w := NewHealth(), httptest.NewRecorder()
+		health.Serve(func() int { return 0 })
+		health.Cluster = &scriptedProbes{results: []core.StopCheck{{Problems: []string{"a node is down"}, Temporary: true}, {}}}
+		probe := newStopProbe(health, "mq-0.nodes.test:9091")
+		probe.lookup = func(context.Context, string) ([]string, error) { return nil, c.dns }
+		probe.ServeHTTP(w, httptest.NewRequest("GET", "/can-stop?wait=1h&service="+c.service, nil))
+		if w.Code != c.status {
+			t.Errorf("%s: got %d %s, want %d", name, w.Code, w.Body, c.status)
 		}
 	}
 }

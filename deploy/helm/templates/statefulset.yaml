@@ -110,10 +110,14 @@ spec:
             initialDelaySeconds: 30
             {{- end }}
             {{- end }}
-          # Delays the shutdown until the other nodes have caught up and can take over.
+          # Delays the shutdown until the other nodes have caught up and can take over, or until the
+          # release is uninstalled.
           lifecycle:
             preStop:
-              httpGet: {path: "/can-stop?wait={{ $stopWait }}s", port: admin, scheme: {{ $scheme }}}
+              httpGet:
+                path: /can-stop?wait={{ $stopWait }}s{{ if include "pulsemq.clustered" . }}&service={{ include "pulsemq.domain" . }}{{ end }}
+                port: admin
+                scheme: {{ $scheme }}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
