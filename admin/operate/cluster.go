@@ -140,8 +140,11 @@ func (c *ClusterState) Health() ClusterHealth {
 		case n.Address == "" && n.State == pulsemq.NodeActive:
 			problem("node %d has not joined yet", n.ID)
 		case n.Err != nil:
-			problem("node %d is down (%s)", n.ID,
-				cmp.Or(DialFailure(n.Err), "no response from "+n.Address))
+			hint := ""
+			if n.Connected { // this is also true for a moment after a crash
+				hint = " or advertises the wrong address; check its network.advertised-host and network.advertised-port (or listeners.NAME.*)"
+			}
+			problem("node %d is down (%s)%s", n.ID, cmp.Or(DialFailure(n.Err), "no response from "+n.Address), hint)
 		case !n.Up:
 			problem("node %d is reachable from here but not from the controller; check the network between them",
 				n.ID)

@@ -53,6 +53,8 @@ type Node struct {
 	// Err holds the reason.
 	Up  bool
 	Err error
+	// Connected is true if the controller can reach the node, whether or not this client can.
+	Connected bool
 	// Voter is true if the node is part of the metadata quorum.
 	Voter    bool
 	Version  string // empty if the node is unreachable
@@ -135,6 +137,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 				node.MetadataEpoch = one.response.MetadataEpoch
 			}
 		}
+		node.Connected = n.Heard && d.Controller != 0
 		node.Up = node.Err == nil && (n.Heard || d.Controller == 0)
 		d.Nodes = append(d.Nodes, node)
 	}

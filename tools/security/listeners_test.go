@@ -102,6 +102,21 @@ func TestEachListenerHasItsOwnAddressesAndSecurity(t *testing.T) {
 	})
 }
 
+func TestOneNodeWithAWrongAdvertisedPortIsNamed(t *testing.T) {
+	t.Parallel()
+	c := processtest.NewCluster(t, 3)
+	seed := addListener(c.Nodes[0], "outside", "127.0.0.1")
+	addListener(c.Nodes[1], "outside", "127.0.0.1")
+	wrong := must(process.FreeAddress())
+	_, port, _ := net.SplitHostPort(wrong)
+	addListener(c.Nodes[2], "outside", "127.0.0.1", "advertised-port="+port)
+	c.Start()
+	c.Ctl.Run("cluster health --exit-when-healthy")
+	for _, command := range []string{"cluster health", "health"} {
+		processtest.Pulsectl(t, seed).Expect(command, "3 (?s)"+wrong+".*advertised-port")
+	}
+}
+
 // createTopic creates a topic with one partition.
 func (s *fixture) createTopic(c *pulsemq.Client, name string) error {
 	_, err := c.Admin().CreateTopic(s.ctx, pulsemq.TopicSpec{Name: name, Partitions: 1})

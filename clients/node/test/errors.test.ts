@@ -23,6 +23,18 @@ void test('a killed node is reported as down', async () => {
   await client.close();
 });
 
+void test('a wrong advertised address is named', async () => {
+  const { address, stop } = await startBroker();
+  const client = await connect(address);
+  const { cluster } = client as unknown as { cluster: Cluster };
+  const { brokers } = cluster as unknown as { brokers: Map<number, unknown> };
+  await client.admin.topics();
+  brokers.set(7, brokers.get(1));
+  await assert.rejects(cluster.node('consume', 7), RegExp(`node 1 at ${address}.*advertised-port`));
+  await client.close();
+  await stop();
+});
+
 void test('rejected credentials are named', async () => {
   const live = {
     hello: { mechanisms: ['SCRAM-SHA-256', 'BEARER'] },

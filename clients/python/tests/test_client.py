@@ -196,6 +196,13 @@ async def test_killed_node_is_reported_as_down(broker: Broker) -> None:
     assert str(failure.value) == f"node {node} is down (connection refused at {broker.address})"
 
 
+async def test_a_wrong_advertised_address_is_named(client: pulsemq.Client, broker: Broker) -> None:
+    await client.admin.topics()
+    client._cluster.brokers[7] = client._cluster.brokers[1]
+    with pytest.raises(pulsemq.Unreachable, match=f"node 1 at {broker.address}.*advertised-port"):
+        await client._cluster.node("consume", 7)
+
+
 async def test_an_idle_producer_learns_of_new_partitions_before_it_sends_an_id(
     client: pulsemq.Client, broker: Broker, topic: str
 ) -> None:

@@ -20,23 +20,20 @@ internal static class ConnectTests
 
     public static void DialErrorsStartWithTheCause()
     {
+        const string Down = "node 3 is down (connection refused at mq3:9090)";
         const string Hint =
-            ": check network.advertised-host (or listeners.NAME.advertised-host) on that node";
-        Address local = new("127.0.0.1", 9290), remote = new("mq3", 9090);
+            " or advertises the wrong address; check its network.advertised-host and "
+            + "network.advertised-port (or listeners.NAME.*)";
+        Assert.Equal(Down, Describe(SocketError.ConnectionRefused, reachedBefore: true));
+        Assert.Equal(Down + Hint, Describe(SocketError.ConnectionRefused, reachedBefore: false));
         Assert.Equal(
-            "node 3 is down (connection refused at 127.0.0.1:9290)",
-            NeverReached(local, SocketError.ConnectionRefused, seed: local));
-        Assert.Equal(
-            "node 3 is unreachable (connection refused at 127.0.0.1:9290)" + Hint,
-            NeverReached(local, SocketError.ConnectionRefused, seed: remote));
-        Assert.Equal(
-            "node 3 is unreachable (unknown host at mq3:9090)" + Hint,
-            NeverReached(remote, SocketError.HostNotFound, seed: local));
+            "node 3 is unreachable (unknown host at mq3:9090)",
+            Describe(SocketError.HostNotFound, reachedBefore: true));
 
-        static string NeverReached(Address address, SocketError error, Address seed)
+        static string Describe(SocketError error, bool reachedBefore)
         {
-            var failure = DialErrors.At(address, new SocketException((int)error));
-            return DialErrors.OfNode(3, failure, address, [seed]).Message;
+            var failure = DialErrors.At(new("mq3", 9090), new SocketException((int)error));
+            return DialErrors.OfNode(3, failure, reachedBefore).Message;
         }
     }
 

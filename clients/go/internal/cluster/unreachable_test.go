@@ -21,28 +21,23 @@ func failing(err error) func(context.Context, string, string) (net.Conn, error) 
 }
 
 func TestUnreachableNodeText(t *testing.T) {
-	const hint = "; if it is running, set its network.advertised-host and network.advertised-port to an address that clients can reach (for a named listener, listeners.NAME.advertised-host and advertised-port)"
+	const hint = " or advertises the wrong address; check its network.advertised-host and network.advertised-port (or listeners.NAME.*)"
 	for _, test := range []struct {
-		name, host, reachedAt string
-		cause                 error
-		want                  string
+		name, reachedAt string
+		cause           error
+		want            string
 	}{
-		{"killed", "127.0.0.1", "localhost:9091", errRejected,
-			"node 3 is down (connection refused at 127.0.0.1:9093)"},
-		{"killed on another host", "b.test", "seed.test:9091", errRejected,
-			"node 3 is down (connection refused at b.test:9093)"},
-		{"switched off", "b.test", "b.test:9091", os.ErrDeadlineExceeded,
+		{"killed", "b.test:9093", errRejected, "node 3 is down (connection refused at b.test:9093)"},
+		{"switched off", "b.test:9093", os.ErrDeadlineExceeded,
 			"node 3 is unreachable (connection timed out at b.test:9093)"},
-		{"mapped ports", "127.0.0.1", "127.0.0.1:19091", errRejected,
-			"node 3 is unreachable (connection refused at 127.0.0.1:9093)" + hint},
-		{"unknown name", "b.test", "b.test:9091", &net.DNSError{Err: "no such host"},
-			"node 3 is unreachable (no such host at b.test:9093)" + hint},
+		{"wrong port", "", errRejected, "node 3 is down (connection refused at b.test:9093)" + hint},
+		{"unknown name", "", &net.DNSError{Err: "no such host"}, "node 3 is down (no such host at b.test:9093)" + hint},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newCluster(t, failing(test.cause))
 			c.Learn(&proto.MetadataResponse{Brokers: []proto.MetadataBroker{
-				{NodeID: 1, Host: test.host, Port: 9091}, {NodeID: 3, Host: test.host, Port: 9093}}})
-			c.responded[1] = test.reachedAt
+				{NodeID: 1, Host: "b.test", Port: 9091}, {NodeID: 3, Host: "b.test", Port: 9093}}})
+			c.responded[1], c.responded[3] = "b.test:9091", test.reachedAt
 			_, err := c.Link(RoleProduce, 3).Get(within(t))
 			if !errors.Is(err, ErrUnreachable) || !errors.Is(err, test.cause) ||
 				err.Error() != "pulsemq: "+test.want {

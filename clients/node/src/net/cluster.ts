@@ -37,11 +37,15 @@ export const placeIn = ({ name, topicId }: Topic, partition: number): Place => (
 export const idOf = (p: Omit<Place, 'topic'>): string => `${p.topicId} ${p.partition}`;
 
 /** Adds the node's ID to a failure to connect. Other errors are returned unchanged. */
-function nodeFailure(node: number, e: unknown): unknown {
+function nodeFailure(node: number, e: unknown, reachedBefore: boolean): unknown {
   if (!(e instanceof PulseError) || e.code !== 'UNREACHABLE') return e;
   const reason = e.message.replace('UNREACHABLE: ', '');
   const state = reason.startsWith('connection refused') ? 'down' : 'unreachable';
-  return new PulseError('UNREACHABLE', `node ${node} is ${state} (${reason})`, e.cause);
+  const text = reachedBefore
+    ? `node ${node} is ${state} (${reason})`
+    : `node ${node} is down (${reason}) or advertises the wrong address; check its ` +
+      'network.advertised-host and network.advertised-port (or listeners.NAME.*)';
+  return new PulseError('UNREACHABLE', text, e.cause);
 }
 
 export const topicGone = (e: PulseError): boolean =>
@@ -95,16 +99,22 @@ export class Cluster {
     if (!address)
       throw new PulseError('PARTITION_UNAVAILABLE', 'the partition currently has no leader');
     try {
-      return await this.dialer.connect(role, address);
+      return await this.nodeAt(role, node, address);
     } catch (e) {
       const before = this.dialer.answered.get(node);
-      if (!before || show(before) === show(address)) throw nodeFailure(node, e);
-      const live = await this.dialer.connect(role, before).catch((again: unknown) => {
-        throw nodeFailure(node, again);
+      if (!before || show(before) === show(address)) throw nodeFailure(node, e, !!before);
+      const live = await this.nodeAt(role, node, before).catch((again: unknown) => {
+        throw nodeFailure(node, again, true);
       });
       this.brokers.set(node, before);
       return live;
     }
+  }
+
+  private async nodeAt(role: Role, node: number, address: Address): Promise<Connection> {
+    const live = await this.dialer.connect(role, address);
+    if (live.hello.nodeId === node) return live;
+    throw new PulseError('UNREACHABLE', `found node ${live.hello.nodeId} at ${show(address)}`);
   }
 
   async metadata(request: Partial<MetadataRequest>, at?: Connection): Promise<MetadataResponse> {

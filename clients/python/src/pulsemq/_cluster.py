@@ -60,7 +60,12 @@ class Topic:
         self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
 
 
-def _node_failure(node: int, failure: Unreachable) -> Unreachable:
+def _node_failure(node: int, failure: Unreachable, *, reached_before: bool) -> Unreachable:
+    if not reached_before:
+        return Unreachable(
+            f"node {node} is down ({failure}) or advertises the wrong address; check its "
+            "network.advertised-host and network.advertised-port (or listeners.NAME.*)"
+        )
     state = "down" if was_refused(failure.__cause__) else "unreachable"
     return Unreachable(f"node {node} is {state} ({failure})")
 
@@ -117,16 +122,22 @@ class Cluster:
         if node not in self.brokers:
             raise Refused.of(Code.PARTITION_UNAVAILABLE, "the partition currently has no leader")
         try:
-            return await self.dialer.connect(role, self.brokers[node])
+            return await self._node_at(role, node, self.brokers[node])
         except Unreachable as e:
-            before = self.dialer.answered.get(node, self.brokers[node])
-            if before == self.brokers[node]:
-                raise _node_failure(node, e) from e.__cause__
+            before = self.dialer.answered.get(node)
+            if before is None or before == self.brokers[node]:
+                raise _node_failure(node, e, reached_before=before is not None) from e.__cause__
         try:
-            live = await self.dialer.connect(role, before)
+            live = await self._node_at(role, node, before)
         except Unreachable as e:
-            raise _node_failure(node, e) from e.__cause__
+            raise _node_failure(node, e, reached_before=True) from e.__cause__
         self.brokers[node] = before
+        return live
+
+    async def _node_at(self, role: Role, node: int, address: Address) -> Connection:
+        live = await self.dialer.connect(role, address)
+        if live.hello.node_id != node:
+            raise Unreachable(f"found node {live.hello.node_id} at {address[0]}:{address[1]}")
         return live
 
     async def metadata(self, request: MetadataRequest) -> MetadataResponse:

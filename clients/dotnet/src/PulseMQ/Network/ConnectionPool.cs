@@ -116,8 +116,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
         failure ??= new(ErrorKind.Connection, $"the address of node {node} is unknown");
         slot.NotBefore = Deadline.After(slot.Backoff.Next(failure));
-        var unproven = answeredAt.ContainsKey(node) ? null : Advertised.GetValueOrDefault(node);
-        throw node == AnyNode ? failure : DialErrors.OfNode(node, failure, unproven, seeds);
+        var reachedBefore = answeredAt.ContainsKey(node);
+        throw node == AnyNode ? failure : DialErrors.OfNode(node, failure, reachedBefore);
     }
 
     private Connection Admit(Connection connection, uint wanted, Lane lane)
@@ -130,7 +130,8 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         }
         else if (wanted != AnyNode && wanted != hello.NodeId)
         {
-            refusal = new(ErrorKind.Connection, $"{connection.Address} is not node {wanted}");
+            var text = $"{connection.Address} is not node {wanted}{DialErrors.CheckSettings}";
+            refusal = new(ErrorKind.Connection, text);
         }
 
         if (refusal is not null)

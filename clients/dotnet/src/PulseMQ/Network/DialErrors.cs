@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Sockets;
 
 namespace PulseMQ.Network;
@@ -6,6 +5,9 @@ namespace PulseMQ.Network;
 /// <summary>Describes failed connection attempts, starting with the cause.</summary>
 internal static class DialErrors
 {
+    public const string CheckSettings =
+        "; check its network.advertised-host and network.advertised-port (or listeners.NAME.*)";
+
     /// <summary>Describes a socket error, such as "connection refused at localhost:9090".</summary>
     public static MqException At(Address address, Exception cause)
     {
@@ -19,12 +21,8 @@ internal static class DialErrors
         return MqException.Unreachable($"{reason} at {address}", cause);
     }
 
-    /// <summary>
-    /// Names the node in a socket error, and returns other errors unchanged. The unproven address
-    /// is the one that the node advertises, or null if the client has reached the node before.
-    /// </summary>
-    public static MqException OfNode(
-        uint node, MqException failure, Address? unproven, Address[] seeds)
+    /// <summary>Names the node in a socket error, and returns other errors unchanged.</summary>
+    public static MqException OfNode(uint node, MqException failure, bool reachedBefore)
     {
         if (failure.Kind != ErrorKind.Connection
             || failure.InnerException is not (SocketException or TimeoutException))
@@ -33,12 +31,8 @@ internal static class DialErrors
         }
 
         var cause = failure.InnerException;
-        var misadvertised = unproven is { } address
-            && (IsUnresolved(cause) || (IsLoopback(address) && !seeds.Any(IsLoopback)));
-        var state = IsRefused(cause) && !misadvertised ? "down" : "unreachable";
-        var hint = misadvertised
-            ? ": check network.advertised-host (or listeners.NAME.advertised-host) on that node"
-            : "";
+        var state = IsRefused(cause) || !reachedBefore ? "down" : "unreachable";
+        var hint = reachedBefore ? "" : " or advertises the wrong address" + CheckSettings;
         return MqException.Unreachable($"node {node} is {state} ({failure.Message}){hint}", cause);
     }
 
@@ -49,8 +43,4 @@ internal static class DialErrors
     {
         SocketErrorCode: SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain,
     };
-
-    private static bool IsLoopback(Address address) =>
-        address.Host == "localhost"
-        || (IPAddress.TryParse(address.Host, out var ip) && IPAddress.IsLoopback(ip));
 }

@@ -149,15 +149,24 @@ impl Cluster {
             ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because("the partition has no leader")
         };
         let address = self.state.lock().brokers.get(&node).cloned().ok_or_else(nobody)?;
-        let outcome = self.dialer.clone().connect(role, address.clone()).await;
+        let outcome = self.node_at(role, node, &address).await;
         let answered = self.dialer.answered(node);
-        let unproven = answered.is_none().then_some(&address);
-        let describe = |e| super::dial_errors::of_node(node, e, unproven, &self.seeds);
+        let reached_before = answered.is_some();
+        let describe = |e| super::dial_errors::of_node(node, e, reached_before);
         let before = answered.filter(|at| outcome.is_err() && *at != address);
         let Some(before) = before else { return outcome.map_err(describe) };
-        let live = self.dialer.clone().connect(role, before.clone()).await.map_err(describe)?;
+        let live = self.node_at(role, node, &before).await.map_err(describe)?;
         self.state.lock().brokers.insert(node, before);
         Ok(live)
+    }
+
+    async fn node_at(&self, role: Role, node: u32, address: &Address) -> Result<Arc<Connection>> {
+        let live = self.dialer.clone().connect(role, address.clone()).await?;
+        let found = live.hello().node_id;
+        if found == node {
+            return Ok(live);
+        }
+        Err(super::dial_errors::at(address, std::io::Error::other(format!("found node {found}"))))
     }
 
     pub async fn metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {

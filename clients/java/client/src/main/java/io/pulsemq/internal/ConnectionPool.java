@@ -147,13 +147,11 @@ final class ConnectionPool {
     if (failure == null) {
       throw new MqException(Kind.CONNECTION, "the address of node " + node + " is unknown");
     }
-    throw node == ANY
-        ? failure
-        : DialErrors.ofNode(node, failure, unproven(node), settings.seeds());
+    throw node == ANY ? failure : DialErrors.ofNode(node, failure, reachedBefore(node));
   }
 
-  private synchronized @Nullable Address unproven(long node) {
-    return answeredAt.containsKey(node) ? null : advertised.get(node);
+  private synchronized boolean reachedBefore(long node) {
+    return answeredAt.containsKey(node);
   }
 
   private synchronized List<Address> candidates(long node) {
@@ -177,7 +175,8 @@ final class ConnectionPool {
           new MqException(
               Kind.CONNECTION, connection.address() + " belongs to a different cluster");
     } else if (wanted != ANY && wanted != hello.nodeId()) {
-      refusal = new MqException(Kind.CONNECTION, connection.address() + " is not node " + wanted);
+      String text = connection.address() + " is not node " + wanted + DialErrors.CHECK_SETTINGS;
+      refusal = new MqException(Kind.CONNECTION, text);
     }
     if (refusal != null) {
       connection.close(refusal);

@@ -6,11 +6,13 @@ import java.io.IOException;
 import java.net.ConnectException;
 import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
-import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** Describes failed connection attempts, starting with the cause. */
 final class DialErrors {
+  static final String CHECK_SETTINGS =
+      "; check its network.advertised-host and network.advertised-port (or listeners.NAME.*)";
+  private static final String HINT = " or advertises the wrong address" + CHECK_SETTINGS;
+
   private DialErrors() {}
 
   /** Describes a socket error, such as "connection refused at localhost:9090". */
@@ -26,31 +28,14 @@ final class DialErrors {
     return withCause(reason + " at " + address, cause);
   }
 
-  /**
-   * Names the node in a socket error, and returns other errors unchanged. {@code unproven} is the
-   * node's advertised address, or null if the client has reached the node before.
-   */
-  static MqException ofNode(
-      long node, MqException failure, @Nullable Address unproven, List<Address> seeds) {
+  /** Names the node in a socket error, and returns other errors unchanged. */
+  static MqException ofNode(long node, MqException failure, boolean reachedBefore) {
     if (failure.kind() != Kind.CONNECTION || !(failure.getCause() instanceof IOException cause)) {
       return failure;
     }
-    boolean misadvertised =
-        unproven != null
-            && (cause instanceof UnknownHostException
-                || (isLoopback(unproven) && seeds.stream().noneMatch(DialErrors::isLoopback)));
-    String state = cause instanceof ConnectException && !misadvertised ? "down" : "unreachable";
-    String hint =
-        misadvertised
-            ? ": check network.advertised-host (or listeners.NAME.advertised-host) on that node"
-            : "";
-    return withCause(
-        "node " + node + " is " + state + " (" + failure.getMessage() + ")" + hint, cause);
-  }
-
-  private static boolean isLoopback(Address address) {
-    String host = address.host();
-    return host.equals("localhost") || host.equals("::1") || host.startsWith("127.");
+    String state = cause instanceof ConnectException || !reachedBefore ? "down" : "unreachable";
+    String text = "node " + node + " is " + state + " (" + failure.getMessage() + ")";
+    return withCause(reachedBefore ? text : text + HINT, cause);
   }
 
   private static MqException withCause(String message, IOException cause) {
