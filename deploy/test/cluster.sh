@@ -21,11 +21,14 @@ import_image() {
 	inside ctr --namespace k8s.io images import /shared/image.tar >/dev/null
 }
 
+# start_cluster [DISK...] also gives the node the disks with these numbers.
 start_cluster() {
 	from_conda kube-apiserver kubernetes-helm=4.2.0 kubernetes-client=1.34.3 kubernetes-server=1.34.3 etcd
 	from_conda kubelet kubernetes-node=1.34.3
 	from_conda coredns coredns
 	create_machine
+	local disk
+	for disk; do add_disk "$disk"; done
 	configure_node
 	boot
 	inside sh -e <<-END
@@ -129,26 +132,51 @@ configure_node() {
 		    kubeconfig /root/.kube/config test
 		  }
 		}
+		. {
+		  template ANY ANY {
+		    rcode NXDOMAIN
+		  }
+		}
 	END
 	printf 'nameserver %s\nsearch cluster.local\noptions ndots:5\n' $node >"$root/etc/resolv.conf"
 }
 
-# add_volumes COUNT creates empty persistent volumes.
+# add_volume NAME SIZE PATH creates a persistent volume from a directory or a disk. The kubelet
+# formats a disk with XFS.
+add_volume() {
+	kubectl create -f - >/dev/null <<-END
+		apiVersion: v1
+		kind: PersistentVolume
+		metadata: {name: $1}
+		spec:
+		  storageClassName: local
+		  accessModes: [ReadWriteOnce]
+		  capacity: {storage: $2}
+		  local: {path: $3, fsType: xfs}
+		  nodeAffinity:
+		    required: {nodeSelectorTerms: [matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]]}
+	END
+}
+
+# add_volumes COUNT creates persistent volumes from empty directories.
 add_volumes() {
 	local directory
 	for _ in $(seq "$1"); do
 		directory=$(inside mktemp --directory /srv/XXXXXX)
-		kubectl create -f - >/dev/null <<-END
-			apiVersion: v1
-			kind: PersistentVolume
-			metadata: {generateName: local-}
-			spec:
-			  storageClassName: local
-			  accessModes: [ReadWriteOnce]
-			  capacity: {storage: 20Gi}
-			  local: {path: $directory}
-			  nodeAffinity:
-			    required: {nodeSelectorTerms: [matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]]}
-		END
+		add_volume "$(basename "${directory,,}")-local" 20Gi "$directory"
 	done
+}
+
+# resize_volume CLAIM does the work of a storage provider's controller: it enlarges the claim's disk to the
+# requested size. It then waits until the kubelet has enlarged the mounted file system.
+resize_volume() {
+	local volume size
+	volume=$(kubectl get pvc "$1" --output 'jsonpath={.spec.volumeName}')
+	size=$(kubectl get pvc "$1" --output 'jsonpath={.spec.resources.requests.storage}')
+	enlarge_disk "${volume#disk-}" "${size}B"
+	kubectl patch pvc "$1" --subresource status --patch \
+		"status: {allocatedResources: {storage: $size}, allocatedResourceStatuses: {storage: NodeResizePending}}" >/dev/null
+	kubectl patch pv "$volume" --patch "spec: {capacity: {storage: $size}}" >/dev/null
+	kubectl annotate pod "${1#data-}" "size=$size" >/dev/null # otherwise the kubelet looks only once a minute
+	kubectl wait --for "jsonpath={.status.capacity.storage}=$size" --timeout 3m "pvc/$1" >/dev/null
 }

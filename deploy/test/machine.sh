@@ -7,7 +7,7 @@
 . deploy/test/common.sh
 
 [[ $(id -u) == 0 ]] || fail "this test needs root"
-root=$work/machine/rootfs shared=$work/shared machine=pulsemq-test-$$
+root=$work/machine/rootfs shared=$work/shared machine=pulsemq-test-$$ disks=()
 mkdir "$shared"
 
 runc() { "$tools/bin/runc" --root "$work/runc" "$@"; }
@@ -18,11 +18,11 @@ inside() { runc exec "$machine" "$@"; }
 create_machine() {
 	from_conda runc runc=1.4.1
 	from_conda jq jq
-	if [[ ! -d $tools-bookworm ]]; then
+	if [[ ! -x $tools-bookworm/usr/sbin/mkfs.xfs ]]; then
 		command -v mmdebstrap >/dev/null || fail "install mmdebstrap and debian-archive-keyring"
-		rm -rf "$tools-bookworm.new"
+		rm -rf "$tools-bookworm" "$tools-bookworm.new"
 		mmdebstrap --quiet --variant=essential bookworm "$tools-bookworm.new" \
-			--include=systemd,dbus,rpm,procps,curl,iproute2,iptables,busybox-static,containerd,containernetworking-plugins
+			--include=systemd,dbus,rpm,procps,curl,iproute2,iptables,busybox-static,containerd,containernetworking-plugins,xfsprogs
 		mv "$tools-bookworm.new" "$tools-bookworm"
 	fi
 	mkdir "$work/machine"
@@ -49,6 +49,26 @@ create_machine() {
 		| .linux.rootfsPropagation = "private"
 		| .linux.cgroupsPath = $name' "$work/config.json" >"$work/machine/config.json"
 	go build -o "$shared/" ./tools/chaos
+}
+
+# add_disk N gives the machine a disk of 1 GiB before it boots, and stores the device's path in disks[N].
+add_disk() {
+	local config held
+	truncate --size 1G "$work/disk-$1"
+	disks[$1]=$(losetup --find --show "$work/disk-$1")
+	# The kernel detaches an open device when it is closed, so it can't outlive the test.
+	exec {held}<"${disks[$1]}"
+	losetup --detach "$(readlink /dev/fd/$held)"
+	config=$(jq --arg path "${disks[$1]}" --argjson device "$(stat --format '{"type": "b", "major": %Hr, "minor": %Lr}' "${disks[$1]}")" '
+		.linux.devices += [$device + {path: $path}]
+		| .linux.resources.devices += [$device + {allow: true, access: "rw"}]' "$work/machine/config.json")
+	echo "$config" >"$work/machine/config.json"
+}
+
+# enlarge_disk N SIZE
+enlarge_disk() {
+	truncate --size "$2" "$work/disk-$1"
+	losetup --set-capacity "${disks[$1]}"
 }
 
 boot() {

@@ -72,7 +72,7 @@ type workload struct {
 // newWorkload connects a workload to a broker. Close it when it is through.
 func newWorkload(ctx context.Context, address string, roles []role,
 	options ...pulsemq.ClientOption) (*workload, error) {
-	client, err := pulsemq.Connect(ctx, "mq://"+address,
+	client, err := pulsemq.Connect(ctx, address,
 		append(options, pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))...)
 	if err != nil {
 		return nil, err

@@ -58,7 +58,7 @@ the earlier ones before it stops a pod.
   {{- if not $ready }}
     {{- $down = $pod }}
   {{- else if ge $i (int $.Values.replicas) }}
-    {{- fail (printf "%s is still a member of the cluster. Before you lower replicas, run: pulsectl cluster decommission %d --execute" $pod (add1 $i)) }}
+    {{- fail (printf "%s is still a member of the cluster. Before you lower replicas, run: pulsectl cluster decommission %d --execute && kubectl wait --for condition=Ready=false pod/%s" $pod (add1 $i) $pod) }}
   {{- else if $down }}
     {{- $unsafe = (printf "%s is not ready, so restarting %s could make the cluster unavailable. Fix that pod first, or add --set safeguards.force=true" $down $pod) }}
   {{- end }}
