@@ -25,6 +25,7 @@ func versionCopies(t *testing.T) map[string]string {
 		"clients/node/package.json":                 `(?m)^(  "version": ")`,
 		"clients/node/package-lock.json":            `("name": "pulsemq",\s*"version": ")`,
 		"clients/node/src/net/connection.ts":        `(clientVersion = ')`,
+		"README.md":                                 `(this source will become )`,
 		"clients/node/README.md":                    `(/pulsemq-)`,
 		"clients/rust/Cargo.toml":                   `(?m)^(version = ")`,
 		"clients/rust/Cargo.lock":                   `(name = "pulsemq[a-z-]*"\nversion = ")`,
