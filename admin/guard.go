@@ -56,10 +56,17 @@ var (
 // authentication is known to be off.
 func (g *Guard) Required() bool { return g != nil && g.Logins.Required(g.Policy()) }
 
+// checks reports whether a request is authenticated. Where that is optional, it depends on whether the
+// request has credentials.
+func (g *Guard) checks(r *http.Request) bool {
+	given := r.Header.Get("Authorization") != "" || r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	return g.Required() || g != nil && given && g.Logins.Enabled(g.Policy())
+}
+
 // Require restricts a route to callers with the given cluster permission.
 func (g *Guard) Require(permission proto.Right, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !g.Required() || g.admit(w, r, permission) {
+		if !g.checks(r) || g.admit(w, r, permission) {
 			next.ServeHTTP(w, r)
 		}
 	})
@@ -136,9 +143,9 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 }
 
 // Certificate returns the API login for a request's client certificate. It returns the zero Login
-// if there is no certificate, or if neither authentication nor a certificate is required.
+// if there is no certificate, or if authentication is off and no certificate is required.
 func (g *Guard) Certificate(r *http.Request) (api.Login, error) {
-	if g == nil || !g.Required() && !g.TLS.Mutual() {
+	if g == nil || !g.checks(r) && !g.TLS.Mutual() {
 		return api.Login{}, nil
 	}
 	id, err := g.certificate(r, g.Policy())

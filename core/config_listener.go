@@ -103,8 +103,8 @@ func ListenerKeys(name string) []Key {
 		key("client-crl-file", "auto", fileDomain,
 			"PEM file with revocation lists for the listener's client-ca-file. `auto` is tls.client-crl-file, unless the listener has its own client-ca-file.",
 			func(l *ListenerConfig) any { return &l.ClientCRLFile }),
-		key("login", "auto", choiceOf("auto", "required", "none"),
-			"Whether clients must authenticate. With `none`, they may do everything except manage users. `auto` is `required` if the listener has its own client-ca-file, and otherwise follows security.login.",
+		key("login", "auto", loginDomain,
+			"Whether clients must authenticate. With `none`, they may do everything except manage users. With `optional`, that applies only to clients without credentials. `auto` is `required` if the listener has its own client-ca-file, and otherwise follows security.login.",
 			func(l *ListenerConfig) any { return &l.Login }),
 	}
 }

@@ -104,6 +104,7 @@ const (
 	LoginAuto LoginMode = iota
 	LoginRequired
 	LoginNone
+	LoginOptional
 )
 
 // The values of security.admin-port.
@@ -187,6 +188,7 @@ func requiredClaimsProblem(text string) string {
 var (
 	fileDomain    = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
 	urlDomain     = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
+	loginDomain   = choiceOf("auto", "required", "none", "optional")
 	tlsModeDomain = choiceOf("required", "optional")
 	claimDomain   = Domain{Kind: KindText, Noun: "name", Check: textProblem}
 )
@@ -219,8 +221,8 @@ var securityKeys = []Key{
 		"Which field of a client certificate identifies the client: the common name, or the certificate's only DNS or URI subject alternative name.",
 		func(c *Config) any { return &c.TLS.ClientName }},
 
-	{"security.login", "auto", choiceOf("auto", "required", "none"),
-		"Whether clients must authenticate and have permissions. `auto` requires authentication once a user exists, or when tls.client-ca-file, oidc.issuer or security.admin-file is set. Set `none` to run without authentication on purpose.",
+	{"security.login", "auto", loginDomain,
+		"Whether clients must authenticate and have permissions. `auto` requires authentication once a user exists, or when tls.client-ca-file, oidc.issuer or security.admin-file is set. Set `none` to run without authentication on purpose. `optional` authenticates the clients that have credentials, and gives the others full access. Use it only while you [turn on authentication](operations/enable-security.md).",
 		func(c *Config) any { return &c.Security.Login }},
 	{"security.admin-file", "auto", fileDomain,
 		"File that contains NAME:PASSWORD. If there is no administrator at startup, the broker creates one with this name and password. `auto` means not set.",

@@ -43,8 +43,8 @@ func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
 	g := &r.auth
 	l.policy = g.policy
-	required := c.loginRequired()
-	if g.Security == nil || !c.Open() || !required && l.transport.identity == nil {
+	required, enabled := c.loginRequired(), c.loginEnabled()
+	if g.Security == nil || !c.Open() || !enabled && l.transport.identity == nil {
 		return
 	}
 	_, guarded := c.session.(AuthSession)
@@ -55,7 +55,7 @@ func (c *Conn) checkAccess() {
 		c.endLogin(why)
 	case l.identity != nil:
 		c.checkLogin()
-	case l.transport.identity != nil && (required || l.transport.identity.Via == viaSocket):
+	case l.transport.identity != nil && (enabled || l.transport.identity.Via == viaSocket):
 		if e := c.setIdentity(l.transport.identity); e != nil {
 			c.endWithError(e)
 		}

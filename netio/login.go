@@ -60,9 +60,15 @@ func (c *Conn) loginRequired() bool {
 	return g.Security != nil && c.authenticator().Required(g.policy)
 }
 
-// Mechanisms returns the SASL mechanisms, or nil if authentication is not required.
+// loginEnabled reports whether authentication is required or optional on the connection's listener.
+func (c *Conn) loginEnabled() bool {
+	g := &c.reactor.auth
+	return g.Security != nil && c.authenticator().Enabled(g.policy)
+}
+
+// Mechanisms returns the SASL mechanisms, or nil if authentication is off.
 func (c *Conn) Mechanisms() []string {
-	if c.loginRequired() {
+	if c.loginEnabled() {
 		return c.authenticator().Mechanisms()
 	}
 	return nil
@@ -70,11 +76,11 @@ func (c *Conn) Mechanisms() []string {
 
 // OfferLogin is like Mechanisms, but for a protocol whose clients always authenticate if they are
 // configured with credentials. It also returns the mechanisms when users exist but authentication
-// is not required yet. In that case, the Login method checks the client's credentials, but the
+// is off. In that case, the Login method checks the client's credentials, but the
 // connection stays anonymous.
 func (c *Conn) OfferLogin() []string {
-	if g := &c.reactor.auth; !c.loginRequired() && g.policy != nil && g.policy.HadUser() {
-		c.login.optional = true
+	if g := &c.reactor.auth; !c.loginEnabled() && g.policy != nil && g.policy.HadUser() {
+		c.login.offered = true
 		return c.authenticator().Mechanisms()
 	}
 	return c.Mechanisms()
@@ -86,7 +92,7 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	r, l := c.reactor, &c.login
 	security, policy := r.auth.Security, r.auth.policy
 	switch {
-	case !c.loginRequired() && !l.optional:
+	case !c.loginEnabled() && !l.offered:
 		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("authentication is not enabled on this broker")})
 		return
 	case l.stepping:
@@ -131,7 +137,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 	case err != nil: // audited even if the client did not wait for the response
 		step = LoginStep{Err: c.reactor.loginFailed()}
 		c.recordLoginFailure(&access.Identity{Name: l.exchange.Claimed}, err.Error())
-	case id != nil && !c.loginRequired():
+	case id != nil && !c.loginEnabled():
 		step.Done = true
 	case id != nil && c.Open() && l.endReason == "":
 		step.Err = c.setIdentity(id)

@@ -38,7 +38,7 @@ type object struct {
 }
 
 var (
-	// Anonymous is every connection's principal when authentication is not required.
+	// Anonymous is the principal of connections that have not authenticated and don't need to.
 	Anonymous = &Principal{Name: "anonymous", permissions: access.Unauthenticated}
 	// unauthenticated is the principal of connections that have yet to authenticate.
 	unauthenticated = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}

@@ -99,7 +99,7 @@ type loginState struct {
 
 	exchange *login.Exchange
 	stepping bool
-	optional bool // see Conn.OfferLogin
+	offered  bool // see Conn.OfferLogin
 	failures uint8
 
 	// While changingAccess is set, a connection with revoked credentials stays open until graceUntil,

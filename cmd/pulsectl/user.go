@@ -49,7 +49,7 @@ because the broker stores only a hash.
 
 The first user must be an administrator and must be created through the admin socket in
 the data directory. After that, brokers require authentication unless security.login is
-none.`,
+none or optional.`,
 		Example: `  pulsectl --brokers unix:data/admin.sock user create ops --admin --save ops.secret
   pulsectl user create billing`,
 		Args: oneArgument("NAME"),
@@ -69,7 +69,7 @@ none.`,
 					first, err := a.CreateUser(ctx, user, secret, roles...)
 					if first {
 						fmt.Fprintln(s.err,
-							"This is the first user. Authentication is now required, unless security.login is none.")
+							"This is the first user. Authentication is now required, unless security.login is none or optional.")
 					}
 					return err
 				})

@@ -49,6 +49,13 @@ func TestClientCertificatesAreDemandedOnlyWithAClientCA(t *testing.T) {
 	}
 }
 
+func TestOptionalAuthenticationIsReported(t *testing.T) {
+	b := brokerWithTLS(t, "network.host=0.0.0.0 security.login=optional listeners.a.port=1")
+	if gaps := strings.Join(b.security.gaps(), "\n"); strings.Count(gaps, "authentication is optional") != 2 {
+		t.Errorf("want a warning for each listener, got: %s", gaps)
+	}
+}
+
 func TestPasswordsAreNotInvitedOverPlaintext(t *testing.T) {
 	b := brokerWithTLS(t, "network.host=0.0.0.0 tls.mode=optional listeners.a.port=1 listeners.a.tls=off")
 	b.memory.plan = core.PlanMemory(b.config)

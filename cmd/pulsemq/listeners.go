@@ -75,6 +75,10 @@ func (s *security) listenerGaps() (gaps []string) {
 			gaps = append(gaps, "the listener "+l.Name+" accepts connections without TLS: set "+l.Setting("tls")+
 				"=required, or set network.plaintext=true if this is intentional")
 		}
+		if l.Login == core.LoginOptional {
+			gaps = append(gaps, "authentication is optional on the listener "+l.Name+": set "+l.Setting("login")+
+				"=required once all clients have credentials")
+		}
 		if l.Login == core.LoginAuto && !s.Logins.Required(s.policy()) {
 			gaps = append(gaps, "no authentication on the listener "+l.Name+": create a user, or set "+
 				l.Setting("login")+"=none if this is intentional")

@@ -70,8 +70,8 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	options := append(b.security.clientOptions(chain), pulsemq.ClientName(name),
 		pulsemq.ClientDecompressor(b.operators.decompressor.Decompress),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
-	switch required, given := b.security.Logins.Required(b.security.policy()),
-		login != (api.Login{}); {
+	logins, policy := b.security.Logins, b.security.policy()
+	switch given := login != (api.Login{}); {
 	case len(chain) > 0:
 		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
 			return nil, proto.CodeUnauthenticated.Errorf(
@@ -80,9 +80,9 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case b.security.TLS.Mutual():
 		return nil, proto.CodeUnauthenticated.Errorf(
 			"this broker requires a client certificate: set security.admin-port=protected and connect with a certificate, or use pulsectl console")
-	case required && !given:
+	case !given && logins.Required(policy):
 		return nil, proto.CodeUnauthenticated.Errorf("authentication required: sign in with a user name and password, or a token")
-	case given && !required:
+	case given && !logins.Enabled(policy):
 		// The client would connect without authenticating, letting the caller bypass
 		// admin.anonymous.
 		return nil, proto.CodeUnauthenticated.Errorf("authentication is not enabled on this broker")

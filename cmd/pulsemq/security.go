@@ -140,7 +140,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 				"error", err.Error())
 		}
 	}
-	if s.Logins.Required(s.policy()) {
+	if s.Logins.Enabled(s.policy()) {
 		s.audit.Record(core.AuditEvent{Event: core.AuditStart, Outcome: core.AuditOK,
 			Object: "pulsemq:" + core.Version, Detail: s.settings()})
 	}
@@ -212,7 +212,10 @@ func (s *security) gaps() (gaps []string) {
 		(c.Reachable() || !core.HostIsLoopback(c.Admin.Host)) {
 		gaps = append(gaps, "TLS is optional: remove tls.mode=optional once all clients use TLS")
 	}
-	if c.Reachable() && c.Security.Login != core.LoginNone && !s.Logins.Required(s.policy()) {
+	if c.Security.Login == core.LoginOptional && (c.Reachable() || !core.HostIsLoopback(c.Admin.Host)) {
+		gaps = append(gaps, "authentication is optional: set security.login=required once all clients have credentials")
+	}
+	if c.Reachable() && c.Security.Login == core.LoginAuto && !s.Logins.Required(s.policy()) {
 		gaps = append(gaps,
 			"no authentication: create a user (see docs/operations/security.md), or set security.login=none if this is intentional")
 	}
@@ -240,7 +243,7 @@ func (s *security) adminPortGaps() (gaps []string) {
 		gaps = append(gaps,
 			"the admin port is not protected by TLS, so passwords and messages cross the network unencrypted: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
 	}
-	if !required && c.Security.Login != core.LoginNone && c.Admin.Anonymous == core.AnonymousAll {
+	if !required && c.Security.Login == core.LoginAuto && c.Admin.Anonymous == core.AnonymousAll {
 		gaps = append(gaps,
 			"no authentication on the admin port, and admin.anonymous=all: create a user, or set security.login=none if this is intentional")
 	}

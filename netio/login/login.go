@@ -79,6 +79,11 @@ func (a *Authenticator) Required(p *access.Policy) bool {
 	return a.mode == core.LoginRequired || a.mode == core.LoginAuto && (p == nil || p.HadUser())
 }
 
+// Enabled reports whether clients may authenticate, and then have their principal's permissions.
+func (a *Authenticator) Enabled(p *access.Policy) bool {
+	return a.mode == core.LoginOptional || a.Required(p)
+}
+
 // Mechanisms returns the supported SASL mechanisms. The slice must not be modified.
 func (a *Authenticator) Mechanisms() []string { return a.mechanisms }
 

@@ -10,6 +10,9 @@ doc: |-
   the mechanism that it is configured for, and never picks one from the broker's list. The client sends one AUTH at a
   time until a response has `done` set. AUTH does not count against the [request window](flow-control.md).
 
+  If authentication is optional, HELLO lists the mechanisms and has the `principal` `anonymous`. A client without
+  credentials then continues without AUTH.
+
   **TLS.** An `mqs://` address means TLS 1.2 or 1.3 from the first byte, for every broker in the cluster, with no
   fallback. A plaintext client on a TLS port gets one plaintext ERROR frame that explains the problem. A TLS client that
   gets a non-TLS response should suggest `mq://` to its user. A trusted client certificate authenticates the connection

@@ -120,7 +120,11 @@ func (s *fixture) audit() string {
 
 // get asks the operators' port as a user, with a token, or with the certificates of some names.
 func (s *fixture) get(path, user, secret string, certificates ...string) (int, string) {
-	request := must(http.NewRequestWithContext(s.ctx, "GET", "https://"+s.Admin+path, nil))
+	return s.do(must(http.NewRequestWithContext(s.ctx, "GET", "https://"+s.Admin+path, nil)), user, secret, certificates...)
+}
+
+// do sends an HTTP request with a password, a token or certificates.
+func (s *fixture) do(request *http.Request, user, secret string, certificates ...string) (int, string) {
 	if user != "" {
 		request.SetBasicAuth(user, secret)
 	} else if secret != "" {
