@@ -14,7 +14,7 @@ var down = &Alert{
 	Summary: "Node %s is down",
 	Meaning: "the node is not responding",
 	Check:   "`pulsectl cluster nodes` shows which nodes are up. On the node's machine, check whether the process is running and reachable.",
-	Next:    "Read the end of the node's log to find the cause, then start it again.",
+	Next:    "Read the end of the node's log to find the cause, then start it again. If it is running, check its advertised-host and advertised-port settings.",
 }
 
 // Table lists all alerts. After a change, run make generate to update the rules and the manual.

@@ -198,6 +198,7 @@ func (b *broker) start(ctx context.Context) error {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
 	}
+	b.warnOfWildcards()
 	b.logNamedListeners()
 	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
 	b.serveOperators(time.Since(began))

@@ -53,6 +53,19 @@ func advertiseNamedListeners(c *core.Config) (list []core.Listener, err error) {
 	return list, nil
 }
 
+// warnOfWildcards logs default listeners that advertise 0.0.0.0 or ::. Unlike for a named listener, this
+// is not an error, because earlier releases accept it.
+func (b *broker) warnOfWildcards() {
+	warn := func(setting, host string) {
+		if net.ParseIP(host).IsUnspecified() {
+			b.log.Warn("clients on other machines cannot connect to the advertised host; set it to this machine's name or address",
+				"setting", setting, "host", host)
+		}
+	}
+	warn("network.advertised-host", b.config.Network.AdvertisedHost)
+	warn("kafka.advertised-host", b.config.Kafka.AdvertisedHost)
+}
+
 func (b *broker) logNamedListeners() {
 	for _, l := range b.config.NamedListeners() {
 		b.log.Info("opened a listener", "name", l.Name, "address", net.JoinHostPort(l.Host, strconv.Itoa(l.Port)),

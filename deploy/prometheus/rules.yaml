@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "Node {{ $labels.instance }} is down"
-          description: "The node is not responding. Read the end of the node's log to find the cause, then start it again."
+          description: "The node is not responding. Read the end of the node's log to find the cause, then start it again. If it is running, check its advertised-host and advertised-port settings."
       - alert: PulseMQDiskFull
         expr: |
           sum by (job, instance) (pulsemq_storage_full) > 0

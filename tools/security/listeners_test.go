@@ -111,10 +111,15 @@ func TestOneNodeWithAWrongAdvertisedPortIsNamed(t *testing.T) {
 	_, port, _ := net.SplitHostPort(wrong)
 	addListener(c.Nodes[2], "outside", "127.0.0.1", "advertised-port="+port)
 	c.Start()
-	c.Ctl.Run("cluster health --exit-when-healthy")
+	processtest.Pulsectl(t, c.Nodes[0].Clients).Run("cluster health --exit-when-healthy")
 	for _, command := range []string{"cluster health", "health"} {
 		processtest.Pulsectl(t, seed).Expect(command, "3 (?s)"+wrong+".*advertised-port")
 	}
+}
+
+func TestAnAdvertisedWildcardIsLogged(t *testing.T) {
+	t.Parallel()
+	processtest.Start(t, "network.advertised-host=0.0.0.0").AwaitLog(`"setting":"network.advertised-host"`)
 }
 
 // createTopic creates a topic with one partition.
