@@ -212,7 +212,7 @@ var securityKeys = []Key{
 		"Minimum TLS version that the broker accepts.",
 		func(c *Config) any { return &c.TLS.MinVersion }},
 	{"tls.client-ca-file", "auto", fileDomain,
-		"PEM file with the CAs that sign client certificates. A client with such a certificate authenticates as cert:NAME. With security.login=none, every client must present one. `auto` means no client certificates.",
+		"PEM file with the CAs that sign client certificates. A client with such a certificate authenticates as cert:NAME. With security.login=none or optional, every client must present one. `auto` means no client certificates.",
 		func(c *Config) any { return &c.TLS.ClientCAFile }},
 	{"tls.client-crl-file", "auto", fileDomain,
 		"PEM file with certificate revocation lists, each signed by a CA in tls.client-ca-file. `auto` means no revocation checks.",

@@ -45,7 +45,7 @@ type watchedStore struct {
 func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err error) {
 	all := &certificates{named: make(map[string]*secure.Store), log: log, stop: make(chan struct{})}
 	if tls := &c.TLS; tls.Enabled() {
-		all.clients, err = all.openForClients(c, c.Security.Login == core.LoginNone, secure.Options{
+		all.clients, err = all.openForClients(c, c.Security.Login, secure.Options{
 			CertFile: tls.CertFile, KeyFile: tls.KeyFile, CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile,
 			Optional: tls.Mode == core.TLSOptional})
 		if err != nil {
@@ -57,7 +57,7 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 		if l.TLS == core.ListenerTLSOff {
 			continue
 		}
-		all.named[l.Name], err = all.openForClients(c, l.Login == core.LoginNone, secure.Options{
+		all.named[l.Name], err = all.openForClients(c, l.Login, secure.Options{
 			CertFile: l.CertFile, KeyFile: l.KeyFile, CAFile: l.ClientCAFile, CRLFile: l.ClientCRLFile,
 			Optional: l.TLS == core.ListenerTLSOptional})
 		if err != nil {
@@ -92,11 +92,11 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 	return all, nil
 }
 
-// openForClients opens the files of a listener. Without authentication, a client CA is the
+// openForClients opens the files of a listener. If clients may be anonymous, a client CA is the
 // listener's only protection, so every client then needs a certificate.
-func (c *certificates) openForClients(config *core.Config, anonymous bool, o secure.Options) (*secure.Store, error) {
+func (c *certificates) openForClients(config *core.Config, login core.LoginMode, o secure.Options) (*secure.Store, error) {
 	o.MinVersion, o.Name = config.TLS.MinVersion, config.TLS.ClientName
-	o.Mutual = anonymous && o.CAFile != "" && !o.Optional
+	o.Mutual = (login == core.LoginNone || login == core.LoginOptional) && o.CAFile != "" && !o.Optional
 	o.Check = func(s *secure.Set) error { return apart(s, c.nodes) }
 	return c.open(o)
 }

@@ -178,7 +178,7 @@ func TestSecurityIsEnabledWithoutDowntime(t *testing.T) {
 
 func TestOptionalAuthenticationChecksCredentialsAndPermissions(t *testing.T) {
 	t.Parallel()
-	s := prepare(t).start("security.login=optional", "security.admin-port=protected", "admin.anonymous=view")
+	s := prepare(t).start("security.login=optional", "tls.mode=optional", "security.admin-port=protected", "admin.anonymous=view")
 	check(s.createTopic(s.client(), "orders"))
 	if _, err := s.connect(pulsemq.ClientUser("ops", "mistyped")); !errors.Is(err, pulsemq.ErrUnauthenticated) {
 		t.Errorf("a client with a wrong password got %v", err)
@@ -199,4 +199,12 @@ func TestOptionalAuthenticationChecksCredentialsAndPermissions(t *testing.T) {
 	}
 	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpDelete, Principal: "user:shop"}))
 	s.awaitEnd(shop, "reconnect")
+}
+
+func TestOptionalAuthenticationKeepsMutualTLS(t *testing.T) {
+	t.Parallel()
+	s := prepare(t)
+	s.Start("security.login=optional", "security.admin-port=protected")
+	_, body := s.get("/metrics", "", "")
+	s.says(body, "requires a client certificate")
 }
