@@ -72,16 +72,20 @@ func (f *BatchFilter) encode(dst []byte, b Batch, count int, latest int64) ([]by
 	if codec == CodecNone {
 		dst = append(dst[:start+BatchHeaderBytes], f.left...)
 	}
-	out := Batch(dst[start:])
-	be := binary.BigEndian
-	be.PutUint32(out[batchLengthAt:], uint32(len(out)-batchLengthUncounted))
-	be.PutUint16(out[batchAttributesAt:], out.attributes()&^attributeCodecMask|uint16(codec))
-	be.PutUint32(out[batchCountAt:], uint32(count))
-	if count > 0 && b.TimestampType() == TimestampCreate {
-		be.PutUint64(out[batchMaxTimestampAt:], uint64(latest))
-	}
-	be.PutUint32(out[batchCRCAt:], CRC(out[batchAttributesAt:]))
+	Batch(dst[start:]).finishFiltered(codec, count, latest)
 	return dst, nil
+}
+
+// finishFiltered updates the header of a batch that has lost records.
+func (b Batch) finishFiltered(codec Codec, count int, latest int64) {
+	be := binary.BigEndian
+	be.PutUint32(b[batchLengthAt:], uint32(len(b)-batchLengthUncounted))
+	be.PutUint16(b[batchAttributesAt:], b.attributes()&^attributeCodecMask|uint16(codec))
+	be.PutUint32(b[batchCountAt:], uint32(count))
+	if count > 0 && b.TimestampType() == TimestampCreate {
+		be.PutUint64(b[batchMaxTimestampAt:], uint64(latest))
+	}
+	be.PutUint32(b[batchCRCAt:], CRC(b[batchAttributesAt:]))
 }
 
 // AppendEmptyBatch appends an empty batch that advances a reader past the offsets [base, next). If

@@ -25,7 +25,10 @@ var errSnappyFraming = errors.New("invalid framing")
 
 func snappyCompress(dst, src []byte) []byte {
 	dst = append(dst, snappyMagic...)
-	dst = append(dst, 0, 0, 0, 1, 0, 0, 0, 1)
+	return appendSnappyBlocks(append(dst, 0, 0, 0, 1, 0, 0, 0, 1), src)
+}
+
+func appendSnappyBlocks(dst, src []byte) []byte {
 	for len(src) > 0 {
 		block := src[:min(len(src), snappyBlockBytes)]
 		src = src[len(block):]

@@ -64,7 +64,8 @@ type Pass struct {
 	SegmentBytes int64
 	// MapBytes bounds the memory for keys.
 	MapBytes int64
-	// Decompress is the memory for decompressing a batch. The pass fails if it has no room.
+	// Decompress is the memory for decompressing a batch. A batch that doesn't fit is read as a stream. The
+	// pass fails if there is no room for the stream's buffer either.
 	Decompress *core.DecompressBudget
 	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
@@ -409,10 +410,27 @@ func (c *Pass) eachRecord(b proto.Batch, each func(*proto.Record) bool) error {
 		}
 		return err
 	}, c.releaseBuffers)
+	if err == format.ErrNoMemory {
+		more := true
+		err = c.stream(b, func(s proto.BatchStream) error {
+			return s.Each(func(r *proto.Record) { more = more && each(r) })
+		})
+		if !more {
+			return errStopWalk
+		}
+	}
 	if err == errStopWalk || err == format.ErrNoMemory {
 		return err
 	}
 	return nil
+}
+
+// stream calls read with a growing buffer, for a batch whose records don't fit in memory. Skipping the batch
+// instead would bring back deleted keys once their tombstones are gone.
+func (c *Pass) stream(b proto.Batch, read func(proto.BatchStream) error) error {
+	return format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
+		return read(proto.BatchStream{Batch: b, BufferBytesMax: bytesMax, RecordBytesMax: format.RecordBytesMax})
+	}, func() {})
 }
 
 func (c *Pass) releaseBuffers() { c.records, c.filter = proto.RecordIterator{}, proto.BatchFilter{} }
@@ -507,6 +525,12 @@ func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 			out, kept, err = c.filter.Append(c.payload, b, bytesMax, c.shouldKeep)
 			return err
 		}, c.releaseBuffers)
+		if err == format.ErrNoMemory {
+			err = c.stream(b, func(s proto.BatchStream) (err error) {
+				out, kept, err = s.Filter(c.payload, c.shouldKeep)
+				return err
+			})
+		}
 		if err == format.ErrNoMemory {
 			return err
 		}

@@ -447,13 +447,13 @@ func TestCompactionOneFrameLargerThanTheMap(t *testing.T) {
 }
 
 // Skipping the batch would keep its records, but drop the tombstones that delete them.
-func TestCompactionFailsWithoutMemoryForABatch(t *testing.T) {
+func TestCompactionFailsWithoutMemoryForAKey(t *testing.T) {
 	l := newKeyedLog(t)
 	l.segment(func(w *formattest.SegmentWriter) {
 		w.Write(0, func() {
 			large := string(make([]byte, 1<<20))
-			l.frame(w, proto.CodecZstd, -1, []proto.Record{formattest.Record(1, "a", large),
-				formattest.Record(1, "a", large+"newer"), formattest.Record(1, "b", "v")})
+			l.frame(w, proto.CodecZstd, -1, []proto.Record{formattest.Record(1, large, "older"),
+				formattest.Record(1, large, "newer"), formattest.Record(1, "b", "v")})
 		})
 	})
 	for poolBytes, want := range map[int]error{0: format.ErrNoMemory, 4 << 20: nil} {
@@ -463,6 +463,23 @@ func TestCompactionFailsWithoutMemoryForABatch(t *testing.T) {
 		if c.Run(); c.Err != want || want == nil && c.Stats.RecordsKept != 2 || want != nil && c.Outputs != nil {
 			t.Errorf("with %d bytes: got %v and %+v, want %v", poolBytes, c.Err, c.Stats, want)
 		}
+	}
+}
+
+func TestABatchThatExceedsTheMemoryIsCompacted(t *testing.T) {
+	l, large := newKeyedLog(t), string(make([]byte, 2<<20))
+	l.segment(func(w *formattest.SegmentWriter) {
+		w.Write(0, func() {
+			for codec := proto.CodecGzip; codec.Valid(); codec++ {
+				l.frame(w, codec, -1, []proto.Record{formattest.Record(1, "shared", large),
+					formattest.Record(1, codec.String(), large)})
+			}
+		})
+	})
+	c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: l.segments, NumberNext: l.next,
+		SegmentBytes: 1 << 30, MapBytes: 1 << 20, Decompress: core.NewDecompressBudget(core.MemoryBudget{Max: 1 << 20}, nil)}
+	if c.Run(); c.Err != nil || c.Stats.RecordsRead != 8 || c.Stats.RecordsKept != 5 {
+		t.Errorf("got %v and %+v, want 5 of 8 records kept", c.Err, c.Stats)
 	}
 }
 
