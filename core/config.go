@@ -277,7 +277,7 @@ func (c *Config) resolve(m Machine) {
 	}
 	// Use fewer threads if there are many CPUs but little memory, as is common in a cgroup.
 	threads := min(m.CPUs, 2+int(max(0, limit-memoryLimitMin)/memoryPerThreadMin))
-	autoShards, autoReactors := c.Broker.Shards == 0, c.Broker.Reactors == 0
+	autoShards, autoReactors, autoLimit := c.Broker.Shards == 0, c.Broker.Reactors == 0, c.Memory.Limit == 0
 	switch {
 	case c.Broker.Shards == 0 && c.Broker.Reactors == 0:
 		c.Broker.Shards = max(1, threads/2)
@@ -289,13 +289,16 @@ func (c *Config) resolve(m Machine) {
 		c.Broker.Reactors = max(1, min(threads, m.CPUs-c.reservedCPUs(m.CPUs))-c.Broker.Shards)
 	}
 	c.Broker.Reactors = min(c.Broker.Reactors, ReactorsMax)
-	if c.Memory.Limit == 0 {
+	if autoLimit {
 		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))
 	}
 	if c.Storage.TailCache == 0 {
 		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
 	}
 	c.fitThreads(autoShards, autoReactors)
+	if needed := MemoryLimitNeeded(*c); autoLimit && needed <= m.MemoryBytes/10*9 {
+		c.Memory.Limit = needed
+	}
 	if c.Remote.Memory == 0 {
 		c.Remote.Memory = max(c.Memory.Limit/remoteMemoryShare/MiB*MiB,
 			RemoteMemoryPerShardMin*Size(c.Broker.Shards))
@@ -344,7 +347,7 @@ func (c *Config) fitThreads(autoShards, autoReactors bool) {
 	if autoShards && c.Remote.URL != "" {
 		b.Shards = max(1, min(b.Shards, int(tieringMax(c.Memory.Limit)/RemoteMemoryPerShardMin)))
 	}
-	for PlanMemory(c).Total() > int(c.Memory.Limit) {
+	for planMemory(c.withSmallBudgets(usualConnections), 2).Total() > int(c.Memory.Limit) {
 		fewerShards := autoShards && b.Shards > 1
 		switch {
 		case autoReactors && b.Reactors > 1 && (2*b.Reactors > b.Shards || !fewerShards):

@@ -116,7 +116,7 @@ var keys = append([]Key{
 
 	{"memory.limit", "auto", Domain{Kind: KindSize, Min: int64(memoryLimitMin),
 		Max: int64(16 * TiB), Auto: true},
-		"Memory budget of the broker. At the limit, it evicts what it safely can, and rejects requests that need more with OVERLOADED. `auto` is half of the cgroup's memory limit, or half of the machine's memory if there is no limit.",
+		"Memory budget of the broker. At the limit, it evicts what it safely can, and rejects requests that need more with OVERLOADED. `auto` is half of the cgroup's memory limit, or half of the machine's memory if there is no limit. It is higher if the thread counts that you set need more.",
 		func(c *Config) any { return &c.Memory.Limit }},
 
 	{"network.host", "127.0.0.1", hostDomain,

@@ -129,14 +129,14 @@ var relations = append([]Relation{
 // memoryPlanRelation is checked last, and only if the more specific relations have found no problem.
 var memoryPlanRelation = Relation{"memory.limit",
 	[]string{"broker.shards", "broker.reactors", "network.max-connections", "producer.max-batch-bytes", "storage.tail-cache"},
-	"must be large enough for the buffers of all shards, reactors and connections. The broker lowers `auto` thread counts to fit.",
+	"must be large enough for the buffers of all shards and reactors. The broker lowers `auto` thread counts, storage.tail-cache and network.max-connections to fit.",
 	func(c *Config) string {
 		needed := MemoryLimitNeeded(*c)
 		if needed == c.Memory.Limit {
 			return ""
 		}
-		return fmt.Sprintf("the broker needs at least %v with broker.shards=%d, broker.reactors=%d, network.max-connections=%d, producer.max-batch-bytes=%v and storage.tail-cache=%v: raise the limit, or lower these settings",
-			needed, c.Broker.Shards, c.Broker.Reactors, c.Network.MaxConnections, c.Producer.MaxBatchBytes, c.Storage.TailCache)
+		return fmt.Sprintf("the broker needs at least %v with broker.shards=%d, broker.reactors=%d and producer.max-batch-bytes=%v: raise the limit, or lower these settings",
+			needed, c.Broker.Shards, c.Broker.Reactors, c.Producer.MaxBatchBytes)
 	}}
 
 // Relations returns the declarations in the order in which they are listed.

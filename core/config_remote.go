@@ -77,7 +77,7 @@ var remoteKeys = []Key{
 		"Source of the S3 credentials. A path names a file in the format of `~/.aws/credentials`, which is read again every minute. `env` reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. `iam` uses the role of the pod, container or EC2 instance.",
 		func(c *Config) any { return &c.Remote.Credentials }},
 	{"remote.memory", "auto", Domain{Kind: KindSize, Min: int64(RemoteMemoryPerShardMin), Max: int64(TiB), Auto: true},
-		"Memory for tiered topics. Up to 3/16 of memory.limit is taken from that limit, and anything more comes on top. Half is for uploads, and half caches records that were read from the bucket. None is used until a topic is tiered. `auto` is 1/16 of memory.limit, and at least 48MiB for each shard.",
+		"Memory for tiered topics. It is part of memory.limit, and the broker never uses more than 3/16 of that limit for it. Half is for uploads, and half caches records that were read from the bucket. None is used until a topic is tiered. `auto` is 1/16 of memory.limit, and at least 48MiB for each shard.",
 		func(c *Config) any { return &c.Remote.Memory }},
 	{"remote.log.manager.copy.max.bytes.per.second", "unlimited", remoteRateDomain,
 		"Most bytes that this node uploads per second.",

@@ -205,7 +205,7 @@ func TestRelations(t *testing.T) {
 		{"memory.limit=128MB", ""}, // threads are automatic and adapt
 		{"memory.limit=64GB broker.shards=64 broker.reactors=64", ""},
 		{"memory.limit=4GB broker.shards=64 broker.reactors=32", "memory.limit"},
-		{"memory.limit=128MB network.max-connections=100000", "memory.limit"},
+		{"memory.limit=1GB broker.shards=16 broker.reactors=13", "memory.limit"},
 		{"memory.limit=1GB storage.tail-cache=342MB", "storage.tail-cache"},
 		{"memory.limit=1GB storage.tail-cache=341MB", ""},
 		{"producer.max-batch-bytes=4MB replication.factor=3", ""},

@@ -53,7 +53,7 @@ type MemoryPlan struct {
 	State            int // everything that the shards' ledgers admit
 	TransactionalIDs int // in addition to State
 	Scheduled        int // per shard: for sorting scheduled messages, and as much again for reading them
-	Tiering          int // the part of remote.memory that counts toward the limit
+	Tiering          int // remote.memory, or as much of it as the limit can pay for
 	TieringInState   int // the part of Tiering that is taken from State
 	StateInPool      int // what state takes from the pool before it turns to the arenas
 
@@ -61,12 +61,13 @@ type MemoryPlan struct {
 	// pool are still unused then.
 	Recovery int
 
-	// Connections is network.max-connections, or fewer if TLS needs too much memory for that many.
+	// Connections is network.max-connections, or fewer if the limit can't pay for that many.
 	// Each takes ConnectionBytes from the pool.
 	Connections, ConnectionBytes int
 
 	garbage          int
 	shards, reactors int
+	largestBatches   int64 // how many each reactor can receive for each shard at a time
 }
 
 // MemoryBudget is the memory for one use of the heap, in bytes.
@@ -89,6 +90,13 @@ const (
 	// tlsConnectionBytes.
 	plainConnectionBytes = 2 << 10
 	tlsConnectionBytes   = 32 << 10
+
+	// Automatic thread counts leave room for usualConnections. Explicit ones must leave connectionsMin.
+	usualConnections = 10_000
+	connectionsMin   = 1000
+
+	// tieringMin is one arena block for a shard's uploads, and one for its downloads.
+	tieringMin = 2 * SlabClassBytesMax
 
 	// ingestMin holds two slabs of the largest class, so that one can be filled while one is read.
 	ingestMin = 2 * SlabClassBytesMax
@@ -124,10 +132,36 @@ func (p *MemoryPlan) arenas() int {
 	return p.shards * (p.reactors*int(p.Ingest) + int(p.Local+p.Reads+p.Links))
 }
 
-// PlanMemory divides a configuration's memory.limit.
-func PlanMemory(c *Config) *MemoryPlan {
+// PlanMemory divides a configuration's memory.limit. If the settings don't fit, it shrinks the tail cache to its
+// default, then the room for large batches, and then the number of connections. If they still don't fit, the
+// plan's total exceeds the limit.
+func PlanMemory(config *Config) *MemoryPlan {
+	c, least, largestBatches := *config, config.withSmallBudgets(connectionsMin), int64(2)
+	smallest := planMemory(least, 1)
+	for {
+		switch p := planMemory(&c, largestBatches); {
+		case p.Total() <= int(c.Memory.Limit) || smallest.Total() > int(c.Memory.Limit):
+			return p
+		case c.Storage.TailCache > least.Storage.TailCache:
+			c.Storage.TailCache = max(least.Storage.TailCache, c.Storage.TailCache/8*7/MiB*MiB)
+		case largestBatches > 1:
+			largestBatches--
+		default:
+			c.Network.MaxConnections = max(least.Network.MaxConnections, p.Connections/8*7)
+		}
+	}
+}
+
+// withSmallBudgets returns a copy with at most the default tail cache and the given number of connections.
+func (c Config) withSmallBudgets(connections int) *Config {
+	c.Storage.TailCache = min(c.Storage.TailCache, defaultTailCache(c.Memory.Limit))
+	c.Network.MaxConnections = min(c.Network.MaxConnections, connections)
+	return &c
+}
+
+func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 	const mib = 1 << 20
-	p := &MemoryPlan{shards: max(1, c.Broker.Shards), reactors: max(1, c.Broker.Reactors)}
+	p := &MemoryPlan{shards: max(1, c.Broker.Shards), reactors: max(1, c.Broker.Reactors), largestBatches: largestBatches}
 	p.planArenas(c)
 	limit := int(c.Memory.Limit)
 	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.shards*int(p.History))/4)
@@ -181,7 +215,7 @@ func (p *MemoryPlan) planPool(c *Config) {
 
 	// Incoming batches keep half of their memory in any case. What the pool's minimum needs of the
 	// other half is moved to the heap right away.
-	lendable := p.Ingest - max(p.Ingest/2, minIngestBytes(c, pairs))
+	lendable := p.Ingest - max(p.Ingest/2, p.minIngestBytes(c, pairs))
 	moved := min(lendable, (int64(max(0, poolMin-spare))+pairs-1)/pairs)
 	p.Ingest, spare = p.Ingest-moved, spare+int(moved*pairs)
 	p.IngestGuaranteed = min(p.IngestGuaranteed, p.Ingest)
@@ -195,8 +229,10 @@ func (p *MemoryPlan) planPool(c *Config) {
 	p.Pool = max(spare, poolMin, needed+p.State)
 	p.StateInPool = max(0, p.Pool-max(poolMin, reserve, p.Pool/4))
 
-	p.Tiering = int(min(c.Remote.Memory, tieringMax(c.Memory.Limit)))
-	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/2)
+	// Tiered storage can take half of the memory for state, or a little more to reach its minimum.
+	p.Tiering = min(int(min(c.Remote.Memory, tieringMax(c.Memory.Limit))), p.Pool-needed-p.State/2)
+	p.Tiering = max(p.Tiering, p.shards*tieringMin)
+	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/3*2)
 }
 
 // tieringMax returns the most of a limit that tiered storage can have.
@@ -224,7 +260,7 @@ func (p *MemoryPlan) planArenas(c *Config) {
 		part = max(0, (limit-burstAbove)/16-(history-spared)/5)
 	}
 	// Bursts are mostly large batches, which stay in Ingest.
-	p.Ingest = max(minIngestBytes(c, pairs), (limit/4-spared+4*part)/pairs)
+	p.Ingest = max(p.minIngestBytes(c, pairs), (limit/4-spared+4*part)/pairs)
 	largest := int64(SlabClassBytes(BatchRoomBytes + int(c.LargestBatch())))
 	p.IngestGuaranteed = max(p.Ingest/2, largest)
 	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
@@ -244,13 +280,13 @@ func defaultTailCache(limit Size) Size {
 }
 
 // minIngestBytes returns the arena size that a reactor-shard pair needs for the largest configured
-// batch: room for two, or for one if there are too many pairs for the memory limit.
-func minIngestBytes(c *Config, pairs int64) int64 {
+// batch: room for largestBatches, or for one if there are too many pairs for the memory limit.
+func (p *MemoryPlan) minIngestBytes(c *Config, pairs int64) int64 {
 	slab := int64(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 	if slab <= SlabClassBytesMax {
 		return ingestMin
 	}
-	return max(slab+SlabClassBytesMax, min(2*slab, int64(c.Memory.Limit)/2/pairs))
+	return max(slab+SlabClassBytesMax, min(p.largestBatches*slab, int64(c.Memory.Limit)/2/pairs))
 }
 
 // IngestBytes is a quarter of memory.limit, divided among the pairs of a shard and a reactor.
@@ -259,7 +295,7 @@ func (c *Config) IngestBytes() Size {
 }
 
 // MemoryLimitNeeded returns memory.limit if the plan fits in it. Otherwise it returns the smallest
-// larger limit that does with the same shards, reactors and connections, in steps of 16 MiB.
+// larger limit that does with the same shards, reactors and batch size, in steps of 16 MiB.
 func MemoryLimitNeeded(c Config) Size {
 	const step = 16 * MiB
 	for PlanMemory(&c).Total() > int(c.Memory.Limit) {

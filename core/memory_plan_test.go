@@ -41,6 +41,9 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 					p.State < int(limit/10) {
 					t.Fatalf("%s%v: state and connections need %d bytes, and the plan is %+v", settings, limit, all, p)
 				}
+				if p.State-p.TieringInState+p.Tiering+p.TransactionalIDs > p.Pool+p.IngestLendable {
+					t.Fatalf("%s%v: tiered storage doesn't fit in the plan %+v", settings, limit, p)
+				}
 				if p.Total() > int(limit) || programBytes+p.arenas()+p.Heap > int(limit) {
 					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, limit, p.Total(), p.Heap)
 				}
@@ -58,7 +61,7 @@ func TestAutomaticThreadCountsFitTheLimit(t *testing.T) {
 		for limit := memoryLimitMin; limit < 256*GiB; limit += limit / 8 / MiB * MiB {
 			for _, cpus := range []int{1, 3, 4, 8, 12, 32, 96, 256} {
 				c, accepted := planned(cpus, variant+" memory.limit="+limit.String())
-				if !accepted || c.Remote.URL != "" && limit >= 256*MiB && PlanMemory(&c).Tiering < int(c.Remote.Memory) {
+				if !accepted || c.Remote.URL != "" && limit >= 256*MiB && c.Remote.Memory > tieringMax(limit) {
 					t.Fatalf("%d CPUs, %v, %s: accepted is %v, with %d shards and %d reactors",
 						cpus, limit, variant, accepted, c.Broker.Shards, c.Broker.Reactors)
 				}
@@ -69,12 +72,31 @@ func TestAutomaticThreadCountsFitTheLimit(t *testing.T) {
 
 func TestARejectedLimitNamesOneThatFits(t *testing.T) {
 	const settings = "broker.shards=16 broker.reactors=13 memory.limit="
-	_, errs := ParseConfig([]Setting{{Key: "broker.shards", Value: "16"}, {Key: "broker.reactors", Value: "13"}},
+	_, errs := ParseConfig([]Setting{{Key: "broker.shards", Value: "16"}, {Key: "broker.reactors", Value: "13"},
+		{Key: "memory.limit", Value: "1GiB"}},
 		Machine{CPUs: 32, MemoryBytes: 2 * GiB})
 	_, rest, _ := strings.Cut(fmt.Sprint(errs), "needs at least ")
 	needed, _, _ := strings.Cut(rest, " ")
 	if _, accepted := planned(32, settings+needed); len(errs) != 1 || !accepted {
 		t.Errorf("got %v, want one error with a limit that is accepted", errs)
+	}
+}
+
+// Release 0.3 started with these settings.
+func TestSettingsThatCanShrinkAreAccepted(t *testing.T) {
+	for _, settings := range []string{
+		"memory.limit=1GiB network.max-connections=1000000",
+		"memory.limit=128MiB storage.tail-cache=42MiB",
+		"memory.limit=128MiB producer.max-batch-bytes=16MiB",
+		"memory.limit=256MiB remote.memory=1GiB",
+		"broker.shards=8 broker.reactors=8",
+	} {
+		if c, accepted := planned(2, settings); !accepted || PlanMemory(&c).Total() > int(c.Memory.Limit) {
+			t.Errorf("%s: accepted is %v, want a plan that fits", settings, accepted)
+		}
+	}
+	if c, _ := planned(4, "memory.limit=1GiB network.max-connections=1000000"); c.Broker.Shards != 2 {
+		t.Errorf("a high connection limit leaves %d shards, want 2", c.Broker.Shards)
 	}
 }
 

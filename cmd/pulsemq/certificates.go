@@ -64,9 +64,6 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 			return nil, fmt.Errorf("cannot set up TLS for a listener (check the %s settings): %w", l.Setting("*"), err)
 		}
 	}
-	if c.ClientTLS() {
-		capTLSConnections(c, log)
-	}
 	if cluster := &c.Cluster; cluster.CertFile != "" {
 		all.nodes, err = all.open(secure.Options{CertFile: cluster.CertFile,
 			KeyFile: cluster.KeyFile, CAFile: cluster.CAFile, CRLFile: cluster.CRLFile,
@@ -113,15 +110,6 @@ func (c *certificates) open(o secure.Options) (*secure.Store, error) {
 	store, err := secure.Open(o)
 	c.watched = append(c.watched, &watchedStore{Store: store, file: o.CertFile})
 	return store, err
-}
-
-func capTLSConnections(c *core.Config, log *slog.Logger) {
-	most := core.PlanMemory(c).Connections
-	if most < c.Network.MaxConnections {
-		log.Info("the connection limit is lower than network.max-connections because TLS needs more memory; raise memory.limit",
-			"max_connections", c.Network.MaxConnections, "served", most)
-		c.Network.MaxConnections = most
-	}
 }
 
 // watch reloads the files from time to time and at SIGHUP.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"log/slog"
-	"math"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
@@ -30,7 +29,7 @@ type memory struct {
 
 // limitMemory divides memory.limit and sets the garbage collector's limit.
 func limitMemory(c *core.Config, log *slog.Logger) memory {
-	warnOfSmallMemory(c, log)
+	fitSettings(c, log)
 	plan := core.PlanMemory(c)
 	debug.SetMemoryLimit(int64(plan.Heap))
 	pool := core.NewMemoryPool(plan.Pool)
@@ -88,13 +87,29 @@ func heapNeeded() int {
 	return int(needed)
 }
 
-// warnOfSmallMemory reports a limit that cannot pay for all of remote.memory. Release 0.3 ran with
-// remote.memory on top of the limit, so this is no error.
-func warnOfSmallMemory(c *core.Config, log *slog.Logger) {
-	if counted := core.Size(core.PlanMemory(c).Tiering); c.Remote.URL != "" && counted < c.Remote.Memory {
-		needed := core.Size(math.Ceil(float64(c.Memory.Limit/core.MiB)*float64(c.Remote.Memory)/float64(counted))) * core.MiB
-		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower remote.memory or broker.shards",
-			"memory_limit", c.Memory.Limit.String(), "needed", needed.String(),
-			"shards", c.Broker.Shards, "reactors", c.Broker.Reactors)
+// fitSettings lowers the connection limit to what memory.limit pays for, and reports each setting that gets
+// less than it asks for.
+func fitSettings(c *core.Config, log *slog.Logger) {
+	warn := func(setting string, configured, used any) {
+		log.Warn("a setting was lowered to fit memory.limit", "setting", setting, "configured", configured, "used", used)
+	}
+	if most := core.PlanMemory(c).Connections; most < c.Network.MaxConnections {
+		if c.ClientTLS() {
+			log.Info("the connection limit is lower than network.max-connections because TLS needs more memory; raise memory.limit",
+				"max_connections", c.Network.MaxConnections, "served", most)
+		} else {
+			warn("network.max-connections", c.Network.MaxConnections, most)
+		}
+		c.Network.MaxConnections = most
+	}
+	plan := core.PlanMemory(c)
+	check := func(setting string, configured, used core.Size) {
+		if used+core.MiB <= configured {
+			warn(setting, configured.String(), (used / core.MiB * core.MiB).String())
+		}
+	}
+	check("storage.tail-cache", c.Storage.TailCache, core.Size(plan.Cache+plan.History)*core.Size(c.Broker.Shards))
+	if c.Remote.URL != "" {
+		check("remote.memory", c.Remote.Memory, core.Size(plan.Tiering))
 	}
 }

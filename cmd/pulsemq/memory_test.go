@@ -15,20 +15,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-func TestALimitThatIsTooSmallForTieringIsReported(t *testing.T) {
-	for machine, want := range map[core.Machine]string{
-		{CPUs: 2, MemoryBytes: 256 * core.MiB}: "memory_limit=128MiB needed=256MiB",
-		{CPUs: 2, MemoryBytes: 512 * core.MiB}: "",
-		{CPUs: 32, MemoryBytes: 2 * core.GiB}:  "",
-	} {
-		var out strings.Builder
-		c, errs := core.ParseConfig([]core.Setting{{Key: "remote.url", Value: "/bucket"}}, machine)
-		if errs != nil {
-			t.Fatal(errs)
-		}
-		warnOfSmallMemory(&c, slog.New(slog.NewTextHandler(&out, nil)))
-		if got := out.String(); !strings.Contains(got, want) || want == "" && got != "" {
-			t.Errorf("memory.limit=%v: got %q, want %q", c.Memory.Limit, got, want)
+func TestSettingsThatAreLoweredToFitAreReported(t *testing.T) {
+	for key, value := range map[string]string{"remote.memory": "1GiB", "storage.tail-cache": "42MiB", "network.max-connections": "500000"} {
+		for limit, want := range map[string]bool{"128MiB": true, "16GiB": false} {
+			c, errs := core.ParseConfig([]core.Setting{{Key: "remote.url", Value: "/bucket"}, {Key: key, Value: value},
+				{Key: "memory.limit", Value: limit}}, core.Machine{CPUs: 2, MemoryBytes: core.GiB})
+			if errs != nil {
+				t.Fatal(errs)
+			}
+			var out strings.Builder
+			fitSettings(&c, slog.New(slog.NewTextHandler(&out, nil)))
+			if strings.Contains(out.String(), "setting="+key+" configured="+value) != want {
+				t.Errorf("%s with %s: got %q, want a warning: %v", key, limit, &out, want)
+			}
 		}
 	}
 }

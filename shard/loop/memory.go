@@ -79,5 +79,6 @@ func (n *Node) limitHeap(o *port.Options) {
 		o.StateMemory, o.ScheduleMemoryBytes = n.options.StateMemory, int64(p.Scheduled)
 		o.DecompressBudget = n.options.DecompressBudget
 		o.TransactionalIDMemoryBytes = p.TransactionalIDs
+		o.Remote.Fit(int64(p.Tiering / o.Shards))
 	}
 }

@@ -39,6 +39,14 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	}
 }
 
+func TestTieredStorageShrinksToFitASmallLimit(t *testing.T) {
+	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit, c.Remote.Memory = 192*core.MiB, 96*core.MiB })
+	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir), options: Options{Config: c, Memory: core.NewMemoryPool(0)}}
+	if o := n.machineOptions(0).Remote; o.MemoryBytes > 18<<20 || o.ObjectBytes == 0 || o.ObjectBytes >= o.MemoryBytes/2 {
+		t.Errorf("a shard has %d bytes for objects of %d, want at most 18 MiB and room for an object", o.MemoryBytes, o.ObjectBytes)
+	}
+}
+
 func TestMemoryGrowsWithThreadsAndNotWithPairs(t *testing.T) {
 	const threads = 32
 	n := newNode(Options{Config: testConfig(threads, threads,

@@ -60,6 +60,12 @@ type RemoteOptions struct {
 	MayBeImage bool
 }
 
+// Fit sets the shard's memory, and makes objects small enough for it.
+func (o *RemoteOptions) Fit(memoryBytes int64) {
+	o.MemoryBytes = memoryBytes
+	o.ObjectBytes = min(object.DataBytes, max(object.BlockBytes, memoryBytes/2-core.SlabClassBytesMax))
+}
+
 func (o RemoteOptions) withDefaults() RemoteOptions {
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, int64(core.RemoteMemoryPerShardMin))
 	o.DownloadBytes = cmp.Or(o.DownloadBytes, 4<<20)

@@ -7,10 +7,20 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // inspectBytes is the most that a sweep downloads at a time, unless a single block is larger.
-const inspectBytes = 4 << 20
+func (s *Shard) inspectBytes() int64 {
+	return min(4<<20, max(object.BlockBytes, s.options().MemoryBytes/12))
+}
+
+// CountMemory adds the download buffer of a running sweep, which is on the heap.
+func (p *Part) CountMemory(to *port.Usage) {
+	if s := p.session; s != nil && s.sweeps.running != nil {
+		to[port.Partitions] += cap(s.sweeps.running.buffer)
+	}
+}
 
 // inspect follows the listing of a sweep. A full sweep replaces the pages that it could not read, and
 // downloads the objects whose contents are in question. A corrupt object then counts as missing.
@@ -111,9 +121,8 @@ type objectReader struct {
 
 	blocks  []object.Block // the first object's that are left; nil until its header has been read
 	count   int            // of the blocks in buffer
-	buffer  []byte
-	problem error // of the part in buffer
-	failed  bool  // the previous download of that part was corrupt
+	problem error          // of the part in buffer
+	failed  bool           // the previous download of that part was corrupt
 	retry   timer
 }
 
@@ -137,7 +146,7 @@ func (r *objectReader) download() {
 	from, to := int64(0), int64(object.HeaderBytes)
 	if r.blocks != nil {
 		from, r.count = r.blocks[0].Position, 1
-		for r.count < len(r.blocks) && r.blocks[r.count].End-from <= inspectBytes {
+		for r.count < len(r.blocks) && r.blocks[r.count].End-from <= r.shared.inspectBytes() {
 			r.count++
 		}
 		to = r.blocks[r.count-1].End

@@ -27,6 +27,8 @@ type sweeps struct {
 // doesn't reach, and looks for the objects that it does.
 type sweep struct {
 	*session
+	buffer []byte // for the objectReader
+
 	full  bool
 	dry   bool // it deletes no objects
 	audit bool // no replica offloads while it runs

@@ -121,10 +121,17 @@ func (c *Cache) startNext(queue *turns) bool {
 		if c.ColdBytes > 0 || c.pinned > 0 {
 			return false
 		}
-		c.fail(it, errNoMemory)
-	case !c.download([]*item{it}):
-		c.runAt(c.shard.Now + busyPause)
-		return false
+		// The block is a single batch that is larger than the whole cache.
+		if !c.allocateFrom(core.HeapSlabs{}, it) {
+			c.fail(it, errNoMemory)
+			break
+		}
+		fallthrough
+	default:
+		if !c.download([]*item{it}) {
+			c.runAt(c.shard.Now + busyPause)
+			return false
+		}
 	}
 	queue.pop()
 	return true

@@ -1,6 +1,10 @@
 package cold
 
-import "container/list"
+import (
+	"container/list"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 const (
 	// othersMax is the number of unused pages, headers and failures that stay cached. Newer ones than
@@ -53,17 +57,21 @@ func oldest(l *list.List) *item {
 
 // allocate gets a slab for a block. It evicts the blocks that victim returns until there is room.
 func (c *Cache) allocate(it *item, victim func() *item) bool {
-	for {
-		if it.slab = c.shard.Ports.ColdSlabs.Get(it.block.Bytes()); it.slab != nil {
-			c.ColdBytes += int64(len(it.slab.Bytes))
-			return true
-		}
+	for !c.allocateFrom(c.shard.Ports.ColdSlabs, it) {
 		old := victim()
 		if old == nil {
 			return false
 		}
 		c.remove(old)
 	}
+	return true
+}
+
+func (c *Cache) allocateFrom(slabs core.SlabSource, it *item) bool {
+	if it.slab = slabs.Get(it.block.Bytes()); it.slab != nil {
+		c.ColdBytes += int64(len(it.slab.Bytes))
+	}
+	return it.slab != nil
 }
 
 func (c *Cache) free(it *item) {

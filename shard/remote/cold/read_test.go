@@ -28,6 +28,15 @@ func TestAReplayContinuesFromTheBucketIntoTheLocalLog(t *testing.T) {
 	}
 }
 
+func TestABlockThatIsLargerThanTheCacheIsRead(t *testing.T) {
+	b := offloaded(t, 20)
+	b.wait(10 * time.Minute)
+	b.slabs().Max = 1
+	if b.want(b.replay(0), 0, 20); b.cache().ColdBytes > 4<<10 {
+		t.Errorf("the cache has %d bytes, want at most one block", b.cache().ColdBytes)
+	}
+}
+
 func TestASeekReadsOneBlockAndAReplayOverlapsFourRequests(t *testing.T) {
 	const objects = 16
 	b := newBroker(t, func(o *port.RemoteOptions) { scaled(o); o.PageEntries = 0 })
