@@ -11,6 +11,8 @@ import (
 type MemoryPool struct {
 	free atomic.Int64
 	_    [56]byte // keeps other data out of its cache line
+
+	listable atomic.Int64
 }
 
 // NewMemoryPool returns a pool of the given size.
@@ -18,6 +20,22 @@ func NewMemoryPool(bytes int) *MemoryPool {
 	p := new(MemoryPool)
 	p.free.Store(int64(bytes))
 	return p
+}
+
+// AddListable records a change in the memory of the state that clients can list, such as partitions and groups.
+func (p *MemoryPool) AddListable(bytes int) {
+	if p != nil {
+		p.listable.Add(int64(bytes))
+	}
+}
+
+// ListingBytes estimates the memory for a response that lists all of that state. A request reserves it before
+// the size of its response is known.
+func (p *MemoryPool) ListingBytes() int {
+	if p == nil {
+		return 0
+	}
+	return int(p.listable.Load() / 16)
 }
 
 // Loan returns an empty loan for a budget that is guaranteed the given number of bytes.

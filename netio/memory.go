@@ -53,6 +53,10 @@ func (v *Reservation) Bytes() int { return v.bytes }
 // ReservationMax is the most that one request, or one principal, can reserve.
 func (r *Reactor) ReservationMax() int { return r.large.max / 4 * 3 }
 
+// ListingBytes is what a request reserves if its response can list all partitions or groups. It is within the
+// share that every authenticated principal is guaranteed.
+func (r *Reactor) ListingBytes() int { return min(r.pool.ListingBytes(), r.large.max/4) }
+
 // Reserved returns the size of all reservations.
 func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 

@@ -150,12 +150,12 @@ func (c *Conn) Slow() (waiting int, slow bool) {
 	buffered := c.socket.Buffered()
 	stuck := c.blocked && c.out.written-int64(buffered) <= c.out.accepted && buffered > 0 &&
 		c.reactor.uptime-c.out.stuckSince >= c.reactor.settings.SlowReaderTimeout
-	return buffered + c.out.recordBytes, stuck || c.flooded()
+	return buffered + c.out.recordBytes, stuck || c.Flooded()
 }
 
-// flooded reports whether pending output is far above the limit. Frames without records cannot be
+// Flooded reports whether pending output is far above the limit. Frames without records cannot be
 // held back, so a client that keeps sending requests without reading gets no grace period.
-func (c *Conn) flooded() bool {
+func (c *Conn) Flooded() bool {
 	return c.out.headBytes()+c.socket.Buffered() > 2*c.reactor.settings.SendBufferMax+c.out.chunk
 }
 
@@ -180,7 +180,7 @@ func (c *Conn) flush() {
 	} else {
 		c.flushRecords()
 	}
-	if c.state == connOpen && c.flooded() {
+	if c.state == connOpen && c.Flooded() {
 		c.session.Tick()
 		c.End()
 	}

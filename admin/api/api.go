@@ -84,17 +84,19 @@ type API struct {
 	admitted     limit // the same requests, by principal
 	strangers    limit // see admitStranger
 	reads, tails limit
-	changes      limit // see reserveResponse
 	memory       memory
+
+	changes, lists, lookups limit // see reserveResponse
 }
 
 // New creates an API. The caller must close it.
 func New(o Options) *API {
 	a := &API{options: o, requests: limit{max: 2 * requestsMax}, admitted: limit{max: requestsMax},
 		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax},
-		changes: limit{max: freeChangesMax}}
+		changes: limit{max: freeChangesMax}, lists: limit{max: freeListsMax}, lookups: limit{max: freeChangesMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
+	a.callers.loan = o.Pool.Loan(freeCallersMax * callerBytes)
 	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Guaranteed),
 		byPrincipal: map[string]int{}}
 	a.callers.leaseMemory = &memory{max: a.memory.max / 2, loan: o.Pool.Loan(o.Memory.Guaranteed / 2),

@@ -12,6 +12,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
@@ -73,6 +74,7 @@ type callers struct {
 
 	mu     sync.Mutex
 	open   []*caller
+	loan   core.Loan // for the open callers
 	closed bool
 }
 
@@ -222,6 +224,7 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 			return nil, nil, err
 		}
 		c, p.open = fresh, append(p.open, fresh)
+		p.loan.Use(len(p.open) * callerBytes)
 		c.idle = time.AfterFunc(callerIdleTime, c.expire)
 	}
 	if len(c.verified) >= verifiedMax {
@@ -258,12 +261,13 @@ func (p *callers) makeRoom(principal string) (*caller, error) {
 		"%s has too many API connections in use (the limit per user is %d): try again", principal,
 		principalCallersMax)
 	if len(candidates) < principalCallersMax {
-		if len(p.open) < callersMax {
+		most := min(callersMax, p.loan.Limit()/callerBytes)
+		if len(p.open) < most {
 			return nil, nil
 		}
 		candidates = p.open
 		full = pulsemq.ErrOverloaded.Errorf(
-			"too many users are using the API (the limit is %d): try again", callersMax)
+			"too many users are using the API (the limit is %d): try again", most)
 	}
 	var oldest *caller
 	for _, c := range candidates {
@@ -290,6 +294,7 @@ func (p *callers) remove(c *caller) bool {
 	if i >= 0 {
 		c.idle.Stop()
 		p.open = slices.Delete(p.open, i, i+1)
+		p.loan.Use(len(p.open) * callerBytes)
 	}
 	return i >= 0
 }

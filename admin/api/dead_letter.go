@@ -201,13 +201,19 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		r.result, err = r.Run(ctx)
 		return &response[Replay]{http.StatusOK, r.describe()}, err
 	}
-	if err := cmp.Or(a.ctx.Err(), a.replays.add(r, c.administers(ctx))); err != nil {
+	loan, administrator := a.options.Pool.Loan(0), c.administers(ctx)
+	if loan.Limit() < replayBytes && !administrator {
+		return nil, errNoMemory
+	}
+	if err := cmp.Or(a.ctx.Err(), a.replays.add(r, administrator)); err != nil {
 		return nil, err
 	}
+	loan.Use(replayBytes)
 	c.retain()
 	a.running.Go(func() {
 		defer c.release()
 		result, err := r.Run(a.ctx)
+		loan.Use(0)
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
 		r.result, r.err = result, err

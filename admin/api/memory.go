@@ -35,6 +35,13 @@ const (
 	// the first freeChangesMax.
 	changeBytes    = 512 << 10
 	freeChangesMax = 16
+	freeListsMax   = 2
+
+	// replayBytes covers a replay's reader, its round of messages and its transaction.
+	replayBytes = 3 * readerBytes
+	// callerBytes covers an idle client. The first freeCallersMax are not counted.
+	callerBytes    = 128 << 10
+	freeCallersMax = 16
 )
 
 var errNoMemory = pulsemq.ErrOverloaded.Errorf(
@@ -193,19 +200,27 @@ func (a *API) enterReader(ctx context.Context, c *caller, l *limit) error {
 	return nil
 }
 
-// reserveResponse limits how many changes are in progress before their responses have been counted.
-// Such a response can list every partition of a topic, and can't be rejected once the change has
-// taken effect. The caller must call leave when the handler has returned.
+// reserveResponse charges for a response before it is built. A list can have all partitions or groups. The
+// response to a change can list every partition of a topic, and can't be rejected once the change has
+// taken effect. A few requests of each kind are free, so that they work when the budget is
+// exhausted. The caller must call leave when the handler has returned.
 func (a *API) reserveResponse(ctx context.Context, c *caller, op *huma.Operation) (leave func(), err error) {
-	switch {
-	case op.Method == http.MethodGet, op.OperationID == "leaseJobs":
-	case op.OperationID == "produce": // its response is covered by the charge for its body
-	case a.changes.enter(c.principal) == nil:
-		return func() { a.changes.leave(c.principal) }, nil
+	free, cost := &a.changes, changeBytes
+	switch op.OperationID {
+	case "leaseJobs", "produce": // see affordable; a produce response is covered by the charge for its body
+		return func() {}, nil
+	case "listTopics", "listGroups", "listQueues", "listReaders", "listReplicas", "listDeadLetterTopics",
+		"listTransactions", "getCluster", "getRemote":
+		free, cost = &a.lists, 2*a.options.Pool.ListingBytes() // as the client decodes it, and as it is returned
 	default:
-		err = accountOf(ctx).charge(ctx, changeBytes, memoryWait)
+		if op.Method == http.MethodGet {
+			free, cost = &a.lookups, min(a.options.Pool.ListingBytes(), changeBytes)
+		}
 	}
-	return func() {}, err
+	if free.enter(c.principal) == nil {
+		return func() { free.leave(c.principal) }, nil
+	}
+	return func() {}, accountOf(ctx).charge(ctx, cost, memoryWait)
 }
 
 // chargeResponse replaces the account's charges with the cost of its response. Only a GET request

@@ -180,6 +180,32 @@ func TestReadersAndChangesAreCharged(t *testing.T) {
 	}
 }
 
+func TestListsAndReplaysNeedMemoryBeforeTheyStart(t *testing.T) {
+	a := newSmallAPI(t)
+	a.options.Pool = core.NewMemoryPool(0)
+	a.options.Pool.AddListable(64 << 20)
+	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t"}`), http.StatusCreated)
+	a.expect(newRequest(t.Context(), "POST", "/dead-letters/t/replay", `{"execute":true}`), http.StatusServiceUnavailable)
+
+	release := a.exhaust()
+	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK)
+	for range freeListsMax {
+		must(0, a.lists.enter(""))
+	}
+	impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	a.expect(newRequest(impatient, "GET", "/topics", ""), http.StatusServiceUnavailable)
+	release()
+	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK)
+}
+
+func TestANewCallerNeedsMemory(t *testing.T) {
+	p := callers{loan: core.NewMemoryPool(0).Loan(callerBytes), open: []*caller{{users: 1}}}
+	if _, err := p.makeRoom("user:new"); err == nil {
+		t.Error("a second caller was admitted with the memory for one")
+	}
+}
+
 func TestAChunkedBodyIsChargedByItsLength(t *testing.T) {
 	a := newSmallAPI(t)
 	chunked := func(body string) *http.Request {

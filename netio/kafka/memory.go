@@ -58,6 +58,38 @@ func costOf(m kmsg.Request, bodyBytes int) int {
 	return cost
 }
 
+// responseCost estimates the memory for a response whose size depends on the broker's state.
+func (s *session) responseCost(m kmsg.Request) int {
+	if listsState(m) {
+		return s.reactor.ListingBytes()
+	}
+	metadata, ok := m.(*kmsg.MetadataRequest)
+	if !ok {
+		return 0
+	}
+	bytes := 0
+	count := func(t *core.Topic) {
+		if t != nil {
+			bytes += numberBytes * (1 + len(t.Partitions))
+		}
+	}
+	if wantsAllTopics(metadata) {
+		s.eachTopic(count)
+	}
+	for _, t := range metadata.Topics {
+		if byID(&t) {
+			count(s.reactor.View().TopicByID(t.TopicID))
+		} else {
+			count(s.reactor.View().TopicByName(*t.Topic))
+		}
+	}
+	// A reactor builds one such response at a time, and clients need a small one even if memory is short.
+	if bytes <= listingBytes {
+		return 0
+	}
+	return min(bytes, s.reactor.ReservationMax()/3)
+}
+
 func itemsCost(v reflect.Value) (bytes int) {
 	switch v.Kind() {
 	case reflect.Pointer:

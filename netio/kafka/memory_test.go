@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -294,6 +295,18 @@ func TestListingsReserveMemoryBeforeShardsRespond(t *testing.T) {
 			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}})) {
 			t.Error("a consumer's OffsetFetch waits for memory")
 		}
+	}
+}
+
+func TestLargeMetadataIsNotBuiltWithoutMemory(t *testing.T) {
+	b := newMemoryBench(t)
+	b.view.topics = append(b.view.topics, testTopic(4, "wide", 1000, 5000))
+	b.session.conn.Reserve(new(netio.Reservation), testRequestMemory)
+	named := func(topic string) []byte {
+		return request(1, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+	}
+	if !b.waits(named("wide")) || !b.waits(request(1, &kmsg.MetadataRequest{Version: 4})) || b.waits(named("orders")) {
+		t.Error("want only the requests that include the wide topic to wait")
 	}
 }
 

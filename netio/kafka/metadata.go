@@ -63,7 +63,7 @@ func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataRespon
 	response := kmsg.NewPtrMetadataResponse()
 	response.ClusterID = new(s.reactor.View().ClusterID())
 	response.ControllerID, response.Brokers = int32(s.reactor.settings.NodeID), s.brokers()
-	if m.Topics == nil || m.Version == 0 && len(m.Topics) == 0 {
+	if wantsAllTopics(m) {
 		s.eachTopic(func(t *core.Topic) {
 			response.Topics = append(response.Topics, s.describe(t, response.Brokers))
 		})
@@ -80,6 +80,10 @@ func (s *session) metadataResponse(m *kmsg.MetadataRequest) *kmsg.MetadataRespon
 	response.AuthorizedOperations = s.operations(m.IncludeClusterAuthorizedOperations,
 		proto.ResourceCluster, "")
 	return response
+}
+
+func wantsAllTopics(m *kmsg.MetadataRequest) bool {
+	return m.Topics == nil || m.Version == 0 && len(m.Topics) == 0
 }
 
 // eachTopic visits the non-reserved topics that the client may see, in name order.

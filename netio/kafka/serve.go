@@ -30,7 +30,7 @@ func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) 
 			s.end("malformed request", nil)
 			return
 		}
-		if s.reserve(x, costOf(m, len(x.body))) {
+		if s.reserve(x, max(costOf(m, len(x.body)), s.responseCost(m))) {
 			serve(s, m.(M))
 		}
 	}

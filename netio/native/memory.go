@@ -27,6 +27,8 @@ const (
 	// itemBytes is the estimated memory for one list element, including its request to a shard and
 	// its part of the response.
 	itemBytes = 512
+	// pageBytesMax is the estimated memory for a full page of a list.
+	pageBytesMax = 128 << 10
 )
 
 // reservePayload reserves memory for a large request's payload. If there is none, it rejects the
@@ -67,6 +69,11 @@ func (s *session) rejectUnread(e *proto.Error) {
 // serve handles a complete payload, if there is memory for its items.
 func (s *session) serve(p []byte) {
 	in := &s.in
+	// One read can hold thousands of requests, and a flooded connection ends only after the last one.
+	if rules[in.header.Command&0x7f].window && s.conn.Flooded() {
+		s.rejectUnread(netio.ErrOverloaded)
+		return
+	}
 	if in.memory.Bytes() == 0 {
 		if s.reserveSmall(p) {
 			s.handle(p)
@@ -106,19 +113,39 @@ func (s *session) reserveSmall(p []byte) bool {
 	if entry == nil || !rules[h.Command&0x7f].window || len(p) > smallPayloadBytesMax {
 		return true
 	}
-	items, free := smallItems(h.Command, p), freeItemsMax
+	items := smallItems(h.Command, p)
+	switch h.Command {
+	case proto.CommandListGroups, proto.CommandDescribeGroup, proto.CommandDescribeTransactions,
+		proto.CommandDescribeReplicas:
+		items += min(s.reactor.ListingBytes(), pageBytesMax) / itemBytes
+	}
+	if !s.reserveItems(entry, items) {
+		s.rejectUnread(netio.ErrOverloaded)
+		return false
+	}
+	return true
+}
+
+// reserveResults reserves memory for the results of a small request. A large one has paid for its items.
+func (s *session) reserveResults(id uint64, count int) bool {
+	entry := s.inFlight.find(id)
+	return entry == nil || entry.items == 0 || s.reserveItems(entry, min(count, scatterPartsMax))
+}
+
+// reserveItems raises a request's number of items to total, and reports whether there is memory for them.
+func (s *session) reserveItems(entry *pending, total int) bool {
+	items, free := max(0, total-int(entry.items)), freeItemsMax
 	if s.reactor.ManyUnreserved() {
 		free = freeItemsMin
 	}
 	if more := max(0, s.smallItems+items-free)*itemBytes - s.small.Bytes(); more > 0 {
 		if !s.conn.CanReserveSmall(more) {
-			s.rejectUnread(netio.ErrOverloaded)
 			return false
 		}
 		s.small.Small = true
 		s.conn.Reserve(&s.small, more)
 	}
-	entry.items = uint16(items)
+	entry.items += uint16(items)
 	s.smallItems += items
 	s.reactor.SmallRequestBytes += items * itemBytes
 	return true

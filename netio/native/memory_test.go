@@ -164,6 +164,32 @@ func TestSmallRequestsShareABudget(t *testing.T) {
 	}
 }
 
+func TestDescribingAWideTopicReservesMemory(t *testing.T) {
+	b := newMemoryBench(t)
+	b.view.topics = append(b.view.topics, testTopic(core.TopicID{0xd}, "wide", 1000, 300))
+	s, c := b.connect()
+	const last = 3 + testRequestMemory/(1000*itemBytes)
+	for id := uint64(2); id <= last; id++ {
+		c.sent = nil
+		b.receive(s, proto.AppendFrame(nil, id, &proto.DescribeTopicRequest{Name: "wide"}))
+	}
+	wantError(t, frames(t, c.sent), last, proto.CodeOverloaded)
+}
+
+func TestOneReadBuildsLimitedResponses(t *testing.T) {
+	b := newMemoryBench(t)
+	b.view.topics = append(b.view.topics, testTopic(core.TopicID{0xd}, "wide", 5000, 300))
+	s, c := b.connect()
+	c.room = 0
+	var requests []byte
+	for id := range uint64(1000) {
+		requests = proto.AppendFrame(requests, 2+id, &proto.MetadataRequest{})
+	}
+	if b.receive(s, requests); len(c.buffered) > 32<<20 {
+		t.Errorf("%d bytes were queued for a client that doesn't read", len(c.buffered))
+	}
+}
+
 func TestLargeRequestsShareABudget(t *testing.T) {
 	b := newMemoryBench(t)
 	large := &proto.AlterTopicRequest{Name: "alpha", Unset: make([]string, 3000)}

@@ -60,11 +60,11 @@ func (s *session) scatter(id uint64, count int, p parts) *scatter {
 }
 
 // gather is like scatter, but for a request that keeps the results of its parts until all have
-// arrived. If the reactor already holds too many such results, it rejects the request and returns
-// nil.
+// arrived. If the reactor already holds too many such results, or has no memory for more, it rejects
+// the request and returns nil.
 func (s *session) gather(id uint64, count int, p parts) *scatter {
 	r := s.reactor
-	if r.results > 0 && r.results+count > scatterResultsMax {
+	if r.results > 0 && (r.results+count > scatterResultsMax || !s.reserveResults(id, count)) {
 		s.reject(id, netio.ErrOverloaded)
 		return nil
 	}

@@ -65,8 +65,8 @@ type Ledger struct {
 	settled    Usage // what was charged at the last count
 	subscribed int   // see ReserveSubscription
 
-	heap          core.Loan
-	lent, tiering int // this shard's part of the node's counters
+	heap                    core.Loan
+	lent, tiering, listable int // this shard's part of the node's counters
 
 	added    int  // since the last count
 	wanted   int  // the largest request that was rejected since the last count
@@ -207,7 +207,9 @@ func (l *Ledger) Set(counted *Usage) {
 	l.heap.Use(total - lent)
 	n.lent.Add(int64(lent - l.lent))
 	n.tiering.Add(int64(l.used[Tiering] - l.tiering))
-	l.lent, l.tiering = lent, l.used[Tiering]
+	listable := l.used[Partitions] + l.used[Groups] + l.used[TransactionalIDs]
+	n.heap.AddListable(listable - l.listable)
+	l.lent, l.tiering, l.listable = lent, l.used[Tiering], listable
 }
 
 // EndCount is called when the shard has counted and evicted, at a monotonic time.

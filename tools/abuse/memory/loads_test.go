@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strconv"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // load makes one use of memory grow. It has a topic with its name, unless partitions is 0. The sizes that
@@ -41,6 +44,7 @@ var loads = append([]load{
 	{"windows", (*scenario).windows, true, queuePartitions, map[string]string{"queue.window.max": strconv.Itoa(jobs)}},
 	{"compaction", (*scenario).compaction, false, 1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16MiB"}},
 	{"small-batches", (*scenario).smallBatches, false, wide, nil},
+	{"listings", (*scenario).listings, false, 1000, nil},
 	{"small-requests", (*scenario).smallRequests, false, 1, nil},
 }, traffic...)
 
@@ -130,7 +134,7 @@ func (s *scenario) groups(topic string) (int, int, error) {
 		return 0, 0, err
 	}
 	return s.attempt(s.times(s.plan.State, 3000), 64, func(c *client, i int) error {
-		_, err := s.join(c, fmt.Sprint("group-", i), proto.GroupKindStream, topic)
+		_, err := s.join(c, fmt.Sprint(topic, "-", i), proto.GroupKindStream, topic)
 		return err
 	})
 }
@@ -271,6 +275,51 @@ func (s *scenario) smallRequests(topic string) (int, int, error) {
 				MinBytes: 1, MaxWaitMs: 60_000})
 		}
 		return c.Flush()
+	})
+}
+
+// listings creates many partitions and groups, and then lists them from many connections to each port at once.
+// The connections to the client port never read a response. A connection that the broker closes for lack of
+// memory counts as rejected.
+func (s *scenario) listings(topic string) (int, int, error) {
+	half := *s
+	half.factor, half.plan = 1, &core.MemoryPlan{State: s.plan.State / 2}
+	_, _, err := s.attempt(half.plan.State/(1000*3300), 1, func(c *client, i int) error {
+		return c.Call(s.ctx, &proto.CreateTopicRequest{Name: fmt.Sprint(topic, "-", i), Partitions: 1000, TimeoutMs: 100_000},
+			new(proto.CreateTopicResponse))
+	})
+	if err == nil {
+		_, _, err = half.groups("absent")
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	native := []proto.Message{&proto.MetadataRequest{}, &proto.ListGroupsRequest{}, &proto.DescribeTopicRequest{Name: topic}}
+	n := 32 * s.factor // most responses need 1/32 of the memory for state
+	return s.attempt(n, n, func(c *client, i int) (err error) {
+		switch i % 4 {
+		case 0:
+			_, err = ask[*kmsg.MetadataResponse](s, c, &kmsg.MetadataRequest{Version: 4})
+		case 1:
+			_, err = ask[*kmsg.ListGroupsResponse](s, c, &kmsg.ListGroupsRequest{})
+		case 2:
+			r, err := process.Request(s.ctx, s.API().Base, "GET /api/v1/"+[]string{"topics", "groups"}[i/4%2], nil)
+			if err != nil || r.Code == http.StatusServiceUnavailable || r.Code == http.StatusGatewayTimeout {
+				return proto.CodeOverloaded
+			} else if r.Code != http.StatusOK {
+				return fmt.Errorf("the HTTP API returned %v", r)
+			}
+		default:
+			for range 1000 {
+				c.Append(c.NextID(), native[i/4%len(native)])
+			}
+			err = c.Flush()
+		}
+		if err != nil {
+			c.kafka = nil
+			return proto.CodeOverloaded
+		}
+		return nil
 	})
 }
 
