@@ -1,8 +1,10 @@
 package shard
 
 import (
+	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -28,6 +30,9 @@ const (
 // evictionAges are the idle times at which state is evicted, so that the oldest goes first.
 var evictionAges = [...]time.Duration{24 * time.Hour, time.Hour, 15 * time.Minute, 5 * time.Minute, time.Minute}
 
+// evictableKinds are evicted in this order.
+var evictableKinds = [...]port.StateKind{port.Jobs, port.Producers, port.Transactions}
+
 // census is the state of a shard's counting. Its times are monotonic.
 type census struct {
 	dueAt, allowedAt, evictAt int64
@@ -35,6 +40,16 @@ type census struct {
 	recovered                 int  // bytes restored and replayed since the last count
 
 	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
+	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
+	holders []core.PartitionID
+}
+
+// evictable returns the evictable state that has been counted so far, in both instances of the partitions.
+func (c *census) evictable() (bytes int) {
+	for _, kind := range evictableKinds {
+		bytes += c.usage[kind] + c.ignored[kind]
+	}
+	return bytes
 }
 
 // tickMemory counts the state if that is due. An idle shard counts only to evict for the others.
@@ -68,11 +83,11 @@ func (m *Machine) stateChanged(bytes int, stamp int64) {
 func (m *Machine) settleMemory() {
 	c := &m.census
 	if m.countMemory(); m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
-		c.evictAt = m.Now + countInterval
+		c.evictAt = m.Now + max(countInterval, 20*countGapPerReplica*int64(len(c.holders)))
 		if !c.opening {
 			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
 		}
-		for _, kind := range [...]port.StateKind{port.Jobs, port.Producers, port.Transactions} {
+		for _, kind := range evictableKinds {
 			for m.evict(kind) {
 				m.countMemory()
 			}
@@ -88,15 +103,17 @@ func (m *Machine) countMemory() {
 	for _, recount := range m.registry.recounts {
 		recount()
 	}
-	usage := &m.census.usage
-	*usage = port.Usage{}
-	for _, r := range m.replicas.byID {
-		s := r.applied
+	c, usage := &m.census, &m.census.usage
+	c.usage, c.ignored, c.holders = port.Usage{}, port.Usage{}, c.holders[:0]
+	for id, r := range m.replicas.byID {
+		s, before := r.applied, c.evictable()
 		if r.serving != nil {
-			s.countMemory(&m.census.ignored) // so that it drops what has expired
+			s.countMemory(&c.ignored) // so that it drops what has expired
 			s = &r.serving.partitionState
 		}
-		s.countMemory(usage)
+		if s.countMemory(usage); c.evictable() > before {
+			c.holders = append(c.holders, id)
+		}
 		usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
 		if s.Log != nil {
 			usage[port.Partitions] += s.Log.MemoryBytes()
@@ -122,9 +139,10 @@ func (m *Machine) evict(kind port.StateKind) bool {
 	if excess <= 0 {
 		return false
 	}
-	replicas := sortedByID(m.replicas.byID)
+	slices.Sort(m.census.holders)
 	for _, idle := range evictionAges {
-		for _, r := range replicas {
+		for _, id := range m.census.holders {
+			r := m.replicas.byID[id]
 			bytes := r.applied.evict(kind, idle)
 			if r.serving != nil {
 				bytes = r.serving.evict(kind, idle)
