@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestBlockedRecordsOfATransaction(t *testing.T) {
@@ -29,5 +30,32 @@ func TestBlockedRecordsOfATransaction(t *testing.T) {
 func TestBlockedRecordsAreUnknownIfATopicIsHidden(t *testing.T) {
 	if got := transactionOf(&pulsemq.Transaction{PartitionCount: 2}, nil); got.BlockedRecords != -1 || got.PartitionCount != 2 {
 		t.Errorf("got %+v, want 2 partitions and an unknown number of blocked records", got)
+	}
+}
+
+func TestATransactionThatEndsAfterTheListingIsShownAsListed(t *testing.T) {
+	ctx, client := processtest.Context(t), processtest.Start(t).Connect()
+	admin := client.Admin()
+	_, err := admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: "orders", Partitions: 1})
+	processtest.Must(t, err)
+	awaitOpen := func(count int) (open []pulsemq.Transaction) {
+		processtest.Eventually(t, func() bool {
+			open, err = ListTransactions(ctx, admin, false, "")
+			processtest.Must(t, err)
+			return len(open) == count
+		})
+		return open
+	}
+	var listed []pulsemq.Transaction
+	processtest.Must(t, client.Transact(ctx, func(tx *pulsemq.Tx) error {
+		for range 3 { // more than a batch, so that some are sent before the commit
+			processtest.Must(t, tx.Send(&pulsemq.Message{Topic: "orders", Value: make([]byte, 600<<10)}))
+		}
+		listed = awaitOpen(1)
+		return nil
+	}))
+	awaitOpen(0)
+	if got, err := DescribeTransactions(ctx, admin, listed); err != nil || len(got) != 1 || got[0].State != "open" {
+		t.Errorf("got %+v and %v, want the open transaction", got, err)
 	}
 }
