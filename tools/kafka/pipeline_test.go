@@ -39,7 +39,7 @@ const (
 	pipelinePartitions = 3
 	inputInterval      = 50 * time.Millisecond
 	// backlogMax is how many intervals the input may be ahead of the output, so that a slow machine catches up.
-	backlogMax = 200
+	backlogMax = 600
 )
 
 // position identifies a record of the topic "output".
@@ -83,6 +83,9 @@ func (p *pipeline) startInput(perInterval int64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var sender sync.WaitGroup
 	sender.Go(func() {
+		defer func(began time.Time) {
+			p.t.Logf("%d inputs, %.0f per second", p.sent.Load(), float64(p.sent.Load())/time.Since(began).Seconds())
+		}(time.Now())
 		for tick := time.Tick(inputInterval); ctx.Err() == nil; <-tick {
 			if p.sent.Load()-p.output.complete.Load() >= backlogMax*perInterval {
 				continue

@@ -14,12 +14,12 @@ import (
 
 // In these tests a framework runs several instances, which are added, removed and cut off by the network.
 
-// newPartitionedPipeline returns a pipeline with 500 inputs per second, whose network can be partitioned.
+// newPartitionedPipeline returns a pipeline with 10,000 inputs per second, whose network can be partitioned.
 func newPartitionedPipeline(t *testing.T) (*pipeline, *network) {
 	installed(t)
 	t.Parallel()
 	nodes, n := startClusterOnNetwork(t)
-	return startPipeline(t, nodes, 25), n
+	return startPipeline(t, nodes, 500), n
 }
 
 func TestExactlyOnceStreamsWithSeveralInstances(t *testing.T) {
