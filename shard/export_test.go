@@ -28,6 +28,9 @@ func (x *partition) Acks() *ackQueue                           { return &x.acker
 func (x *partition) Producers() *producer.Table                { return &x.producers }
 func (x *partition) Inspect() *inspection                      { return x.inspector.inspect }
 
+// EvictionCandidates returns the partitions that an eviction would visit.
+func (x *Machine) EvictionCandidates() []core.PartitionID { return x.census.holders }
+
 // CommittedState returns the contents of a state file for a partition's committed state.
 func (x *Machine) CommittedState(id core.PartitionID) []byte {
 	return x.replicas.byID[id].applied.AppendState(nil)

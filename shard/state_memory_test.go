@@ -84,6 +84,16 @@ func TestProducersAreEvictedOnlyOnceTheyNoLongerRetry(t *testing.T) {
 	}
 }
 
+func TestEvictionSkipsIdlePartitions(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	used := n.Create("t", 8).Partitions[3].ID
+	produceAs(n, used, 1, 0)
+	stateOf(n)
+	if got := n.Machines[0].EvictionCandidates(); len(got) != 1 || got[0] != used {
+		t.Errorf("eviction visits the partitions %v, want only %v", got, used)
+	}
+}
+
 // The log still has the evicted producers, so recovery must evict them again. A producer that the restart has
 // interrupted must stay, however long the broker was down.
 func TestARestartStaysWithinTheMemoryForState(t *testing.T) {

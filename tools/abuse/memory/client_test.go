@@ -69,7 +69,8 @@ func ask[Response kmsg.Response](s *scenario, c *client, request kmsg.Request) (
 		if c.kafka, err = net.Dial("tcp", s.Kafka); err != nil {
 			return response, err
 		}
-		s.t.Cleanup(func() { c.kafka.Close() })
+		conn := c.kafka
+		s.t.Cleanup(func() { conn.Close() })
 	}
 	_ = c.kafka.SetDeadline(time.Now().Add(processtest.Patience))
 	if _, err := c.kafka.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, 1)); err != nil {
