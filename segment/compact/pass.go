@@ -428,9 +428,13 @@ func (c *Pass) eachRecord(b proto.Batch, each func(*proto.Record) bool) error {
 // stream calls read with a growing buffer, for a batch whose records don't fit in memory. Skipping the batch
 // instead would bring back deleted keys once their tombstones are gone.
 func (c *Pass) stream(b proto.Batch, read func(proto.BatchStream) error) error {
-	return format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
+	err := format.WithinBudget(c.Decompress, b, func(bytesMax int) error {
 		return read(proto.BatchStream{Batch: b, BufferBytesMax: bytesMax, RecordBytesMax: format.RecordBytesMax})
 	}, func() {})
+	if errors.Is(err, proto.CodeBatchTooLarge) { // a zstd window can be larger than any buffer, even in a valid batch
+		return format.ErrNoMemory
+	}
+	return err
 }
 
 func (c *Pass) releaseBuffers() { c.records, c.filter = proto.RecordIterator{}, proto.BatchFilter{} }

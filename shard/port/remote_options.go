@@ -60,10 +60,13 @@ type RemoteOptions struct {
 	MayBeImage bool
 }
 
-// Fit sets the shard's memory, and makes objects small enough for it.
+// Fit sets the shard's memory, and makes objects and downloads small enough for it.
 func (o *RemoteOptions) Fit(memoryBytes int64) {
 	o.MemoryBytes = memoryBytes
 	o.ObjectBytes = min(object.DataBytes, max(object.BlockBytes, memoryBytes/2-core.SlabClassBytesMax))
+	if memoryBytes < int64(core.RemoteMemoryPerShardMin)/2 {
+		o.DownloadBytes = object.BlockBytes // or a few readers would leave no room to read ahead
+	}
 }
 
 func (o RemoteOptions) withDefaults() RemoteOptions {

@@ -39,7 +39,7 @@ const (
 	pipelinePartitions = 3
 	inputInterval      = 50 * time.Millisecond
 	// backlogMax is how many intervals the input may be ahead of the output, so that a slow machine catches up.
-	backlogMax = 600
+	backlogMax = 200
 )
 
 // position identifies a record of the topic "output".

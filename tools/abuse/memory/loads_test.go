@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -304,7 +306,9 @@ func (s *scenario) listings(topic string) (int, int, error) {
 			_, err = ask[*kmsg.ListGroupsResponse](s, c, &kmsg.ListGroupsRequest{})
 		case 2:
 			r, err := process.Request(s.ctx, s.API().Base, "GET /api/v1/"+[]string{"topics", "groups"}[i/4%2], nil)
-			if err != nil || r.Code == http.StatusServiceUnavailable || r.Code == http.StatusGatewayTimeout {
+			if err != nil {
+				return closedAsOverloaded(err)
+			} else if r.Code == http.StatusServiceUnavailable || r.Code == http.StatusGatewayTimeout {
 				return proto.CodeOverloaded
 			} else if r.Code != http.StatusOK {
 				return fmt.Errorf("the HTTP API returned %v", r)
@@ -317,10 +321,18 @@ func (s *scenario) listings(topic string) (int, int, error) {
 		}
 		if err != nil {
 			c.kafka = nil
+		}
+		return closedAsOverloaded(err)
+	})
+}
+
+func closedAsOverloaded(err error) error {
+	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, closed) {
 			return proto.CodeOverloaded
 		}
-		return nil
-	})
+	}
+	return err
 }
 
 // batches produces large batches, while other connections fetch from the start and never read a response.
