@@ -99,6 +99,6 @@ func (e EndRetries) Run(ctx context.Context, a *pulsemq.Admin) (int64, error) {
 }
 
 func (e EndRetries) notRetrying() error {
-	return pulsemq.ErrInvalidRequest.Errorf("job %v is not waiting for a retry in group %q; it may have run in the meantime",
+	return pulsemq.ErrInvalidRequest.Errorf("job %v is not waiting for a retry in group %q; it may have run in the meantime, or be dead and need a requeue",
 		e.Job, e.Group)
 }

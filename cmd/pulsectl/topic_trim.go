@@ -24,7 +24,7 @@ when the command returns. Disk space is freed afterward, within seconds if the d
 full.
 
 POSITION is an offset, @TIME (the first message at or after that time), or end (delete
-all).
+all). A time or end stops at the first message of an open transaction, and says so.
 ` + momentHelp + `
 
 ` + changeHelp,
@@ -41,6 +41,9 @@ all).
 			before, err := s.offsetAt(cmd.Context(), args[0], partition, to)
 			if err != nil {
 				return err
+			}
+			if _, exact := to.Offset(); !exact {
+				s.noteBlockedTrim(cmd.Context(), args[0], partition, before)
 			}
 			if c.dryRun || s.asks(&c) {
 				gone, err := s.trimmed(cmd.Context(), args[0], partition, before)
@@ -117,6 +120,18 @@ func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
 	return offset, err
 }
 
+// noteBlockedTrim reports the messages that a trim keeps only because a transaction is open.
+func (s *session) noteBlockedTrim(ctx context.Context, topic string, partition uint32, before int64) {
+	_ = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error { // the trim reports any error
+		d, err := a.DescribeTopic(ctx, topic)
+		d.Partitions = slices.DeleteFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool {
+			return p.Number != partition || p.HighWatermark > before
+		})
+		s.noteBlocked(&d)
+		return err
+	})
+}
+
 // trimmedPartition is a partition in JSON output of a dry run of trim.
 type trimmedPartition struct {
 	Topic          string `json:"topic"`
@@ -139,6 +154,10 @@ func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
 				counted(len(d.Partitions), "partition"))
 		}
 		p := &d.Partitions[partition]
+		if before > p.HighWatermark && before <= p.ActualHighWatermark {
+			return fmt.Errorf("--before %d is past an open transaction at offset %d: trim again when it has ended",
+				before, p.HighWatermark)
+		}
 		if before > p.HighWatermark {
 			return fmt.Errorf("--before %d is past the end of topic %q partition %d (log start %d, high watermark %d)",
 				before, topic, partition, p.LogStartOffset, p.HighWatermark)
