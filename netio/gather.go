@@ -25,6 +25,10 @@ const (
 	// to three standard deviations of random arrivals.
 	steadyTolerance = 0.1
 
+	// If each of the first lonePauses gathers only one request, a single client is waiting for responses.
+	// Detecting that early keeps the pauses out of its p99.
+	lonePauses = 3
+
 	// steadyRetryMin is the first backoff after the pauses have slowed clients down. It doubles up to
 	// steadyPeriod.
 	steadyRetryMin = 50 * time.Millisecond
@@ -39,6 +43,7 @@ type steadyLoad struct {
 	rate     float64       // measured without pauses, per second; 0 while it is being measured
 	since    time.Time     // when the measurement or the pauses began
 	requests uint64        // the reactor's total at that time
+	pauses   int           // since that time
 	backoff  time.Duration // how much longer the current measurement lasts
 }
 
@@ -47,7 +52,7 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	elapsed, count := now.Sub(s.since), float64(total-s.requests)
 	expected := s.rate * elapsed.Seconds()
 	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1
-	switch {
+	switch s.pauses++; {
 	case s.rate == 0:
 		if count < baselineRequests || elapsed < baselineTime+s.backoff {
 			return false
@@ -55,7 +60,7 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 		if rate := count / elapsed.Seconds(); rate >= steadyRateMin && rate <= steadyRateMax {
 			s.rate = rate
 		}
-	case count < expected-margin:
+	case count < expected-margin, s.pauses == lonePauses && count <= lonePauses:
 		s.rate, s.backoff = 0, min(max(2*s.backoff, steadyRetryMin), steadyPeriod)
 	case count > expected+margin: // the additional requests may come from a client that waits
 		s.rate = 0
@@ -64,6 +69,6 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	default:
 		return true
 	}
-	s.since, s.requests = now, total
+	s.since, s.requests, s.pauses = now, total, 0
 	return s.rate > 0
 }

@@ -37,7 +37,7 @@ func TestOnlySteadyLoadsAreReadInBatches(t *testing.T) {
 		"3,000 a second":         {rate: 3000, least: 0.85, most: 1},
 		"30,000 a second":        {rate: 30_000, least: 0.95, most: 1},
 		"heavy load":             {rate: 100_000},
-		"one client that waits":  {waiting: 1, most: 0.01},
+		"one client that waits":  {waiting: 1, most: 0.003},
 		"ten clients that wait":  {waiting: 10, most: 0.01},
 		"both kinds of requests": {rate: 3000, waiting: 1, most: 0.03},
 	} {
