@@ -27,6 +27,7 @@ type loop struct {
 	optimizeFor  core.OptimizeFor
 	gatherUntil  time.Time // see gatherTime
 	gathering    bool      // the last round was followed by a pause
+	bytesSent    uint64    // the reactor's total at the end of the last round
 	steady       steadyLoad
 	bulkTicks    int // ticks until the loop may gather again; see bulkEventBytes
 
@@ -71,6 +72,10 @@ const (
 	// One read per gatherTime would limit a connection to about 16 MB/s, which is too little work to
 	// raise the load to gatherLevelMax.
 	bulkEventBytes = readBufferBytes / 4
+
+	// So does sending bulkSentBytes in one round, because a consumer that is catching up sends only
+	// small requests.
+	bulkSentBytes = readBufferBytes
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
@@ -136,7 +141,11 @@ func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
 
 // pause returns the time between the round that has just ended and the next read.
 func (l *loop) pause(now time.Time) time.Duration {
+	sent := l.reactor.Stats.BytesSent - l.bytesSent
+	l.bytesSent += sent
 	switch {
+	case sent >= bulkSentBytes:
+		l.bulkTicks = 2
 	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
 		return gatherTime
 	case wake.CanWait && l.steady.update(now, l.reactor.Stats.FramesReceived):

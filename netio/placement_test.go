@@ -101,4 +101,8 @@ func TestOptimizingForCPUDoesNotThrottleBulkTransfers(t *testing.T) {
 	if pause := pauseAfter(100); pause != gatherTime {
 		t.Errorf("the loop pauses for %v after the transfer has ended, want %v", pause, gatherTime)
 	}
+	r.Stats.BytesSent += bulkSentBytes
+	if pause := pauseAfter(100); pause != 0 {
+		t.Errorf("the loop pauses for %v after a large response, want no pause", pause)
+	}
 }
