@@ -54,6 +54,9 @@ type threshold struct {
 	bound       *report.Bound
 }
 
+// residentMax bounds a saturated broker's memory in megabytes. Most of it is one shard's tail cache.
+const residentMax = 1500
+
 // thresholds lists the thresholds in row order. They are not published.
 var thresholds = []threshold{
 	{"batch-none", figureBroker, report.AtLeast(3e6)},
@@ -62,9 +65,14 @@ var thresholds = []threshold{
 	{"batch-batch", figureShare, report.AtLeast(0.70)},
 	{"batch-sync", figureBroker, report.AtLeast(2e6)},
 	{"batch-sync", figureShare, report.AtLeast(0.40)},
+	{"batch-sync", figureP99, report.AtMost(200)},
+	{"batch-sync", figureResident, report.AtMost(residentMax)},
+	{"single-sync", figureP99, report.AtMost(40)},
+	{"single-sync", figureResident, report.AtMost(residentMax)},
 	{"single-sync", figureBroker, report.AtLeast(500e3)},
 	{"single-sync", figureCPUPerMessage, report.AtMost(2.8)},
 	{"one-sync", figureAbove, report.AtMost(0.3)},
+	{"one-sync", figureP99, report.AtMost(2)},
 	{"sdk-sync", figureBroker, report.AtLeast(1e6)},
 	{"tls", figureTLSBatches, report.AtLeast(0.55)},
 	{"tls", figureTLSSingles, report.AtLeast(0.80)},
@@ -101,6 +109,7 @@ var thresholds = []threshold{
 	{"restart", figureResponses, report.AtMost(5)},
 	{"cluster-batch", figureFactor, report.AtLeast(0.33)},
 	{"cluster-single", figureFactor, report.AtLeast(0.45)},
+	{"cluster-single", figureP99, report.AtMost(80)},
 	{"cluster-wide", figureFactor, report.AtLeast(0.35)},
 	{"cluster-one", figureAbove, report.AtMost(0.45)},
 	{"cluster-one", figureAbove99, report.AtMost(2)},
