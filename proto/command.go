@@ -52,7 +52,12 @@ func (c Command) Info() (CommandInfo, bool) {
 
 // Version returns the version of the command's unsuffixed message types, such as FetchRequest, or 0
 // if the command is unknown. Later versions have their own types, such as FetchRequestV2.
-func (c Command) Version() uint8 {
-	info, _ := c.Info()
-	return info.VersionMin
-}
+func (c Command) Version() uint8 { return firstVersions[c] }
+
+// firstVersions saves a search of commandInfos for every frame.
+var firstVersions = func() (versions [256]uint8) {
+	for _, info := range commandInfos {
+		versions[info.Command] = info.VersionMin
+	}
+	return versions
+}()

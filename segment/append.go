@@ -279,7 +279,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 			return ErrStoreBusy
 		}
 		c.frameOpen, c.frameUsed, c.frameCRC = true, c.used+format.FrameHeaderBytes, 0
-		c.frameBase, c.frameFlags = l.end, e.Flags
+		c.frameSummed, c.frameBase, c.frameFlags = c.frameUsed, l.end, e.Flags
 		l.index++
 		l.updateEpochs(l.end)
 		if c.lastIndex < c.firstIndex || c.empty() {
@@ -294,12 +294,12 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 	copy(c.slab.Bytes[c.frameUsed:], batch)
 	batch = c.slab.Bytes[c.frameUsed : c.frameUsed+len(batch)]
 	switch {
-	case len(batch) < core.CombineBytesMin:
-		c.frameCRC = proto.CRCUpdate(c.frameCRC, batch)
+	case len(batch) < core.CombineBytesMin: // left to openFrameCRC
 	case c.frameUsed == c.used+format.FrameHeaderBytes:
-		c.frameCRC = e.crc(batch)
+		c.frameCRC, c.frameSummed = e.crc(batch), c.frameUsed+len(batch)
 	default:
-		c.frameCRC = proto.CRCCombine(c.frameCRC, e.crc(batch), len(batch))
+		c.frameCRC = proto.CRCCombine(c.openFrameCRC(), e.crc(batch), len(batch))
+		c.frameSummed = c.frameUsed + len(batch)
 	}
 	c.frameUsed += len(batch)
 	c.frameTime = e.AppendTime

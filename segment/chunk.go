@@ -43,12 +43,13 @@ type chunk struct {
 	limit    int // how far the chunk may grow
 	state    chunkState
 
-	frameOpen  bool // a frame at used is still collecting batches
-	frameFlags uint16
-	frameUsed  int // end of its payload so far
-	frameCRC   uint32
-	frameTime  int64
-	frameBase  core.Offset
+	frameOpen   bool // a frame at used is still collecting batches
+	frameFlags  uint16
+	frameUsed   int    // end of its payload so far
+	frameCRC    uint32 // of its payload before frameSummed
+	frameSummed int
+	frameTime   int64
+	frameBase   core.Offset
 
 	firstIndex, lastIndex core.Index // lastIndex < firstIndex while there is no frame
 	base, next            core.Offset

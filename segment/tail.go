@@ -2,6 +2,7 @@ package segment
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -113,11 +114,17 @@ func (s *tails) closeOpenFrame(l *Log) {
 	}
 }
 
+// openFrameCRC returns the checksum of the open frame's payload. Small batches are summed here, all at
+// once, because reading each one right after its copy would wait for the copy's cache misses.
+func (c *chunk) openFrameCRC() uint32 {
+	return proto.CRCUpdate(c.frameCRC, c.slab.Bytes[c.frameSummed:c.frameUsed])
+}
+
 // closeFrame finishes the frame that is collecting batches by writing its header.
 func (s *tails) closeFrame(c *chunk) {
 	l := c.log
 	h := format.FrameHeader{
-		Kind: format.FrameData, PayloadCRC: c.frameCRC, Partition: l.id.Partition, Index: l.index,
+		Kind: format.FrameData, PayloadCRC: c.openFrameCRC(), Partition: l.id.Partition, Index: l.index,
 		Term: l.term, Flags: c.frameFlags,
 		Generation: l.generation, BaseOffset: c.frameBase, Span: uint32(l.end - c.frameBase),
 		Bytes: uint32(c.frameUsed - c.used - format.FrameHeaderBytes), AppendTime: c.frameTime,

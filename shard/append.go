@@ -115,10 +115,8 @@ func (p *appender) admit(batch proto.Batch, b *port.Batch) *proto.Error {
 		return err
 	}
 	err := p.Shard.Admit(p.PendingBytes, b.Bytes)
-	for i := 0; err == nil && i < len(p.parts); i++ {
-		if gate, ok := p.parts[i].Part.(port.BatchGate); ok {
-			err = gate.AdmitBatch(batch, b)
-		}
+	for i := 0; err == nil && i < len(p.gates); i++ {
+		err = p.gates[i].AdmitBatch(batch, b)
 	}
 	if err == nil && int64(b.Producer) != proto.ProducerIDNone {
 		return p.producers.Reserve(b)
@@ -143,10 +141,8 @@ func (p *appender) store(batch proto.Batch, e *segment.Entry, b *port.Batch) err
 		return err
 	}
 	p.announce(e.Flags, b.Base)
-	for _, part := range p.parts {
-		if watcher, ok := part.Part.(port.BatchWatcher); ok {
-			watcher.BatchAppended(b)
-		}
+	for _, watcher := range p.watchers {
+		watcher.BatchAppended(b)
 	}
 	records := b.Records - int64(len(b.Dropped))
 	p.Stats.MessagesIn += records

@@ -24,6 +24,10 @@ type partitionState struct {
 	started bool // the parts are serving
 	parts   []hostedPart
 
+	// The parts that see every batch, in the same order.
+	gates    []port.BatchGate
+	watchers []port.BatchWatcher
+
 	// The append path calls these two parts directly, so they are fields.
 	producers producer.Table
 	ids       producer.IDs
@@ -41,7 +45,7 @@ func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic
 
 func (s *partitionState) reset() {
 	s.parts, s.replayErr, s.AttributesEnd, s.Manifest = nil, nil, 0, nil
-	s.Transactions, s.CorruptUntil = nil, 0
+	s.gates, s.watchers, s.Transactions, s.CorruptUntil = nil, nil, nil, 0
 	s.producers = producer.NewTable(s.Shard.Options.ProducerExpiry)
 	s.producers.Shard = s.Shard
 	s.ids = producer.NewIDs(&s.Partition, &s.machine.idUsage)

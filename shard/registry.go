@@ -154,6 +154,7 @@ func (s *partitionState) part(order int) port.Part {
 	part := s.types()[order].create(s)
 	s.parts = append(s.parts, hostedPart{part, order})
 	slices.SortFunc(s.parts, func(a, b hostedPart) int { return a.order - b.order })
+	s.gates, s.watchers = slices.Collect(each[port.BatchGate](s)), slices.Collect(each[port.BatchWatcher](s))
 	if s.started {
 		part.Start()
 	}
@@ -201,8 +202,7 @@ func existing[T any](s *partitionState) (none T) {
 	return none
 }
 
-// each iterates over the partition's parts that implement a hook. The paths that every batch takes
-// use a plain type assertion instead, which is faster.
+// each iterates over the partition's parts that implement a hook.
 func each[Hook any](s *partitionState) iter.Seq[Hook] {
 	return func(yield func(Hook) bool) {
 		for _, p := range s.parts {

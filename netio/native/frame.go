@@ -230,8 +230,8 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 		return false
 	}
 	s.window.bytes += bytes
-	s.inFlight.add(pending{id: h.RequestID, bytes: uint32(bytes), command: h.Command,
-		received: s.reactor.Now()})
+	entry := s.inFlight.add(h.RequestID)
+	entry.bytes, entry.command, entry.received = uint32(bytes), h.Command, s.reactor.Now()
 	return true
 }
 

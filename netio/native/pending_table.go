@@ -22,8 +22,9 @@ type pending struct {
 //
 // Invariant: count <= len(slots)/2; len(slots) is 0 or a power of two.
 type pendingTable struct {
-	slots []pending
-	count int
+	slots   []pending
+	count   int
+	highest uint64 // of all IDs so far, so that a new request needs no search
 }
 
 // pendingSlotsMin is the size of the first table.
@@ -37,35 +38,45 @@ func (p *pendingTable) home(id uint64) int {
 
 // find returns the entry of id, or nil.
 func (p *pendingTable) find(id uint64) *pending {
-	if p.count == 0 {
-		return nil
-	}
-	mask := len(p.slots) - 1
-	for i := p.home(id); p.slots[i].used; i = (i + 1) & mask {
-		if p.slots[i].id == id {
-			return &p.slots[i]
-		}
+	if i := p.index(id); i >= 0 {
+		return &p.slots[i]
 	}
 	return nil
 }
 
-// add stores a request. Its ID must not be in the table.
-func (p *pendingTable) add(entry pending) {
+// index returns the slot of id, or -1.
+func (p *pendingTable) index(id uint64) int {
+	if p.count == 0 || id > p.highest {
+		return -1
+	}
+	mask := len(p.slots) - 1
+	for i := p.home(id); p.slots[i].used; i = (i + 1) & mask {
+		if p.slots[i].id == id {
+			return i
+		}
+	}
+	return -1
+}
+
+// add stores a request. Its ID must not be in the table. The caller fills in the rest of the entry.
+func (p *pendingTable) add(id uint64) *pending {
 	if 2*(p.count+1) > len(p.slots) {
 		p.grow()
 	}
-	p.insert(entry)
 	p.count++
+	p.highest = max(p.highest, id)
+	entry := p.freeSlot(id)
+	entry.id, entry.used = id, true
+	return entry
 }
 
-func (p *pendingTable) insert(entry pending) {
-	entry.used = true
+func (p *pendingTable) freeSlot(id uint64) *pending {
 	mask := len(p.slots) - 1
-	i := p.home(entry.id)
+	i := p.home(id)
 	for p.slots[i].used {
 		i = (i + 1) & mask
 	}
-	p.slots[i] = entry
+	return &p.slots[i]
 }
 
 func (p *pendingTable) grow() {
@@ -73,7 +84,7 @@ func (p *pendingTable) grow() {
 	p.slots = make([]pending, max(pendingSlotsMin, 2*len(old)))
 	for _, entry := range old {
 		if entry.used {
-			p.insert(entry)
+			*p.freeSlot(entry.id) = entry
 		}
 	}
 }
@@ -88,18 +99,14 @@ func (p *pendingTable) shrink() {
 	}
 }
 
-// remove deletes an entry and closes the gap, so no tombstones are needed.
-func (p *pendingTable) remove(id uint64) (pending, bool) {
-	found := p.find(id)
-	if found == nil {
-		return pending{}, false
+// remove moves an entry to *removed, if it exists. It closes the gap, so no tombstones are needed.
+func (p *pendingTable) remove(id uint64, removed *pending) bool {
+	gap := p.index(id)
+	if gap < 0 {
+		return false
 	}
-	entry := *found
+	*removed = p.slots[gap]
 	mask := len(p.slots) - 1
-	gap := p.home(id)
-	for p.slots[gap].id != id {
-		gap = (gap + 1) & mask
-	}
 	for i := (gap + 1) & mask; p.slots[i].used; i = (i + 1) & mask {
 		// The entry at i may move into the gap unless its preferred slot is after the gap.
 		if (i-p.home(p.slots[i].id))&mask >= (i-gap)&mask {
@@ -109,5 +116,5 @@ func (p *pendingTable) remove(id uint64) (pending, bool) {
 	}
 	p.slots[gap] = pending{}
 	p.count--
-	return entry, true
+	return true
 }

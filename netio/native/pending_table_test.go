@@ -18,12 +18,13 @@ func TestPendingsModel(t *testing.T) {
 				if _, ok := model[entry.id]; ok {
 					return
 				}
-				table.add(entry)
+				table.add(entry.id).bytes = entry.bytes
 				model[entry.id] = entry.bytes
 			},
 			"remove": func(t *rapid.T) {
 				id := id.Draw(t, "id")
-				got, ok := table.remove(id)
+				var got pending
+				ok := table.remove(id, &got)
 				if want, there := model[id]; ok != there || got.bytes != want {
 					t.Fatalf("remove(%d) = %v %v, want %d %v", id, got, ok, want, there)
 				}
@@ -47,12 +48,12 @@ func TestPendingsAllocatesNothing(t *testing.T) {
 	var table pendingTable
 	next := uint64(0)
 	for range 16 {
-		table.add(pending{id: next})
+		table.add(next)
 		next++
 	}
 	if n := testing.AllocsPerRun(1000, func() {
-		table.remove(next - 16)
-		table.add(pending{id: next})
+		table.remove(next-16, &pending{})
+		table.add(next)
 		next++
 	}); n != 0 {
 		t.Errorf("%v allocations per request", n)
@@ -64,10 +65,10 @@ func TestIdleSessionReleasesMemory(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
 	for id := range uint64(1000) {
-		s.inFlight.add(pending{id: id})
+		s.inFlight.add(id)
 	}
 	for id := range uint64(1000) {
-		s.inFlight.remove(id)
+		s.inFlight.remove(id, &pending{})
 	}
 	b.reactor.Tick()
 	if len(s.inFlight.slots) < 1000 {
@@ -78,7 +79,7 @@ func TestIdleSessionReleasesMemory(t *testing.T) {
 	if n := len(s.inFlight.slots); n > pendingSlotsKeep {
 		t.Fatalf("%d places for requests are kept", n)
 	}
-	if s.inFlight.add(pending{id: 5}); s.inFlight.find(5) == nil {
+	if s.inFlight.add(5); s.inFlight.find(5) == nil {
 		t.Fatal("a request is not found")
 	}
 }

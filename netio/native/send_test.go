@@ -444,7 +444,8 @@ func TestDrain(t *testing.T) {
 func TestDrainWithHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
-	s.inFlight.add(pending{id: 7, command: proto.CommandHeartbeat, received: b.reactor.Now()})
+	heartbeat := s.inFlight.add(7)
+	heartbeat.command, heartbeat.received = proto.CommandHeartbeat, b.reactor.Now()
 	b.clock.now.Add(10e9)
 	b.reactor.Drain()
 	wantError(t, frames(t, c.sent), 7, proto.CodeShuttingDown)

@@ -180,7 +180,8 @@ func (s *session) failResponse(id uint64, e *proto.Error) {
 // endPending removes a pending request. It returns false if the request was not pending, which
 // means that no response is expected.
 func (s *session) endPending(id uint64) bool {
-	entry, ok := s.inFlight.remove(id)
+	var entry pending
+	ok := s.inFlight.remove(id, &entry)
 	if ok {
 		s.window.bytes -= int64(entry.bytes)
 		s.reactor.Stats.RecordResponse(entry.command, s.reactor.Now()-entry.received)

@@ -35,10 +35,14 @@ func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers [
 
 // Respond stages a response for a reactor.
 func (o *outlet) Respond(reactor int, a *mail.Response) bool {
-	if !o.links[reactor].Responses.Stage(*a) {
+	responses := o.links[reactor].Responses
+	slot := responses.NextSlot()
+	if slot == nil {
 		o.flushResponses() // publish the staged responses, or the ring never drains
 		return false
 	}
+	*slot = *a
+	responses.StageSlot()
 	o.responded[reactor] = true
 	return true
 }
