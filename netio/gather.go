@@ -6,8 +6,11 @@ import (
 )
 
 const (
-	// steadyPause is how long a reactor under a steady load lets requests gather between two reads.
-	steadyPause = 800 * time.Microsecond
+	// Under a steady load, a reactor pauses between two reads for the time in which steadyBatch requests
+	// arrive, within these bounds.
+	steadyBatch    = 4
+	steadyPauseMin = 700 * time.Microsecond
+	steadyPauseMax = 950 * time.Microsecond
 
 	// These rates, in requests per second, bound a steady load. Below them, too few requests would
 	// share a pause. Above them, requests gather anyway while the reactor works.
@@ -45,6 +48,11 @@ type steadyLoad struct {
 	requests uint64        // the reactor's total at that time
 	pauses   int           // since that time
 	backoff  time.Duration // how much longer the current measurement lasts
+}
+
+// pause returns the time between two reads. It is valid after update has returned true.
+func (s *steadyLoad) pause() time.Duration {
+	return min(max(time.Duration(steadyBatch/s.rate*float64(time.Second)), steadyPauseMin), steadyPauseMax)
 }
 
 // update takes the total number of requests so far, and reports whether the reactor should pause.

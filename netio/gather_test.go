@@ -19,7 +19,7 @@ func pausedShare(s *steadyLoad, rate float64, waitingClients uint64) float64 {
 			arrival += time.Duration(random.ExpFloat64() / rate * 1e9)
 		}
 		if s.update(start.Add(now), total) {
-			now, paused = now+steadyPause, paused+steadyPause
+			now, paused = now+s.pause(), paused+s.pause()
 		} else {
 			now += roundTrip
 		}

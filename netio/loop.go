@@ -149,7 +149,7 @@ func (l *loop) pause(now time.Time) time.Duration {
 	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
 		return gatherTime
 	case wake.CanWait && l.steady.update(now, l.reactor.Stats.FramesReceived):
-		return steadyPause
+		return l.steady.pause()
 	}
 	return 0
 }
