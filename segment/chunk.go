@@ -47,7 +47,7 @@ type chunk struct {
 	frameFlags  uint16
 	frameUsed   int    // end of its payload so far
 	frameCRC    uint32 // of its payload before frameSummed
-	frameSummed int
+	frameSummed int    // end of the bytes that frameCRC covers
 	frameTime   int64
 	frameBase   core.Offset
 

@@ -24,7 +24,7 @@ type pending struct {
 type pendingTable struct {
 	slots   []pending
 	count   int
-	highest uint64 // of all IDs so far, so that a new request needs no search
+	highest uint64 // the highest ID ever added; a higher ID needs no search
 }
 
 // pendingSlotsMin is the size of the first table.
