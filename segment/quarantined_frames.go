@@ -97,7 +97,7 @@ func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition, disc
 		if p.HasCheckpoint {
 			before.Merge(&p.Checkpoint)
 		}
-		before.Frames = append(before.Frames, p.Frames...)
+		before.Frames = append(withoutFrames(before.Frames, p.Frames), p.Frames...)
 		before.Generations = append(before.Generations, p.Generations...)
 		p.Frames, p.Generations, p.Checkpoint, p.HasCheckpoint = before.Frames, before.Generations,
 			before.Checkpoint, before.HasCheckpoint
@@ -106,6 +106,24 @@ func (s *Store) loadQuarantined(identity *LogIdentity, p *replay.Partition, disc
 		}
 	}
 	return nil
+}
+
+// withoutFrames removes the saved frames that are also among the newer ones. The journal keeps a frame
+// until its file is recycled, so several startups can find it there.
+func withoutFrames(saved, newer []replay.Frame) []replay.Frame {
+	type identity struct {
+		index      core.Index
+		generation core.Generation
+		term       core.Term
+		bad        bool
+	}
+	found := make(map[identity]bool, len(newer))
+	for _, f := range newer {
+		found[identity{f.Index, f.Generation, f.Term, f.Bad}] = true
+	}
+	return slices.DeleteFunc(saved, func(f replay.Frame) bool {
+		return found[identity{f.Index, f.Generation, f.Term, f.Bad}]
+	})
 }
 
 // readQuarantined reads one file, which is rejected entirely if any part is corrupt.
@@ -287,7 +305,14 @@ func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *repl
 	b := make([]byte, format.FileHeaderBytes)
 	header.Put(b)
 	w.add(b)
-	for _, g := range p.Generations {
+	last := make(map[replay.Generation]int)
+	for i, g := range p.Generations {
+		last[g] = i
+	}
+	for i, g := range p.Generations {
+		if last[g] != i {
+			continue
+		}
 		h := format.FrameHeader{Kind: format.FrameGeneration, Partition: id.Partition,
 			Index: g.Start, Term: g.Term, Generation: g.Generation, PayloadCRC: proto.CRC(nil)}
 		b := make([]byte, format.FrameHeaderBytes)

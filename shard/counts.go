@@ -15,7 +15,7 @@ type Counts struct {
 	Duplicates       uint64 `metric:"pulsemq_duplicates_total Retried batches that were dropped as duplicates."`
 	RolledBack       uint64 `metric:"pulsemq_rollbacks_total Times that a partition was rolled back to its last durable write."`
 	Elections        uint64 `metric:"pulsemq_leader_elections_total Times that this node became the leader of a partition."`
-	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leader elections that proceeded without all replicas after cluster.suspect-timeout and may have lost messages."`
+	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leader elections that proceeded without all replicas after a power loss and may have lost messages."`
 
 	Ring  Histogram // from the reactor to the shard
 	Write Histogram // time until a batch is written, for durability batch and none

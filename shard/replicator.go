@@ -72,7 +72,7 @@ func (s *replicas) NeedsCopy(slot replica.Slot, node core.NodeID) {
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
 
-// UncleanElection records an unclean election after cluster.suspect-timeout.
+// UncleanElection records an election that may have lost entries.
 func (s *replicas) UncleanElection(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	s.machine.counts.UncleanElections++

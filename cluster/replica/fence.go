@@ -93,6 +93,7 @@ func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 		f.needsCommitNotice = true
 		r.queueCommitNotice(s, p)
 	case a.flags&responsePromised != 0:
+		f.unopened = false
 		f.responded, f.commonKnown, f.restarted = true, true, a.flags&responseRestarted != 0
 		f.response, f.commonIndex = response, lastCommonIndex(p.log, a)
 		r.markDirty(s, p)

@@ -120,6 +120,7 @@ type follower struct {
 	response               Response
 	commonIndex            core.Index
 
+	unopened         bool         // it has reported that it is too corrupt to open
 	last             Position     // its reported log end
 	copyingUntil     int64        // monotonic; it requested a piece recently
 	throttledRequest pieceRequest // a request held by the rate limit; none if partition is 0

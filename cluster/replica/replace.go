@@ -28,7 +28,13 @@ func (r *Replicator) handleUnopened(c *peer, a promiseRequest) {
 	if !known || c.node.shards == 0 {
 		return
 	}
-	if p := &r.partitions[s]; p.Promise.Epoch == a.epoch && p.followerIndex(c.Node) >= 0 && p.hasAllCommitted() {
+	p := &r.partitions[s]
+	at := p.followerIndex(c.Node)
+	if at < 0 || p.Promise.Epoch != a.epoch {
+		return
+	}
+	p.followers[at].unopened = true
+	if p.hasAllCommitted() {
 		c.outbox.add(messageReplace, appendPromiseRequest(c.outbox.body, a))
 		r.queueFlush(c)
 	}

@@ -10,17 +10,42 @@ import (
 // new epoch waits for all of them. After Limits.SuspectTimeout it opens without the absent ones,
 // which Kafka calls an unclean election. A replica that returns later may have applied entries that
 // the others have replaced. Applied entries cannot be truncated, so it copies the leader's log.
+//
+// A leader doesn't wait for a replica that is too corrupt to open, because that replica won't return.
 
 // awaitSuspects runs in each periodic check of a leader.
 func (r *Replicator) awaitSuspects(s Slot, p *partition) {
-	if p.synced || !p.WaitsForSuspects() {
+	futile := p.awaitsOnlyUnopened()
+	if p.synced || !futile && !p.WaitsForSuspects() {
 		return
 	}
-	if time.Duration(p.suspectChecks)*ticksPerCheck*TickInterval >= r.Limits.SuspectTimeout {
+	if futile || time.Duration(p.suspectChecks)*ticksPerCheck*TickInterval >= r.Limits.SuspectTimeout {
 		p.CountSuspects()
 		r.ports.Owner.UncleanElection(s)
 	}
 	p.suspectChecks++
+}
+
+// awaitsOnlyUnopened reports whether suspects keep an epoch from opening, although every replica of the
+// base that can be opened has responded. Those must be at least half, as in hasAllCommitted.
+func (p *partition) awaitsOnlyUnopened() bool {
+	if !p.IsOpening() || p.MayOpen() {
+		return false
+	}
+	margin, suspects := 0, false
+	for _, m := range p.members {
+		switch at := p.followerIndex(m.node); {
+		case m.flags&isBase == 0:
+		case m.flags&hasResponded != 0:
+			margin++
+			suspects = suspects || m.flags&hasPromised == 0
+		case at >= 0 && p.followers[at].unopened:
+			margin--
+		default:
+			return false
+		}
+	}
+	return suspects && margin >= 0
 }
 
 // diverges reports whether e conflicts with a committed entry. It is always false unless the log

@@ -367,3 +367,78 @@ func TestADrainSkipsASuccessorThatAwaitsARepair(t *testing.T) {
 		t.Errorf("%d warnings, want one for the corrupt successor that was tried first", warnings)
 	}
 }
+
+func TestAnElectionAfterAPowerCutSkipsAReplicaThatCannotBeOpened(t *testing.T) {
+	for _, replicas := range []int{2, 3} {
+		withRepairScene(t, replicas, func(s *repairScene) {
+			s.Configure(s.topic, "durability", "batch", func() {})
+			s.Sleep(1e9)
+			s.produce(3)
+			s.Sleep(5e9)
+			n := s.replicas()[1]
+			s.stop(n)
+			s.ruinHeaders(n)
+			for _, other := range s.Nodes {
+				if other != n {
+					other.PowerCut()
+				}
+			}
+			s.start(s.Nodes...)
+			s.produce(1)
+			s.expectAll()
+		})
+	}
+}
+
+func TestRestartsDoNotGrowTheSavedJournalData(t *testing.T) {
+	withRepairScene(t, 1, func(s *repairScene) {
+		s.valueBytes = 100
+		s.produce(5)
+		n := s.replicas()[0]
+		s.stop(n)
+		undo := s.ruinHeaders(n)
+		var sizes []int64
+		for range 3 {
+			s.start(n)
+			s.stop(n)
+			held, err := n.Files.List(format.QuarantinedFramesDir)
+			s.must(err)
+			sizes = append(sizes, held[0].Size)
+		}
+		if sizes[2] != sizes[0] {
+			t.Errorf("the file's sizes are %v, want no growth", sizes)
+		}
+		undo()
+		s.start(n)
+		s.expectAll()
+	})
+}
+
+func TestPeersRestoreAJournalWriteWhoseHeaderIsBeyondRepair(t *testing.T) {
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.valueBytes = 100
+		s.produce(8)
+		n := s.replicas()[0]
+		n.KeptDown = true
+		n.Kill()
+		s.Plan.Flips = true
+		for shard := range core.ShardID(n.Config.Broker.Shards) {
+			dir := path.Dir(format.JournalPath(1, shard, 1))
+			entries, err := n.Files.List(dir)
+			s.must(err)
+			for _, e := range entries {
+				name := path.Join(dir, e.Name)
+				b, err := format.ReadFile(n.Files, name, 32<<20)
+				s.must(err)
+				if at := bytes.Index(b, s.batches[4].Records()); at >= 0 {
+					s.must(fault.Overwrite(n.Files, name, at&^(core.DiskAlignment-1), 0, 0))
+				}
+			}
+		}
+		s.start(n)
+		s.Sleep(5e9)
+		if s.expectAll(); s.count("the journal is damaged: groups that were synced are missing") == 0 {
+			t.Error("the journal has lost no write")
+		}
+	})
+}
