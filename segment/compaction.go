@@ -115,6 +115,17 @@ func (l *Log) compactable() []compact.Segment {
 	return segments
 }
 
+// compactionBounds returns the bounds of one of the log's segments.
+func (l *Log) compactionBounds(g *segment) format.CompactionBounds {
+	from := []compact.Segment{{Header: g.header, End: g.end()}}
+	for _, later := range l.segments {
+		if later.header.BaseIndex > g.header.BaseIndex && later.header.Bounds.Applied > g.header.Bounds.Applied {
+			from = append(from, compact.Segment{Header: later.header, End: later.end()})
+		}
+	}
+	return compact.Bounds(from)
+}
+
 // maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
 // compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
@@ -130,7 +141,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	}
 	l.compaction.dropped = droppable
 	job := &compact.Pass{Segments: segments, MapBytes: c.reserveKeys(), KeepState: keepState,
-		TombstoneRetention: l.tombstoneNanos()}
+		TombstoneRetention: l.tombstoneNanos(), RecordBounds: c.repairsSegments()}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono
 		job.TooRecent = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }

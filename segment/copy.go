@@ -28,12 +28,15 @@ type Copy struct {
 	done  func(installed bool, err error)
 	err   error
 
-	cancelled bool
-	swapping  bool // the log has released its files, so the copy cannot be undone
+	freesSpace bool // it may be written to a full disk; see resetTrimmed
+	cancelled  bool
+	swapping   bool // the log has released its files, so the copy cannot be undone
 }
 
 // BeginCopy starts a copy into a follower's replicated log. ErrStoreBusy is temporary.
-func (s *Store) BeginCopy(l *Log) (*Copy, error) {
+func (s *Store) BeginCopy(l *Log) (*Copy, error) { return s.beginCopy(l, false) }
+
+func (s *Store) beginCopy(l *Log, freesSpace bool) (*Copy, error) {
 	r := l.replica
 	switch err := s.checkWritable(l); {
 	case err != nil:
@@ -42,10 +45,10 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 		// The caller must retry later, because the journal may still record the previous copy as
 		// finished.
 		return nil, ErrStoreBusy
-	case s.full:
+	case s.full && !freesSpace:
 		return nil, core.ErrDiskFull
 	}
-	r.copy = &Copy{store: s, log: l, dataDir: transfer.Writer{Files: s.bulkFiles,
+	r.copy = &Copy{store: s, log: l, freesSpace: freesSpace, dataDir: transfer.Writer{Files: s.bulkFiles,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
 		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil
@@ -82,6 +85,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
 			p.Frames, p.Compacted, p.AfterLoss = own.Frames, own.Compacted, own.AfterLoss
+			p.Bounds = own.Bounds
 		}
 		c.write()
 	})
@@ -89,7 +93,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 
 func (c *Copy) write() {
 	r := c.log.replica
-	if c.store.full {
+	if c.store.full && !c.freesSpace {
 		c.err = core.ErrDiskFull
 	}
 	if c.align(c.piece); r.paused || !c.log.following {

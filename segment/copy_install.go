@@ -159,10 +159,12 @@ func (c *Copy) install() {
 	}
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)
-	s.stats.Copies++
-	s.log.Info("a replica was filled by a copy",
-		append(l.logAttrs(), "start", l.start, "end", l.end,
-			"bytes", l.SizeBytes())...)
+	if !c.freesSpace {
+		s.stats.Copies++
+		s.log.Info("a replica was filled by a copy",
+			append(l.logAttrs(), "start", l.start, "end", l.end,
+				"bytes", l.SizeBytes())...)
+	}
 	c.notify(true, nil)
 	l.owner.Advanced(l)
 }

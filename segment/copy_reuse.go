@@ -31,6 +31,7 @@ type copyReuse struct {
 	// would apply the tombstones or aborts of records that were fetched below it.
 	clean    core.Offset
 	termEnds []termEnd
+	copySplice
 }
 
 // termEnd is a copy's last entry of a term.
@@ -45,7 +46,7 @@ func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 	if err != nil || !s.repairsSegments() || len(l.segments) == 0 {
 		return c, err
 	}
-	c.keeps = true
+	c.keeps, c.splices, c.numberFirst = true, l.options.Compact, l.nextSegment
 	first := &l.segments[0].header
 	// The copy begins where the source says if the log lacks its start, or if the bucket has the records.
 	if l.lastCorruptSegment(l.offloadLimit()) < 0 && !slices.ContainsFunc(l.corruptRanges, func(d CorruptRange) bool {
@@ -58,7 +59,7 @@ func (s *Store) BeginRepair(l *Log) (*Copy, error) {
 }
 
 // repairsSegments reports whether every release that may open the data directory can finish a repair.
-func (s *Store) repairsSegments() bool {
+func (s *environment) repairsSegments() bool {
 	return s.ports.Level == nil || s.ports.Level() >= core.LevelJobs
 }
 
@@ -67,7 +68,7 @@ func (s *Store) repairsSegments() bool {
 func (s *Store) HasRoomForRepair(l *Log) bool {
 	var bytes int64
 	for i, g := range l.segments {
-		if !s.repairsSegments() || g.header.ReplacesNext != 0 || !l.isIntact(i) {
+		if !s.repairsSegments() || g.header.ReplacesNext != 0 && g.header.Bounds.Applied == 0 || !l.isIntact(i) {
 			bytes += g.bytes()
 		}
 	}
@@ -98,20 +99,17 @@ func (l *Log) isIntact(i int) bool {
 func (l *Log) keepLimit() core.Index { return min(l.sealed.Index, l.replica.applied) }
 
 // keepable returns the segment that can continue the copy, or nil.
-//
-// Compacted records must all come from one replica and precede all others. Otherwise one replica could
-// supply a record whose tombstone or abort marker the other has removed.
 func (c *Copy) keepable() *segment {
 	l, next := c.log, c.dataDir.Next
 	i, found := slices.BinarySearchFunc(l.segments, next.Index, func(g *segment, index core.Index) int {
 		return cmp.Compare(g.header.BaseIndex, index)
 	})
-	if !c.keeps || c.compacted || !found || next.Index >= l.keepLimit() {
+	if !c.keeps || c.compacted && !c.splices || !found || next.Index >= l.keepLimit() {
 		return nil
 	}
 	g := l.segments[i]
 	if g.header.BaseOffset != next.Offset || g.lastIndex < next.Index || !l.isIntact(i) ||
-		!c.dataDir.Fits(g.header.Segment) || g.header.ReplacesNext != 0 && (c.fetched || g.lastIndex >= l.keepLimit()) {
+		!c.dataDir.Fits(g.header.Segment) || g.header.ReplacesNext != 0 && (c.fetched && !c.maySplice(g) || g.lastIndex >= l.keepLimit()) {
 		return nil
 	}
 	return g
@@ -133,21 +131,22 @@ func (c *Copy) keep(g *segment, end format.SealedPoint) {
 	c.dataDir.Keep(g.header, end, end.Index < g.lastIndex)
 	term, _ := exactTerm(&c.log.epochs, end.Index)
 	c.noteTerm(term, end.Index)
+	c.keptApplied.lower(c.log.compactionBounds(g).Applied)
 	c.mixed, c.clean = true, max(c.clean, g.header.Clean.Next())
 }
 
 // SourceChanged records that the next pieces come from another replica.
-func (c *Copy) SourceChanged() { c.mixed = true }
+func (c *Copy) SourceChanged() { c.mixed, c.earlierApplied = true, c.fetchedApplied }
 
 // admit checks a piece against the rest of the copy. It empties a piece that doesn't fit, and Next then
 // returns the index to request instead.
 func (c *Copy) admit(p *transfer.Piece) {
 	cutAt := c.cutAt
 	if c.cutAt = 0; p.First.Index != 0 {
-		c.copyReuse = copyReuse{keeps: c.keeps}
+		c.copyReuse = copyReuse{keeps: c.keeps, copySplice: copySplice{splices: c.splices, numberFirst: c.numberFirst}}
 		return
 	}
-	if p.Compacted && c.mixed || c.dataDir.Next.Offset < c.clean {
+	if !c.splices && (p.Compacted && c.mixed || c.dataDir.Next.Offset < c.clean) {
 		c.restart(p)
 		return
 	}
@@ -160,7 +159,7 @@ func (c *Copy) admit(p *transfer.Piece) {
 		end.Index, end.NextOffset = cutAt-1, h.BaseOffset
 		c.keep(g, end)
 	} else {
-		c.keeps, *p = false, transfer.Piece{}
+		c.keeps, c.splices, *p = false, false, transfer.Piece{}
 	}
 }
 
@@ -175,16 +174,30 @@ func (c *Copy) align(p *transfer.Piece) {
 	if len(p.Frames) == 0 && p.State == nil {
 		return
 	}
-	boundary := c.nextBoundary(cmp.Or(p.First.Index, c.dataDir.Next.Index))
+	start := c.dataDir.Next
+	if p.First.Index != 0 {
+		start = p.First
+	}
+	boundary, next := c.nextBoundary(start.Index), start.Offset
 	for at := 0; at < len(p.Frames); {
 		h, err := format.ParseFrameHeader(p.Frames[at:])
 		if err != nil {
 			break // the writer reports it
 		}
+		if c.splices && p.Compacted && (at > 0 || p.Gap(start) == 0) && c.endBefore(&h, boundary) {
+			p.Frames, p.State = p.Frames[:at+format.FrameHeaderBytes], nil
+			h.Put(p.Frames[at:])
+		}
 		c.noteTerm(h.Term, h.Index)
-		if at += format.FrameHeaderBytes + int(h.Bytes); h.Index+1 == boundary && at < len(p.Frames) {
+		next = h.Next()
+		if at += format.FrameHeaderBytes + int(h.Bytes); h.Index+1 == boundary.Index && at < len(p.Frames) {
 			p.Frames, p.State = p.Frames[:at], nil
 		}
+	}
+	if c.splices && !c.splice(p, start, next) {
+		c.err = cmp.Or(c.err, c.checkRoomForCompacted())
+		c.restart(p)
+		return
 	}
 	c.fetched, c.compacted = true, p.Compacted
 	if p.State != nil && c.mixed && slices.ContainsFunc(c.termEnds, func(e termEnd) bool {
@@ -196,21 +209,21 @@ func (c *Copy) align(p *transfer.Piece) {
 	}
 }
 
-// nextBoundary returns the base index of the first uncompacted local segment after an index, or 0 if the
-// copy can't keep one. It makes the writer number its segments so that this one can follow them.
-func (c *Copy) nextBoundary(after core.Index) core.Index {
+// nextBoundary returns the base of the first local segment after an index that the copy may keep, or
+// zero. It makes the writer number its segments so that this one can follow them.
+func (c *Copy) nextBoundary(after core.Index) transfer.Point {
 	c.dataDir.Before = 0
 	if !c.keeps {
-		return 0
+		return transfer.Point{}
 	}
 	c.log.postponeCompaction(c.store.mono + repairCompactionDelay)
 	for _, g := range c.log.segments {
-		if h := &g.header; h.BaseIndex > after && h.BaseIndex < c.log.keepLimit() && h.ReplacesNext == 0 {
+		if h := &g.header; h.BaseIndex > after && h.BaseIndex < c.log.keepLimit() && (h.ReplacesNext == 0 || c.splices) {
 			c.dataDir.Before = h.Segment
-			return h.BaseIndex
+			return transfer.Point{Index: h.BaseIndex, Offset: h.BaseOffset}
 		}
 	}
-	return 0
+	return transfer.Point{}
 }
 
 func (c *Copy) noteTerm(term core.Term, index core.Index) {

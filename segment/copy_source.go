@@ -24,6 +24,7 @@ type pieceRead struct {
 	done     func(*transfer.Piece, error)
 
 	segment *segment
+	bounds  format.CompactionBounds // of that segment
 	job     transfer.Read
 }
 
@@ -85,7 +86,7 @@ func (r *pieceRead) step() {
 		r.fromMemory()
 		return
 	}
-	r.segment = g
+	r.segment, r.bounds = g, l.compactionBounds(g)
 	g.readers++
 	if r.next <= g.header.BaseIndex || g.indexComplete() {
 		r.indexLoaded(nil)
@@ -143,6 +144,9 @@ func (r *pieceRead) Done() {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
 		r.piece.AfterLoss = r.piece.Compacted && (r.skipped || j.AfterHole) && l.transactional()
+		if r.piece.Compacted && s.repairsSegments() {
+			r.piece.Bounds = r.bounds
+		}
 		r.finish()
 	case j.IndexLimit > l.replica.applied: // a state must follow an intact entry
 		r.done(&r.piece, nil)

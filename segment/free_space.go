@@ -59,7 +59,7 @@ func (j *spaceJob) Done() {
 		s.log.Info("space has returned: appends are accepted", "free", j.free, "high", high)
 	}
 	if s.mostFree = max(s.mostFree, j.free); !s.full {
-		s.mostFree, s.backlogBytes = 0, 0
+		s.mostFree, s.backlogBytes, s.trimmedBytes = 0, 0, 0
 	}
 	returned := min(s.trimmedBytes, max(0, s.backlogBytes-(s.mostFree-j.free)))
 	s.backlogBytes -= returned

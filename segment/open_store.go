@@ -66,7 +66,7 @@ func newStore(e *environment) *Store {
 	s.files = fileCache{environment: e, limit: e.options.OpenFiles}
 	s.removals = removals{environment: e, jobs: &s.jobs, files: &s.files, positions: &s.positions}
 	s.indexes = indexLoader{environment: e, jobs: &s.jobs, logs: &s.logs}
-	s.preallocator = preallocator{environment: e, jobs: &s.jobs, logs: &s.logs}
+	s.preallocator = preallocator{environment: e, jobs: &s.jobs, logs: &s.logs, space: &s.space}
 	s.finalizer = finalizer{environment: e, jobs: &s.jobs, logs: &s.logs}
 	s.snapshots = snapshots{environment: e, jobs: &s.jobs, logs: &s.logs, states: &s.states,
 		tails: &s.tails}

@@ -18,6 +18,7 @@ type preallocator struct {
 	*environment
 	jobs     *jobQueue
 	logs     *logLists
+	space    *freeSpace
 	queued   []*segment // for the next job
 	busy     bool
 	segments []*segment // of the running job
@@ -101,10 +102,19 @@ func (e *preallocator) nextExtentBytes(g *segment) int64 {
 	}
 	if g.idleExtent {
 		g.idleExtent = false
-		return core.SegmentExtentIdleBytes
+		return e.limitExtent(core.SegmentExtentIdleBytes)
 	}
-	return min(max(format.AlignUp(g.position), core.SegmentExtentIdleBytes),
-		core.SegmentExtentBytes)
+	return e.limitExtent(min(max(format.AlignUp(g.position), core.SegmentExtentIdleBytes),
+		core.SegmentExtentBytes))
+}
+
+// limitExtent limits an extent to a small part of the free space. A larger one could fail at every
+// attempt, although the disk has room for the data and doesn't count as full.
+func (e *preallocator) limitExtent(bytes int64) int64 {
+	if e.space.free == 0 { // not checked yet
+		return bytes
+	}
+	return min(bytes, format.AlignUp(e.space.free/16+1))
 }
 
 // releaseAll releases all preallocated space during a clean shutdown and reports whether it is

@@ -142,6 +142,9 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if l.writing.retryAt != 0 && l.writing.retryAt <= s.mono {
 		l.writing.retryAt = 0
 		s.logs.kick(l)
+		if s.resetTrimmed(l) {
+			return false
+		}
 	}
 	if g := l.active(); g != nil && g.rollAt != 0 && s.mono >= g.rollAt && !g.empty() {
 		l.writing.rollWanted = true

@@ -228,7 +228,7 @@ func (s *writers) initSegment(w *writer) {
 	}
 	g.header.Put(w.header.Bytes)
 	w.step, w.n = writerInitializing, 0
-	g.allocated = min(core.SegmentExtentIdleBytes, format.AlignUp(w.log.options.SegmentBytes))
+	g.allocated = min(s.preallocator.limitExtent(core.SegmentExtentIdleBytes), format.AlignUp(w.log.options.SegmentBytes))
 	if s.full { // this segment is created only so that the previous one can be removed
 		g.allocated = format.FileHeaderBytes
 	}

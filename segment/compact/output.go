@@ -81,6 +81,7 @@ func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 	o.Header.Segment = c.NumberNext + position
 	o.Header.Salt = mixSalt(c.Salt, uint64(o.Header.Segment))
 	o.Header.ReplacesNext = last.End.Index + 1
+	o.Header.Bounds = c.outputBounds(group)
 	c.Outputs = append(c.Outputs, o)
 	o.discard(c.Files)
 	f, err := c.Files.Create(o.Path() + format.TempSuffix)

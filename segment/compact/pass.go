@@ -73,6 +73,8 @@ type Pass struct {
 	// that contain only such frames. Release 0.2 can misread the order of segments if those
 	// segments are removed.
 	KeepState bool
+	// RecordBounds gives the outputs their format.CompactionBounds. It needs core.LevelJobs.
+	RecordBounds bool
 	// Transactions is nil if no transaction has used the partition.
 	Transactions *Transactions
 	// TombstoneRetention is in nanoseconds.
@@ -139,14 +141,20 @@ func CleanNext(segments []Segment) core.Offset {
 	return points.Next()
 }
 
+// CleanPoints returns the history of compactions in the compacted segment that was written last. A
+// segment from another replica has none, so compaction starts over after a repair. It also starts over if
+// the history reaches beyond the given segments, because a later one may come from a repair.
 func CleanPoints(segments []Segment) format.CleanPoints {
-	var best format.CleanPoints
+	var newest *format.FileHeader
 	for i := range segments {
-		if c := &segments[i].Header.Clean; c.Next() > best.Next() {
-			best = *c
+		if h := &segments[i].Header; h.ReplacesNext != 0 && (newest == nil || h.Segment > newest.Segment) {
+			newest = h
 		}
 	}
-	return best
+	if newest == nil || newest.Clean.Next() > segments[len(segments)-1].End.NextOffset {
+		return format.CleanPoints{}
+	}
+	return newest.Clean
 }
 
 // onlyState reports whether a segment holds only state changes, such as offset commits: it has

@@ -34,7 +34,7 @@ const (
 
 	fileMagic   uint32 = 0x504d5144 // "PMQD"
 	fileVersion uint16 = 1
-	FileUsed           = 232 // Bytes of the header in use; the rest is zero
+	FileUsed           = 248 // Bytes of the header in use; the rest is zero
 )
 
 // ErrFileHeader reports a file that does not start with a valid header.
@@ -47,7 +47,7 @@ var ErrFileHeader = errors.New("file header: bad magic or checksum")
 //	40 partition u64 | 48 number u32 (of the partition in its topic) | 52 segment u32 |
 //	56 base offset u64 | 64 base index u64 | 72 layout u32 | 76 shard u16 | 78 zero u16 |
 //	80 file number u32 | 84 file generation u32 | 88 salt u64 | 96 replaces next u64 |
-//	104 clean points, 8 of next offset i64 and time i64 | 4092 crc u32
+//	104 clean points, 8 of next offset i64 and time i64 | 232 applied i64 | 240 dropped i64 | 4092 crc u32
 type FileHeader struct {
 	Kind           FileKind
 	DirectoryID    [16]byte // of the data directory; used to reject foreign files
@@ -67,7 +67,8 @@ type FileHeader struct {
 	// segments whose base index is in [BaseIndex, ReplacesNext).
 	ReplacesNext core.Index
 	// Clean records how far compaction got, and when. See CleanPoint.
-	Clean CleanPoints
+	Clean  CleanPoints
+	Bounds CompactionBounds
 }
 
 // Put encodes the header into the first 4 KiB of b.
@@ -94,6 +95,8 @@ func (h *FileHeader) Put(b []byte) {
 		binary.BigEndian.PutUint64(b[104+16*i:], uint64(c.Next))
 		binary.BigEndian.PutUint64(b[112+16*i:], uint64(c.Time))
 	}
+	binary.BigEndian.PutUint64(b[232:], uint64(h.Bounds.Applied))
+	binary.BigEndian.PutUint64(b[240:], uint64(h.Bounds.Dropped))
 	binary.BigEndian.PutUint32(b[FileHeaderBytes-4:],
 		crc32.Checksum(b[:FileHeaderBytes-4], Castagnoli))
 }
@@ -137,6 +140,8 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 		h.Clean[i].Next = core.Offset(binary.BigEndian.Uint64(b[104+16*i:]))
 		h.Clean[i].Time = int64(binary.BigEndian.Uint64(b[112+16*i:]))
 	}
+	h.Bounds.Applied = core.Offset(binary.BigEndian.Uint64(b[232:]))
+	h.Bounds.Dropped = core.Offset(binary.BigEndian.Uint64(b[240:]))
 	return h, nil
 }
 

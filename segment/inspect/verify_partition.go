@@ -481,8 +481,13 @@ func (p *partitionVerifier) checkRuns() {
 // repair causes that, by keeping some segments. Their generations void nothing, and each of them ends
 // where the next segment begins.
 func (p *partitionVerifier) takeRepairedRuns() (kept []frameRun) {
+	compacted := make(map[string]bool) // such a file may have merged a kept segment with a fetched one
+	for i := range p.segments {
+		compacted[p.segments[i].name] = p.segments[i].header.ReplacesNext != 0
+	}
 	n := len(p.runs) - 1
-	for n > 0 && (p.runs[n].generation >= p.runs[n-1].generation || p.runs[n].file == p.runs[n-1].file) {
+	for n > 0 && (p.runs[n].generation >= p.runs[n-1].generation ||
+		p.runs[n].file == p.runs[n-1].file && !compacted[p.runs[n].file]) {
 		n--
 	}
 	if n <= 0 || p.journaled.flags&format.CheckpointReplicated == 0 {
@@ -494,7 +499,8 @@ func (p *partitionVerifier) takeRepairedRuns() (kept []frameRun) {
 		for p.segments[i].name != r.file {
 			i++
 		}
-		if h := &p.segments[i+1].header; r.next > h.BaseIndex {
+		if i+1 < len(p.segments) && r.next > p.segments[i+1].header.BaseIndex {
+			h := &p.segments[i+1].header
 			r.next, r.end = h.BaseIndex, h.BaseOffset
 		}
 		if r.first < r.next {

@@ -12,7 +12,8 @@ import (
 
 // Piece is a part of a copy. Its encoding on a link is big-endian:
 //
-//	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | state | crc u32
+//	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | bounds | state | crc u32
+//	bounds, with their flag: applied i64 | dropped i64
 //	state, with its flag: index u64 | next offset i64 | log start i64 | epoch table | owner's part
 type Piece struct {
 	// First is where the source's log begins, or has index 0 if it is not set. If it is set, the
@@ -21,6 +22,8 @@ type Piece struct {
 	// Compacted is set if the entries come from a compacted segment. They may then lack records,
 	// and one entry may represent several indexes.
 	Compacted bool
+	// Bounds are those of that compacted segment.
+	Bounds format.CompactionBounds
 	// AfterLoss is set if the source has lost entries before Frames, which may have included a
 	// transaction marker. The indexes of a compacted piece do not show that. It needs
 	// core.LevelTransactions.
@@ -51,8 +54,10 @@ const (
 	pieceState
 	pieceAfterLoss
 	pieceStateLost
+	pieceBounds
 
 	pieceHeadBytes = 1 + 8 + 8 + 4
+	boundsBytes    = 2 * 8
 	stateHeadBytes = 3 * 8
 )
 
@@ -71,12 +76,19 @@ func (p *Piece) Append(b []byte) []byte {
 	if p.StateLost {
 		flags |= pieceStateLost
 	}
+	if p.Bounds.Applied != 0 {
+		flags |= pieceBounds
+	}
 	if p.State != nil {
 		flags |= pieceState
 	}
 	b = binary.BigEndian.AppendUint64(append(b, flags), uint64(p.First.Index))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.First.Offset))
 	b = append(binary.BigEndian.AppendUint32(b, uint32(len(p.Frames))), p.Frames...)
+	if flags&pieceBounds != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(p.Bounds.Applied))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.Bounds.Dropped))
+	}
 	if s := p.State; s != nil {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Index))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.NextOffset))
@@ -93,19 +105,30 @@ func ParsePiece(b []byte) (*Piece, error) {
 		return nil, fmt.Errorf("%w: the checksum is missing or wrong (%d bytes received)", ErrPiece, len(b))
 	}
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
-	if flags&^(pieceCompacted|pieceState|pieceAfterLoss|pieceStateLost) != 0 || n > int64(len(rest)) ||
-		flags&pieceState == 0 && n != int64(len(rest)) {
+	stateAt := n
+	if flags&pieceBounds != 0 {
+		stateAt += boundsBytes
+	}
+	if flags&^(pieceCompacted|pieceState|pieceAfterLoss|pieceStateLost|pieceBounds) != 0 || stateAt > int64(len(rest)) ||
+		flags&pieceState == 0 && stateAt != int64(len(rest)) {
 		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
 	}
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
 		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}
 	p.AfterLoss, p.StateLost = flags&pieceAfterLoss != 0, flags&pieceStateLost != 0
+	if flags&pieceBounds != 0 {
+		p.Bounds.Applied = core.Offset(binary.BigEndian.Uint64(rest[n:]))
+		p.Bounds.Dropped = core.Offset(binary.BigEndian.Uint64(rest[n+8:]))
+		if p.Bounds.Applied <= 0 || p.Bounds.Dropped < 0 {
+			return nil, fmt.Errorf("%w: invalid compaction bounds %+v", ErrPiece, p.Bounds)
+		}
+	}
 	if flags&pieceState == 0 {
 		return p, nil
 	}
 	var err error
-	p.State, err = parseState(rest[n:])
+	p.State, err = parseState(rest[stateAt:])
 	return p, err
 }
 
