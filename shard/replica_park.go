@@ -66,6 +66,8 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	}
 	switch {
 	case q.Kind == mail.RequestReplicas: // reports the current status, so it is never held
+	case !streams && r.isReadOnlyLeader() && r.mayServeReadOnly(q):
+		return r.hold(&r.confirming, q, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	case r.readsFromFollower(q):
 		return r.serveFollowerRead(q)
 	case !streams && (r.parked.Len() > 0 || r.paused()):
@@ -167,6 +169,8 @@ func (r *localReplica) release(from *core.Queue[parkedRequest], due func(*parked
 			err = h.err
 		case h.round == 0 && r.needsConfirmation(&h.Request):
 			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
+		case h.round != 0 && r.isReadOnlyLeader() && r.mayServeReadOnly(&h.Request):
+			err = r.serveFollowerRead(&h.Request)
 		default:
 			err = m.dispatch(r.serving, &h.Request)
 		}

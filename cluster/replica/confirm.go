@@ -11,13 +11,17 @@ func (s *State) StartConfirmation() bool {
 	if s.role != roleLeader || s.commit < s.epochStart {
 		return false
 	}
+	s.resetConfirmations()
+	return true
+}
+
+func (s *State) resetConfirmations() {
 	for i := range s.members {
 		s.members[i].flags &^= hasConfirmed
 	}
 	if self := s.member(s.Node); self != nil {
 		self.flags |= hasConfirmed
 	}
-	return true
 }
 
 // MayConfirm reports whether this replica can confirm that the leader of an epoch is still the

@@ -22,7 +22,8 @@ func (r *Replicator) ConfirmLeadership(s Slot) (round uint32) {
 }
 
 // startConfirmRounds starts the confirmation rounds requested in this turn. A leader that does not
-// yet know what earlier leaders committed waits.
+// yet know what earlier leaders committed waits, unless full disks keep it from finding out. Its round
+// then proves only that no entry beyond its log is committed.
 func (r *Replicator) startConfirmRounds() {
 	waiting := r.confirmQueue[:0]
 	for _, s := range r.confirmQueue {
@@ -31,7 +32,9 @@ func (r *Replicator) startConfirmRounds() {
 			p.confirmState = confirmNone
 			continue
 		}
-		if !p.StartConfirmation() {
+		if p.backlogEnd != 0 {
+			p.resetConfirmations()
+		} else if !p.StartConfirmation() {
 			waiting = append(waiting, s)
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -20,8 +19,6 @@ func withFullFollower(t *testing.T, stored, missing int, test func(s *repairScen
 		s.Sleep(10e9)
 		nodes := s.replicas()
 		full := nodes[2]
-		// On a smaller disk, the reserve that keeps trims working would be less than one write.
-		s.must(format.WriteFile(full.Files, "other", make([]byte, 24<<20), true))
 		total, free, _ := full.Files.Space()
 		s.Plan.FullDisk = true
 		full.Files.SetCapacity(total - free + 450<<10)
@@ -36,7 +33,7 @@ func withFullFollower(t *testing.T, stored, missing int, test func(s *repairScen
 }
 
 func TestReadsAndTrimsWorkWithOneReplicaDownAndOneFull(t *testing.T) {
-	for _, size := range [][2]int{{30, 12}, {6, 5}, {20, 40}, {0, 30}} {
+	for _, size := range [][2]int{{30, 12}, {6, 5}, {20, 40}, {0, 30}, {6, 29}} {
 		t.Run(fmt.Sprintf("%d batches stored and %d missing", size[0], size[1]), func(t *testing.T) {
 			withFullFollower(t, size[0], size[1], func(s *repairScene, _ *world.Node) {
 				for offset, want := range s.batches {
@@ -52,6 +49,22 @@ func TestReadsAndTrimsWorkWithOneReplicaDownAndOneFull(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReadOnlyLeaderConfirmsItsLogEnd(t *testing.T) {
+	withFullFollower(t, 20, 40, func(s *repairScene, full *world.Node) {
+		leader := s.replicas()[0]
+		request := &proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{TopicID: s.topic.ID, LeaderEpoch: -1, Kind: proto.OffsetKindLatest}}}
+		reportsEnd := func() bool {
+			return s.call(leader, request).(*proto.ListOffsetsResponse).Items[0].Offset == int64(len(s.batches))
+		}
+		if !reportsEnd() {
+			t.Fatal("the leader doesn't report its log end")
+		}
+		if s.Cut(full, leader, 5e9); reportsEnd() {
+			t.Error("the leader reports its log end, although it may have been replaced")
+		}
+	})
 }
 
 func TestDeletingATopicFreesAFullFollowerWithOneReplicaDown(t *testing.T) {
