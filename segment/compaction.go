@@ -85,8 +85,11 @@ func (c *compactor) reclaim(l *Log) bool {
 		2*live > c.space.free {
 		return false
 	}
-	c.submitPass(l, &compact.Pass{Segments: []compact.Segment{{Header: g.header, End: g.end()}},
-		TrimOnly: true})
+	var all []compact.Segment
+	for _, g := range l.segments {
+		all = append(all, compact.Segment{Header: g.header, End: g.end()})
+	}
+	c.submitPass(l, &compact.Pass{Segments: all[:1], TrimOnly: true, TrimHistory: compact.CleanPoints(all)})
 	return true
 }
 

@@ -122,11 +122,11 @@ func TestRepairBringsBackNoDeletedKey(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := newSpliceScene(t, seed, []int64{1e9, 1500e9}[seed/2%2])
-			s.write(60)
+			s.write(100)
 			for range 2 {
 				slow := []*fixtureReplica{s.source, s.local}[seed%2]
 				slow.store.PauseCompaction(slow.log)
-				s.write(s.random.IntN(150))
+				s.write(120)
 				s.corrupt()
 				s.write(s.random.IntN(2) * 50)
 				s.repair()

@@ -15,8 +15,12 @@ const resetFreeBytesMin = 8 * format.FileHeaderBytes
 func (s *Store) resetTrimmed(l *Log) (started bool) {
 	r := l.replica
 	if r == nil || !s.full || !l.following || l.start < l.end || r.applied < l.index || l.pending.count > 0 ||
-		s.space.free < resetFreeBytesMin || l.dirtyBytes+resetFreeBytesMin <= s.space.free ||
+		l.dirtyBytes+resetFreeBytesMin <= s.space.free ||
 		!l.MostlyBefore(l.start) || !s.repairsSegments() {
+		return false
+	}
+	state := l.owner.Snapshot(nil)
+	if s.space.free < resetFreeBytesMin+int64(len(state)) {
 		return false
 	}
 	c, err := s.beginCopy(l, true)
@@ -26,7 +30,7 @@ func (s *Store) resetTrimmed(l *Log) (started bool) {
 	p := &transfer.Piece{First: transfer.Point{Index: l.index, Offset: l.end}, Compacted: true,
 		Frames: make([]byte, format.FrameHeaderBytes), StateLost: l.HasLostState(),
 		State: &format.State{Index: l.index, Term: l.lastTerm(), NextOffset: l.end, LogStart: l.start,
-			Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}}
+			Epochs: l.epochs.Clone(), Owner: state}}
 	last := format.FrameHeader{Kind: format.FrameData, Partition: l.id.Partition, Index: l.index, Term: l.lastTerm(),
 		Generation: l.generation, BaseOffset: l.end, AppendTime: s.wall, PayloadCRC: proto.CRC(nil)}
 	last.Put(p.Frames)

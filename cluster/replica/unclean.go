@@ -11,14 +11,14 @@ import (
 // which Kafka calls an unclean election. A replica that returns later may have applied entries that
 // the others have replaced. Applied entries cannot be truncated, so it copies the leader's log.
 //
-// A leader doesn't wait for a replica that is too corrupt to open, because that replica won't return.
+// A leader doesn't wait for a replica that is too corrupt to open, unless the timeout is unlimited.
 
 // awaitSuspects runs in each periodic check of a leader.
 func (r *Replicator) awaitSuspects(s Slot, p *partition) {
-	futile := p.awaitsOnlyUnopened()
-	if p.synced || !futile && !p.WaitsForSuspects() {
+	if p.synced || !p.WaitsForSuspects() {
 		return
 	}
+	futile := r.Limits.SuspectTimeout != core.DurationUnlimited && p.awaitsOnlyUnopened()
 	if futile || time.Duration(p.suspectChecks)*ticksPerCheck*TickInterval >= r.Limits.SuspectTimeout {
 		p.CountSuspects()
 		r.ports.Owner.UncleanElection(s)
@@ -26,26 +26,15 @@ func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 	p.suspectChecks++
 }
 
-// awaitsOnlyUnopened reports whether suspects keep an epoch from opening, although every replica of the
-// base that can be opened has responded. Those must be at least half, as in hasAllCommitted.
+// awaitsOnlyUnopened reports whether every replica of the base that can be opened has responded.
 func (p *partition) awaitsOnlyUnopened() bool {
-	if !p.IsOpening() || p.MayOpen() {
-		return false
-	}
-	margin, suspects := 0, false
 	for _, m := range p.members {
-		switch at := p.followerIndex(m.node); {
-		case m.flags&isBase == 0:
-		case m.flags&hasResponded != 0:
-			margin++
-			suspects = suspects || m.flags&hasPromised == 0
-		case at >= 0 && p.followers[at].unopened:
-			margin--
-		default:
+		at := p.followerIndex(m.node)
+		if m.flags&(isBase|hasResponded) == isBase && (at < 0 || !p.followers[at].unopened) {
 			return false
 		}
 	}
-	return suspects && margin >= 0
+	return true
 }
 
 // diverges reports whether e conflicts with a committed entry. It is always false unless the log

@@ -10,7 +10,7 @@ func Bounds(segments []Segment) format.CompactionBounds {
 	}
 	b := h.Bounds.Within(h.BaseOffset, segments[0].End.NextOffset)
 	for i := range segments {
-		// A pass doesn't rewrite a segment that needs no change, but its later outputs speak for it.
+		// A pass doesn't rewrite a segment that needs no change, so the bounds of its later outputs apply too.
 		if later := &segments[i].Header; later.Segment > h.Segment {
 			b.Applied = max(b.Applied, later.Bounds.Applied)
 		}
@@ -20,6 +20,9 @@ func Bounds(segments []Segment) format.CompactionBounds {
 
 // outputBounds returns the bounds for the header of a group's output.
 func (c *Pass) outputBounds(group []Segment) format.CompactionBounds {
+	if c.TrimOnly && len(group) == 1 {
+		return group[0].Header.Bounds
+	}
 	if !c.RecordBounds {
 		return format.CompactionBounds{}
 	}

@@ -1,6 +1,7 @@
 package compact
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -69,6 +70,8 @@ type Pass struct {
 	Decompress *core.DecompressBudget
 	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
+	// TrimHistory is the whole log's CleanPoints, which the output of a TrimOnly pass carries on.
+	TrimHistory format.CleanPoints
 	// KeepState keeps frames that only change partition state, such as offset commits, and segments
 	// that contain only such frames. Release 0.2 can misread the order of segments if those
 	// segments are removed.
@@ -213,7 +216,7 @@ func (c *Pass) run() error {
 		if len(c.Skipped) > 0 {
 			return nil
 		}
-		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return points })
+		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return cmp.Or(c.TrimHistory, points) })
 	}
 	c.excludeUndecided()
 	if len(c.Skipped) == 0 {

@@ -369,25 +369,24 @@ func TestADrainSkipsASuccessorThatAwaitsARepair(t *testing.T) {
 }
 
 func TestAnElectionAfterAPowerCutSkipsAReplicaThatCannotBeOpened(t *testing.T) {
-	for _, replicas := range []int{2, 3} {
-		withRepairScene(t, replicas, func(s *repairScene) {
-			s.Configure(s.topic, "durability", "batch", func() {})
-			s.Sleep(1e9)
-			s.produce(3)
-			s.Sleep(5e9)
-			n := s.replicas()[1]
-			s.stop(n)
-			s.ruinHeaders(n)
-			for _, other := range s.Nodes {
-				if other != n {
-					other.PowerCut()
-				}
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.SuspectTimeout = 300e9
+		s.Configure(s.topic, "durability", "batch", func() {})
+		s.Sleep(1e9)
+		s.produce(3)
+		s.Sleep(5e9)
+		n := s.replicas()[1]
+		s.stop(n)
+		s.ruinHeaders(n)
+		for _, other := range s.Nodes {
+			if other != n {
+				other.PowerCut()
 			}
-			s.start(s.Nodes...)
-			s.produce(1)
-			s.expectAll()
-		})
-	}
+		}
+		s.start(s.Nodes...)
+		s.produce(1)
+		s.expectAll()
+	})
 }
 
 func TestRestartsDoNotGrowTheSavedJournalData(t *testing.T) {

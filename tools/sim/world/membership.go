@@ -67,6 +67,9 @@ func (n *Node) join(o *loop.StepOptions) {
 	n.Config.Storage.CompactionInterval = 10 * RetentionInterval
 	n.Config.Storage.SegmentTime = Pick(n.World, time.Second, time.Hour)
 	n.Config.Cluster.SuspectTimeout = Pick(n.World, 0, time.Second, time.Hour)
+	if c.SuspectTimeout != 0 {
+		n.Config.Cluster.SuspectTimeout = time.Duration(c.SuspectTimeout)
+	}
 	n.Config.Cluster.CopyRate = Pick(n.World, 4*core.MiB, core.SizeUnlimited)
 	if c.Seed%3 == 0 {
 		n.Config.Cluster.RebuildAfter = 2 * time.Second

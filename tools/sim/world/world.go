@@ -49,6 +49,8 @@ type World struct {
 	ClockSlack int64
 	// Losses counts the times that a disk may have lost what was written and not synced.
 	Losses int
+	// SuspectTimeout is cluster.suspect-timeout in nanoseconds. If it is 0, each startup picks one.
+	SuspectTimeout int64
 	// Incident counts the processes that have ended abruptly.
 	Incident int
 	// AbandonedAt is when the last forced recovery ended, or math.MaxInt64 during one.
