@@ -380,12 +380,15 @@ func TestAnElectionAfterAPowerCutSkipsAReplicaThatCannotBeOpened(t *testing.T) {
 		s.ruinHeaders(n)
 		for _, other := range s.Nodes {
 			if other != n {
+				other.Boots++
 				other.PowerCut()
 			}
 		}
 		s.start(s.Nodes...)
 		s.produce(1)
-		s.expectAll()
+		if s.expectAll(); s.count("a partition is continuing without") == 0 {
+			t.Error("no election has skipped the replica")
+		}
 	})
 }
 
