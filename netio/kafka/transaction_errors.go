@@ -29,6 +29,9 @@ func codeForVersion(c code, h header) code {
 			return codePolicyViolation
 		}
 		if since, ok := abortableSince[h.api]; !ok || h.version < since {
+			if h.api == apiEndTxn {
+				return codeUnknownProducerID // Java and librdkafka abort and continue after this code
+			}
 			return codeInvalidTxnState
 		}
 	}

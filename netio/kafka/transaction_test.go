@@ -191,6 +191,7 @@ func TestTransactionErrorsDependOnTheVersion(t *testing.T) {
 		{apiAddOffsetsToTxn, 0, proto.CodeUnknownTransaction, codeInvalidProducerIDMapping},
 		{apiEndTxn, 1, proto.CodeInvalidProducerEpoch, codeInvalidProducerEpoch},
 		{apiEndTxn, 5, proto.CodeInvalidProducerEpoch, codeProducerFenced},
+		{apiEndTxn, 3, proto.CodeTransactionAborted, codeUnknownProducerID},
 		{apiEndTxn, 5, proto.CodeInvalidTransactionState, codeInvalidTxnState},
 		{apiEndTxn, 5, proto.CodeOverloaded, codeCoordinatorLoading},
 		{apiEndTxn, 5, proto.CodeNotLeader, codeNotCoordinator},
