@@ -143,6 +143,13 @@ func (c *Conn) AwaitDrain() bool {
 	return true
 }
 
+// TooMuchUnread reports whether a session must reject requests until the client has read some responses.
+// limitUnsent can't close a connection during its own event, which can have thousands of requests.
+func (c *Conn) TooMuchUnread() bool {
+	unread := c.unsentBytes() - c.out.chunk
+	return unread > queuedResponseBytesMax && (c.Flooded() || unread > c.reactor.unsentLimit()/2)
+}
+
 // unsentBytes is the output that the connection keeps on the heap.
 func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes() }
 

@@ -88,7 +88,9 @@ func (c *Conn) Send(b []byte) {
 	c.reactor.Stats.FramesSent++
 	c.markDirty()
 	if len(b) >= controlBytesMax {
-		c.flushControl()
+		if c.flushControl(); c.blocked { // otherwise, block counts it
+			c.reactor.unsent += len(b)
+		}
 	}
 }
 

@@ -180,6 +180,19 @@ func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
 	}
 }
 
+func TestOneConnectionsUnreadResponsesAreLimitedByThePool(t *testing.T) {
+	r, _, _ := testReactor(1)
+	r.settings.SendBufferMax, r.settings.Unsent.Max = 8<<20, 32<<20
+	s := &testSocket{stuck: true}
+	s.conn = r.Open(s, echo(""), Address{})
+	s.conn.Send(append(s.conn.Buffer(), make([]byte, 1<<20)...))
+	for free, want := range map[int]bool{32 << 20: false, 1 << 20: true} {
+		if r.unsentLoan = core.NewMemoryPool(free).Loan(0); s.conn.TooMuchUnread() != want {
+			t.Errorf("with 1 MiB unread and a pool of %d bytes, want requests rejected: %v", free, want)
+		}
+	}
+}
+
 func TestUnreadResponsesShareABudget(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	r.settings.Unsent.Max = 6000

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -135,6 +136,9 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 // missingTopicsMax is how many topics a warning names.
 const missingTopicsMax = 5
 
+// missingTopicsInterval is the least time between two such warnings, which clients can trigger at will.
+const missingTopicsInterval = int64(time.Second)
+
 // warnIfTopicsMissing logs a warning if a group member subscribes to topics that do not exist. The
 // usual cause is a typo, and the member would otherwise wait silently forever.
 func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
@@ -144,7 +148,8 @@ func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
 			missing = append(missing, name)
 		}
 	}
-	if len(missing) > 0 {
+	if r := s.reactor; len(missing) > 0 && r.Uptime() >= r.quietUntil {
+		r.quietUntil = r.Uptime() + missingTopicsInterval
 		s.log(slog.LevelWarn, "a group is to read topics that do not exist; it waits until they do",
 			[]any{"group", m.Group, "topics", missing})
 	}

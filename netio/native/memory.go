@@ -69,8 +69,7 @@ func (s *session) rejectUnread(e *proto.Error) {
 // serve handles a complete payload, if there is memory for its items.
 func (s *session) serve(p []byte) {
 	in := &s.in
-	// One read can hold thousands of requests, and a flooded connection ends only after the last one.
-	if rules[in.header.Command&0x7f].window && s.conn.Flooded() {
+	if rules[in.header.Command&0x7f].window && s.conn.TooMuchUnread() {
 		s.rejectUnread(netio.ErrOverloaded)
 		return
 	}

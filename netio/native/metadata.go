@@ -16,6 +16,8 @@ const (
 	// metadataPageTopicsMax and metadataPagePartitionsMax limit a page, regardless of the request.
 	metadataPageTopicsMax     = 1_000
 	metadataPagePartitionsMax = 20_000
+	// listingPagePartitionsMax is for a list of all topics. It is lower because building a page reserves no memory.
+	listingPagePartitionsMax = 4_000
 )
 
 // metadata responds from the View. It involves a shard only to auto-create topics.
@@ -197,7 +199,7 @@ type metadataPage struct {
 // full reports whether t does not fit in the page. The first topic always fits.
 func (p *metadataPage) full(t *core.Topic) bool {
 	return len(p.topics) > 0 &&
-		(len(p.topics) >= p.topicsMax || p.partitions+len(t.Partitions) > metadataPagePartitionsMax)
+		(len(p.topics) >= p.topicsMax || p.partitions+len(t.Partitions) > listingPagePartitionsMax)
 }
 
 // list fills the page for a request that lists its topics. The cursor is an index in that list.

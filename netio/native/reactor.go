@@ -16,6 +16,8 @@ type reactor struct {
 	results  int // results reserved by all calls to gather
 	encode   encodeScratch
 
+	quietUntil int64 // the uptime before which warnIfTopicsMissing logs nothing
+
 	operator   Operator // may be nil
 	operations int      // calls to operator in progress
 }
