@@ -31,6 +31,9 @@ func (x *partition) Inspect() *inspection                      { return x.inspec
 // EvictionCandidates returns the partitions that an eviction would visit.
 func (x *Machine) EvictionCandidates() []core.PartitionID { return x.census.holders }
 
+// CountVisits returns the number of replicas that the last count of memory visited.
+func (x *Machine) CountVisits() int { return x.census.visited }
+
 // CommittedState returns the contents of a state file for a partition's committed state.
 func (x *Machine) CommittedState(id core.PartitionID) []byte {
 	return x.replicas.byID[id].applied.AppendState(nil)

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -14,10 +15,16 @@ import (
 const (
 	// countInterval is the usual time between two counts, and the least time between two evictions.
 	countInterval = int64(time.Second)
-	// An urgent count waits for countGapMin, plus countGapPerReplica for each replica. That keeps counting
-	// below a few percent of the shard's time.
+	// An urgent count waits for countGapMin, plus some time for each replica, and more for each that the last
+	// count visited. That keeps counting to about a tenth of a CPU.
 	countGapMin        = int64(10 * time.Millisecond)
-	countGapPerReplica = int64(10 * time.Microsecond)
+	countGapPerReplica = int64(4 * time.Microsecond)
+	countGapPerVisit   = int64(40 * time.Microsecond)
+
+	// A replica is idle if it has only a log of up to idleBytesMax, and hasn't changed since its last visit.
+	// Each count visits about idleVisits of them in turn, because readers and retention change them too.
+	idleBytesMax = 8 << 10
+	idleVisits   = 2048
 
 	// Between two counts, recovery restores and replays 1/64 of the memory for state, but at least
 	// recoveredBytesMin. Each byte can take about ten on the heap.
@@ -36,12 +43,28 @@ var evictableKinds = [...]port.StateKind{port.Jobs, port.Producers, port.Transac
 // census is the state of a shard's counting. Its times are monotonic.
 type census struct {
 	dueAt, allowedAt, evictAt int64
-	opening                   bool // partitions are being recovered
-	recovered                 int  // bytes restored and replayed since the last count
+	opening                   bool   // partitions are being recovered
+	recovered                 int    // bytes restored and replayed since the last count
+	visited                   int    // replicas, by the last count
+	round                     uint64 // the number of counts
 
 	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
 	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
 	holders []core.PartitionID
+}
+
+// replicaCount is what the census remembers of a replica.
+type replicaCount struct {
+	current   atomic.Bool // it hasn't changed since the last visit; concurrent recoveries clear this
+	idleBytes int32       // its memory, or 0 if every count must visit it
+}
+
+// trackMemory makes the shard count the replica's state again.
+func (r *localReplica) trackMemory() {
+	if r.count.current.Load() {
+		r.count.current.Store(false)
+		r.machine().TrackMemory()
+	}
 }
 
 // evictable returns the evictable state that has been counted so far, in both instances of the partitions.
@@ -58,8 +81,8 @@ func (m *Machine) tickMemory() {
 	if m.Now < c.dueAt && (!m.Ledger.Urgent() || m.Now < c.allowedAt) {
 		return
 	}
-	gap := countGapMin + countGapPerReplica*int64(len(m.replicas.byID))
-	c.dueAt = m.Now + countInterval + 5*(gap-countGapMin)
+	gap := countGapMin + countGapPerReplica*int64(len(m.replicas.byID)) + countGapPerVisit*int64(c.visited)
+	c.dueAt = m.Now + countInterval + gap - countGapMin
 	if m.MemoryTracked.Load() || m.Ledger.Urgent() || m.Ledger.Short() {
 		c.allowedAt = m.Now + gap
 		m.settleMemory()
@@ -69,8 +92,9 @@ func (m *Machine) tickMemory() {
 // stateChanged is called after a replica has restored or replayed some bytes, which were stored at the
 // time of a stamp. Recovery brings back state that was evicted or has expired, and there are no ticks yet to
 // drop it again.
-func (m *Machine) stateChanged(bytes int, stamp int64) {
-	m.TrackMemory()
+func (r *localReplica) stateChanged(bytes int, stamp int64) {
+	r.trackMemory()
+	m := r.machine()
 	if c := &m.census; c.opening {
 		m.RecoveredStamp(stamp)
 		if c.recovered += bytes; c.recovered >= max(recoveredBytesMin, m.Ledger.Share()/64) {
@@ -83,7 +107,7 @@ func (m *Machine) stateChanged(bytes int, stamp int64) {
 func (m *Machine) settleMemory() {
 	c := &m.census
 	if m.countMemory(); m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
-		c.evictAt = m.Now + max(countInterval, 20*countGapPerReplica*int64(len(c.holders)))
+		c.evictAt = m.Now + max(countInterval, countGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
 		if !c.opening {
 			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
 		}
@@ -105,24 +129,43 @@ func (m *Machine) countMemory() {
 	}
 	c, usage := &m.census, &m.census.usage
 	c.usage, c.ignored, c.holders = port.Usage{}, port.Usage{}, c.holders[:0]
+	c.visited, c.round = 0, c.round+1
+	rounds := uint64(1 + len(m.replicas.byID)/idleVisits)
 	for id, r := range m.replicas.byID {
-		s, before := r.applied, c.evictable()
-		if r.serving != nil {
-			s.countMemory(&c.ignored) // so that it drops what has expired
-			s = &r.serving.partitionState
-		}
-		if s.countMemory(usage); c.evictable() > before {
-			c.holders = append(c.holders, id)
-		}
-		usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
-		if s.Log != nil {
-			usage[port.Partitions] += s.Log.MemoryBytes()
-		}
-		if s.kind == kindData && (s.Topic.Config.Remote.Enabled || s.Manifest != nil) {
-			usage[port.Tiering] = m.Ledger.TieringBytes()
+		if r.count.idleBytes > 0 && r.count.current.Load() && (uint64(id)+c.round)%rounds != 0 {
+			usage[port.Partitions] += int(r.count.idleBytes)
+		} else {
+			c.visit(r)
 		}
 	}
 	m.Ledger.Set(usage)
+}
+
+// visit counts a replica's state.
+func (c *census) visit(r *localReplica) {
+	m, s, usage := r.machine(), r.applied, &c.usage
+	evictable, partitions, total := c.evictable(), usage[port.Partitions], usage.Total()+c.ignored.Total()
+	c.visited++
+	r.count.current.Store(true)
+	if r.serving != nil {
+		s.countMemory(&c.ignored) // so that it drops what has expired
+		s = &r.serving.partitionState
+	}
+	if s.countMemory(usage); c.evictable() > evictable {
+		c.holders = append(c.holders, s.ID)
+	}
+	stateless := usage.Total()+c.ignored.Total() == total
+	usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
+	if s.Log != nil {
+		usage[port.Partitions] += s.Log.MemoryBytes()
+	}
+	switch r.count.idleBytes = 0; {
+	case s.kind != kindData:
+	case s.Topic.Config.Remote.Enabled || s.Manifest != nil:
+		usage[port.Tiering] = m.Ledger.TieringBytes()
+	case stateless && s.Log != nil && usage[port.Partitions]-partitions <= idleBytesMax:
+		r.count.idleBytes = int32(usage[port.Partitions] - partitions)
+	}
 }
 
 func (s *partitionState) countMemory(to *port.Usage) {

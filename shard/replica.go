@@ -20,6 +20,7 @@ type localReplica struct {
 	replicas *replicas
 	applied  *partitionState // the committed state; handles no requests
 	serving  *partition
+	count    replicaCount
 
 	// The remaining fields are used only in a cluster.
 	log              *replica.Replicated // nil while it recovers, and when it could not be opened
@@ -102,7 +103,7 @@ func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 func (r *localReplica) configure(topic *core.Topic) {
 	changed := topic.Config != r.applied.Topic.Config
 	r.applied.Topic = topic
-	r.machine().TrackMemory()
+	r.trackMemory()
 	if changed && r.applied.Log != nil {
 		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
 	}
@@ -199,7 +200,7 @@ func (r *localReplica) Restore(state []byte) error {
 	err := r.applied.Restore(state)
 	r.limitFollowerReads()
 	r.shareManifest()
-	r.machine().stateChanged(len(state), r.applied.producers.LastAppend())
+	r.stateChanged(len(state), r.applied.producers.LastAppend())
 	return err
 }
 
@@ -218,7 +219,7 @@ func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	if h.Kind == format.FrameManifest {
 		r.shareManifest()
 	}
-	r.machine().stateChanged(len(excerpt), h.AppendTime)
+	r.stateChanged(len(excerpt), h.AppendTime)
 }
 
 // shareManifest passes the committed manifest to the copies that serve reads. They need it as soon as

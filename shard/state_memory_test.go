@@ -94,6 +94,22 @@ func TestEvictionSkipsIdlePartitions(t *testing.T) {
 	}
 }
 
+func TestACountSkipsIdlePartitionsUntilTheyChange(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(64<<20, nil))
+	partitions := n.Create("t", 2100).Partitions
+	before := stateOf(n)
+	produceAs(n, partitions[0].ID, 1, 0)
+	one := stateOf(n).ProducerMemory
+	produceAs(n, partitions[1].ID, 1, 0)
+	produceAs(n, partitions[2].ID, 1, 0)
+	if s := stateOf(n); one == 0 || s.ProducerMemory != 3*one || s.PartitionMemory < before.PartitionMemory {
+		t.Errorf("the count is %+v, want three producers of %d bytes and all partitions", s, one)
+	}
+	if visits := n.Machines[0].CountVisits(); visits > 1100 {
+		t.Errorf("the count visited %d replicas, want about half of them", visits)
+	}
+}
+
 // The log still has the evicted producers, so recovery must evict them again. A producer that the restart has
 // interrupted must stay, however long the broker was down.
 func TestARestartStaysWithinTheMemoryForState(t *testing.T) {
