@@ -52,7 +52,8 @@ func (m memory) heapMax() int {
 
 // keepHeadroom adjusts the garbage collector's limit to the memory that the heap has now. It also raises
 // that limit while the live heap is close to it or above it, as after a restart with a lower memory.limit.
-// The collector would otherwise run all the time without freeing anything. It returns when ctx ends.
+// The collector would otherwise run all the time without freeing anything. The arenas then shrink by
+// as much. They start early, because the heap can grow before the next check. It returns when ctx ends.
 func (m memory) keepHeadroom(ctx context.Context) {
 	ticker := time.NewTicker(heapCheckEvery)
 	defer ticker.Stop()
@@ -64,6 +65,7 @@ func (m memory) keepHeadroom(ctx context.Context) {
 		}
 		needed := heapNeeded()
 		debug.SetMemoryLimit(int64(max(m.heapMax(), min(previous, needed)))) // ignore a brief peak
+		m.state.Shortfall.Store(int64(max(0, max(previous, needed)+m.plan.Heap/8-m.state.HeapMax())))
 		previous = needed
 	}
 }

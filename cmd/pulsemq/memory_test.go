@@ -44,6 +44,9 @@ func TestTheCollectorKeepsHeadroomAboveTheLiveHeap(t *testing.T) {
 			go m.keepHeadroom(t.Context())
 			time.Sleep(2 * heapCheckEvery)
 			synctest.Wait()
+			if got := m.state.Shortfall.Load(); (got >= int64(len(live))) != (planned < len(live)) {
+				t.Errorf("the plan has %d bytes for a heap of %d, but the shortfall is %d", planned, len(live), got)
+			}
 		})
 		if got := debug.SetMemoryLimit(-1); got < least || got > 1<<40 {
 			t.Errorf("the plan has %d bytes: the limit is %d, want at least %d", planned, got, least)

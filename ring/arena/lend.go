@@ -31,3 +31,15 @@ func (d *division) lend() {
 		d.lent = d.lent[:blocks]
 	}
 }
+
+// Limit makes the arena do with less than its budget, so that the heap can use the rest. The function
+// returns the bytes that the arena may use now. A slab that is larger than a block can still use the whole
+// budget, because it might never fit otherwise.
+func (l *Local) Limit(bytes func() int64) { l.space.limit = bytes }
+
+// trimToLimit returns free memory above the limit to the kernel.
+func (s *space) trimToLimit() {
+	if s.limit != nil {
+		s.trim(min(s.resident.Load()-s.limit(), lendBlocksMax*blockBytes))
+	}
+}

@@ -50,7 +50,7 @@ func (s *space) prefaulting() bool {
 
 // prefault queues more blocks for prefaulting after a free block was taken.
 func (s *space) prefault() {
-	if s.prefaulter == nil {
+	if s.prefaulter == nil || s.limit != nil && s.resident.Load()+prefaultBlocks*blockBytes > s.limit() {
 		return
 	}
 	ahead := min(prefaultBlocks, int(s.resident.Load()/prefaultFromBytes))

@@ -23,6 +23,7 @@ func (s *space) shrink(now int64) {
 		return
 	}
 	u.shrunkAt = now
+	s.trimToLimit()
 	unused := s.resident.Load() - u.peak - shrinkSpareBytes
 	if now >= u.periodEnd {
 		u.surplus, u.peak, u.periodEnd = unused, s.inUse.Load(), now+shrinkPeriodNanos

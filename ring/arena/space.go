@@ -28,6 +28,8 @@ type space struct {
 	largeSlabs                    []*largeSlab // nil marks a free slot
 	usedBlocks                    int          // blocks that hold a slab in use, or lend their budget to one
 
+	limit func() int64 // see Local.Limit; may be nil
+
 	prefaulter *prefaulter // nil in a small arena
 	usage      usage
 
@@ -96,6 +98,9 @@ func (s *space) get(n int) *core.Slab {
 	class := s.classFor(n)
 	number := s.partial[class]
 	if number == blockNone {
+		if s.limit != nil && int64(s.usedBlocks)*blockBytes >= s.limit() {
+			return nil
+		}
 		if number = s.popFree(); number == blockNone {
 			if !s.dropLarges(1) {
 				return nil
@@ -156,6 +161,7 @@ func (s *space) put(slab *core.Slab) {
 		}
 		s.usedBlocks--
 		s.freeResident = append(s.freeResident, number)
+		s.trimToLimit()
 	case wasFull:
 		s.link(number)
 	}

@@ -1,6 +1,8 @@
 package loop
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -31,6 +33,9 @@ type budget struct {
 const (
 	// creditMax is the most data in flight on one link. It is enough for 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
+
+	// localMin is what a shard's own arena keeps for journal writes, tails and reads, whatever the heap needs.
+	localMin = 8 * core.SlabClassBytesMax
 
 	// readsMin is enough address space for the largest possible batch, which may have been stored
 	// when the limit was higher. It uses no memory until such a batch is read.
@@ -66,6 +71,25 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 		}
 	}
 	return shares, nil
+}
+
+// yieldToHeap makes a shard's arenas shrink while the heap needs more than its part of the plan. The
+// first gives up as much as its tail cache, and the second the room that readsMin has added.
+func (n *Node) yieldToHeap(local, reads *arena.Local) {
+	state, b, shards := n.options.StateMemory, n.budget, int64(n.options.Config.Broker.Shards)
+	if state == nil {
+		return
+	}
+	limit := func(planned, least int64) func() int64 {
+		return func() int64 {
+			if shortfall := state.Shortfall.Load(); shortfall > 0 {
+				return max(least, planned-shortfall/shards)
+			}
+			return math.MaxInt64
+		}
+	}
+	local.Limit(limit(b.local, max(localMin, b.local-b.cache-b.history)))
+	reads.Limit(limit(b.reads, b.reads))
 }
 
 // slabOrigin returns the core.Slab.Origin of a reactor's slabs.

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -37,6 +38,42 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4+1 || n.options.StateMemory.Lent() == 0 {
 		t.Errorf("state leaves %d bytes of the pool's %d, want about a quarter", free, plan.Pool)
 	}
+}
+
+func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
+	c := testConfig(1, 1, func(c *core.Config) { c.Memory.Limit, c.Storage.TailCache = 256*core.MiB, 16*core.MiB })
+	state := port.NewStateMemory(core.PlanMemory(c), 1, nil)
+	n := &Node{budget: planBudget(c), options: Options{Config: c, StateMemory: state}}
+	reserve := func(bytes int64) *arena.Local {
+		memory, err := arena.NewLocal(bytes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { closeMemory(memory) })
+		return memory
+	}
+	local, reads := reserve(n.budget.local), reserve(readsMin)
+	n.yieldToHeap(local, reads)
+	fill := func(memory *arena.Local) (mib int64) {
+		for slab := memory.Get(1 << 20); slab != nil; slab = memory.Get(1 << 20) {
+			defer slab.Release()
+			mib++
+		}
+		return mib
+	}
+	for _, step := range []struct{ shortfall, want int64 }{{0, 60}, {4, 44}, {100, 32}, {0, 60}} {
+		state.Shortfall.Store(step.shortfall << 20)
+		got := fill(local) + fill(reads)
+		if resident := (local.Gauges().ResidentBytes + reads.Gauges().ResidentBytes) >> 20; got != step.want || resident != got {
+			t.Errorf("%+v: the arenas held %d MiB, and %d MiB are resident", step, got, resident)
+		}
+	}
+	state.Shortfall.Store(100 << 20)
+	largest := reads.Get(core.SlabBytesMax)
+	if largest == nil {
+		t.Fatal("the largest batch can't be read")
+	}
+	largest.Release()
 }
 
 func TestTieredStorageShrinksToFitASmallLimit(t *testing.T) {

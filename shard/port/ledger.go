@@ -56,6 +56,8 @@ func (u *Usage) Total() (bytes int) {
 //
 // The zero value admits everything.
 type Ledger struct {
+	Slabs PoolSlabs
+
 	node   *StateMemory
 	used   Usage
 	loans  [stateKinds]core.Loan
@@ -98,7 +100,7 @@ func (l *Ledger) Limit(node *StateMemory) {
 		l.errors[kind].Limit = uint64(node.plan.State) // so that a batch is rejected instead of delayed
 	}
 	l.loans[Tiering] = node.shared.Loan((node.plan.Tiering - node.plan.TieringInState) / node.shards)
-	l.heap = node.heap.Loan(0)
+	l.heap, l.Slabs.loan = node.heap.Loan(0), node.heap.Loan(0)
 }
 
 func (l *Ledger) guaranteed() int { return l.node.plan.State / guaranteedShare / l.node.shards }

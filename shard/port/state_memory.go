@@ -15,6 +15,10 @@ type StateMemory struct {
 
 	lent    atomic.Int64 // by the reactors' arenas
 	tiering atomic.Int64 // charged for tiered storage
+
+	// Shortfall is how much more than HeapMax the heap needed when it was last measured. The shards' own arenas
+	// make up for it.
+	Shortfall atomic.Int64
 }
 
 // guaranteedShare is the fraction of the memory for state that each kind is guaranteed.
@@ -36,4 +40,29 @@ func (n *StateMemory) HeapMax() int { return n.plan.Heap + int(n.lent.Load()-n.t
 func (n *StateMemory) free() int {
 	probe := n.shared.Loan(0)
 	return probe.Limit()
+}
+
+// PoolSlabs is a core.SlabSource for the rare slab that doesn't fit in its arena. The slab is on the heap, and
+// is charged to the node's pool until it is released.
+type PoolSlabs struct {
+	loan  core.Loan
+	bytes int
+}
+
+// Get returns a slab even if that overdraws the pool, which makes the other budgets give way.
+func (p *PoolSlabs) Get(n int) *core.Slab {
+	slab := core.HeapSlabs{}.Get(n)
+	if slab != nil {
+		slab.ReturnTo(p)
+		p.bytes += len(slab.Bytes)
+		p.loan.Use(p.bytes)
+	}
+	return slab
+}
+
+// Put implements core.SlabAllocator.
+func (p *PoolSlabs) Put(slab *core.Slab) {
+	core.HeapSlabs{}.Put(slab)
+	p.bytes -= len(slab.Bytes)
+	p.loan.Use(p.bytes)
 }

@@ -121,7 +121,7 @@ func (s *session) buildObject(limit core.Offset, buffers, bufferBytes int64) {
 	for range buffers {
 		slab := s.Shard.Ports.UploadSlabs.Get(int(bufferBytes))
 		if slab == nil { // the object is larger than the whole arena
-			slab = core.HeapSlabs{}.Get(int(bufferBytes))
+			slab = s.Shard.Ledger.Slabs.Get(int(bufferBytes))
 		}
 		u.slabs, u.builder.Buffers = append(u.slabs, slab), append(u.builder.Buffers, slab.Bytes)
 	}

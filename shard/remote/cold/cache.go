@@ -122,7 +122,7 @@ func (c *Cache) startNext(queue *turns) bool {
 			return false
 		}
 		// The block is a single batch that is larger than the whole cache.
-		if !c.allocateFrom(core.HeapSlabs{}, it) {
+		if !c.allocateFrom(&c.shard.Ledger.Slabs, it) {
 			c.fail(it, errNoMemory)
 			break
 		}
