@@ -183,7 +183,7 @@ func (s *scenario) subscriptions(topic string) (int, int, error) {
 // smallBatches fills the journal and the segments with frames, each of which the restart has to list.
 func (s *scenario) smallBatches(topic string) (int, int, error) {
 	batch := batchOf(1, false, tiny)
-	return s.attempt(s.times(s.plan.Recovery, wide*384), 1, func(c *client, _ int) error {
+	return s.attempt(s.times(s.plan.Recovery, wide*384), 8, func(c *client, _ int) error {
 		return s.produceToAll(c, nil, topic, wide, batch)
 	})
 }
@@ -197,9 +197,12 @@ func (s *scenario) produce(c *client, topic string, partition int, batch proto.B
 func (s *scenario) messageIDs(topic string) (int, int, error) {
 	const each = 400
 	return s.attempt(s.times(s.plan.State, each*80), 16, func(c *client, i int) error {
+		var a proto.Attributes
+		var headers []proto.Header
 		return s.produce(c, topic, i%16, batchOf(each, true, func(k int) proto.Record {
-			a := proto.Attributes{ID: strconv.AppendInt(nil, int64(i*each+k), 36)}
-			return proto.Record{Headers: a.AppendHeaders(nil, nil)}
+			a.ID = strconv.AppendInt(a.ID[:0], int64(i*each+k), 36)
+			headers = a.AppendHeaders(headers[:0], nil)
+			return proto.Record{Headers: headers}
 		}))
 	})
 }
