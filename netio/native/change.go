@@ -136,8 +136,11 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 // missingTopicsMax is how many topics a warning names.
 const missingTopicsMax = 5
 
-// missingTopicsInterval is the least time between two such warnings, which clients can trigger at will.
-const missingTopicsInterval = int64(time.Second)
+// Clients can trigger that warning at will, so after a burst it is logged once per interval.
+const (
+	missingTopicsBurst    = 10
+	missingTopicsInterval = int64(time.Second)
+)
 
 // warnIfTopicsMissing logs a warning if a group member subscribes to topics that do not exist. The
 // usual cause is a typo, and the member would otherwise wait silently forever.
@@ -149,7 +152,7 @@ func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
 		}
 	}
 	if r := s.reactor; len(missing) > 0 && r.Uptime() >= r.quietUntil {
-		r.quietUntil = r.Uptime() + missingTopicsInterval
+		r.quietUntil = max(r.quietUntil, r.Uptime()-missingTopicsBurst*missingTopicsInterval) + missingTopicsInterval
 		s.log(slog.LevelWarn, "a group is to read topics that do not exist; it waits until they do",
 			[]any{"group", m.Group, "topics", missing})
 	}
