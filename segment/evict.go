@@ -78,6 +78,13 @@ func (s *tails) evict(n int64) {
 	s.evictRecent(n, false)
 }
 
+// evictExcess shrinks the cache while the shard's arena is limited, so that other allocations still succeed.
+func (s *tails) evictExcess() {
+	if slabs, ok := s.ports.Slabs.(interface{ Excess() int64 }); ok && slabs.Excess() > 0 {
+		s.evict(slabs.Excess())
+	}
+}
+
 // evictOrigin frees about n bytes of one reactor's slabs, oldest first. It requests a flush of the
 // chunks among them that are not sealed yet, and frees newer ones in the meantime.
 func (s *tails) evictOrigin(origin uint8, n int64) {

@@ -99,3 +99,25 @@ func TestShrinkingIndexesRollsOnlyLargeSegments(t *testing.T) {
 	}
 	r.verify()
 }
+
+type limitedSlabs struct{ core.SlabSource }
+
+func (limitedSlabs) Excess() int64 { return 1 << 20 }
+
+func TestTheCacheShrinksWhileItsArenaIsLimited(t *testing.T) {
+	r, owners := wideFixture(t, 1, nil)
+	owners[0].append(1, 10)
+	r.settle()
+	for _, limited := range []bool{false, true} {
+		if limited {
+			r.store.ports.Slabs = limitedSlabs{r.store.ports.Slabs}
+		}
+		for range 3 {
+			r.tick(1e6)
+			r.settle()
+		}
+		if chunks := owners[0].log.chunks.len(); (chunks == 0) != limited {
+			t.Errorf("%d chunks are cached, want none only if the arena is limited (%v)", chunks, limited)
+		}
+	}
+}

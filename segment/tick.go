@@ -66,6 +66,7 @@ func (s *Store) Tick(now int64) {
 		}
 		s.activeNext++
 	}
+	s.tails.evictExcess()
 	s.preallocator.submit()
 	s.compactor.tick(visits)
 	s.scrubber.tick()

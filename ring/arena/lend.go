@@ -32,10 +32,18 @@ func (d *division) lend() {
 	}
 }
 
-// Limit makes the arena do with less than its budget, so that the heap can use the rest. The function
-// returns the bytes that the arena may use now. A slab that is larger than a block can still use the whole
+// Limit makes the arena use less than its budget, so that the heap can use the rest. The bytes
+// callback returns how much it may use now. A slab that is larger than a block can still use the whole
 // budget, because it might never fit otherwise.
 func (l *Local) Limit(bytes func() int64) { l.space.limit = bytes }
+
+// Excess returns how many bytes of cached slabs the owner should release to keep two blocks free within the limit.
+func (l *Local) Excess() int64 {
+	if l.space.limit == nil {
+		return 0
+	}
+	return max(0, int64(l.space.usedBlocks+2)*blockBytes-l.space.limit())
+}
 
 // trimToLimit returns free memory above the limit to the kernel.
 func (s *space) trimToLimit() {

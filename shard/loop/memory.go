@@ -74,7 +74,7 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 }
 
 // yieldToHeap makes a shard's arenas shrink while the heap needs more than its part of the plan. The
-// first gives up as much as its tail cache, and the second the room that readsMin has added.
+// local arena gives up as much as its tail cache, and reads gives up the room that readsMin has added.
 func (n *Node) yieldToHeap(local, reads *arena.Local) {
 	state, b, shards := n.options.StateMemory, n.budget, int64(n.options.Config.Broker.Shards)
 	if state == nil {
