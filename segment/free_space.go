@@ -21,7 +21,8 @@ type freeSpace struct {
 	// disk is about to fill.
 	shortfall int64
 	// While the disk is full, followers may store backlogs in half of the free space. The other half
-	// stays for trims and deletions. mostFree is the most that a check has found since the disk filled.
+	// stays for trims and deletions. Scheduled deliveries count as a backlog too (see DeliveryRoom).
+	// mostFree is the most that a check has found since the disk filled.
 	mostFree, backlogBytes int64
 	// trimmedBytes is the size of removed segments that backlogs may use again once the space has returned.
 	trimmedBytes int64
@@ -75,6 +76,16 @@ func (s *freeSpace) fitsBacklog(l *Log, bytes int) bool {
 	}
 	return s.backlogBytes+int64(bytes) <= limit
 }
+
+// DeliveryRoom returns how many more bytes the shard may write to a full disk to deliver scheduled
+// messages. The shards share a quarter of the space that was left, and never touch the last half.
+func (s *Store) DeliveryRoom() int64 {
+	f := &s.space
+	return max(0, min(f.mostFree/4/int64(s.dataDir.Shards())-f.backlogBytes, f.free-f.mostFree/2))
+}
+
+// UseDeliveryRoom records that a leader has appended a delivery to a full disk.
+func (s *Store) UseDeliveryRoom(bytes int64) { s.space.backlogBytes += bytes }
 
 // poll checks the free space periodically.
 func (s *freeSpace) poll() {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -38,11 +39,12 @@ func (r *Replicator) announceFull() {
 	if !r.diskFull() || r.ticks%(ticksPerCheck/2) != 0 {
 		return
 	}
+	report := logRange{prev: Position{Index: core.Index(r.store.DeliveryRoom())}}
 	for _, n := range r.nodes {
 		for shard := range n.shards {
 			c := r.peer(link.Address{Node: n.id, Shard: core.ShardID(shard)})
 			if len(c.outbox.body) < messageBytes { // a link without credit must not pile them up
-				c.outbox.add(messageDiskFull, appendLogRange(c.outbox.body, logRange{}))
+				c.outbox.add(messageDiskFull, appendLogRange(c.outbox.body, report))
 				r.queueFlush(c)
 			}
 		}
@@ -63,6 +65,9 @@ func (r *Replicator) reportFull(c *peer, p *partition, index core.Index) {
 func (r *Replicator) handleDiskFull(c *peer, full logRange) {
 	c.fullUntil = r.now + fullReportTTL
 	r.peersFullUntil = c.fullUntil
+	if full.partition == 0 {
+		c.deliveryRoom = int64(full.prev.Index)
+	}
 	s, known := r.slots[full.partition]
 	if !known {
 		return
@@ -188,7 +193,10 @@ func (r *Replicator) delaysOldEntries(p *partition, f *follower, held core.Index
 }
 
 // LacksRoom reports whether full disks keep this leader from committing records.
-func (l *Replicated) LacksRoom() bool {
+func (l *Replicated) LacksRoom() bool { return l.lacksRoomFor(math.MaxInt64) }
+
+// lacksRoomFor reports whether full disks keep this leader from committing a scheduled delivery.
+func (l *Replicated) lacksRoomFor(bytes int64) bool {
 	r := l.replicator
 	if r.now >= r.peersFullUntil {
 		return false
@@ -200,8 +208,24 @@ func (l *Replicated) LacksRoom() bool {
 			return true
 		}
 		to := p.followers[at].peer
-		full := to != nil && r.now < to.fullUntil
+		full := to != nil && r.now < to.fullUntil && to.deliveryRoom < bytes
 		someFull = someFull || full
 		return to != nil && !to.node.unreachable && !full
 	}) && someFull
+}
+
+// useDeliveryRoom accounts for a scheduled delivery that has just been appended. If it can't commit
+// without full followers, they are asked to store it.
+func (l *Replicated) useDeliveryRoom(bytes int64) {
+	if l.store.Full() {
+		l.store.UseDeliveryRoom(bytes)
+	}
+	if p := l.partition(); l.LacksRoom() {
+		p.backlogEnd = l.log.LastIndex()
+		for i := range p.followers {
+			if to := p.followers[i].peer; to != nil {
+				to.deliveryRoom -= bytes
+			}
+		}
+	}
 }

@@ -46,7 +46,8 @@ const (
 	messageIntact
 	// messageDiskFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and
 	// the index u64 of the entry that does not fit. With partition 0, the message is a general
-	// notice that refers to no entry. It is sent only from core.LevelSafeguards on.
+	// notice, and has the shard's DeliveryRoom instead of an index. Releases before 0.4 send 0 there
+	// and ignore it. The message is sent only from core.LevelSafeguards on.
 	messageDiskFull
 	// messageLogStart is the leader's response: partition u64, epoch u32, commit index u64, log
 	// start u64.

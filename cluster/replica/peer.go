@@ -35,7 +35,8 @@ type peer struct {
 	outbox      outbox          // on this shard's own link
 	pieceReads  int             // pieces of log copies being read for it
 
-	fullUntil int64 // monotonic; it has reported a full disk
+	fullUntil    int64 // monotonic; it has reported a full disk
+	deliveryRoom int64 // what is left of the segment.Store.DeliveryRoom in that report
 
 	// Responses and acks are sent on the connection that the other shard opened. If an entry is
 	// rejected, the rejection arrives before the ack for the entry's batch.

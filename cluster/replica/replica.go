@@ -93,6 +93,30 @@ func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset,
 	if r.replicated != nil && r.replicated.LacksRoom() {
 		return 0, ErrFollowersFull
 	}
+	return r.append(batch, e)
+}
+
+// LacksRoom reports whether Append would fail because disks are full.
+func (r *Replica) LacksRoom() bool {
+	return r.store.Full() || r.replicated != nil && r.replicated.LacksRoom()
+}
+
+// AppendDelivery is like Append, but may use segment.Store.DeliveryRoom on full disks. A single broker
+// doesn't, because the destination is on the same disk.
+func (r *Replica) AppendDelivery(batch proto.Batch, e *segment.Entry) (base core.Offset, err error) {
+	bytes := int64(format.FrameHeaderBytes + len(batch))
+	if r.replicated == nil || r.deposed() || !r.LacksRoom() || r.replicated.lacksRoomFor(bytes) ||
+		r.store.Full() && r.store.DeliveryRoom() < bytes {
+		return r.Append(batch, e)
+	}
+	e.Reserve = r.store.Full()
+	if base, err = r.append(batch, e); err == nil {
+		r.replicated.useDeliveryRoom(bytes)
+	}
+	return base, err
+}
+
+func (r *Replica) append(batch proto.Batch, e *segment.Entry) (base core.Offset, err error) {
 	base = r.log.EndOffset()
 	batch.SetBaseOffset(int64(base))
 	batch.SetLeaderEpoch(int32(r.log.Term()))

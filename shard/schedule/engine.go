@@ -66,7 +66,7 @@ func (e *engine) run() {
 	}
 	if written && e.mayAddBlock() {
 		e.flusher.run()
-		if written = e.write(); written {
+		if written = e.write(); written && !e.Replica.LacksRoom() {
 			e.merger.run()
 			written = e.write()
 		}

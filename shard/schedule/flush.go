@@ -25,6 +25,9 @@ func (f *flusher) logBytes() int64 { return f.appendedBytes + f.in.readBytes }
 
 func (f *flusher) due() bool {
 	full, held := f.Shard.Options.ScheduleBytes, f.in.memtable.bytes
+	if held > 0 && f.Replica.LacksRoom() { // deliveries need the remaining room
+		return false
+	}
 	shardFull := min(memtablesPerShard*full, f.budgetBytes())
 	return held >= full ||
 		held >= f.blockBytes() && f.shared.memtableBytes >= shardFull ||

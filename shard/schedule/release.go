@@ -41,6 +41,8 @@ func (r *releaser) mayStage(target *core.Topic) bool {
 		return true
 	case r.extraEntries(target) >= outboxExtra || outbox[n-1].Offset >= r.committedEnd:
 		return false
+	case len(r.stage.outbox.busy) >= len(target.Partitions) && r.Replica.LacksRoom():
+		return false // the destination may be full too, and other topics need the remaining room
 	}
 	pause := int64(stageWaitMin)
 	if !r.lastFull {

@@ -162,7 +162,7 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	_ = w.builder.Append(&proto.Record{Timestamp: max(0, s.WallMillis()), Value: value})
 	built, err := w.builder.Build()
 	core.Assert(err == nil, "a block must fit in a batch")
-	at, err := w.Append(built, port.AppendOptions{})
+	at, err := w.Append(built, port.AppendOptions{Append: w.Replica.AppendDelivery})
 	if err != nil {
 		return 0, err
 	}
