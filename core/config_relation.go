@@ -23,8 +23,8 @@ var relations = append([]Relation{
 			if c.Memory.Limit >= least {
 				return ""
 			}
-			return fmt.Sprintf("%d shards and %d reactors need at least %v: raise it, or lower broker.shards or broker.reactors",
-				c.Broker.Shards, c.Broker.Reactors, least)
+			return fmt.Sprintf("%s and %s need at least %v: raise it, or lower broker.shards or broker.reactors",
+				plural(c.Broker.Shards, "shard"), plural(c.Broker.Reactors, "reactor"), least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
 		"must be at most 1/3 of memory.limit.",
@@ -43,8 +43,8 @@ var relations = append([]Relation{
 			if slab <= SlabClassBytesMax || c.Memory.Limit >= least {
 				return ""
 			}
-			return fmt.Sprintf("with %d shards and %d reactors, batches of this size need a memory.limit of at least %v, but it is %v: lower the batch size or the number of threads, or raise memory.limit",
-				c.Broker.Shards, c.Broker.Reactors, least, c.Memory.Limit)
+			return fmt.Sprintf("with %s and %s, batches of this size need a memory.limit of at least %v, but it is %v: lower the batch size or the number of threads, or raise memory.limit",
+				plural(c.Broker.Shards, "shard"), plural(c.Broker.Reactors, "reactor"), least, c.Memory.Limit)
 		}},
 	{"admin.port", []string{"admin.host", "network.port", "network.host"},
 		"must differ from network.port if both listen on the same address.",

@@ -60,7 +60,7 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 	if p.awaitsQueueGroup() {
 		remedy = "the topic has no queue group, so start a worker, set retention.unfinished=keep"
 	}
-	err := proto.CodeStorageFull.Errorf("the queue is full, so nothing was stored: the unfinished jobs in partition %d of topic %s have reached retention.bytes (%v); %s, or raise retention.bytes",
+	err := proto.CodeStorageFull.Errorf("the queue is full, so this batch was rejected: the unfinished jobs in partition %d of topic %s have reached retention.bytes (%v); %s, or raise retention.bytes",
 		p.Number, p.Topic.Name, config.RetentionBytes, remedy)
 	err.Limit = uint64(config.RetentionBytes)
 	return err

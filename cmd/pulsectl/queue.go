@@ -157,7 +157,7 @@ func newQueueDescribe(s *session) *cobra.Command {
 		Long: `Shows the state of a queue group's messages in each partition:
   READY            waiting for a worker
   IN FLIGHT        leased to a worker
-  DELAYED          waiting for a delay to end, such as a retry backoff
+  DELAYED          waiting for a retry, or snoozed (RETRYING in "queue list" and "top")
   DEAD-LETTERING   being moved to the dead-letter topic
   DEAD             failed permanently and not moved to a dead-letter topic
   WINDOW           jobs in flight or about to be, and their limit (queue.window.max)

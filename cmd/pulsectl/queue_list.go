@@ -28,7 +28,7 @@ func newQueueList(s *session) *cobra.Command {
 		Long: `Lists every queue group with the number of its jobs in each state:
   READY           waiting for a worker (an estimate if the topic has priorities)
   IN FLIGHT       leased to a worker
-  RETRYING        waiting for a retry, or snoozed
+  RETRYING        waiting for a retry, or snoozed (DELAYED in "queue describe")
   SCHEDULED       delayed messages that are not in the topic yet
   DEAD-LETTERED   in the dead-letter topic, and neither replayed nor discarded
   DEAD            failed permanently and not moved to a dead-letter topic

@@ -37,9 +37,9 @@ var (
 		Text: "the partition's leader changed before the batch was committed; it may or may not be stored, so send it again"}
 
 	errStorageFull = &proto.Error{Code: proto.CodeStorageFull,
-		Text: "the disk is full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
+		Text: "the disk is full, so this write was rejected: add disk space, or trim or delete topics that you no longer need"}
 	errFollowersFull = &proto.Error{Code: proto.CodeStorageFull,
-		Text: "the disks of too many replicas are full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
+		Text: "the disks of too many replicas are full, so this write was rejected: add disk space, or trim or delete topics that you no longer need"}
 )
 
 func Overloaded(text string) *proto.Error {
