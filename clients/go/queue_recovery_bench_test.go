@@ -13,18 +13,21 @@ import (
 
 // BenchmarkQueueRecovery measures the time from a kill -9 of a queue's leader until a new job has been sent,
 // leased and acked. One node restarts, and three fail over. The partition has a million older jobs, which
-// are either done or waiting for a retry. Run it with -benchtime 5x.
+// are either done or waiting for a retry. In an ordered group, they have a number of distinct keys.
+// Run it with -benchtime 5x.
 func BenchmarkQueueRecovery(b *testing.B) {
 	for _, kind := range []string{"restart", "failover"} {
 		for _, older := range []string{"done", "waiting"} {
-			b.Run(fmt.Sprintf("%s/%s", kind, older), func(b *testing.B) {
-				benchmarkQueueRecovery(b, kind == "failover", older == "waiting")
-			})
+			for _, keys := range []int{0, 1000, 1_000_000} {
+				b.Run(fmt.Sprintf("%s/%s/keys=%d", kind, older, keys), func(b *testing.B) {
+					benchmarkQueueRecovery(b, kind == "failover", older == "waiting", keys)
+				})
+			}
 		}
 	}
 }
 
-func benchmarkQueueRecovery(b *testing.B, failover, waiting bool) {
+func benchmarkQueueRecovery(b *testing.B, failover, waiting bool, keys int) {
 	const jobs = 1_000_000
 	nodes := 1
 	if failover {
@@ -38,8 +41,11 @@ func benchmarkQueueRecovery(b *testing.B, failover, waiting bool) {
 	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "jobs", Partitions: 1, Replicas: uint16(nodes),
 		Config: map[string]string{"queue.backoff.ms": "1h", "queue.backoff.jitter.percent": "20"}})
 	processtest.Must(b, err)
-	produceJobs(b, client, jobs, 8_192, pulsemq.CompressionNone)
+	produceKeyedJobs(b, client, jobs, keys)
 	processtest.Must(b, settleJobs(b, client, jobs, waiting).Close(ctx))
+	if keys > 0 {
+		processtest.Must(b, client.Admin().AlterQueue(ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"order": "key"}}))
+	}
 	for b.Loop() {
 		b.StopTimer()
 		if failover {
@@ -66,6 +72,23 @@ func benchmarkQueueRecovery(b *testing.B, failover, waiting bool) {
 	queue, err := client.Admin().DescribeQueue(ctx, "workers")
 	processtest.Must(b, err)
 	b.ReportMetric(float64(queue[0].Delayed), "waiting-jobs")
+}
+
+func produceKeyedJobs(b *testing.B, client *pulsemq.Client, jobs, keys int) {
+	p, err := client.NewProducer(pulsemq.ProducerLinger(time.Second), pulsemq.ProducerCompression(pulsemq.CompressionNone))
+	processtest.Must(b, err)
+	for i := range jobs {
+		m := &pulsemq.Message{Topic: "jobs", Value: make([]byte, 100)}
+		if keys > 0 {
+			m.Key = fmt.Append(nil, i%keys)
+		}
+		processtest.Must(b, p.SendAsync(b.Context(), m, func(_ pulsemq.Result, err error) {
+			if err != nil {
+				b.Error(err)
+			}
+		}))
+	}
+	processtest.Must(b, p.Close(b.Context()))
 }
 
 // settleJobs acks or nacks a number of jobs, and returns their worker.

@@ -14,14 +14,14 @@ type hold uint8
 const (
 	unread     hold = iota // the record's key and priority level are not known yet
 	open                   // not blocked
-	keyBlocked             // it is in key.waiting
+	keyBlocked             // it is in key.backlog
 	throttled              // the key has reached its rate limit
 	lockedOut              // records of other priority levels hold the key's lock
 )
 
 // gated is the gate's state for one record.
 type gated struct {
-	key    uint32 // see key.number; 0 if the record has no key or has ended
+	key    uint32 // its number in the keyTable; 0 if the record has no key or has ended
 	hold   hold
 	ready  bool // claimable according to its state and mark
 	locked bool // holds its key's lock
@@ -61,7 +61,7 @@ func (w *Window) gated(i slot) *gated { return &w.block(i).gated[uint(i)%blockSl
 // key returns a record's key, or nil.
 func (w *Window) key(i slot) *key {
 	if n := w.gated(i).key; n != 0 {
-		return w.gate.list[n-1]
+		return w.gate.get(n)
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.Ungate()
 	g := &gate{admitted: w.slotOf(w.Low()), unadmitted: w.readyCount, due: never,
 		settled: w.byState[Settled], locks: locks,
-		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active, freshMax: freshMin}}
+		keys: keys{activeMax: limits.Active, freshMax: freshMin}}
 	if limits.Rate != core.RateUnlimited {
 		g.interval = limits.Rate.Interval()
 		g.firstDue = now + min(g.interval, int64(time.Second))
@@ -164,18 +164,19 @@ func (w *Window) Exclude() bool {
 	i, r := w.read()
 	marked := !r.state.ended() && r.state != Reserved && (r.mark == free || r.mark == backingOff)
 	if marked {
-		w.set(i, r, r.state, closing, false)
+		w.set(i, w.at(i), r.state, closing, false)
 	}
 	w.setHold(i, open)
 	return marked
 }
 
+// read returns the next unread record, which is read-only.
 func (w *Window) read() (slot, *record) {
 	w.tidy()
 	i := w.unread()
 	w.gate.admitted = i + 1
 	w.extendTo(w.offsetOf(i) + 1)
-	return i, w.at(i)
+	return i, w.peek(i)
 }
 
 func (w *Window) setHold(i slot, h hold) {

@@ -72,7 +72,7 @@ func TestIdleRateLimitedKeysAreForgotten(t *testing.T) {
 		}
 		w.Apply(&Op{Kind: Settle, Base: o, Next: o + 1}, 0)
 	}
-	if n := len(w.gate.byHash); n < 100 || n > 500 {
+	if n := w.gate.count; n < 100 || n > 500 {
 		t.Errorf("%d keys are kept", n)
 	}
 }
@@ -96,13 +96,13 @@ func TestUnblockedRecordsAreBatchedBriefly(t *testing.T) {
 }
 
 func TestKeysWithASlowRateAreBounded(t *testing.T) {
-	ks := keys{byHash: map[uint64]*key{}, interval: core.PerDay.Interval()}
+	ks := keys{interval: core.PerDay.Interval()}
 	const count, step = 2 * idleKeysMax, int64(400e6) // nearly a day's worth
 	for i := range int64(count) {
-		ks.find(uint64(i), i*step).bucket.Take(i*step, ks.interval, 1)
+		ks.get(ks.find(uint64(i)+1, i*step)).bucket.Take(i*step, ks.interval, 1)
 	}
 	ks.sweep(count * step)
-	if n := len(ks.byHash); n > idleKeysMax || ks.byHash[count-1] == nil {
-		t.Errorf("%d keys are kept, and the newest is %v", n, ks.byHash[count-1])
+	if n := ks.count; n > idleKeysMax || ks.numberOf(count) == 0 {
+		t.Errorf("%d keys are kept, and the newest is %v", n, ks.numberOf(count))
 	}
 }

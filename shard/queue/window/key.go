@@ -1,16 +1,14 @@
 package window
 
 import (
-	"maps"
 	"math/bits"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
 // freshMin is how many of a key's records wait for its first tokens, in addition to those that a burst
-// may take. The rest of a backlog stays in key.waiting, where it costs no time.
+// may take. The rest of a backlog stays in key.backlog, where it costs no time.
 const freshMin = 16
 
 // sweepFactor is how much the key map may grow before idle keys are evicted. Deleting each key with
@@ -28,8 +26,8 @@ const idleKeysMax = 100_000
 type key struct {
 	hash      uint64
 	bucket    limit.Bucket
-	waiting   *offsetQueue // nil until it is needed; may have records that have ended since
-	number    uint32       // its index in keys.list, plus 1
+	backlog   uint32 // its index in keys.backlogs plus 1, or 0 until it is needed
+	next      uint32 // in its chain of the keyTable
 	active    int32
 	fresh     int16 // active records that have yet to get their first token
 	throttled bool  // records are waiting for a token, which later records must not take
@@ -38,10 +36,9 @@ type key struct {
 // keys holds the state of three kinds of keys: those with records in the window, those still needed
 // to enforce the per-key rate limit, and idle ones that have not been evicted yet.
 type keys struct {
-	byHash    map[uint64]*key
-	list      []*key // those in byHash and in spare
-	spare     []*key
-	sweepAt   int // key count at which find evicts idle keys
+	keyTable
+	backlogs  []offsetQueue // of waiting records; may have records that have ended since
+	sweepAt   int           // key count at which find evicts idle keys
 	activeMax int
 	freshMax  int16
 	interval  int64 // time between claims of a key; 0 without a rate limit
@@ -51,31 +48,25 @@ type keys struct {
 	firstDue int64
 }
 
-func (ks *keys) find(hash uint64, now int64) *key {
-	k := ks.byHash[hash]
-	if k != nil {
-		return k
+// find returns the number of the key with a hash, and adds the key if it is new.
+func (ks *keys) find(hash uint64, now int64) uint32 {
+	if n := ks.numberOf(hash); n != 0 {
+		return n
 	}
-	if len(ks.byHash) >= ks.sweepAt {
+	if ks.count >= ks.sweepAt {
 		ks.sweep(now)
 	}
-	if n := len(ks.spare); n > 0 {
-		k, ks.spare = ks.spare[n-1], ks.spare[:n-1]
-	} else {
-		k = &key{number: uint32(len(ks.list)) + 1}
-		ks.list = append(ks.list, k)
-	}
-	*k = key{hash: hash, number: k.number, waiting: k.waiting, bucket: limit.Bucket{Due: ks.firstDue}}
-	ks.byHash[hash] = k
-	return k
+	return ks.add(key{hash: hash, bucket: limit.Bucket{Due: ks.firstDue}})
 }
 
 // dropSpare frees the spare keys. It renumbers the others, so the window must be empty.
 func (ks *keys) dropSpare() {
-	if len(ks.spare) > 0 {
-		ks.list, ks.spare = slices.Collect(maps.Values(ks.byHash)), nil
-		for i, k := range ks.list {
-			k.number = uint32(i) + 1
+	if old := ks.keyTable; old.spare != 0 {
+		ks.keyTable, ks.backlogs = keyTable{}, nil
+		for n := old.last; n > 0; n-- {
+			if k := old.get(n); k.hash != 0 {
+				ks.add(*k)
+			}
 		}
 	}
 }
@@ -87,35 +78,35 @@ func (ks *keys) sweep(now int64) {
 	for kept := ks.interval / 2; idle > idleKeysMax && ks.interval > int64(time.Second); kept /= 2 {
 		idle = ks.forgetIdle(now + int64(limit.Burst) + ks.interval - kept)
 	}
-	ks.sweepAt = min(sweepFactor*len(ks.byHash), len(ks.byHash)+3*idleKeysMax) + blockSlots
+	ks.sweepAt = min(sweepFactor*ks.count, ks.count+3*idleKeysMax) + blockSlots
+	ks.sweepAt = max(ks.sweepAt, int(ks.last)/sweepFactor) // a sweep also visits the spare keys
 }
 
 // forgetIdle evicts the idle keys whose buckets are full at the given time, and returns the number
 // of idle keys left.
 func (ks *keys) forgetIdle(at int64) (left int) {
-	for hash, k := range ks.byHash {
-		switch {
-		case k.active > 0:
-		case ks.interval == 0 || k.bucket.Full(at):
-			delete(ks.byHash, hash)
-			ks.spare = append(ks.spare, k)
-		default:
+	ks.removeIf(func(k *key) bool {
+		restricted := ks.interval != 0 && !k.bucket.Full(at)
+		if k.active == 0 && restricted {
 			left++
 		}
-	}
+		return k.active == 0 && !restricted
+	})
 	return left
 }
 
 // joinKey adds a record as the newest of its key.
-func (w *Window) joinKey(i slot, k *key) {
-	if w.gated(i).key = k.number; w.gate.mayActivate(k) {
+func (w *Window) joinKey(i slot, number uint32) {
+	g, k := w.gate, w.gate.get(number)
+	if w.gated(i).key = number; g.mayActivate(k) {
 		w.activate(i, k)
 		return
 	}
-	if k.waiting == nil {
-		k.waiting = new(offsetQueue)
+	if k.backlog == 0 {
+		g.backlogs = append(g.backlogs, offsetQueue{})
+		k.backlog = uint32(len(g.backlogs))
 	}
-	k.waiting.push(w.offsetOf(i))
+	g.backlogs[k.backlog-1].push(w.offsetOf(i))
 	w.setHold(i, keyBlocked)
 }
 
@@ -123,7 +114,7 @@ func (g *gate) mayActivate(k *key) bool { return int(k.active) < g.activeMax && 
 
 func (w *Window) activate(i slot, k *key) {
 	k.active++
-	if s := w.gated(i); w.gate.interval > 0 && s.ready && w.at(i).attempts == 0 {
+	if s := w.gated(i); w.gate.interval > 0 && s.ready && w.peek(i).attempts == 0 {
 		s.fresh = true
 		k.fresh++
 	}
@@ -137,8 +128,11 @@ func (w *Window) activateWaiting(i slot, k *key) {
 		s.fresh = false
 		k.fresh--
 	}
-	for !k.waiting.empty() && w.gate.mayActivate(k) {
-		if next, ok := w.lookup(k.waiting.pop()); ok && w.gated(next).hold == keyBlocked {
+	if k.backlog == 0 {
+		return
+	}
+	for backlog := &w.gate.backlogs[k.backlog-1]; !backlog.empty() && w.gate.mayActivate(k); {
+		if next, ok := w.lookup(backlog.pop()); ok && w.gated(next).hold == keyBlocked {
 			w.activate(next, k)
 		}
 	}

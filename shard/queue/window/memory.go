@@ -9,7 +9,8 @@ const (
 
 	blockMemoryBytes     = 2 * (blockSlots*24 + 128)
 	gateMemoryBytes      = blockSlots * 8 // for each block
-	keyMemoryBytes       = 110
+	keyMemoryBytes       = 40
+	backlogMemoryBytes   = 64
 	waitingMemoryBytes   = 16 // for each record that its key blocks
 	deadRangeMemoryBytes = 2 * 32
 )
@@ -18,7 +19,8 @@ const (
 func (w *Window) MemoryBytes() int {
 	bytes := len(w.blocks)*blockMemoryBytes + len(w.deadRanges)*deadRangeMemoryBytes + 2*w.TextBytes()
 	if g := w.gate; g != nil {
-		bytes += len(w.blocks)*gateMemoryBytes + len(g.list)*keyMemoryBytes + g.waiting*waitingMemoryBytes
+		bytes += len(w.blocks)*gateMemoryBytes + int(g.last)*keyMemoryBytes + len(g.backlogs)*backlogMemoryBytes +
+			g.waiting*waitingMemoryBytes
 	}
 	return max(bytes, MemoryBytesMin)
 }

@@ -10,7 +10,7 @@ type offsetQueue struct {
 	popped, pushed int64
 }
 
-func (q *offsetQueue) empty() bool { return q == nil || q.read == len(q.deltas) }
+func (q *offsetQueue) empty() bool { return q.read == len(q.deltas) }
 
 func (q *offsetQueue) push(offset int64) {
 	if q.read > len(q.deltas)/2 {
