@@ -21,7 +21,7 @@ const (
 	JobStateInFlight JobState = 3
 	// The job is waiting for a retry delay or a snooze to end.
 	JobStateRetrying JobState = 4
-	// The group has finished or skipped the job, and there is no dead-lettered message for it.
+	// The job was acknowledged, or has expired.
 	JobStateDone JobState = 5
 	// The job has failed permanently, and has not been replayed or discarded.
 	JobStateDead JobState = 6
@@ -31,12 +31,14 @@ const (
 	JobStateReplayed JobState = 8
 	// The job was dead-lettered, and its dead letter was discarded.
 	JobStateDiscarded JobState = 9
+	// The job will not run again, but the broker cannot tell whether it succeeded.
+	JobStateOutcomeUnknown JobState = 10
 )
 
 // Valid reports whether the value is defined.
 func (v JobState) Valid() bool {
 	switch v {
-	case JobStateUnknown, JobStateScheduled, JobStateReady, JobStateInFlight, JobStateRetrying, JobStateDone, JobStateDead, JobStateDeleted, JobStateReplayed, JobStateDiscarded:
+	case JobStateUnknown, JobStateScheduled, JobStateReady, JobStateInFlight, JobStateRetrying, JobStateDone, JobStateDead, JobStateDeleted, JobStateReplayed, JobStateDiscarded, JobStateOutcomeUnknown:
 		return true
 	}
 	return false
@@ -65,6 +67,8 @@ func (v JobState) String() string {
 		return "replayed"
 	case JobStateDiscarded:
 		return "discarded"
+	case JobStateOutcomeUnknown:
+		return "outcome_unknown"
 	}
 	return strconv.Itoa(int(v))
 }

@@ -130,8 +130,7 @@ type LeasedRange struct {
 	NextOffset int64
 	// The attempt number of this delivery, starting at 1.
 	Attempt uint32
-	// True on the final attempt. If it fails or the member disconnects, the records fail permanently. (Tag 0;
-	// omitted if 0.)
+	// True on the final attempt. If it is nacked, the records fail permanently. (Tag 0; omitted if 0.)
 	Last bool
 }
 

@@ -15,7 +15,7 @@ var ErrNoJob = errors.New("job not found")
 // JobStatus is the state of a job in a queue group.
 type JobStatus struct {
 	Group      string     `json:"group"`
-	State      string     `json:"state" enum:"scheduled,ready,in_flight,retrying,done,dead,deleted,replayed,discarded" doc:"A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it. A dead job becomes replayed or discarded with its dead letter."`
+	State      string     `json:"state" enum:"scheduled,ready,in_flight,retrying,done,dead,deleted,replayed,discarded,outcome_unknown" doc:"A job is also done if it has expired. Its outcome is unknown if it was skipped, or if it may have failed and has no dead letter. It is deleted once retention or a trim has removed it. A dead job becomes replayed or discarded with its dead letter."`
 	Job        *JobRef    `json:"job,omitempty" doc:"Absent while the job is scheduled."`
 	Attempts   int        `json:"attempts" doc:"The number of attempts so far. The broker does not keep it for a job that is done."`
 	Worker     string     `json:"worker,omitempty" doc:"The member ID of the worker that has the job."`

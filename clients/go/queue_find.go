@@ -20,11 +20,13 @@ const (
 	JobReady     = proto.JobStateReady
 	JobInFlight  = proto.JobStateInFlight
 	JobRetrying  = proto.JobStateRetrying  // or snoozed
-	JobDone      = proto.JobStateDone      // acked, skipped or expired
+	JobDone      = proto.JobStateDone      // acked or expired
 	JobDead      = proto.JobStateDead      // it has failed permanently
 	JobDeleted   = proto.JobStateDeleted   // by retention or a trim
 	JobReplayed  = proto.JobStateReplayed  // its dead letter was sent again as a new job
 	JobDiscarded = proto.JobStateDiscarded // its dead letter was discarded
+
+	JobOutcomeUnknown = proto.JobStateOutcomeUnknown // it will not run again, and may have failed or been skipped
 )
 
 // JobQuery identifies a job by its ID, or else by the partition and offset from its [Result].

@@ -23,11 +23,14 @@ func newQueueJob(s *session) *cobra.Command {
   ready       waiting for a worker
   in flight   leased to a worker
   retrying    waiting for a retry delay or a snooze to end
-  done        acked, skipped or expired
+  done        acked or expired
   dead        failed permanently
   replayed    dead-lettered, and then sent again as a new job
   discarded   dead-lettered, and then discarded
   deleted     removed by retention or a trim
+
+The state is "outcome unknown" if the job will not run again, but the broker cannot tell
+whether it succeeded, for example because dead letters have been deleted.
 
 The broker knows a job's ID while the job is scheduled, and for the topic's dedup.window.ms
 after that.`,

@@ -1144,7 +1144,7 @@ components:
           description: The stack trace of the last error.
           type: string
         state:
-          description: A job is also done if it has expired or was skipped. It is deleted once retention or a trim has removed it. A dead job becomes replayed or discarded with its dead letter.
+          description: A job is also done if it has expired. Its outcome is unknown if it was skipped, or if it may have failed and has no dead letter. It is deleted once retention or a trim has removed it. A dead job becomes replayed or discarded with its dead letter.
           enum:
             - scheduled
             - ready
@@ -1155,6 +1155,7 @@ components:
             - deleted
             - replayed
             - discarded
+            - outcome_unknown
           type: string
         until:
           description: When the job is due, or when its lease ends.

@@ -56,8 +56,9 @@ enums:
       - {name: ready, value: 2, doc: 'The job is waiting for a worker.'}
       - {name: in_flight, value: 3, doc: 'The job is leased to a worker.'}
       - {name: retrying, value: 4, doc: 'The job is waiting for a retry delay or a snooze to end.'}
-      - {name: done, value: 5, doc: 'The group has finished or skipped the job, and there is no dead-lettered message for it.'}
+      - {name: done, value: 5, doc: 'The job was acknowledged, or has expired.'}
       - {name: dead, value: 6, doc: 'The job has failed permanently, and has not been replayed or discarded.'}
       - {name: deleted, value: 7, doc: 'Retention or a trim has deleted the job, and there is no dead-lettered message for it.'}
       - {name: replayed, value: 8, doc: 'The job was dead-lettered, and a replay has sent it again as a new job.'}
       - {name: discarded, value: 9, doc: 'The job was dead-lettered, and its dead letter was discarded.'}
+      - {name: outcome_unknown, value: 10, doc: 'The job will not run again, but the broker cannot tell whether it succeeded.'}

@@ -31,4 +31,4 @@ structs:
       - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
       - {name: attempt, type: u32, doc: 'The attempt number of this delivery, starting at 1.'}
     tagged:
-      - {tag: 0, name: last, type: bool, doc: 'True on the final attempt. If it fails or the member disconnects, the records fail permanently.'}
+      - {tag: 0, name: last, type: bool, doc: 'True on the final attempt. If it is nacked, the records fail permanently.'}

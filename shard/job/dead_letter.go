@@ -14,12 +14,13 @@ var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 	proto.DeadLetterStateDiscarded: proto.JobStateDiscarded,
 }
 
-// finished responds for a job that has left the window. A window doesn't remember whether such a job
-// was acked or dead-lettered, so the lookup continues in the dead-letter topic.
-func (l *lookup) finished(offset, timestamp int64) {
+// finished responds for a job that has left the window. If the job may have failed, the lookup
+// continues in the dead-letter topic.
+func (l *lookup) finished(offset, timestamp int64, checksum uint32) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
-		Timestamp: timestamp}
-	if dead := l.findTopic(l.Topic.Config.Queue.DeadLetterTopic); dead != nil {
+		Timestamp: timestamp, Checksum: checksum, Failures: l.Queue.FailuresAround(l.body.Group, offset),
+		Began: l.Shard.WallMillis()}
+	if dead := l.findTopic(l.Topic.Config.Queue.DeadLetterTopic); dead != nil && l.Failures.Jobs != 0 {
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
 	} else {
 		l.reply(result(l.withoutDeadLetter()))
@@ -30,6 +31,8 @@ func (l *lookup) withoutDeadLetter() proto.JobStatus {
 	job := status(proto.JobStateDone)
 	if job.Partition, job.Offset = l.committedOffset.Partition, l.Offset; l.Timestamp < 0 {
 		job.State = proto.JobStateDeleted
+	} else if l.Found != l.Failures.Jobs {
+		job.State = proto.JobStateOutcomeUnknown
 	}
 	return job
 }
@@ -45,9 +48,18 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 	job := l.withoutDeadLetter()
 	return l.scan(from, scanBytesMax, func(r *proto.Record) bool {
 		p, err := deadletter.ParseProvenance(r.Headers)
-		// The timestamp tells the job from one in an earlier topic of the same name.
-		if err != nil || p.Offset != l.Offset || p.Partition != l.committedOffset.Partition || p.Topic != l.topic ||
-			p.Group != l.body.Group || l.Timestamp >= 0 && p.Timestamp != l.Timestamp {
+		if err != nil || r.Offset < int64(from) || p.Partition != l.committedOffset.Partition || p.Topic != l.topic ||
+			p.Group != l.body.Group {
+			return false
+		}
+		if p.Offset != l.Offset {
+			if l.Failures.Base <= p.Offset && p.Offset < l.Failures.Next && r.Timestamp <= l.Began {
+				l.Found++
+			}
+			return false
+		}
+		// Another job may have had this offset before the topic was recreated or restored.
+		if l.Timestamp >= 0 && (p.Timestamp != l.Timestamp || proto.CRC(r.Value) != l.Checksum) {
 			return false
 		}
 		job.Attempts, job.DeadLetterOffset = p.Attempts, r.Offset

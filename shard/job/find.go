@@ -6,7 +6,7 @@
 //	by ID ──> ID tables ──> scheduled messages ──> ID tables again
 //	              │ found                              │ found
 //	by offset ──> the group's window <─────────────────┘
-//	              │ finished
+//	              │ finished, and may have failed
 //	              dead-letter topic
 package job
 
@@ -51,7 +51,13 @@ type committedOffset struct {
 	// These fields identify the job in its dead-lettered message.
 	Partition uint32
 	Offset    int64
-	Timestamp int64 // -1 if the job has been deleted
+	Timestamp int64  // -1 if the job has been deleted
+	Checksum  uint32 // of its value
+
+	// The job is done if the search finds other jobs' dead letters for all the failures around it.
+	Failures queue.FailureRange
+	Found    int64
+	Began    int64 // in milliseconds; later dead letters are not among the failures
 }
 
 // lookup is one FIND_JOB request.
@@ -134,7 +140,7 @@ func (l *lookup) byOffset(offset int64) *proto.Error {
 	case l.body.LeaseOnly:
 		l.reply(result(status(proto.JobStateUnknown)))
 	case at < l.Replica.LogStartOffset():
-		l.finished(offset, -1)
+		l.finished(offset, -1, 0)
 	default:
 		return l.readJob(offset)
 	}
@@ -146,9 +152,10 @@ func (l *lookup) byOffset(offset int64) *proto.Error {
 func (l *lookup) readJob(offset int64) *proto.Error {
 	var priority uint8
 	var timestamp int64
+	var checksum uint32
 	return l.scan(core.Offset(offset), 1, func(r *proto.Record) bool {
 		attributes, _ := proto.AttributesOf(r.Headers) // invalid ones have no effect
-		priority, timestamp = attributes.Priority, max(0, r.Timestamp)
+		priority, timestamp, checksum = attributes.Priority, max(0, r.Timestamp), proto.CRC(r.Value)
 		return r.Offset == offset
 	}, func(found bool, _ core.Offset) {
 		switch job, err := l.Queue.Job(l.body.Group, offset, priority); {
@@ -157,7 +164,7 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 		case !found:
 			l.reply(result(status(proto.JobStateUnknown)))
 		case job.State == proto.JobStateDone:
-			l.finished(offset, timestamp)
+			l.finished(offset, timestamp, checksum)
 		default:
 			l.reply(result(job))
 		}

@@ -154,11 +154,56 @@ func TestAnIDIsKnownWhileScheduledAndWithinTheWindow(t *testing.T) {
 
 func TestInvalidCursors(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
-	for _, committedOffset := range [][]byte{{0}, append([]byte{1}, make([]byte, 60)...), append([]byte{9}, make([]byte, 60)...)} {
+	for _, committedOffset := range [][]byte{{0}, append([]byte{1}, make([]byte, 100)...), append([]byte{9}, make([]byte, 100)...)} {
 		a := n.One(mail.Request{Kind: mail.RequestFindJob, Partition: id, LeaderEpoch: -1,
 			Body: &proto.FindJobRequest{Group: "g", Cursor: committedOffset}})
 		if a.Err == nil || a.Err.Code != proto.CodeInvalidRequest {
 			t.Errorf("cursor %x: got %v, want INVALID_REQUEST", committedOffset, a.Err)
 		}
 	}
+}
+
+func TestAJobIsDoneOnlyIfItCannotHaveFailed(t *testing.T) {
+	const jobs, deleted = 120, 60 // every other job fails, which is more than a window lists one by one
+	n := shardtest.New(t, 1)
+	dead := n.Create("dead", 1).Partitions[0].ID
+	shardtest.ProduceN(n, n.Create("jobs", 1, "dead.letter.topic", "dead").Partitions[0].ID, 1, jobs, 10)
+	w := newWorker(n, 0)
+	w.Credit(jobs)
+	for offset := int64(0); offset < jobs; offset += 2 {
+		w.MustSettle(failure(proto.SettlementReject, offset, "no"), shardtest.Outcome(proto.SettlementAck, 1, offset+1, offset+2))
+	}
+	w.Wait(time.Second)
+	want := func(from, to int64, state proto.JobState) {
+		t.Helper()
+		for offset := from; offset < to; offset += 2 {
+			if j, _ := find(n, proto.FindJobRequest{Offset: offset}); j.State != state {
+				t.Fatalf("job %d is %v, want %v", offset, j.State, state)
+			}
+		}
+	}
+	want(1, jobs, proto.JobStateDone)
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: dead, LeaderEpoch: -1, Offset: deleted / 2})
+	n.Stop()
+	n.Restart(n.Disks[0].Dir.FS)
+	want(0, deleted, proto.JobStateOutcomeUnknown)
+	want(deleted, jobs, proto.JobStateDead)
+	want(jobs-29, jobs, proto.JobStateDone)
+}
+
+// A restore from a backup resets the group in the same way.
+func TestSkippedAndDiscardedJobsAreNotDone(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("jobs", 1).Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 4, 10)
+	w := newWorker(n, 0)
+	w.Credit(2)
+	w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, 2))
+	w.MustSettle(shardtest.Outcome(proto.SettlementDiscard, 0, 0, 1), shardtest.Outcome(proto.SettlementRequeue, 0, 1, 2))
+	w.Credit(1)
+	w.Ack(1, 1, 2)
+	wantJobs(n, "outcome_unknown 0 /", "done 0 /")
+	w.Disconnect()
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
+	wantJobs(n, "outcome_unknown 0 /", "outcome_unknown 0 /", "outcome_unknown 0 /", "ready 0 /")
 }

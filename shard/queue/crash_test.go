@@ -26,6 +26,8 @@ type queueBooks struct {
 	ending   map[int64]bool // an outcome was sent, perhaps without a response
 	seen     map[int64]int  // deliveries
 	released map[int64]int  // releases that were sent
+	nacked   map[int64]bool
+	crashes  map[int64]int // attempts that ended in a disconnect
 	holder   map[int64]*shardtest.Worker
 	attempt  map[int64]uint32
 	most     int
@@ -46,10 +48,14 @@ func (b *queueBooks) note() {
 				b.t.Fatalf("record %d is with %s and with %s", d.Offset, other.Name, w.Name)
 			}
 			b.seen[d.Offset]++
+			most := b.most
+			if b.nacked[d.Offset] {
+				most += min(b.crashes[d.Offset], 3)
+			}
 			if seen := b.seen[d.Offset] - b.released[d.Offset]; b.strict &&
-				(seen > b.most || int(d.Attempt) < seen || int(d.Attempt) > b.most) {
+				(seen > most || int(d.Attempt) < seen || int(d.Attempt) > most) {
 				b.t.Fatalf("record %d is delivered for time %d as attempt %d, allowed are %d",
-					d.Offset, seen, d.Attempt, b.most)
+					d.Offset, seen, d.Attempt, most)
 			}
 			b.holder[d.Offset], b.attempt[d.Offset] = w, d.Attempt
 		}
@@ -90,6 +96,8 @@ func (b *queueBooks) settleSome(w *shardtest.Worker, o proto.Settlement, most in
 		switch o {
 		case proto.SettlementAck, proto.SettlementReject:
 			b.ending[offset] = true
+		case proto.SettlementNack:
+			b.nacked[offset] = true
 		case proto.SettlementRelease:
 			b.released[offset]++
 		}
@@ -125,7 +133,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 				strict: len(settings) == 2 || settings[2] == "flush.ms",
 				acked:  map[int64]bool{}, ending: map[int64]bool{}, seen: map[int64]int{},
 				released: map[int64]int{}, holder: map[int64]*shardtest.Worker{},
-				attempt: map[int64]uint32{}}
+				attempt: map[int64]uint32{}, nacked: map[int64]bool{}, crashes: map[int64]int{}}
 			for i := range uint32(3) {
 				b.workers = append(b.workers, n.Worker(id, 1+i))
 			}
@@ -194,6 +202,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 				case 10:
 					n.Machines[0].Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
 					for _, o := range b.heldBy(w) {
+						b.crashes[o]++
 						delete(b.holder, o)
 					}
 					b.note()

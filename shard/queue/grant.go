@@ -163,13 +163,14 @@ func (g *grant) lease(from, to int64) (any bool) {
 		}
 		any = true
 		attempts = min(attempts, window.AttemptsMax-1) + 1
+		last, end := g.level.window.LastAttempt(attempts, attemptsMax, base, end)
 		g.leased.Records += uint32(end - base)
 		if n := len(ranges); n > 0 && ranges[n-1].NextOffset == base &&
-			ranges[n-1].Attempt == uint32(attempts) {
+			ranges[n-1].Attempt == uint32(attempts) && ranges[n-1].Last == last {
 			ranges[n-1].NextOffset = end
 		} else {
 			ranges = append(ranges, proto.LeasedRange{BaseOffset: base, NextOffset: end,
-				Attempt: uint32(attempts), Last: attemptsMax > 0 && attempts >= attemptsMax})
+				Attempt: uint32(attempts), Last: last})
 		}
 		op := window.Op{Kind: window.Lease, Base: base, Next: end, Attempts: attempts}
 		if relaxed {

@@ -69,6 +69,7 @@ type queueGroup struct {
 	breakerStored bool     // the window's value once the ops in flight are stored
 	addingLevels  bool     // AddLevel ops are in flight
 	makingSparse  bool     // a MakeSparse op has been written
+	failed        int64    // jobs passed to failPermanently
 	searchUntil   int64    // see searching; 0 when the search is over
 
 	ops     []window.Op

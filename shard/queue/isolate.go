@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// A job that crashes its worker costs the worker's other jobs an attempt too. So that they are not
+// A job that crashes its worker interrupts the worker's other jobs too. So that they are not
 // dead-lettered with it, a job runs alone after two crashes in a row, or after one that leaves it a single
 // attempt. It goes to a worker without other jobs from this shard, which gets none until the attempt ends.
 //

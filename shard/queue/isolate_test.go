@@ -29,7 +29,7 @@ func TestLastAttemptAfterACrashRunsAlone(t *testing.T) {
 		wantOffsets(t, "the third suspect", w.Wait(time.Second), 2)
 		other := n.Worker(id, 3)
 		other.Lease(-1)
-		wantOffsets(t, "another worker continues", other.Credit(10), 3, 4)
+		wantOffsets(t, "another worker continues, with the nacked job's extra attempt", other.Credit(10), 1, 3, 4)
 	})
 }
 

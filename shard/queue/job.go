@@ -45,6 +45,17 @@ func (p *Partition) Job(group string, offset int64, priority uint8) (proto.JobSt
 	return job, nil
 }
 
+// FailureRange counts the jobs in a range of offsets that have failed permanently.
+type FailureRange = window.FailureRange
+
+// FailuresAround returns window.Failures.Around for a group that Job has accepted.
+func (p *Partition) FailuresAround(group string, offset int64) FailureRange {
+	if w := p.byName[group].levels[0].window; w.Sparse {
+		return w.Failures.Around(offset)
+	}
+	return FailureRange{Jobs: -1}
+}
+
 // errorText returns a worker's reason without its stack trace.
 func errorText(reason string) string {
 	text, _ := proto.SplitReason(reason)

@@ -401,6 +401,7 @@ func (s *consumer) abandonLeases() {
 		marks := v.window.AbandonLeases(s.holder, q.shard().Now, q.attemptsMax(), q.backoff, int64(disconnectGrace))
 		if !q.partition.Retired && !q.shard().Stopping {
 			for _, op := range marks {
+				v.window.Apply(&op, 0) // the job may be claimed again before the op is stored
 				v.add(op)
 			}
 		}

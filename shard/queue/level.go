@@ -194,6 +194,7 @@ func (v *level) failAllPermanently(exhausted []window.Range, reason window.Reaso
 // failPermanently dead-letters records, or marks them dead if there is no dead-letter topic. It
 // also stores their attempt count if that is not on disk yet.
 func (v *level) failPermanently(base, next int64, attempts uint16, reason window.Reason, text string) {
+	v.queue.failed += next - base
 	if v.queue.config().Attempts == core.QueueAttemptsRelaxed {
 		v.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})
 	}

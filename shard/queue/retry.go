@@ -29,7 +29,7 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 		jitter = max(0, min(delay*int64(config.JitterPercent)/100, jitteredMax-delay))
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
-	if (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
+	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
 		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > lastErrorBytesMax {
 			op.Text = strings.ToValidUTF8(op.Text[:lastErrorBytesMax], "") + "…"
 		}

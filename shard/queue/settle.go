@@ -50,12 +50,13 @@ func (p *Partition) settleNow(r *mail.Request) {
 	written := false
 	for i := range b.Ranges {
 		var n int64
+		failed := q.failed
 		for _, v := range q.levels {
 			records, wrote := v.settle(b.Member, &b.Ranges[i])
 			n, written = n+records, written || wrote
 		}
-		if q.failsPermanently(&b.Ranges[i]) && q.config().DeadLetterTopic == "" {
-			results[i].Dead = uint32(n)
+		if q.config().DeadLetterTopic == "" {
+			results[i].Dead = uint32(q.failed - failed)
 		}
 		if results[i].Settled = uint32(n); mail.NeedsLease(b.Member, &b.Ranges[i]) {
 			reportLost(&results[i], &b.Ranges[i])
@@ -178,22 +179,24 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 		op.Kind, op.Attempts = window.Retry, attempts-1
 	case proto.SettlementNack:
 		q.countOutcomes(0, int(end-base))
-		if q.failsPermanently(r) {
-			v.failPermanently(base, end, attempts, window.Nacked, r.Reason)
-			return
-		}
-		q.count(progress.QueueCounts{Nacked: uint64(end - base)})
-		v.retry(base, end, r)
+		v.nack(base, end, r)
 		return
 	}
 	v.add(op)
 }
 
-// failsPermanently reports whether an outcome fails its records permanently.
-func (q *queueGroup) failsPermanently(r *proto.SettledRange) bool {
-	attemptsMax := q.attemptsMax()
-	return r.Outcome == proto.SettlementReject ||
-		r.Outcome == proto.SettlementNack && attemptsMax > 0 && r.Attempt >= uint32(attemptsMax)
+// nack retries the records in [base, end) that have attempts left, and fails the others permanently.
+func (v *level) nack(base, end int64, r *proto.SettledRange) {
+	for base < end {
+		last, next := v.window.LastAttempt(uint16(r.Attempt), v.queue.attemptsMax(), base, end)
+		if last {
+			v.failPermanently(base, next, uint16(r.Attempt), window.Nacked, r.Reason)
+		} else {
+			v.queue.count(progress.QueueCounts{Nacked: uint64(next - base)})
+			v.retry(base, next, r)
+		}
+		base = next
+	}
 }
 
 // extend renews the consumer's leases in a range.

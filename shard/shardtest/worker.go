@@ -24,6 +24,7 @@ type Worker struct {
 	Conn     mail.ConnRef
 	ID       core.PartitionID
 	Got      []Delivered
+	Last     []Delivered    // those marked as a last attempt
 	Errors   []*proto.Error // errors that ended delivery
 	More     int            // how often records were available without credit
 	Recalled uint32         // credit returned by a recall
@@ -89,6 +90,9 @@ func (w *Worker) leased(a mail.Response) {
 				w.N.T.Fatalf("record %d is leased and in no batch", o)
 			}
 			w.Got = append(w.Got, Delivered{o, r.Attempt})
+			if r.Last {
+				w.Last = append(w.Last, Delivered{o, r.Attempt})
+			}
 			records++
 		}
 	}

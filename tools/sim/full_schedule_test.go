@@ -23,7 +23,7 @@ func TestScheduledMessagesAreDeliveredFromFullDisks(t *testing.T) {
 
 // checkFullSchedule schedules a few small messages, and then more than the reserve can hold.
 func checkFullSchedule(s *repairScene, replicas, fullNodes int) {
-	const small, large, reserve = 5, 40, 1 << 20
+	const small, large, reserve = 5, 40, 1536 << 10 // one preallocation can take 1 MiB of it
 	target := s.NewTopic()
 	target.Factor = replicas
 	target.Resize(10)
@@ -66,14 +66,17 @@ func checkFullSchedule(s *repairScene, replicas, fullNodes int) {
 	// Idle nodes notice their full disks at the next write.
 	s.call(s.replicas()[0], &proto.CancelScheduledRequest{TopicID: s.topic.ID, Matches: []proto.ScheduledMatch{{Value: []byte("none")}}})
 	s.Sleep(11e9)
-	before := epoch()
+	before, left := epoch(), map[*world.Node]int64{}
+	for _, n := range full {
+		_, left[n], _ = n.Files.Space()
+	}
 	s.Sleep(10e9)
 	if n := delivered(); n < small || n == small+large || epoch() != before {
 		s.t.Fatalf("%d messages were delivered in epochs %v to %v, want those that fit, without an election", n, before, epoch())
 	}
 	for _, n := range full {
 		total, free, _ := n.Files.Space()
-		if free < reserve/2 {
+		if free < left[n]/2 {
 			s.t.Errorf("%v has only %d bytes left for trims", n, free)
 		}
 		n.Files.SetCapacity(10 * total)

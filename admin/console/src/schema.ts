@@ -365,7 +365,7 @@ export interface JobStatus {
   group: string;
   job?: JobRef;
   stack?: string;
-  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted" | "replayed" | "discarded";
+  state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted" | "replayed" | "discarded" | "outcome_unknown";
   until?: string;
   worker?: string;
 }

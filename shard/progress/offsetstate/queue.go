@@ -89,11 +89,18 @@ func (t *Table) UnfinishedBytes(group string, bytesFrom func(offset int64) int64
 // reset restarts a queue group at an offset, and drops all priority levels but the lowest.
 func (p *groupEntry) reset(offset int64) {
 	p.levels = []*window.Window{p.levels[0]}
-	p.levels[0].Reset(offset)
+	w := p.levels[0]
+	if w.Reset(offset); w.Sparse {
+		w.Failures = window.Failures{}
+		w.Failures.Skip(w)
+	}
 }
 
 func (p *groupEntry) makeSparse(op *window.Op) {
 	for _, w := range p.levels {
+		if !w.Sparse {
+			p.levels[0].Failures.Skip(w)
+		}
 		w.Apply(op, 0)
 	}
 }
@@ -230,6 +237,9 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 			p.makeSparse(op)
 		} else if level < len(p.levels) {
 			p.levels[level].Apply(op, room)
+			if lowest := p.levels[0]; lowest.Sparse {
+				lowest.Failures.Apply(op)
+			}
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {
 			w := window.New(op.Base, op.Identity)
 			w.Since, w.Sparse = op.Base, p.levels[0].Sparse

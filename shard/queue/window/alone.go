@@ -3,10 +3,18 @@ package window
 // A record whose worker disconnected may have crashed the worker, or only shared it with one that did. It
 // is marked to run alone if that happens twice in a row, or if its next attempt is its last.
 
-// aloneMark returns the op that stores the mark for the next leader. It is a stored lease without an end
-// (hand_off.go), so it lasts until the record's next op, and the worker may still report an outcome.
-func aloneMark(r *record) Op {
-	return Op{Kind: HandOff, Base: r.offset, Next: r.offset + 1, Attempts: r.attempts}
+// notAlone is the fencing token of a crashMark for a record that need not run alone.
+const notAlone = 1
+
+// crashMark returns the op that tells the next leader about a crash. It is a stored lease without an end
+// (hand_off.go), so the worker may still report an outcome.
+func (w *Window) crashMark(i slot) Op {
+	r := w.peek(i)
+	op := Op{Kind: HandOff, Base: r.offset, Next: r.offset + 1, Attempts: r.attempts}
+	if !w.is(classAlone, i) {
+		op.Identity = notAlone
+	}
+	return op
 }
 
 // noteCrash is called for a record whose delivery has ended without an outcome.
@@ -14,6 +22,7 @@ func (w *Window) noteCrash(i slot, attemptsMax uint16) {
 	if w.is(classAlone, i) {
 		w.aloneFrom = w.offsetOf(i) + 1
 	}
+	attemptsMax = (w.history(i) | interrupted).attemptsMax(attemptsMax)
 	next := int(w.peek(i).attempts) + 1
 	w.setAlone(i, next == int(attemptsMax) || w.is(classCrashed, i) && (attemptsMax == 0 || next < int(attemptsMax)))
 	w.block(i).put(classCrashed, i, true)

@@ -51,9 +51,9 @@ type ClaimLimits struct {
 	FinalAttemptsMax int
 }
 
-// isFinalAttempt reports whether the next delivery of a record with this many attempts is its last.
+// isFinalAttempt reports whether the next delivery of a record with this many attempts may be its last.
 func (limits *ClaimLimits) isFinalAttempt(attempts uint16) bool {
-	return int(attempts) == limits.finalAttempts()
+	return int(attempts) >= limits.finalAttempts()
 }
 
 // finalAttempts returns the attempt count of a record whose next delivery is its last.
@@ -201,7 +201,7 @@ func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 			i++
 			continue
 		}
-		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {
+		if w.exhausted(i, limits.AttemptsMax) {
 			w.set(i, r, r.state, closing, false)
 			exhausted = addRange(exhausted, o)
 		} else if w.gate == nil || w.keyAllows(i, limits.Now) {

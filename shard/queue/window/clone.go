@@ -23,6 +23,7 @@ func (w *Window) Clone() *Window {
 	c.errors.byOffset = maps.Clone(w.errors.byOffset)
 	c.handOffs.byOffset = maps.Clone(w.handOffs.byOffset)
 	c.deadRanges = slices.Clone(w.deadRanges)
+	c.Failures.ranges = slices.Clone(w.Failures.ranges)
 	c.Shrink()
 	return &c
 }

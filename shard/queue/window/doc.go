@@ -35,7 +35,7 @@
 //	12 hold      attempts uvarint                             held until a transaction ends (reserved.go)
 //	13 sparse    (records is the topic's partition count)     none; settled records take no room from now on
 //	14 requeue                                                dead records are available again, with no attempts used
-//	15 hand off  as retry, then token u64, reason u8, member  leased until then, even after a restart (hand_off.go, alone.go)
+//	15 hand off  as retry, then token u64, reason u8, member  leased until then, even after a restart (hand_off.go); until 0: a crash (alone.go)
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

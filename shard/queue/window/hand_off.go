@@ -32,7 +32,7 @@ const (
 type HandedOff struct {
 	Member string
 	Token  uint64 // the fencing token
-	until  int64  // milliseconds; 0 for an aloneMark
+	until  int64  // milliseconds; 0 for a record that must run alone (see crashMark)
 }
 
 // handOffs holds the stored leases. One that has expired stays until its record's next op.
@@ -91,7 +91,12 @@ func (w *Window) endHandOffs(op *Op) {
 func (w *Window) handOff(i slot, r *record, op *Op, room int) {
 	if !r.state.ended() && r.attempts <= op.Attempts {
 		w.lease(i, r, op.Attempts)
-		w.handOffs.put(r.offset, HandedOff{op.Text, op.Identity, op.Time}, room)
+		if op.Time == 0 {
+			w.setHistory(i, w.history(i)|interrupted)
+		}
+		if op.Time != 0 || op.Identity != notAlone {
+			w.handOffs.put(r.offset, HandedOff{op.Text, op.Identity, op.Time}, room)
+		}
 	}
 }
 

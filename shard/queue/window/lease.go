@@ -163,7 +163,7 @@ type BackoffFunc func(attempts uint16) int64
 // AbandonLeases ends the leases of a holder that has disconnected. The records become available
 // after a backoff. Those with no attempts left wait for the grace period, in case their worker
 // returns with an outcome, and are then ended by Expire. Stored leases don't end, but pass to Detached.
-// It returns the ops that store which records must now run alone.
+// It returns the ops that store the crash.
 func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc,
 	grace int64) (marks []Op) {
 	for i := range w.all(classLeased) {
@@ -179,8 +179,8 @@ func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, bac
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
 			wait = grace
 		}
-		if w.noteCrash(i, attemptsMax); w.Sparse && w.is(classAlone, i) {
-			marks = append(marks, aloneMark(r))
+		if w.noteCrash(i, attemptsMax); w.Sparse {
+			marks = append(marks, w.crashMark(i))
 		}
 		w.backOff(i, r, now, wait)
 	}
@@ -255,14 +255,14 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 			w.setDeadline(i, r.at)
 		case r.mark == leased:
 			e.TimedOut++
-			if attemptsMax > 0 && r.attempts >= attemptsMax {
+			if w.exhausted(i, attemptsMax) {
 				w.set(i, r, Available, closing, false)
 				e.Exhausted = addRange(e.Exhausted, w.offsetOf(i))
 				continue
 			}
 			w.backOff(i, r, now, backoff(r.attempts))
 		case r.mark == backingOff:
-			if attemptsMax > 0 && r.attempts >= attemptsMax {
+			if w.exhausted(i, attemptsMax) {
 				w.set(i, r, Available, closing, false)
 				e.Abandoned = addRange(e.Abandoned, w.offsetOf(i))
 				continue

@@ -34,7 +34,7 @@ const (
 	OpenBreaker OpKind = 9
 	// CloseBreaker notes that the circuit breaker has closed.
 	CloseBreaker OpKind = 10
-	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
+	// Fail is a Retry after a nack, and replaces the records' last error. It needs core.LevelSafeguards.
 	Fail OpKind = 11
 	// Reserve acknowledges records in a transaction. It needs core.LevelTransactions.
 	Reserve OpKind = 12

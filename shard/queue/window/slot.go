@@ -38,8 +38,10 @@ const (
 	classThrottled
 	classCrashed // see alone.go
 	classAlone
+	classHistory // the first bit of a history; see extra_attempts.go
 
-	classes
+	classes          = classHistory + historyBits
+	classInterrupted = classes - 1
 )
 
 // block holds consecutive slots and a summary of them. Searches and timers skip most blocks by their
@@ -202,6 +204,9 @@ func (w *Window) forget(i slot) {
 	b.bits[classSettled] &^= i.bit()
 	b.bits[classCrashed] &^= i.bit()
 	b.bits[classAlone] &^= i.bit()
+	if h := b.bits[classHistory:]; h[0]|h[1]|h[2]|h[3] != 0 {
+		w.setHistory(i, 0)
+	}
 }
 
 // tidy reclaims the slots of settled records once there are enough of them. It takes constant

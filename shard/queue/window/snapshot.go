@@ -41,7 +41,9 @@ import (
 //
 //	lease  offset minus the previous lease's offset: uvarint | until varint | token u64 | reason u8, member
 //
-// With partitionsFlag, the snapshot ends with Partitions as a uvarint.
+// With partitionsFlag, Partitions follows as a uvarint. With failuresFlag, the snapshot ends with Failures:
+//
+//	unknown below uvarint | ranges uvarint | for each: gap before it, length and failed jobs as uvarints
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -49,12 +51,14 @@ const (
 	lastErrorsFlag  = 2
 	handOffsFlag    = 4
 	partitionsFlag  = 8
-	allFlags        = 15
+	failuresFlag    = 16
+	allFlags        = 31
 )
 
 // durable is the part of a record's state that a snapshot stores.
 type durable struct {
 	state    State
+	history  history
 	attempts uint16
 	at       int64
 	reason   Reason
@@ -70,6 +74,9 @@ func (w *Window) durable(i slot) durable {
 	case Delayed, DeadLettering:
 		d.at = r.at
 	}
+	if !r.state.ended() {
+		d.history = w.history(i)
+	}
 	d.reason, d.text = w.causes.of(r)
 	return d
 }
@@ -78,6 +85,9 @@ func (w *Window) durable(i slot) durable {
 func (w *Window) restore(d durable) {
 	i, r := w.push()
 	r.attempts, r.at = d.attempts, d.at
+	if d.history != 0 {
+		w.setHistory(i, d.history)
+	}
 	if d.state == DeadLettering || d.state == Dead {
 		r.tag = w.causes.add(d.reason, d.text)
 	}
@@ -101,17 +111,23 @@ const (
 func (w *Window) Bytes() int {
 	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes()
 	if w.Sparse {
-		return bytes + w.entriesBytes() + partitionsBytes
+		return bytes + w.entriesBytes() + partitionsBytes + failuresBytes
 	}
 	return bytes + RecordBytes*w.Size()
 }
 
-// AppendSnapshot appends the window to b.
-func (w *Window) AppendSnapshot(b []byte) []byte {
-	end, next := w.high, w.next
+// durableEnd returns the slot and the offset after the last record with a durable state.
+func (w *Window) durableEnd() (end slot, next int64) {
+	end, next = w.high, w.next
 	for end > w.low && w.at(end-1).offset == next-1 && w.durable(end-1) == (durable{}) {
 		end, next = end-1, next-1
 	}
+	return end, next
+}
+
+// AppendSnapshot appends the window to b.
+func (w *Window) AppendSnapshot(b []byte) []byte {
+	end, next := w.durableEnd()
 	low := w.Start()
 	if w.Sparse {
 		low = ^low
@@ -133,6 +149,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	if w.Partitions > 0 {
 		b = binary.AppendUvarint(b, uint64(w.Partitions))
+	}
+	if w.flags()&failuresFlag != 0 {
+		b = w.Failures.append(b)
 	}
 	return b
 }
@@ -186,6 +205,9 @@ func (w *Window) flags() (flags byte) {
 	if w.Partitions > 0 {
 		flags |= partitionsFlag
 	}
+	if w.Failures.unknownBelow > 0 || len(w.Failures.ranges) > 0 {
+		flags |= failuresFlag
+	}
 	return flags
 }
 
@@ -220,6 +242,9 @@ func Restore(b []byte) (*Window, error) {
 		}
 		if flags&partitionsFlag != 0 {
 			w.Partitions = uint32(r.uvarint(math.MaxUint32))
+		}
+		if flags&failuresFlag != 0 && sparse {
+			w.Failures.read(&r)
 		}
 	}
 	if len(r.b) > 0 {

@@ -13,7 +13,8 @@ import (
 //	entries u32 | entries | settled records after the last entry: uvarint
 //	entry  settled records before it * 2: uvarint | word u64 | text
 //	       or: settled records before it * 2 + 1: uvarint | repeats uvarint
-//	word   state u3 | attempts u16 | if delayed: time u45
+//	word   state u3 | attempts u16 | if available or reserved: history u45
+//	       | if delayed, and so not interrupted: history u3, time u42
 //	       | if dead-lettering or dead: next sequence minus its own u30, reason u4, length of the text u11
 //
 // The second form stands for adjacent records that repeat the state of the previous one, with the next
@@ -29,6 +30,7 @@ const (
 	sparseSizeMax = core.ProgressBytesMax / EntryBytes
 
 	detailBits = 45
+	timeBits   = 42
 	reasonBits = 4
 	lengthBits = 11
 )
@@ -83,8 +85,10 @@ func (d durable) repeated() durable {
 func (w *Window) word(d *durable) uint64 {
 	detail := uint64(d.reason)<<lengthBits | uint64(len(d.text))
 	switch d.state {
+	case Available, Reserved:
+		detail = uint64(d.history)
 	case Delayed:
-		detail = min(uint64(d.at), 1<<detailBits-1)
+		detail = uint64(d.history)<<timeBits | min(uint64(d.at), 1<<timeBits-1)
 	case DeadLettering:
 		detail |= min(w.nextSequence-uint64(d.at), 1<<(detailBits-reasonBits-lengthBits)-1) <<
 			(reasonBits + lengthBits)
@@ -127,8 +131,9 @@ func (w *Window) readWord(r *reader) durable {
 	detail := int64(word & (1<<detailBits - 1))
 	switch d.state {
 	case Available, Reserved:
+		d.history = history(detail & (1<<historyBits - 1))
 	case Delayed:
-		d.at = detail
+		d.history, d.at = history(detail>>timeBits), detail&(1<<timeBits-1)
 	case DeadLettering:
 		d.at = int64(w.nextSequence) - detail>>(reasonBits+lengthBits)
 		fallthrough

@@ -82,6 +82,9 @@ type Window struct {
 	// Partitions is the topic's partition count when the window became sparse, or 0 if it is unknown.
 	Partitions uint32
 
+	// Failures covers all of the group's priority levels. Only the lowest level's sparse window has it.
+	Failures Failures
+
 	blocks    []block
 	low, high slot
 	next      int64 // see High
@@ -403,6 +406,7 @@ func (w *Window) Apply(op *Op, room int) {
 			if r.state == Dead {
 				w.causes.drop(r)
 				w.clearCrash(i)
+				w.setHistory(i, 0)
 				r.attempts, r.tag, w.live = 0, NoHolder, min(w.live, r.offset)
 				w.set(i, r, Available, free, true)
 			}
@@ -450,6 +454,9 @@ func (w *Window) lease(i slot, r *record, attempts uint16) {
 	if r.state == DeadLettering || r.state == Dead {
 		return
 	}
+	if r.attempts > 0 && attempts > r.attempts && w.is(classInterrupted, i) {
+		w.setHistory(i, w.history(i).closed())
+	}
 	unchanged := r.state == Available && attempts >= r.attempts // its block's lower bound holds
 	if r.attempts = attempts; !unchanged {
 		w.set(i, r, Available, r.mark, r.mark == free)
@@ -463,6 +470,7 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 	if r.mark == settling && op.Attempts == r.attempts { // a nack, unlike a release, shows that it has run
 		w.clearCrash(i)
 	}
+	w.setHistory(i, w.history(i).after(op, r.attempts))
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
 	if r.attempts == 0 {
 		w.forgetError(i)

@@ -40,6 +40,7 @@ type watcher interface {
 // Job tracks the outcome of one record.
 type Job struct {
 	Attempts    []uint32 // in which it was delivered
+	nacks       Nacks
 	AckSent     bool
 	endedIn     uint32 // the attempt in which an ack or a rejection took effect
 	Acked       bool
@@ -152,7 +153,7 @@ func (w *Worker) take(p *Conn, _ uint64, m *proto.LeasedPush) {
 		g.note("leased", p, r.BaseOffset, r.NextOffset, int64(r.Attempt))
 		for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 			t := g.Job(offset)
-			if slices.Contains(t.Attempts, r.Attempt) || r.Attempt > DeliveriesMax ||
+			if slices.Contains(t.Attempts, r.Attempt) || r.Attempt > DeliveriesMax+t.nacks.Extra(r.Attempt) ||
 				t.endedIn != 0 && r.Attempt > t.endedIn {
 				g.Fail("duplicate: %v delivers record %d in attempt %d, after %+v", p.Node, offset,
 					r.Attempt, *t)
@@ -190,9 +191,10 @@ func (w *Worker) settle() {
 		if g.Watcher != nil {
 			confirmed = g.Watcher.Settling(w, p, &r)
 		}
-		for offset := r.BaseOffset; offset < r.NextOffset &&
-			r.Outcome == proto.SettlementAck; offset++ {
-			g.Job(offset).AckSent = true
+		for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
+			t := g.Job(offset)
+			t.AckSent = t.AckSent || r.Outcome == proto.SettlementAck
+			t.nacks.Sent = t.nacks.Sent || r.Outcome == proto.SettlementNack
 		}
 		p.Request(&proto.SettleRequest{Group: g.Topic.Group(), MemberID: w.Member.Join.MemberID,
 			TopicID: g.Topic.ID, Partition: g.Number, Ranges: []proto.SettledRange{r}},
@@ -201,6 +203,9 @@ func (w *Worker) settle() {
 					w.Refresh(g.Topic.Name)
 				} else if !response.Ranges[0].Error.Failed() {
 					if confirmed(); r.Outcome == proto.SettlementNack {
+						for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
+							g.Job(offset).nacks.Confirm(r.Attempt)
+						}
 						return
 					}
 					g.note(r.Outcome.String(), p, r.BaseOffset, r.NextOffset, int64(r.Attempt))

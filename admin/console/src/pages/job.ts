@@ -20,6 +20,7 @@ const states: Record<JobStatus["state"], string> = {
   deleted: "Deleted",
   replayed: "Replayed",
   discarded: "Discarded",
+  outcome_unknown: "Outcome unknown",
 };
 
 const unfinished = ["scheduled", "ready", "in_flight", "retrying"];

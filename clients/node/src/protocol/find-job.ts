@@ -13,7 +13,7 @@ export const JobState = {
   inFlight: 3,
   /** The job is waiting for a retry delay or a snooze to end. */
   retrying: 4,
-  /** The group has finished or skipped the job, and there is no dead-lettered message for it. */
+  /** The job was acknowledged, or has expired. */
   done: 5,
   /** The job has failed permanently, and has not been replayed or discarded. */
   dead: 6,
@@ -23,6 +23,8 @@ export const JobState = {
   replayed: 8,
   /** The job was dead-lettered, and its dead letter was discarded. */
   discarded: 9,
+  /** The job will not run again, but the broker cannot tell whether it succeeded. */
+  outcomeUnknown: 10,
 } as const;
 
 /** Identifies the job. */

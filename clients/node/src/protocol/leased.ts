@@ -69,10 +69,7 @@ export interface LeasedRange {
   nextOffset: bigint;
   /** The attempt number of this delivery, starting at 1. */
   attempt: number;
-  /**
-   * True on the final attempt. If it fails or the member disconnects, the records fail
-   * permanently.
-   */
+  /** True on the final attempt. If it is nacked, the records fail permanently. */
   last?: boolean;
 }
 

@@ -17,6 +17,7 @@ const states = [
   'deleted',
   'replayed',
   'discarded',
+  'outcome_unknown',
 ] as const;
 
 /** Identifies a job by its position, as in the result of `send`, or by its ID. */

@@ -22,6 +22,7 @@ JobState = Literal[
     "deleted",
     "replayed",
     "discarded",
+    "outcome_unknown",
 ]
 
 

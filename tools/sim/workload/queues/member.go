@@ -383,6 +383,7 @@ func (m *queueMember) leased(id uint64, p *proto.LeasedPush) {
 				return
 			}
 			if d := s.delivered(m, o, content, r.Attempt, m.since(m.got), length); d != nil {
+				d.last = r.Last
 				w.Count(client.CountLeased)
 				m.work = append(m.work, d)
 			}

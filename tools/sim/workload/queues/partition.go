@@ -31,6 +31,7 @@ type jobState struct {
 	deliveries []*delivery
 
 	acks, rejects int // sent and not rejected by the broker
+	nacks         client.Nacks
 	ended         bool
 	endAttempt    uint32 // the attempt in which it ended
 	endLife       int
@@ -46,6 +47,7 @@ type delivery struct {
 	partition   *partitionState
 	job         *jobState
 	attempt     uint32
+	last        bool  // the broker said that a nack would end the job
 	from        int64 // earliest possible start of the lease
 	arrived     int64
 	length      int64 // lease duration
@@ -73,7 +75,7 @@ func (s *partitionState) doubt() {
 		for _, d := range p.deliveries {
 			d.void = true
 		}
-		p.deliveries = nil
+		p.deliveries, p.nacks = nil, client.Nacks{Sent: p.nacks.Sent}
 	}
 }
 
@@ -111,12 +113,16 @@ func (s *partitionState) delivered(m *queueMember, offset int64, content *client
 	length int64) *delivery {
 	now := s.group.world.Clock.Elapsed
 	rules := s.log.Topic.Queue
-	if attempt < 1 || rules.Limit > 0 && attempt > rules.Limit {
+	p := s.of(offset, content)
+	nacks := p.nacks
+	if from <= s.since { // the confirmed nacks may follow a seek that this delivery predates
+		nacks = client.Nacks{Sent: nacks.Sent}
+	}
+	if limit := rules.Limit + nacks.Extra(attempt); attempt < 1 || rules.Limit > 0 && attempt > limit {
 		s.fail("record %d is delivered for the %d. time, and %d times are allowed", offset, attempt,
-			rules.Limit)
+			limit)
 		return nil
 	}
-	p := s.of(offset, content)
 	d := &delivery{member: m, partition: s, job: p, attempt: attempt, from: from, arrived: now,
 		length: length, until: from + length, wire: m.conn.Wire, id: m.as}
 	if d.wire != nil {
@@ -193,6 +199,8 @@ func (o *settling) sends(now int64) {
 			d.job.acks++
 		case proto.SettlementReject:
 			d.job.rejects++
+		case proto.SettlementNack:
+			d.job.nacks.Sent = true
 		case proto.SettlementRelease:
 			d.release = true
 		case proto.SettlementExtend:
@@ -245,7 +253,8 @@ func (o *settling) took(d *delivery) {
 		}
 	}
 	ends := o.settled == proto.SettlementAck || o.settled == proto.SettlementReject ||
-		o.settled == proto.SettlementNack && rules.Limit > 0 && d.attempt >= rules.Limit
+		o.settled == proto.SettlementNack && rules.Limit > 0 &&
+			(d.last && o.life == d.life || d.attempt >= rules.Limit+p.nacks.Extra(d.attempt))
 	if p.ended && (ends || d.life == p.endLife && d.attempt > p.endAttempt || d.life > p.endLife) {
 		s.fail("%v by %s in attempt %d takes effect for record %d, which had ended in attempt %d",
 			o.settled, d.member.id, d.attempt, p.offset, p.endAttempt)
@@ -254,6 +263,7 @@ func (o *settling) took(d *delivery) {
 	case proto.SettlementAck:
 		p.ackedBy = d
 	case proto.SettlementNack:
+		p.nacks.Confirm(d.attempt)
 		p.nackAttempt = max(p.nackAttempt, d.attempt)
 		p.notBefore = max(p.notBefore, o.sent+o.delay)
 	case proto.SettlementExtend:

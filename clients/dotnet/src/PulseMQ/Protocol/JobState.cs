@@ -20,9 +20,7 @@ public enum JobState : byte
     /// <summary>The job is waiting for a retry delay or a snooze to end.</summary>
     Retrying = 4,
 
-    /// <summary>
-    /// The group has finished or skipped the job, and there is no dead-lettered message for it.
-    /// </summary>
+    /// <summary>The job was acknowledged, or has expired.</summary>
     Done = 5,
 
     /// <summary>
@@ -42,4 +40,9 @@ public enum JobState : byte
 
     /// <summary>The job was dead-lettered, and its dead letter was discarded.</summary>
     Discarded = 9,
+
+    /// <summary>
+    /// The job will not run again, but the broker cannot tell whether it succeeded.
+    /// </summary>
+    OutcomeUnknown = 10,
 }

@@ -17,8 +17,7 @@ public sealed record LeasedRange : IStructure<LeasedRange>
     public required uint Attempt { get; init; }
 
     /// <summary>
-    /// True on the final attempt. If it fails or the member disconnects, the records fail
-    /// permanently.
+    /// True on the final attempt. If it is nacked, the records fail permanently.
     /// </summary>
     public bool Last { get; set; }
 

@@ -20,13 +20,14 @@ class JobState:
     READY: The job is waiting for a worker.
     IN_FLIGHT: The job is leased to a worker.
     RETRYING: The job is waiting for a retry delay or a snooze to end.
-    DONE: The group has finished or skipped the job, and there is no dead-lettered
-        message for it.
+    DONE: The job was acknowledged, or has expired.
     DEAD: The job has failed permanently, and has not been replayed or discarded.
     DELETED: Retention or a trim has deleted the job, and there is no dead-lettered
         message for it.
     REPLAYED: The job was dead-lettered, and a replay has sent it again as a new job.
     DISCARDED: The job was dead-lettered, and its dead letter was discarded.
+    OUTCOME_UNKNOWN: The job will not run again, but the broker cannot tell whether it
+        succeeded.
     """
 
     UNKNOWN = 0
@@ -39,6 +40,7 @@ class JobState:
     DELETED = 7
     REPLAYED = 8
     DISCARDED = 9
+    OUTCOME_UNKNOWN = 10
 
 
 class FindJobRequest(Message):

@@ -100,8 +100,7 @@ class LeasedRange(Structure):
     base_offset: Offset of the first record.
     next_offset: The offset after the last record.
     attempt: The attempt number of this delivery, starting at 1.
-    last: True on the final attempt. If it fails or the member disconnects, the records
-        fail permanently.
+    last: True on the final attempt. If it is nacked, the records fail permanently.
     """
 
     __slots__ = (

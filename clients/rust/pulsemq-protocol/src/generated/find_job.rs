@@ -21,7 +21,7 @@ impl JobState {
     pub const IN_FLIGHT: Self = Self(3);
     /// The job is waiting for a retry delay or a snooze to end.
     pub const RETRYING: Self = Self(4);
-    /// The group has finished or skipped the job, and there is no dead-lettered message for it.
+    /// The job was acknowledged, or has expired.
     pub const DONE: Self = Self(5);
     /// The job has failed permanently, and has not been replayed or discarded.
     pub const DEAD: Self = Self(6);
@@ -31,6 +31,8 @@ impl JobState {
     pub const REPLAYED: Self = Self(8);
     /// The job was dead-lettered, and its dead letter was discarded.
     pub const DISCARDED: Self = Self(9);
+    /// The job will not run again, but the broker cannot tell whether it succeeded.
+    pub const OUTCOME_UNKNOWN: Self = Self(10);
 }
 
 /// Identifies the job.

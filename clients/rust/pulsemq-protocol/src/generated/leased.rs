@@ -76,8 +76,7 @@ pub struct LeasedRange {
     pub next_offset: i64,
     /// The attempt number of this delivery, starting at 1.
     pub attempt: u32,
-    /// True on the final attempt. If it fails or the member disconnects, the records fail
-    /// permanently.
+    /// True on the final attempt. If it is nacked, the records fail permanently.
     pub last: bool,
 }
 

@@ -38,7 +38,8 @@ public record JobInfo(
     DEAD,
     DELETED,
     REPLAYED,
-    DISCARDED
+    DISCARDED,
+    OUTCOME_UNKNOWN
   }
 
   static JobInfo of(String topic, JobStatus job) {

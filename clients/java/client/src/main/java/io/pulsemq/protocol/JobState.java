@@ -20,7 +20,7 @@ public final class JobState {
   /** The job is waiting for a retry delay or a snooze to end. */
   public static final int RETRYING = 4;
 
-  /** The group has finished or skipped the job, and there is no dead-lettered message for it. */
+  /** The job was acknowledged, or has expired. */
   public static final int DONE = 5;
 
   /** The job has failed permanently, and has not been replayed or discarded. */
@@ -34,4 +34,7 @@ public final class JobState {
 
   /** The job was dead-lettered, and its dead letter was discarded. */
   public static final int DISCARDED = 9;
+
+  /** The job will not run again, but the broker cannot tell whether it succeeded. */
+  public static final int OUTCOME_UNKNOWN = 10;
 }

@@ -11,8 +11,7 @@ import io.pulsemq.wire.Writer;
  * @param baseOffset Offset of the first record.
  * @param nextOffset The offset after the last record.
  * @param attempt The attempt number of this delivery, starting at 1.
- * @param last True on the final attempt. If it fails or the member disconnects, the records
- *     fail permanently.
+ * @param last True on the final attempt. If it is nacked, the records fail permanently.
  */
 public record LeasedRange(
     long baseOffset,

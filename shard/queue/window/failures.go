@@ -1,0 +1,105 @@
+package window
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sort"
+)
+
+const (
+	failureRangesMax = 16
+	// failuresBytes is the maximum size of Failures in a snapshot.
+	failuresBytes = 9 + 1 + failureRangesMax*3*9
+)
+
+// FailureRange counts the jobs in [Base, Next) that have failed permanently.
+type FailureRange struct{ Base, Next, Jobs int64 }
+
+// Failures summarizes which finished jobs may have failed, so that a lookup never mistakes a job whose
+// dead letter is gone for one that is done (ADR 91).
+//
+// Invariant: the ranges are sorted, don't overlap, and cover every failed job from unknownBelow on.
+type Failures struct {
+	unknownBelow int64 // the group skipped the earlier jobs, or finished them before it kept this summary
+	ranges       []FailureRange
+}
+
+// Skip records that the outcomes are unknown for all jobs that a window has reached.
+func (f *Failures) Skip(w *Window) {
+	_, next := w.durableEnd()
+	f.unknownBelow = max(f.unknownBelow, next)
+}
+
+// Around returns the range that contains an offset. Its Jobs is 0 if the job has not failed, and -1 if
+// nothing is known about it.
+func (f *Failures) Around(offset int64) FailureRange {
+	if offset < f.unknownBelow {
+		return FailureRange{Jobs: -1}
+	}
+	if i, found := f.find(offset); found {
+		return f.ranges[i]
+	}
+	return FailureRange{}
+}
+
+func (f *Failures) find(offset int64) (int, bool) {
+	i := sort.Search(len(f.ranges), func(i int) bool { return f.ranges[i].Next > offset })
+	return i, i < len(f.ranges) && f.ranges[i].Base <= offset
+}
+
+// Apply counts the jobs that an op fails or requeues.
+func (f *Failures) Apply(op *Op) {
+	if op.Kind != MarkDeadLettering && op.Kind != MarkDead && op.Kind != Requeue {
+		return
+	}
+	for offset := max(op.Base, f.unknownBelow); offset < op.Next && offset-op.Base < sparseSizeMax; offset++ {
+		switch i, found := f.find(offset); {
+		case found && op.Kind == Requeue:
+			if f.ranges[i].Jobs--; f.ranges[i].Jobs <= 0 {
+				f.ranges = slices.Delete(f.ranges, i, i+1)
+			}
+		case found:
+			f.ranges[i].Jobs++
+		case op.Kind != Requeue:
+			if f.ranges = slices.Insert(f.ranges, i, FailureRange{offset, offset + 1, 1}); len(f.ranges) > failureRangesMax {
+				f.merge()
+			}
+		}
+	}
+}
+
+// merge joins the two neighbors that are shortest for their age, so that recent jobs keep the most detail.
+func (f *Failures) merge() {
+	r := f.ranges
+	best, least := 0, math.Inf(1)
+	for i := range len(r) - 1 {
+		if cost := float64(r[i+1].Next-r[i].Base) / float64(r[len(r)-1].Next-r[i].Base); cost < least {
+			best, least = i, cost
+		}
+	}
+	r[best].Next, r[best].Jobs = r[best+1].Next, r[best].Jobs+r[best+1].Jobs
+	f.ranges = slices.Delete(r, best+1, best+2)
+}
+
+func (f *Failures) append(b []byte) []byte {
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(f.unknownBelow)), uint64(len(f.ranges)))
+	previous := int64(0)
+	for _, r := range f.ranges {
+		for _, n := range [...]int64{r.Base - previous, r.Next - r.Base, r.Jobs} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		previous = r.Next
+	}
+	return b
+}
+
+func (f *Failures) read(r *reader) {
+	after := func(n int64) int64 { return n + int64(r.uvarint(uint64(math.MaxInt64-n))) }
+	f.unknownBelow = after(0)
+	for n, next := r.uvarint(failureRangesMax), int64(0); n > 0; n-- {
+		base := after(next)
+		next = after(base)
+		f.ranges = append(f.ranges, FailureRange{base, next, after(0)})
+	}
+}
