@@ -156,7 +156,7 @@ func (r *Replicator) checkBacklog(p *partition) {
 	case p.stored == nil || !p.leading() || !p.stored.LacksRoom():
 		p.backlogEnd, p.earlyStart = 0, 0
 	case !p.HasQuorum(follows):
-		p.backlogEnd = max(p.commit, p.epochStart)
+		p.backlogEnd = max(p.backlogEnd, p.commit, p.epochStart)
 	}
 }
 

@@ -8,6 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
+// clockSlackMillis allows for a dead letter that was written by a leader whose clock is behind.
+const clockSlackMillis = 1000
+
 var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 	proto.DeadLetterStateWaiting:   proto.JobStateDead,
 	proto.DeadLetterStateReplayed:  proto.JobStateReplayed,
@@ -18,8 +21,8 @@ var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 // continues in the dead-letter topic.
 func (l *lookup) finished(offset, timestamp int64, checksum uint32) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
-		Timestamp: timestamp, Checksum: checksum, Failures: l.Queue.FailuresAround(l.body.Group, offset),
-		Began: l.Shard.WallMillis()}
+		Timestamp: timestamp, Checksum: checksum, Began: l.Shard.WallMillis()}
+	l.Failures, l.Since = l.Queue.FailuresAround(l.body.Group, offset)
 	if dead := l.findTopic(l.Topic.Config.Queue.DeadLetterTopic); dead != nil && l.Failures.Jobs != 0 {
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
 	} else {
@@ -49,7 +52,7 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 	return l.scan(from, scanBytesMax, func(r *proto.Record) bool {
 		p, err := deadletter.ParseProvenance(r.Headers)
 		if err != nil || r.Offset < int64(from) || p.Partition != l.committedOffset.Partition || p.Topic != l.topic ||
-			p.Group != l.body.Group {
+			p.Group != l.body.Group || l.Failures.Jobs > 0 && r.Timestamp < l.Since-clockSlackMillis {
 			return false
 		}
 		if p.Offset != l.Offset {

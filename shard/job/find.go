@@ -57,6 +57,7 @@ type committedOffset struct {
 	// The job is done if the search finds other jobs' dead letters for all the failures around it.
 	Failures queue.FailureRange
 	Found    int64
+	Since    int64 // in milliseconds; earlier dead letters are from before the group started or was reset
 	Began    int64 // in milliseconds; later dead letters are not among the failures
 }
 

@@ -154,7 +154,7 @@ func TestAnIDIsKnownWhileScheduledAndWithinTheWindow(t *testing.T) {
 
 func TestInvalidCursors(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
-	for _, committedOffset := range [][]byte{{0}, append([]byte{1}, make([]byte, 100)...), append([]byte{9}, make([]byte, 100)...)} {
+	for _, committedOffset := range [][]byte{{0}, append([]byte{1}, make([]byte, 120)...), append([]byte{9}, make([]byte, 120)...)} {
 		a := n.One(mail.Request{Kind: mail.RequestFindJob, Partition: id, LeaderEpoch: -1,
 			Body: &proto.FindJobRequest{Group: "g", Cursor: committedOffset}})
 		if a.Err == nil || a.Err.Code != proto.CodeInvalidRequest {
@@ -206,4 +206,29 @@ func TestSkippedAndDiscardedJobsAreNotDone(t *testing.T) {
 	w.Disconnect()
 	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
 	wantJobs(n, "outcome_unknown 0 /", "outcome_unknown 0 /", "outcome_unknown 0 /", "ready 0 /")
+}
+
+func TestAckedJobsAreDoneDespiteFailuresBeforeAReset(t *testing.T) {
+	const jobs = 60
+	for _, dead := range []string{"", "dead"} {
+		n := shardtest.New(t, 1)
+		n.Create("dead", 1)
+		id := n.Create("jobs", 1, "dead.letter.topic", dead).Partitions[0].ID
+		shardtest.ProduceN(n, id, 1, jobs, 10)
+		w := newWorker(n, 0)
+		w.Credit(jobs)
+		w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, jobs))
+		w.Wait(5 * time.Second)
+		w.Disconnect()
+		n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 1})
+		w = newWorker(n, 0)
+		w.Credit(jobs)
+		var want []string
+		for offset := int64(0); offset < jobs; offset += 2 {
+			w.MustSettle(failure(proto.SettlementReject, offset, "no"), shardtest.Outcome(proto.SettlementAck, 1, offset+1, offset+2))
+			want = append(want, "dead 1 no/main.go:7", "done 0 /")
+		}
+		w.Wait(time.Second)
+		wantJobs(n, want...)
+	}
 }

@@ -48,12 +48,19 @@ func (p *Partition) Job(group string, offset int64, priority uint8) (proto.JobSt
 // FailureRange counts the jobs in a range of offsets that have failed permanently.
 type FailureRange = window.FailureRange
 
-// FailuresAround returns window.Failures.Around for a group that Job has accepted.
-func (p *Partition) FailuresAround(group string, offset int64) FailureRange {
-	if w := p.byName[group].levels[0].window; w.Sparse {
-		return w.Failures.Around(offset)
+// FailuresAround returns window.Failures.Around for a group that Job has accepted, without the dead jobs
+// that are still in its windows. It also returns window.Failures.Since.
+func (p *Partition) FailuresAround(group string, offset int64) (r FailureRange, since int64) {
+	levels := p.byName[group].levels
+	lowest := levels[0].window
+	if !lowest.Sparse {
+		return FailureRange{Jobs: -1}, 0
 	}
-	return FailureRange{Jobs: -1}
+	r = lowest.Failures.Around(offset)
+	for _, v := range levels {
+		r.Jobs -= v.window.DeadIn(r.Base, r.Next)
+	}
+	return r, lowest.Failures.Since
 }
 
 // errorText returns a worker's reason without its stack trace.

@@ -236,10 +236,10 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 		if level := int(op.Level); op.Kind == window.MakeSparse {
 			p.makeSparse(op)
 		} else if level < len(p.levels) {
-			p.levels[level].Apply(op, room)
 			if lowest := p.levels[0]; lowest.Sparse {
-				lowest.Failures.Apply(op)
+				lowest.Failures.Apply(p.levels[level], op, head.Time)
 			}
+			p.levels[level].Apply(op, room)
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {
 			w := window.New(op.Base, op.Identity)
 			w.Since, w.Sparse = op.Base, p.levels[0].Sparse

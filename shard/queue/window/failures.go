@@ -10,7 +10,7 @@ import (
 const (
 	failureRangesMax = 16
 	// failuresBytes is the maximum size of Failures in a snapshot.
-	failuresBytes = 9 + 1 + failureRangesMax*3*9
+	failuresBytes = 2*9 + 1 + failureRangesMax*3*9
 )
 
 // FailureRange counts the jobs in [Base, Next) that have failed permanently.
@@ -22,6 +22,7 @@ type FailureRange struct{ Base, Next, Jobs int64 }
 // Invariant: the ranges are sorted, don't overlap, and cover every failed job from unknownBelow on.
 type Failures struct {
 	unknownBelow int64 // the group skipped the earlier jobs, or finished them before it kept this summary
+	Since        int64 // the time of the first failure, in milliseconds
 	ranges       []FailureRange
 }
 
@@ -48,13 +49,17 @@ func (f *Failures) find(offset int64) (int, bool) {
 	return i, i < len(f.ranges) && f.ranges[i].Base <= offset
 }
 
-// Apply counts the jobs that an op fails or requeues.
-func (f *Failures) Apply(op *Op) {
+// Apply counts the jobs that an op is about to fail or requeue in a window, at a time in milliseconds.
+func (f *Failures) Apply(w *Window, op *Op, now int64) {
 	if op.Kind != MarkDeadLettering && op.Kind != MarkDead && op.Kind != Requeue {
 		return
 	}
+	if len(f.ranges) == 0 {
+		f.Since = max(0, now)
+	}
 	for offset := max(op.Base, f.unknownBelow); offset < op.Next && offset-op.Base < sparseSizeMax; offset++ {
 		switch i, found := f.find(offset); {
+		case op.Kind != Requeue && offset < w.High() && !w.Pending(offset): // it has ended before
 		case found && op.Kind == Requeue:
 			if f.ranges[i].Jobs--; f.ranges[i].Jobs <= 0 {
 				f.ranges = slices.Delete(f.ranges, i, i+1)
@@ -67,6 +72,16 @@ func (f *Failures) Apply(op *Op) {
 			}
 		}
 	}
+}
+
+// DeadIn returns the number of dead records in [base, next) that have a slot.
+func (w *Window) DeadIn(base, next int64) (records int64) {
+	for i, to := w.slots(base, next); i < to && w.byState[Dead] > 0; i++ {
+		if w.peek(i).state == Dead {
+			records++
+		}
+	}
+	return records
 }
 
 // merge joins the two neighbors that are shortest for their age, so that recent jobs keep the most detail.
@@ -83,6 +98,7 @@ func (f *Failures) merge() {
 }
 
 func (f *Failures) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(f.Since))
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(f.unknownBelow)), uint64(len(f.ranges)))
 	previous := int64(0)
 	for _, r := range f.ranges {
@@ -96,7 +112,7 @@ func (f *Failures) append(b []byte) []byte {
 
 func (f *Failures) read(r *reader) {
 	after := func(n int64) int64 { return n + int64(r.uvarint(uint64(math.MaxInt64-n))) }
-	f.unknownBelow = after(0)
+	f.Since, f.unknownBelow = after(0), after(0)
 	for n, next := r.uvarint(failureRangesMax), int64(0); n > 0; n-- {
 		base := after(next)
 		next = after(base)

@@ -55,7 +55,7 @@ func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
 	each func(offset int64, attempts uint16)) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		r := w.at(i)
-		if w.isDelayed(i, r) || r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
+		if w.isDelayed(i, r) || r.mark == backingOff && !w.exhausted(i, attemptsMax) {
 			w.set(i, r, r.state, closing, false)
 			each(w.offsetOf(i), r.attempts)
 		}
@@ -177,7 +177,9 @@ func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, bac
 		}
 		wait := backoff(r.attempts)
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
-			wait = grace
+			if wait = max(wait, grace); r.attempts >= (w.history(i) | interrupted).attemptsMax(attemptsMax) {
+				wait = grace
+			}
 		}
 		if w.noteCrash(i, attemptsMax); w.Sparse {
 			marks = append(marks, w.crashMark(i))
@@ -204,7 +206,7 @@ func (w *Window) backOff(i slot, r *record, now, wait int64) {
 // their worker to return.
 func (w *Window) ShortenBackoffs(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
 	for i, to := w.slots(from, next); i < to && w.byMark[backingOff] > 0; i++ {
-		if r := w.peek(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
+		if r := w.peek(i); r.mark == backingOff && !w.exhausted(i, attemptsMax) {
 			w.setDeadline(i, min(r.at, latest(r.offset)))
 		}
 	}

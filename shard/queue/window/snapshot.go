@@ -43,7 +43,7 @@ import (
 //
 // With partitionsFlag, Partitions follows as a uvarint. With failuresFlag, the snapshot ends with Failures:
 //
-//	unknown below uvarint | ranges uvarint | for each: gap before it, length and failed jobs as uvarints
+//	since uvarint | unknown below uvarint | ranges uvarint | for each: gap before it, length and failed jobs as uvarints
 
 const (
 	compactedRun    = 0x80 | Settled
