@@ -128,12 +128,17 @@ func (f *fixture) startKafka(ctx context.Context, dir string, settings ...string
 		return nil, err
 	}
 	p.Kafka = addresses[0]
-	for began := time.Now(); !strings.Contains(p.Said(), "Kafka Server started"); time.Sleep(100 * time.Millisecond) {
+	return p, awaitLog(ctx, p, "Kafka Server started")
+}
+
+// awaitLog waits until a starting server logs a text.
+func awaitLog(ctx context.Context, p *process.Process, text string) error {
+	for began := time.Now(); !strings.Contains(p.Logged(), text); time.Sleep(100 * time.Millisecond) {
 		if err := cmp.Or(ctx.Err(), p.Alive()); err != nil || time.Since(began) > readyWait {
-			return nil, fmt.Errorf("start Kafka: %w\n%s", cmp.Or(err, context.DeadlineExceeded), p.Said())
+			return fmt.Errorf("wait for %q: %w\n%s", text, cmp.Or(err, context.DeadlineExceeded), p.Said())
 		}
 	}
-	return p, nil
+	return nil
 }
 
 // needKafka fails unless Kafka is installed and the repository's programs can be found.

@@ -44,6 +44,7 @@ var suites = []suite{
 	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
+	{"rabbitmq", "Queues and RabbitMQ's quorum queues", declareQueues},
 }
 
 // driver holds the options that all suites share, and their results.
@@ -134,7 +135,7 @@ func command(flags *flag.FlagSet) string {
 	words := strings.Fields(strings.TrimSuffix("bin/"+flags.Name(), " peers"))
 	flags.Visit(func(f *flag.Flag) {
 		switch f.Name {
-		case "programs", "dir", "out":
+		case "programs", "dir", "out", "rabbitmq":
 		case "clients":
 			words = append(words, "-clients=bin/kafka")
 		default:

@@ -199,6 +199,19 @@ func TestFixedRateAndTransactionsOnPulseMQ(t *testing.T) {
 	}
 }
 
+func TestQueueLoadsOnPulseMQ(t *testing.T) {
+	s := newSeries(t, 1)
+	s.programs = processtest.Programs(t)
+	s.record(queueRow(1, queueLive), nameRabbitMQ, "", 1000)
+	suite := queueSuite{queues: 2, window: 10, backlog: 100, duration: s.duration}
+	check(t, suite.measure(t.Context(), s.fixture, 1, namePulseMQ, suite.startPulseMQ))
+	for _, workload := range queueWorkloads {
+		if got := s.values(queueRow(1, workload), namePulseMQ); len(got) != 1 || got[0] <= 0 {
+			t.Errorf("%s: got %v, want one positive value", workload, got)
+		}
+	}
+}
+
 func TestInvalidFlagsAreReported(t *testing.T) {
 	programs := t.TempDir()
 	write(t, filepath.Join(programs, "pulsemq"), "")

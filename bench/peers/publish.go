@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -16,19 +17,21 @@ const (
 	performance = "docs/performance.md"
 )
 
-// results are the reports of pulsebench table and of the contests. A lookup that finds nothing
+// results are the reports of pulsebench table and of the suites. A lookup that finds nothing
 // returns a zero value and records the problem in err.
 type results struct {
-	table, peers report.Comparison
-	err          error
+	table, peers, sdks, rabbitMQ report.Comparison
+	err                          error
 }
 
 // figure looks up a figure of table.json.
-func (r *results) figure(row, what string) report.Figure {
-	if f := findFigure(&r.table, row, what); f != nil && len(f.Values) > 0 {
+func (r *results) figure(row, what string) report.Figure { return r.figureOf(&r.table, row, what) }
+
+func (r *results) figureOf(c *report.Comparison, row, what string) report.Figure {
+	if f := findFigure(c, row, what); f != nil && len(f.Values) > 0 {
 		return *f
 	}
-	r.err = errors.Join(r.err, fmt.Errorf("table.json has no figure %q in row %s", what, row))
+	r.err = errors.Join(r.err, fmt.Errorf("the results have no figure %q in row %q", what, row))
 	return report.Figure{}
 }
 
@@ -41,13 +44,16 @@ func (r *results) rate(contest, key string) report.Figure {
 	return report.Figure{}
 }
 
-// publish updates the documents under root with the results in dir. It writes nothing if a result
-// or a block is missing.
+// publish updates the documents under root with the reports in dir, and leaves the blocks of other
+// reports alone. It writes nothing if a report is incomplete or a block is missing.
 func publish(root, dir string) error {
-	r := new(results)
-	for name, into := range map[string]any{"table.json": &r.table, "peers.json": &r.peers} {
+	r, found := new(results), make(map[string]bool)
+	for name, into := range map[string]any{"table.json": &r.table, "peers.json": &r.peers, "sdks.json": &r.sdks,
+		"rabbitmq.json": &r.rabbitMQ} {
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
+		if found[name] = err == nil; errors.Is(err, os.ErrNotExist) {
+			continue
+		} else if err != nil {
 			return err
 		}
 		if err := json.Unmarshal(text, into); err != nil {
@@ -57,6 +63,9 @@ func publish(root, dir string) error {
 	var err error
 	documents := make(map[string]string)
 	for _, b := range blocks {
+		if slices.ContainsFunc(strings.Fields(b.reports), func(name string) bool { return !found[name+".json"] }) {
+			continue
+		}
 		file := filepath.Join(root, b.file)
 		if _, read := documents[file]; !read {
 			text, err := os.ReadFile(file)
@@ -72,6 +81,9 @@ func publish(root, dir string) error {
 		if documents[file], err = replaceBlock(documents[file], b.name, content); err != nil {
 			return fmt.Errorf("%s: %w", b.file, err)
 		}
+	}
+	if len(documents) == 0 {
+		return fmt.Errorf("%s has no results; run bench/publish", dir)
 	}
 	for file, text := range documents {
 		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {

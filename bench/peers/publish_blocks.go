@@ -12,16 +12,19 @@ import (
 // blocks are the generated parts of the documents.
 var blocks = []struct {
 	file, name string
+	reports    string // that the block needs, separated by spaces
 	render     func(*results) string
 }{
-	{readme, "figures", headlineBlock},
-	{performance, "setup", setupBlock},
-	{performance, "sdk", sdkBlock},
-	{performance, "broker", brokerBlock},
-	{performance, "latency", latencyBlock},
-	{performance, "replication", replicationBlock},
-	{performance, "kafka", kafkaBlock},
-	{performance, "nats", natsBlock},
+	{readme, "figures", "table peers", headlineBlock},
+	{performance, "setup", "table peers", setupBlock},
+	{performance, "sdk", "table peers", sdkBlock},
+	{performance, "broker", "table peers", brokerBlock},
+	{performance, "latency", "table", latencyBlock},
+	{performance, "replication", "table", replicationBlock},
+	{performance, "kafka", "peers", kafkaBlock},
+	{performance, "nats", "peers", natsBlock},
+	{performance, "languages", "sdks", languagesBlock},
+	{performance, "rabbitmq", "rabbitmq", rabbitMQBlock},
 }
 
 // rawSync names the result for a write and fsync without a broker.
@@ -38,9 +41,9 @@ func headlineBlock(r *results) string {
 		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
 			number(r.figure("one-sync", "p50").Median),
 			number(r.figure("one-sync", "p99").Median))},
-	) + fmt.Sprintf("\n\nThe figures are medians of short runs on one broker, which shares %d cores (%s) with the client.\n"+
-		"[Performance](docs/performance.md) covers the test method, replicated topics, and comparisons with Kafka and NATS.",
-		env.Cores, env.CPUModel)
+	) + fmt.Sprintf("\n\nThe figures are medians of %g-second runs on one broker, which shares %d cores (%s) with the client.\n"+
+		"[Performance](docs/performance.md) covers the test method, all SDKs, replicated topics, and comparisons with Kafka, NATS and RabbitMQ.",
+		r.table.Duration, env.Cores, env.CPUModel)
 }
 
 func setupBlock(r *results) string {
@@ -125,6 +128,40 @@ func natsBlock(r *results) string {
 	)
 }
 
+func languagesBlock(r *results) string {
+	var rows []row
+	for _, l := range languages {
+		for _, c := range l.clients {
+			cells := row{l.title, c.name}
+			for _, phase := range phases {
+				name, cell := l.name+", "+phase, ""
+				if c.name == namePulseMQ || phase != "work" || findFigure(&r.sdks, name, c.name) != nil {
+					cell = spread(r.figureOf(&r.sdks, name, c.name))
+				}
+				cells = append(cells, cell)
+			}
+			rows = append(rows, cells)
+		}
+	}
+	return table(row{"Language", "Client", "Producer, messages/s", "Consumer, messages/s", "Worker, jobs/s"}, rows...) +
+		fmt.Sprintf("\n\nRuns per client: %d.", r.sdks.Runs)
+}
+
+func rabbitMQBlock(r *results) string {
+	c := &r.rabbitMQ
+	var rows []row
+	for _, nodes := range queueNodes {
+		for _, workload := range queueWorkloads {
+			cell := func(broker string) string { return spread(r.figureOf(c, queueRow(nodes, workload), broker)) }
+			rows = append(rows, row{fmt.Sprint(nodes), workload, cell(namePulseMQ), cell(nameRabbitMQ)})
+		}
+	}
+	version := strings.Join(c.Row(queueRow(1, queueLive)).Notes, "")
+	return table(row{"Nodes", "Workload", namePulseMQ, version}, rows...) +
+		fmt.Sprintf("\n\nThe backlog of %s is filled and drained once. Runs of the other workloads: %d, of %g s each.",
+			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration)
+}
+
 type row []string
 
 // table formats a Markdown table.
@@ -139,6 +176,9 @@ func table(header row, rows ...row) string {
 
 // spread formats a figure's median and range.
 func spread(f report.Figure) string {
+	if len(f.Values) == 1 {
+		return number(f.Median)
+	}
 	return fmt.Sprintf("%s (%s to %s)", number(f.Median), number(f.Low), number(f.High))
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,6 +70,34 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	check(t, publish(root, dir))
 	if read(t, root, readme) != front || read(t, root, performance) != page {
 		t.Error("publishing the same results again changed the documents")
+	}
+}
+
+func TestReportsArePublishedSeparately(t *testing.T) {
+	var c report.Comparison
+	for _, l := range languages {
+		for i, client := range l.clients {
+			for _, phase := range phases[:len(phases)-i] {
+				c.Row(l.name+", "+phase).Record(client.name, "", 7)
+			}
+		}
+	}
+	for _, nodes := range queueNodes {
+		for _, workload := range queueWorkloads {
+			c.Row(queueRow(nodes, workload)).Record(namePulseMQ, "", 8)
+			c.Row(queueRow(nodes, workload)).Record(nameRabbitMQ, "", 9)
+		}
+	}
+	root := copyDocuments(t)
+	for _, name := range []string{"sdks.json", "rabbitmq.json"} {
+		dir := t.TempDir()
+		wantIn(t, fmt.Sprint(publish(root, dir)), "has no results")
+		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
+		check(t, publish(root, dir))
+	}
+	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |", "| 3 | "+queueDrain+" | 8 | 9 |")
+	if read(t, root, readme) != read(t, "../..", readme) {
+		t.Errorf("%s was changed without its reports", readme)
 	}
 }
 

@@ -17,38 +17,45 @@ import (
 // A language has shell commands, which run in the repository's root. $WORK is the directory that
 // they install into, and $KAFKA holds the programs that use Kafka clients.
 type language struct {
-	name    string
-	records int // enough for a few seconds
-	build   string
-	clients []client // the SDK first; the others speak Kafka's protocol
+	name, title string
+	records     int // enough for a few seconds
+	build       string
+	clients     []client // the SDK first; the others speak Kafka's protocol
 }
 
-// A client's command is given BROKERS TOPIC COUNT SIZE, and prints "produce SECONDS" and
-// "consume SECONDS".
+// phases are the parts of a client's run. In the last one, a worker of the group "workers" acks a
+// quarter of the messages. Kafka clients without share groups leave it out.
+var phases = []string{"produce", "consume", "work"}
+
+// A client's command is given BROKERS TOPIC COUNT SIZE, and prints "PHASE SECONDS" for each phase.
 type client struct{ name, command string }
 
 // dotnet is the system's installation, or the one from `make sdks`.
 const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 dotnet `
 
 var languages = []language{
-	{"python", 1e6, `python3 -m venv "$WORK" &&
+	{"go", "Go", 4e6, `go build -C bench/peers -o "$WORK/speed" ./clients/go`, []client{
+		{"PulseMQ", `"$WORK/speed" pulsemq`},
+		{"franz-go 1.22.4", `"$WORK/speed" franz-go`},
+	}},
+	{"python", "Python", 1e6, `python3 -m venv "$WORK" &&
 		"$WORK/bin/pip" install -q ./clients/python confluent-kafka==2.16.2`, []client{
 		{"PulseMQ", `"$WORK/bin/python" clients/python/examples/speed.py`},
 		{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py"`},
 	}},
-	{"node", 1e6, `(cd clients/node && npm install --no-audit && npx tsc) &&
+	{"node", "Node", 1e6, `(cd clients/node && npm install --no-audit && npx tsc) &&
 		npm install --no-audit --prefix "$WORK" @platformatic/kafka@1.35.0 &&
 		cp "$KAFKA/speed.mjs" "$WORK"`, []client{
 		{"PulseMQ", `node clients/node/build/examples/speed.js`},
 		{"@platformatic/kafka 1.35.0", `node "$WORK/speed.mjs"`},
 	}},
-	{"rust", 4e6, `cd clients/rust &&
-		cargo build --quiet --locked --release --no-default-features --example speed &&
+	{"rust", "Rust", 4e6, `cd clients/rust &&
+		cargo build --quiet --locked --release --no-default-features --example speed --target-dir "$WORK" &&
 		cd "$KAFKA" && cargo build --quiet --locked --release --target-dir "$WORK"`, []client{
-		{"PulseMQ", `clients/rust/target/release/examples/speed`},
+		{"PulseMQ", `"$WORK/release/examples/speed"`},
 		{"rdkafka 0.40.0", `"$WORK/release/kafka-speed"`},
 	}},
-	{"java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
+	{"java", "Java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
 		for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
 			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
 				-Dartifact=$jar -DoutputDirectory="$WORK" || exit
@@ -58,7 +65,7 @@ var languages = []language{
 		{"kafka-clients 4.4.0",
 			`java -Dslf4j.internal.verbosity=ERROR -cp "$WORK:$WORK/*" Speed`},
 	}},
-	{"dotnet", 4e6, dotnet + `build --disable-build-servers -c Release -o "$WORK" \
+	{"dotnet", "C#", 4e6, dotnet + `build --disable-build-servers -c Release -o "$WORK" \
 		clients/dotnet/tests/PulseMQ.Conformance`, []client{
 		{"PulseMQ", dotnet + `"$WORK/PulseMQ.Conformance.dll"`},
 	}},
@@ -67,7 +74,7 @@ var languages = []language{
 // declareSDKs is the suite that compares each SDK's public API with a Kafka client in the same
 // language. If a language fails, the others are still measured.
 func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
-	only := flags.String("only", "python,node,rust,java,dotnet", "`languages` to measure")
+	only := flags.String("only", "go,python,node,rust,java,dotnet", "`languages` to measure")
 	scale := flags.Float64("scale", 1, "multiplier for the number of records")
 	build := flags.Bool("build", true, "build the programs; false reuses the previous build")
 	return func(ctx context.Context, f *fixture) (failed error) {
@@ -86,7 +93,7 @@ func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
 			}
 			for turn := 0; turn < f.runs*len(l.clients) && err == nil; turn++ {
 				err = f.nested(func(f *fixture) error {
-					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 1))
+					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 10_000))
 				})
 			}
 			for _, peer := range l.clients[1:] {
@@ -115,7 +122,7 @@ func (l language) shell(ctx context.Context, command string) (string, error) {
 
 // measure does one run of a client on a new broker.
 func (l language) measure(ctx context.Context, f *fixture, c client, count int64) error {
-	const topic = "speed"
+	const topic, group = "speed", "workers"
 	broker, err := f.startPulseMQ(ctx)
 	if err != nil {
 		return err
@@ -125,7 +132,7 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 		return err
 	}
 	defer witness.Close()
-	if _, err := witness.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: topic, Partitions: 1,
+	if _, err := witness.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: group, Partitions: 1,
 		Config: map[string]string{"durability": "sync"}}); err != nil {
 		return err
 	}
@@ -137,8 +144,8 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	if err != nil {
 		return err
 	}
-	var produce, consume float64
-	if _, err := fmt.Sscanf(out, "produce %g\nconsume %g", &produce, &consume); err != nil {
+	var produce, consume, work float64
+	if n, err := fmt.Sscanf(out, "produce %g\nconsume %g\nwork %g", &produce, &consume, &work); n < 2 {
 		return fmt.Errorf("%s printed %q: %w", c.name, out, err)
 	}
 	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
@@ -150,5 +157,16 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	}
 	f.record(l.name+", produce", c.name, report.UnitRecords, float64(count)/produce)
 	f.record(l.name+", consume", c.name, report.UnitRecords, float64(count)/consume)
+	if work == 0 {
+		return nil
+	}
+	queue, err := witness.Admin().DescribeQueue(ctx, group)
+	if err != nil {
+		return err
+	}
+	if len(queue) != 1 || count-int64(queue[0].Ready+queue[0].Leased+queue[0].Delayed) < count/4 {
+		return fmt.Errorf("%s acked fewer than %d jobs: %+v", c.name, count/4, queue)
+	}
+	f.record(l.name+", work", c.name, report.UnitRecords, float64(count/4)/work)
 	return nil
 }

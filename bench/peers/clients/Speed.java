@@ -3,6 +3,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
@@ -20,6 +21,7 @@ public final class Speed {
     new Random(1).nextBytes(value);
     produce(args[0], args[1], count, value);
     consume(args[0], new TopicPartition(args[1], 0), (long) count * value.length);
+    work(args[0], args[1], count / 4);
   }
 
   private static void produce(String brokers, String topic, int count, byte[] value) {
@@ -53,6 +55,26 @@ public final class Speed {
         }
       }
       System.out.println("consume " + (System.nanoTime() - began) / 1e9);
+    }
+  }
+
+  private static void work(String brokers, String topic, int jobs) {
+    Map<String, Object> settings =
+        Map.of(
+            "bootstrap.servers", brokers,
+            "group.id", "workers",
+            "max.poll.records", 4096,
+            "receive.buffer.bytes", -1);
+    var bytes = new ByteArrayDeserializer();
+    try (var worker = new KafkaShareConsumer<>(settings, bytes, bytes)) {
+      worker.subscribe(List.of(topic));
+      worker.poll(Duration.ofSeconds(30));
+      long began = System.nanoTime();
+      for (int left = jobs; left > 0; ) {
+        left -= worker.poll(Duration.ofSeconds(30)).count(); // acks the previous poll
+      }
+      worker.commitSync();
+      System.out.println("work " + (System.nanoTime() - began) / 1e9);
     }
   }
 }

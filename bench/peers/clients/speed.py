@@ -3,7 +3,7 @@
 import sys
 from time import perf_counter
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 
 
 def main(brokers: str, topic: str, count: int, size: int) -> None:
@@ -32,6 +32,18 @@ def main(brokers: str, topic: str, count: int, size: int) -> None:
     while left > 0:
         left -= sum(len(record.value()) for record in consumer.consume(min(left // size, 1000)))
     print("consume", perf_counter() - began)
+
+    settings = {"bootstrap.servers": brokers, "group.id": "workers", "max.poll.records": 4096}
+    worker = ShareConsumer({**settings, "check.crcs": True})
+    worker.subscribe([topic])
+    while not worker.poll(1):
+        pass
+    left, began = count // 4, perf_counter()
+    while left > 0:
+        left -= sum(1 for job in worker.poll(1) if not job.error())  # acks the previous poll
+    worker.commit_sync()
+    print("work", perf_counter() - began)
+    worker.close()
 
 
 if __name__ == "__main__":

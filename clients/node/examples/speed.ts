@@ -1,4 +1,4 @@
-// Sends messages to an empty topic, reads them back, and prints the seconds that each phase took.
+// Fills an empty topic, reads it, works on it as a queue, and prints the seconds of each phase.
 // node build/examples/speed.js BROKERS TOPIC COUNT SIZE
 import { connect } from 'pulsemq';
 
@@ -19,3 +19,10 @@ for (let left = count * size; left > 0;) {
   for (const record of await consumer.poll()) left -= record.value?.length ?? 0;
 }
 console.log('consume', (performance.now() - began) / 1000);
+
+const worker = client.queueConsumer('workers', topic);
+let ack = (await worker.poll())?.ack();
+began = performance.now();
+for (let i = 0; i < count / 4; i++) ack = (await worker.poll())?.ack();
+await ack;
+console.log('work', (performance.now() - began) / 1000);

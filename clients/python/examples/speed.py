@@ -1,4 +1,4 @@
-"""Send messages to an empty topic, read them back, and print the seconds that each phase took.
+"""Fill an empty topic, read it, work on it as a queue, and print the seconds of each phase.
 
 python examples/speed.py BROKERS TOPIC COUNT SIZE
 """
@@ -23,6 +23,15 @@ async def main(brokers: str, topic: str, count: int, size: int) -> None:
         while left > 0:
             left -= sum(len(record.value or b"") for record in await consumer.poll())
         print("consume", perf_counter() - began)
+
+        done = 0
+        async for job in client.queue_consumer("workers", topic):  # the loop acks each job
+            if done == 0:
+                began = perf_counter()
+            if (done := done + 1) > count // 4:
+                await job.ack()
+                break
+        print("work", perf_counter() - began)
 
 
 if __name__ == "__main__":

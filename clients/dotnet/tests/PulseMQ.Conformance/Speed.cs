@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PulseMQ.Conformance;
 
 /// <summary>
-/// Sends records to an empty topic, reads them back, and prints the seconds of each.
+/// Produces, consumes and works on messages, and prints the seconds that each phase took.
 /// </summary>
 internal static class Speed
 {
@@ -32,5 +32,19 @@ internal static class Speed
         }
 
         Console.WriteLine(FormattableString.Invariant($"consume {watch.Elapsed.TotalSeconds}"));
+        await using var worker = client.CreateQueueConsumer("workers", [topic]);
+        var ack = (await worker.PollAsync(1, TimeSpan.FromSeconds(30)))[0].AckAsync();
+        watch.Restart();
+        for (var left = count / 4; left > 0;)
+        {
+            foreach (var job in await worker.PollAsync(1000, TimeSpan.FromSeconds(30)))
+            {
+                ack = job.AckAsync();
+                left--;
+            }
+        }
+
+        await ack;
+        Console.WriteLine(FormattableString.Invariant($"work {watch.Elapsed.TotalSeconds}"));
     }
 }

@@ -1,4 +1,4 @@
-//! Sends messages to an empty topic, reads them back, and prints how many seconds each step took.
+//! Fills an empty topic, reads it, works on it as a queue, and prints the seconds of each phase.
 //!
 //! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE`
 
@@ -28,5 +28,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         assert_eq!(record.value.map(|read| read.len()), Some(value.len()));
     }
     println!("consume {}", began.elapsed().as_secs_f64());
+
+    let worker = client.queue_consumer("workers", &[topic], Default::default())?;
+    let mut ack = worker.recv().await.ok_or("the worker is closed")??.ack();
+    let began = Instant::now();
+    for _ in 0..count / 4 {
+        ack = worker.recv().await.ok_or("the worker is closed")??.ack();
+    }
+    ack.await?;
+    println!("work {}", began.elapsed().as_secs_f64());
     Ok(())
 }

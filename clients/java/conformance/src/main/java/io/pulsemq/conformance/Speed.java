@@ -7,7 +7,7 @@ import io.pulsemq.producer.Producer;
 import java.time.Duration;
 import java.util.Random;
 
-/** Sends records through the public API, reads them back, and prints the seconds that each took. */
+/** Produces, consumes and works on messages, and prints the seconds that each phase took. */
 public final class Speed {
   private Speed() {}
 
@@ -36,6 +36,22 @@ public final class Speed {
       }
       System.out.println("produce " + (sent - began) / 1e9);
       System.out.println("consume " + (System.nanoTime() - sent) / 1e9);
+      work(client, args[1], count / 4);
+    }
+  }
+
+  private static void work(MqClient client, String topic, int count) {
+    try (var worker = client.newQueueConsumer("workers").topics(topic).build()) {
+      var ack = worker.poll(1, Duration.ofSeconds(30)).get(0).ack();
+      long began = System.nanoTime();
+      for (int left = count; left > 0; ) {
+        for (var job : worker.poll(1000, Duration.ofSeconds(30))) {
+          ack = job.ack();
+          left--;
+        }
+      }
+      ack.join();
+      System.out.println("work " + (System.nanoTime() - began) / 1e9);
     }
   }
 }

@@ -1,0 +1,97 @@
+// Command go is the Go program of `peers sdks`, for both the SDK and franz-go.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func main() {
+	clients := map[string]func(context.Context, string, string, int, []byte){"pulsemq": sdk, "franz-go": franz}
+	if len(os.Args) != 6 || clients[os.Args[1]] == nil {
+		log.Fatal("usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE")
+	}
+	count, size := must(strconv.Atoi(os.Args[4])), must(strconv.Atoi(os.Args[5]))
+	clients[os.Args[1]](context.Background(), os.Args[2], os.Args[3], count, make([]byte, size))
+}
+
+func sdk(ctx context.Context, brokers, topic string, count int, value []byte) {
+	client := must(pulsemq.Connect(ctx, brokers))
+	defer client.Close()
+	timed("produce", func() {
+		producer := must(client.NewProducer())
+		for range count {
+			check(producer.SendAsync(ctx, &pulsemq.Message{Topic: topic, Value: value}, nil))
+		}
+		check(producer.Flush(ctx))
+	})
+	timed("consume", func() {
+		consumer := must(client.NewConsumer())
+		check(consumer.AssignTopic(ctx, topic, pulsemq.StartEarliest()))
+		for left := count; left > 0; {
+			left -= len(must(consumer.Poll(ctx)))
+		}
+	})
+	worker := must(client.NewQueueConsumer("workers", pulsemq.QueueTopics(topic)))
+	ack := must(worker.Poll(ctx)).Ack()
+	timed("work", func() {
+		for range count / 4 {
+			ack = must(worker.Poll(ctx)).Ack()
+		}
+		check(ack.Wait(ctx))
+	})
+}
+
+func franz(ctx context.Context, brokers, topic string, count int, value []byte) {
+	client := must(kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MaxBufferedRecords(1<<18)))
+	check(client.Ping(ctx))
+	timed("produce", func() {
+		for range count {
+			client.Produce(ctx, &kgo.Record{Topic: topic, Value: value}, nil)
+		}
+		check(client.Flush(ctx))
+	})
+	read := func(left int) {
+		for left > 0 {
+			fetches := client.PollFetches(ctx) // in a share group, this acks the previous poll
+			check(fetches.Err())
+			left -= fetches.NumRecords()
+		}
+	}
+	client = must(kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ConsumeTopics(topic)))
+	timed("consume", func() { read(count) })
+	client = must(kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ConsumeTopics(topic), kgo.ShareGroup("workers"),
+		kgo.ShareMaxRecords(4096)))
+	read(1)
+	timed("work", func() {
+		read(count / 4)
+		client.MarkAcks(kgo.AckAccept)
+		check(client.FlushAcks(ctx))
+	})
+}
+
+func timed(phase string, do func()) {
+	began := time.Now()
+	do()
+	fmt.Println(phase, time.Since(began).Seconds())
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
