@@ -119,8 +119,9 @@ def test_numbers_of_every_width() -> None:
 
 
 @pytest.mark.parametrize("delta", [0, -64, 64, 8191])
-def test_plain_records_are_encoded_like_others(delta: int) -> None:
-    values = [bytes(size) for size in (*range(130), _batch.PLAIN_MAX - 1)]
+@pytest.mark.parametrize("sizes", [(*range(130), _batch.PLAIN_MAX - 1), (0,) * 400, (57,) * 400])
+def test_plain_records_are_encoded_like_others(delta: int, sizes: tuple[int, ...]) -> None:
+    values = [bytes([i % 256]) * size for i, size in enumerate(sizes)]
     for before in 1, 62, 63, 64:
         records = [(9000, b"k", b"v", ())] + [(9000 + delta, b"k", b"v", ())] * before
         builder = _batch.Builder()

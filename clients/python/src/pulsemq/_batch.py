@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cache
-from itertools import repeat
+from itertools import repeat, starmap
 from operator import itemgetter
 from struct import Struct
 from struct import error as struct_error
 
 from pulsemq import _attributes, _codec
-from pulsemq._layout import Columns, read_columns
+from pulsemq._layout import FIRST_BYTES, LAST_BYTES, Columns, read_columns
 from pulsemq._wire import Data, Malformed
 from pulsemq.record import Header, Record
 
@@ -165,7 +165,11 @@ class Builder:
             values = self.plain[: 64 - first if first < 64 else 256]
             del self.plain[: len(values)]
             lengths = _lengths(len(self._time_delta) + len(_VARINTS[first]) + 3)
-            by_size = itemgetter(0, *map(len, values))  # the 0 makes it return a tuple
+            sizes = list(map(len, values))
+            if sizes == sizes[:1] * len(sizes):
+                self._encode_same_size(first, values, lengths[sizes[0]])
+                continue
+            by_size = itemgetter(0, *sizes)  # the 0 makes it return a tuple
             # length, attributes and timestamp, offset and key, size, value, header count
             fields = [b"", b"\0" + self._time_delta, b"", b"", b"", b"\0"] * len(values)
             fields[0::6] = by_size(lengths)[1:]
@@ -173,6 +177,20 @@ class Builder:
             fields[3::6] = by_size(_VARINTS)[1:]
             fields[4::6] = values
             self._area += b"".join(fields)
+
+    def _encode_same_size(self, first: int, values: list[bytes], length: bytes) -> None:
+        """Give every value the first record's fields, and then correct the offset deltas."""
+        area, size, indexes = self._area, len(values[0]), slice(first, first + len(values))
+        head = length + b"\0" + self._time_delta
+        at = len(area) + len(head)
+        head += _INDEXES_WITHOUT_KEY[first] + _VARINTS[size]
+        area += head
+        area += (b"\0" + head).join(values)
+        area += b"\0"
+        step = len(head) + size + 1
+        area[at::step] = FIRST_BYTES[indexes]
+        if first >= 64:
+            area[at + 1 :: step] = LAST_BYTES[indexes]
 
     def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
         """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
@@ -286,7 +304,8 @@ class Batch:
             columns.values,
             repeat(()),
         )
-        return map(tuple.__new__, repeat(Record), rows)
+        # Unlike map, this reuses one tuple of arguments for all calls.
+        return starmap(tuple.__new__, zip(repeat(Record), rows))  # noqa: RUF058
 
 
 def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:

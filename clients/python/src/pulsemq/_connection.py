@@ -62,7 +62,8 @@ class Connection(asyncio.Protocol):
         self._backlog: deque[tuple[int, bytearray, _Call]] = deque()  # waits for the window
         self._window_bytes, self._window_requests, self._unanswered_bytes = 0, 1, 0
         self._request_bytes_max = _FRAME_BYTES_MAX
-        self._input = bytearray()
+        self._input: list[bytes] = []  # the pieces of an incomplete frame
+        self._missing = 0  # bytes, until that frame is complete
         self._silence = 0.0
         self.silent_ticks = 0  # counted by _failover
         self.last_id = 0
@@ -119,22 +120,30 @@ class Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self._silence = self.silent_ticks = 0
-        self._input += data
+        self._input.append(data)
+        self._missing -= len(data)
+        if self._missing > 0:
+            return
+        rest = memoryview(data := b"".join(self._input))
         try:
-            while len(self._input) >= _HEADER.size and not self.failure:
-                length, _, command, request_id = _HEADER.unpack_from(self._input)
+            while len(rest) >= _HEADER.size and not self.failure:
+                length, _, command, request_id = _HEADER.unpack_from(rest)
                 if not _LENGTH_MIN <= length <= _FRAME_BYTES_MAX:
                     raise Malformed(f"invalid frame length {length}; is this a PulseMQ broker?")
-                if len(self._input) < length + 4:
+                if len(rest) < length + 4:
+                    self._missing = length + 4 - len(rest)
                     break
-                payload = bytes(memoryview(self._input)[_HEADER.size : length + 4])
-                del self._input[: length + 4]
+                payload: Data = rest[_HEADER.size : length + 4]
+                if length < len(data) // 2:  # a small frame must not retain a large buffer
+                    payload = bytes(payload)
+                rest = rest[length + 4 :]
                 self._receive(command, request_id, payload)
         except (Malformed, Refused) as e:
             self.connection_lost(e)
+        self._input = [bytes(rest)] if rest else []
         self._flush()
 
-    def _receive(self, command: int, request_id: int, payload: bytes) -> None:
+    def _receive(self, command: int, request_id: int, payload: Data) -> None:
         if command == Command.PING:
             pong = PingResponse(PingRequest.decode(payload).opaque)
             self._transport.write(_frame(request_id, pong))
@@ -142,7 +151,7 @@ class Connection(asyncio.Protocol):
             self._resize(CreditPush.decode(payload))
         elif command in (Command.DELIVER | _ANSWER, Command.LEASED | _ANSWER):
             if listener := self.listeners.get(request_id):
-                listener(payload)
+                listener(bytes(payload))
         elif command == Command.ERROR | _ANSWER:
             refusal = Refused(Failure.decode(payload))
             if request_id == 0 or refusal.code in _ENDS_CONNECTION:

@@ -8,9 +8,10 @@ can then check and decode a whole column at once. The values can differ in size.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from io import BytesIO
 from itertools import accumulate
-from struct import iter_unpack
+from struct import Struct
 from typing import NamedTuple
 
 # The values of varints, indexed by their last byte and then by their first. A varint that is
@@ -25,8 +26,8 @@ for _last in range(0x80):
 _NUMBERS = {1: _ONE_BYTE, 2: _TWO_BYTES}
 
 # The first and the last byte of each varint from 0 to 8191.
-_FIRST_BYTES = bytes(range(0, 0x80, 2)) + bytes(range(0x80, 0x100, 2)) * 127
-_LAST_BYTES = _FIRST_BYTES[:64] + b"".join(bytes([byte]) * 64 for byte in range(1, 0x80))
+FIRST_BYTES = bytes(range(0, 0x80, 2)) + bytes(range(0x80, 0x100, 2)) * 127
+LAST_BYTES = FIRST_BYTES[:64] + b"".join(bytes([byte]) * 64 for byte in range(1, 0x80))
 
 
 class Columns(NamedTuple):
@@ -57,10 +58,37 @@ class _Table(NamedTuple):
             return [numbers[byte][byte] for byte in first]
         return [numbers[high][low] for low, high in zip(first, last, strict=True)]
 
+    def timestamps(self, at: int, width: int, base: int) -> list[int]:
+        """Add a column of deltas to base. Return an empty list if a delta is invalid."""
+        timestamps: list[int] = []
+        if width == 1:  # usually a few long runs of equal deltas
+            column = self.column(at)
+            for _ in range(8):
+                if (delta := _ONE_BYTE[column[0]][0]) == _INVALID:
+                    return []
+                rest = column.lstrip(column[:1])
+                timestamps += [base + delta] * (len(column) - len(rest))
+                if not (column := rest):
+                    return timestamps
+        deltas = self.numbers(at, width)
+        times = {delta: base + delta for delta in set(deltas)}
+        return [] if _INVALID in times else [times[delta] for delta in deltas]
+
     def strings(self, at: int, size: int) -> list[bytes]:
-        row = f"{at}x{size}s{self.row_size - at - size}x"
-        rows = memoryview(self.data)[self.start : self.end]
-        return [string for (string,) in iter_unpack(row, rows)]
+        strings: list[bytes] = []
+        start = self.start
+        for count in (64, 8, 1):
+            rows = _rows(at, size, self.row_size, count)
+            while start + rows.size <= self.end:
+                strings += rows.unpack_from(self.data, start)
+                start += rows.size
+        return strings
+
+
+@lru_cache(64)
+def _rows(at: int, size: int, row_size: int, count: int) -> Struct:
+    """Return the format that reads one string from each of several rows."""
+    return Struct(f"{at}x{size}s{row_size - at - size}x" * count)
 
 
 def _is_constant(column: bytes) -> bool:
@@ -88,19 +116,22 @@ def read_columns(
     except IndexError:
         return None
     overhead = value_at - length_width  # a record's length without its value
-    time_deltas = table.numbers(time_at, time_width)
-    times = {delta: base_time + delta for delta in set(time_deltas)}
+    if table.data is area:  # the values have one size
+        lengths = [overhead + len(values[0])] * count
+    else:
+        lengths = [overhead + len(value) for value in values]
+    timestamps = table.timestamps(time_at, time_width, base_time)
     if (
         table.column(0) + area[end : end + 1] != bytes(count + 1)
         or table.column(key_size_at) != bytes([1 if key is None else key_size << 1]) * count
-        or table.numbers(length_at, length_width) != [overhead + len(value) for value in values]
-        or table.column(offset_at) != _FIRST_BYTES[offsets.start : offsets.stop]
-        or table.column(key_size_at - 1) != _LAST_BYTES[offsets.start : offsets.stop]
-        or _INVALID in times
+        or table.numbers(length_at, length_width) != lengths
+        or table.column(offset_at) != FIRST_BYTES[offsets.start : offsets.stop]
+        or table.column(key_size_at - 1) != LAST_BYTES[offsets.start : offsets.stop]
+        or not timestamps
     ):
         return None
     keys = [None] * count if key is None else table.strings(key_at, key_size)
-    return Columns([times[delta] for delta in time_deltas], keys, values, end + 1)
+    return Columns(timestamps, keys, values, end + 1)
 
 
 def _split(

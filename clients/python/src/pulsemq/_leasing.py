@@ -14,7 +14,7 @@ from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
 from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
-from pulsemq._settler import Outcome, Settler
+from pulsemq._settler import Settler
 from pulsemq._subscription import Subscription
 from pulsemq._tasks import spawn
 from pulsemq._wire import Malformed
@@ -114,7 +114,7 @@ class LeasedPartition:
                     self.held[message] = None
                     self._queue._ready[message] = None
                 else:
-                    self.settler.add(Outcome(offset, (lease.attempt, absent, 0, reason), _ignore))
+                    self.settler.add(offset, (lease.attempt, absent, 0, reason), _ignore)
         if self.stopped:
             give_back(self.held)
         self._queue._arrived.notify()

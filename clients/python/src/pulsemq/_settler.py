@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import Any, NamedTuple
+from operator import itemgetter
+from typing import Any
 
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Place
@@ -18,11 +19,8 @@ RANGES_MAX = 1024
 # After these the outcomes go again, to whoever leads then, as after a connection that has ended.
 _AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE)
 
-
-class Outcome(NamedTuple):
-    offset: int
-    what: tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
-    done: Callable[[Error | None], None]
+What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
+Done = Callable[[Error | None], None]
 
 
 class Settler:
@@ -32,12 +30,12 @@ class Settler:
         self, cluster: Cluster, group: str, member: str, place: Place, idle: Signal
     ) -> None:
         self._cluster, self._who, self._place, self._idle = cluster, (group, member), place, idle
-        self._waiting: list[Outcome] = []
+        self._waiting: list[tuple[int, What, Done]] = []
         self.after: asyncio.Future[Any] | None = None  # what has to be answered first
         self.busy = False
 
-    def add(self, outcome: Outcome) -> None:
-        self._waiting.append(outcome)
+    def add(self, offset: int, what: What, done: Done) -> None:
+        self._waiting.append((offset, what, done))
         if not self.busy:
             self.busy = True
             spawn(self._run())
@@ -46,32 +44,35 @@ class Settler:
         while self._waiting:
             if self.after:
                 await asyncio.wait([self.after])
-            runs = self._take()
-            ranges = [SettledRange(r[0].offset, r[-1].offset + 1, *r[0].what) for r in runs]
+            ranges, runs = self._take()
             seconds = self._cluster.settings.request_timeout
             try:
                 errors = await retry(partial(self._send, ranges), seconds)
             except Error as e:
                 errors = [e] * len(runs)
             for run, error in zip(runs, errors, strict=False):
-                for outcome in run:
-                    outcome.done(error)
+                for done in run:
+                    done(error)
         self.busy = False
         self._idle.notify()
 
-    def _take(self) -> list[list[Outcome]]:
-        """Gather neighbours with one outcome. A record's second one waits for the next request."""
-        waiting, self._waiting = sorted(self._waiting, key=lambda o: o.offset), []
-        runs = [[waiting[0]]]
-        for outcome in waiting[1:]:
-            last = runs[-1][-1]
-            if outcome.offset == last.offset or len(runs) == RANGES_MAX:
-                self._waiting.append(outcome)
-            elif outcome.offset == last.offset + 1 and outcome.what == last.what:
-                runs[-1].append(outcome)
+    def _take(self) -> tuple[list[SettledRange], list[list[Done]]]:
+        """Merge adjacent equal outcomes into ranges. A job's second outcome has to wait."""
+        waiting, self._waiting = sorted(self._waiting, key=itemgetter(0)), []
+        ranges: list[SettledRange] = []
+        runs: list[list[Done]] = []
+        end, last = -1, None
+        for offset, what, done in waiting:
+            if offset < end or len(ranges) == RANGES_MAX:
+                self._waiting.append((offset, what, done))
+            elif offset == end and what == last:
+                ranges[-1].next_offset = end = offset + 1
+                runs[-1].append(done)
             else:
-                runs.append([outcome])
-        return runs
+                end, last = offset + 1, what
+                ranges.append(SettledRange(offset, end, *what))
+                runs.append([done])
+        return ranges, runs
 
     async def _send(self, ranges: list[SettledRange]) -> list[Error | None]:
         request = SettleRequest(*self._who, *self._place[1:], ranges)

@@ -116,8 +116,6 @@ class Producer(Closing):
         This waits only for topic metadata and buffer space. Messages with the same key go to the
         same partition. timestamp is in Unix milliseconds and defaults to the current time.
         """
-        if key is not None and type(key) is not bytes:
-            key = to_bytes("key", key)
         if type(value) is not bytes and value is not None:
             value = to_bytes("value", value)
 
@@ -144,6 +142,8 @@ class Producer(Closing):
             delivery._outcome, delivery._index = batch.outcome, index
             return delivery
 
+        if key is not None and type(key) is not bytes:
+            key = to_bytes("key", key)
         if partition is not None:
             partition = to_int("partition", partition, "the partition number")
         if timestamp is not None:

@@ -29,6 +29,9 @@ _AHEAD_MAX, _AHEAD_BYTES_MAX = 8192, 32 << 20
 # So many come one by one first: one that kills the process then takes few others along.
 _FIRST_ALONE = 32
 
+# A worker that always finds a job lets the event loop run after this many seconds.
+_TURN_MAX = 0.002
+
 # How many seconds a job waits for a worker that can decode it.
 _UNDECODABLE_SNOOZE = 60
 
@@ -74,20 +77,25 @@ class QueueConsumer(Closing):
         self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
         self._message_bytes = 1.0  # a moving average
         self._granting = False
+        self._refill_at = 0  # ask for more jobs when no more than this many are ready
+        self._turn_ends = 0.0
         self._ticker: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
         cluster.users.add(self)
 
     async def poll(self) -> QueueMessage | None:
         """Wait for a job, which you must then settle. Return None if the consumer is closed."""
-        await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
+        if monotonic() >= self._turn_ends:
+            await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
+            self._turn_ends = monotonic() + _TURN_MAX
         return await self._take()
 
     async def _take(self) -> QueueMessage | None:
         while not self._ending:
             self._cluster.check()
-            self._member.start()
-            self._ticker = self._ticker or spawn(self._tick())
+            if not self._ticker:
+                self._member.start()
+                self._ticker = spawn(self._tick())
             if self._errors:
                 raise self._errors.popleft()
             if self._failure:
@@ -95,7 +103,8 @@ class QueueConsumer(Closing):
             if self._ready:
                 message, _ = self._ready.popitem(last=False)
                 message._begun = monotonic()
-                notify_received(self._cluster.settings.interceptors, message.record, self._group)
+                if interceptors := self._cluster.settings.interceptors:
+                    notify_received(interceptors, message.record, self._group)
                 return message
             await self._arrived.wait()
         return None
@@ -111,11 +120,12 @@ class QueueConsumer(Closing):
             try:
                 yield message
                 message._settle(Settlement.ACK, self._report)
-            finally:
+            except BaseException:
                 if task and task.cancelling():
                     message._settle(Settlement.RELEASE, self._report)
                 else:
                     message._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
+                raise
 
     async def handle(self, handler: Callable[[QueueMessage], object]) -> None:
         """Call a handler for each job, up to concurrency at a time, until the consumer is closed.
@@ -207,7 +217,7 @@ class QueueConsumer(Closing):
 
     def _grant_soon(self) -> None:
         # Credit goes in portions: not while more than half of it still waits here.
-        if not self._granting and len(self._ready) <= self._wanted() // 2:
+        if not self._granting and len(self._ready) <= self._refill_at:
             self._granting = True
             asyncio.get_running_loop().call_soon(self._grant)
 
@@ -216,7 +226,7 @@ class QueueConsumer(Closing):
         return self._prefetch or self._concurrency + ahead
 
     def _grant(self) -> None:
-        self._granting = False
+        self._granting, self._refill_at = False, self._wanted() // 2
         for key, subscription in list(self._subscriptions.items()):
             its = [p for p in self._partitions if p.subscription and p.subscription.key == key]
             active = [p for p in its if not p.stopped]

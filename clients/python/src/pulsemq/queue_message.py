@@ -13,7 +13,6 @@ from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import cut
-from pulsemq._settler import Outcome
 from pulsemq._tasks import fail
 from pulsemq.errors import Code, Error
 from pulsemq.record import Record
@@ -140,8 +139,8 @@ class QueueMessage:
             self._source.forget(self)
         if reason:
             reason = cut(reason)
-        what = (self.attempt, how, round(delay * 1000), reason)
-        self._source.settler.add(Outcome(self.record.offset, what, done))
+        what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
+        self._source.settler.add(self.record.offset, what, done)
 
     def _keep(self) -> None:
         """Extend the lease on the application's behalf."""
