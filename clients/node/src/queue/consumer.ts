@@ -66,8 +66,8 @@ export class QueueConsumer {
     while (!this.ending && !signal?.aborted) {
       const error = this.leases.errors.shift() ?? this.failure;
       if (error) throw error;
-      for (const message of this.leases.ready) {
-        this.leases.ready.delete(message);
+      const message = this.leases.take();
+      if (message) {
         message.begun = performance.now();
         this.cluster.received(message.record, this.member.join.group);
         return message;

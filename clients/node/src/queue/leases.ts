@@ -24,6 +24,8 @@ export class Leases {
   readonly errors: PulseError[] = []; // to be thrown once each
   readonly arrived = new Condition();
   readonly idle = new Condition();
+  // A new iterator for each job would have to skip all the deleted entries again.
+  private oldest = this.ready.values();
   private partitions: LeasedPartition[] = [];
   private readonly subscriptions = new Map<string, Leasing>();
   private handled = 0;
@@ -61,6 +63,14 @@ export class Leases {
     if (!found || found.broken)
       this.subscriptions.set(key, (found = new Leasing(live, key, group, memberId)));
     return found;
+  }
+
+  /** Removes and returns the oldest job that is ready. */
+  take(): QueueMessage | undefined {
+    // An iterator that has reached the end would never see later jobs.
+    const message = this.ready.size ? this.oldest.next().value : undefined;
+    if (message) this.ready.delete(message);
+    return message;
   }
 
   forget(message: QueueMessage): void {
@@ -110,6 +120,7 @@ export class Leases {
     this.partitions = this.partitions.filter((p) => !p.stopped || p.busy);
     for (const p of this.partitions) p.tick(performance.now());
     this.grant();
+    this.oldest = this.ready.values(); // an idle iterator retains the set's old tables
     this.handledAtTicks = [...this.handledAtTicks.slice(-3), this.handled];
     this.idle.notify();
   }

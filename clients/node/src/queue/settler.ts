@@ -34,7 +34,9 @@ export class Settler {
   ) {}
 
   add(offset: bigint, what: Pick<SettledRange, (typeof alike)[number]>, done: Done): void {
-    this.waiting.push({ baseOffset: offset, nextOffset: offset + 1n, done: [done], ...what });
+    const { attempt, outcome, delayMs, reason } = what; // spreading it is much slower
+    const [baseOffset, nextOffset] = [offset, offset + 1n];
+    this.waiting.push({ baseOffset, nextOffset, attempt, outcome, delayMs, reason, done: [done] });
     if (!this.busy) void this.run();
   }
 
