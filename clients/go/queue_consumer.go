@@ -184,11 +184,15 @@ func (q *QueueConsumer) demand(change int) {
 }
 
 // wait implements Poll. The caller must hold the lock.
-func (q *QueueConsumer) wait(ctx context.Context) (*QueueMessage, error) {
+func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 	q.polls++
 	defer func() {
 		q.polls--
-		q.polled = time.Now()
+		if job != nil {
+			q.polled = job.begun // saves reading the clock again
+		} else {
+			q.polled = time.Now()
+		}
 	}()
 	for {
 		if err := ctx.Err(); err != nil {

@@ -118,9 +118,9 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		q.report(m, err)
 		return &QueueOutcome{consumer: q, over: true, err: err}
 	}
-	s := &QueueOutcome{}
-	if outcome != proto.SettlementExtend {
-		s = &m.final
+	s := &m.final
+	if outcome == proto.SettlementExtend {
+		s = new(QueueOutcome)
 	}
 	switch {
 	case m.tx != nil && outcome != proto.SettlementExtend:
