@@ -132,13 +132,19 @@ func (m *Machine) countMemory() {
 	c.visited, c.round = 0, c.round+1
 	rounds := uint64(1 + len(m.replicas.byID)/idleVisits)
 	for id, r := range m.replicas.byID {
-		if r.count.idleBytes > 0 && r.count.current.Load() && (uint64(id)+c.round)%rounds != 0 {
+		if r.stillIdle() && (uint64(id)+c.round)%rounds != 0 {
 			usage[port.Partitions] += int(r.count.idleBytes)
 		} else {
 			c.visit(r)
 		}
 	}
 	m.Ledger.Set(usage)
+}
+
+// stillIdle reports whether a replica that had no state at its last count can't have any now. A leader's
+// state grows with each batch, before that batch is committed.
+func (r *localReplica) stillIdle() bool {
+	return r.count.idleBytes > 0 && r.count.current.Load() && (r.serving == nil || r.serving.PendingBytes == 0)
 }
 
 // visit counts a replica's state.

@@ -110,6 +110,23 @@ func TestACountSkipsIdlePartitionsUntilTheyChange(t *testing.T) {
 	}
 }
 
+func TestACountIncludesUncommittedStateOfIdlePartitions(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(64<<20, nil))
+	partitions := n.Create("t", 2100).Partitions
+	produceAs(n, partitions[0].ID, 1, 0)
+	one := stateOf(n).ProducerMemory
+	n.Held = true
+	for _, p := range partitions[1:3] {
+		n.Ask(n.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Producer: 1}))
+	}
+	n.Machines[0].TrackMemory() // as a commit in any other partition would
+	if got := stateOf(n).ProducerMemory; one == 0 || got != 3*one {
+		t.Errorf("producers use %d bytes, want three of %d", got, one)
+	}
+	n.Held = false
+	n.RunUntilIdle()
+}
+
 // The log still has the evicted producers, so recovery must evict them again. A producer that the restart has
 // interrupted must stay, however long the broker was down.
 func TestARestartStaysWithinTheMemoryForState(t *testing.T) {
