@@ -116,6 +116,18 @@ func vectorCompacted(t *testing.T) *formattest.SegmentWriter {
 	return w
 }
 
+func TestCompactionBoundsVector(t *testing.T) {
+	h, b := formattest.SegmentHeader(9, 0, 1), make([]byte, format.FileHeaderBytes)
+	h.ReplacesNext, h.Bounds = 8, format.CompactionBounds{Applied: 9, Dropped: 7}
+	h.Put(b)
+	if got := hex.EncodeToString(b[232:248]); got != "0000000000000009"+"0000000000000007" {
+		t.Fatalf("got %s", got)
+	}
+	if got, err := format.ParseFileHeader(b); err != nil || got != h {
+		t.Fatalf("parsed %+v, %v", got, err)
+	}
+}
+
 func vectorJournal() *formattest.JournalWriter {
 	w := formattest.NewJournalWriter(formattest.JournalHeader(3), 40)
 	h := format.FrameHeader{Partition: 17, Index: 9, Term: 2, Generation: 1, BaseOffset: 500,

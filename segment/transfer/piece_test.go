@@ -35,6 +35,18 @@ func TestPieceVector(t *testing.T) {
 	}
 }
 
+func TestPieceWithCompactionBoundsVector(t *testing.T) {
+	const want = "11" + "0000000000000005" + "0000000000000006" + "00000001aa" + "0000000000000009" + "0000000000000007"
+	p := Piece{First: Point{5, 6}, Compacted: true, Frames: []byte{0xaa}, Bounds: format.CompactionBounds{Applied: 9, Dropped: 7}}
+	b := p.Append(nil)
+	if got := hex.EncodeToString(b[:len(b)-4]); got != want {
+		t.Fatalf("got %s", got)
+	}
+	if got, err := ParsePiece(b); err != nil || got.Bounds != p.Bounds {
+		t.Fatalf("parsed %+v, %v", got, err)
+	}
+}
+
 // The source compacts its log between sending two pieces. The second piece then starts with a
 // merged, empty entry whose offsets overlap the first piece.
 func TestMergedFrameOverlapsThePieceBefore(t *testing.T) {
