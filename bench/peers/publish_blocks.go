@@ -20,6 +20,7 @@ var blocks = []struct {
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
 	{performance, "latency", "table", latencyBlock},
+	{performance, "ladder", "ladder", ladderBlock},
 	{performance, "replication", "table", replicationBlock},
 	{performance, "kafka", "peers", kafkaBlock},
 	{performance, "nats", "peers", natsBlock},
@@ -91,6 +92,20 @@ func latencyBlock(r *results) string {
 		percentiles("One broker", "one-sync"),
 		percentiles("Three replicas", "cluster-one"),
 	)
+}
+
+// ladderBlock leaves out a step that wasn't sustained, because its latency only measures the backlog.
+func ladderBlock(r *results) string {
+	var rows []row
+	for _, s := range r.ladder.Steps {
+		if l := s.Broker.Latency; s.Sustained() {
+			rows = append(rows, row{number(s.Offered), number(s.Broker.Workload.BatchRecords), number(l.P50), number(l.P99),
+				number(l.P999), number(s.NoOp.Latency.P999), number(s.Disk.P999),
+				fmt.Sprintf("%.2f", s.Broker.BrokerCPUSeconds/s.Broker.Seconds)})
+		}
+	}
+	return table(row{"Messages/s", "Per request", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
+		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...)
 }
 
 func replicationBlock(r *results) string {
