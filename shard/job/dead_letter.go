@@ -56,7 +56,8 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 			return false
 		}
 		if p.Offset != l.Offset {
-			if l.Failures.Base <= p.Offset && p.Offset < l.Failures.Next && r.Timestamp <= l.Began {
+			// Only the first partition counts, because another one can have duplicates of its dead letters.
+			if l.Searched == 0 && l.Failures.Base <= p.Offset && p.Offset < l.Failures.Next && r.Timestamp <= l.Began {
 				l.Found++
 			}
 			return false

@@ -232,3 +232,30 @@ func TestAckedJobsAreDoneDespiteFailuresBeforeAReset(t *testing.T) {
 		wantJobs(n, want...)
 	}
 }
+
+// A dead letter can be stored twice if its topic gains partitions during a failover.
+func TestADuplicateDeadLetterDoesNotMakeAFailedJobDone(t *testing.T) {
+	const jobs = 120
+	n := shardtest.New(t, 1)
+	dead := n.Create("dead", 2).Partitions
+	shardtest.ProduceN(n, n.Create("jobs", 1, "dead.letter.topic", "dead").Partitions[0].ID, 1, jobs, 10)
+	w := newWorker(n, 0)
+	w.Credit(jobs)
+	for offset := int64(0); offset < jobs; offset += 2 {
+		w.MustSettle(failure(proto.SettlementReject, offset, "no"), shardtest.Outcome(proto.SettlementAck, 1, offset+1, offset+2))
+	}
+	w.Wait(time.Second)
+	var duplicate proto.BatchBuilder
+	if err := duplicate.Append(&n.ReadAll(dead[0].ID)[1]); err != nil {
+		t.Fatal(err)
+	}
+	batch, err := duplicate.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response := n.One(n.ProduceBatch(dead[1].ID, batch)); response.Err != nil {
+		t.Fatal(response.Err)
+	}
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: dead[0].ID, LeaderEpoch: -1, Offset: 1})
+	wantJobs(n, "outcome_unknown 0 /")
+}
