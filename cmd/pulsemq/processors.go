@@ -24,7 +24,7 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 	runtime.GOMAXPROCS(max(cpus, maxProcs(c, cpus)))
 	l := planLayout(c, config.ReadTopology(os.DirFS("/"), allowed), quota)
 	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
-		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota, and a CPU for each shard and reactor",
+		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota below the number of CPUs, and a CPU for each shard and reactor",
 			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))
 	}
 	return l
