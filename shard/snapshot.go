@@ -27,6 +27,7 @@ type PartitionSnapshot struct {
 	CorruptRanges  int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that are unavailable, by topic."`
 	MirrorProblem  bool  `topic:"pulsemq_topic_mirror_problem_partitions Partitions of a topic whose mirror has recorded a problem or a divergence."`
+	AwaitsWorkers  bool  `topic:"pulsemq_topic_partitions_without_queue_group Partitions of a queue that have messages but no queue group, so that retention deletes none."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions for which this node holds a replica but is not the serving leader."`
 	NoFailover     bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
@@ -132,6 +133,7 @@ func (p *partitionState) stats(now int64) PartitionSnapshot {
 		p.HighWatermark(), p.Replica.LogEndOffset()
 	s.SizeBytes, s.UnsyncedBytes, s.CorruptRanges = p.Log.SizeBytes(), p.Log.UnsyncedBytes(),
 		len(p.Log.ListedCorruption())
+	s.AwaitsWorkers = p.awaitsQueueGroup() && p.Topic.Config.KeepsUnfinished() && s.HighWatermark > s.LogStartOffset
 	if since := p.Log.UnsyncedSince(); since != 0 {
 		s.UnsyncedNanos = now - since
 	}

@@ -336,6 +336,13 @@ var Table = []*Alert{down, {
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {
+	Name: "GroupSkipsTopics", Severity: Watch, Scope: Node, Page: "groups.md",
+	Summary: "A group on node %s is not reading all of its topics",
+	Meaning: "a group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers",
+	Check:   "`pulsectl group describe GROUP` lists the topics that a group reads. Look at the groups that subscribe with a pattern, and at the alert MemoryFull.",
+	Next:    "Split the group's topics among several groups, or delete topics that it no longer needs.",
+	when:    []condition{{lowest, "pulsemq_group_topics_left_out", 1, ">", 0}},
+}, {
 	Name: "GroupBlocked", Severity: Watch, Scope: Group, Page: "concepts/transactions.md",
 	Summary: "Group %s is blocked by a transaction",
 	Meaning: "an open transaction has kept messages from the group for more than a minute",
@@ -352,6 +359,13 @@ var Table = []*Alert{down, {
 	when: []condition{
 		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
 		{highest, "pulsemq_group_size", 1, "==", 0}},
+}, {
+	Name: "QueueWithoutGroup", Severity: Watch, Scope: Topic, Page: "concepts/queue-is-a-log.md",
+	Summary: "Queue %s has jobs but no queue group",
+	Meaning: "no queue group has started on the topic for 5 minutes, so its jobs are not running and retention deletes none of them",
+	Check:   "`pulsectl topic describe TOPIC` shows the topic's size and retention.unfinished=reject-producers.",
+	Next:    "Start a worker. If the topic is not meant to be a queue, run `pulsectl topic alter %s --config retention.unfinished=keep`.",
+	when:    []condition{{lowest, "pulsemq_topic_partitions_without_queue_group", 5, ">", 0}},
 }, {
 	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues/limits.md",
 	Summary: "Queue group %s is paused",

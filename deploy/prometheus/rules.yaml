@@ -301,6 +301,14 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
           description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP`, or drop them with `pulsectl queue discard GROUP`. Until then they hold back retention. If failed jobs never matter, set retention.unfinished=delete on the topic."
+      - alert: PulseMQGroupSkipsTopics
+        expr: |
+          sum by (job, instance) (min_over_time(pulsemq_group_topics_left_out[1m]) and pulsemq_group_topics_left_out offset 1m) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A group on node {{ $labels.instance }} is not reading all of its topics"
+          description: "A group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers. Split the group's topics among several groups, or delete topics that it no longer needs."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60
@@ -318,6 +326,14 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
           description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, run `pulsectl queue purge GROUP` to see what would be dropped."
+      - alert: PulseMQQueueWithoutGroup
+        expr: |
+          sum by (job, topic) (min_over_time(pulsemq_topic_partitions_without_queue_group[5m]) and pulsemq_topic_partitions_without_queue_group offset 5m) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Queue {{ $labels.topic }} has jobs but no queue group"
+          description: "No queue group has started on the topic for 5 minutes, so its jobs are not running and retention deletes none of them. Start a worker. If the topic is not meant to be a queue, run `pulsectl topic alter {{ $labels.topic }} --config retention.unfinished=keep`."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0

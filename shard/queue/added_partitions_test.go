@@ -1,11 +1,13 @@
 package queue_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -58,8 +60,13 @@ func TestAGroupStartsInAnAddedPartitionAfterACrash(t *testing.T) {
 func TestRetentionWaitsForTheFirstWorkerOfAQueue(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m", "retention.unfinished", "reject-producers")
 	pass(n, 5*time.Minute)
-	w := n.Worker(id, 1)
-	w.Lease(0)
+	reported := func() bool {
+		return slices.ContainsFunc(n.Owner(id).Snapshot().Partitions, func(p shard.PartitionSnapshot) bool { return p.AwaitsWorkers })
+	}
+	w, before := n.Worker(id, 1), reported()
+	if w.Lease(0); !before || reported() {
+		t.Errorf("the missing group is reported: %v before the first worker and %v after, want only before", before, reported())
+	}
 	shardtest.WantRecords(t, "past the retention", w.Credit(5), shardtest.Records(1, 0, 5))
 	w.Ack(1, 0, 5)
 	pass(n, 5*time.Minute)

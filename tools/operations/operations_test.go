@@ -120,6 +120,8 @@ var scenarios = map[string][]series{
 
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
 	"MirrorProblem":        {steady("topic_mirror_problem_partitions", "topic=t", 1)},
+	"QueueWithoutGroup":    {steady("topic_partitions_without_queue_group", "topic=t", 1)},
+	"GroupSkipsTopics":     {steady("group_topics_left_out", "", 1)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 
 	"a group catches up":        group("g", 2, 300, -5),
