@@ -15,7 +15,8 @@ type nullQueue struct {
 	*shardtest.NullDiskNode
 	settle   mail.Settle
 	settled  int
-	nackEven bool // nack the jobs at even offsets
+	nackEven bool   // nack the jobs at even offsets
+	prepare  func() // if set, it is called before each batch is produced
 }
 
 func newNullQueue(t testing.TB, settings ...string) *nullQueue {
@@ -35,6 +36,9 @@ func newNullQueue(t testing.TB, settings ...string) *nullQueue {
 // turn produces a number of batches, and settles the delivered records.
 func (q *nullQueue) turn(batches int) {
 	for range batches {
+		if q.prepare != nil {
+			q.prepare()
+		}
 		q.Produce()
 	}
 	q.Turns(3)

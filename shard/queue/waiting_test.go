@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"runtime"
 	"slices"
@@ -159,24 +160,45 @@ func heapMiB() float64 {
 	return float64(m.HeapAlloc) / (1 << 20)
 }
 
+// useDistinctKeys gives every job its own key.
+func (q *nullQueue) useDistinctKeys(t testing.TB) {
+	var b proto.BatchBuilder
+	r := proto.Record{Key: make([]byte, 8), Value: []byte("a value of some length")}
+	q.prepare = func() {
+		b.Reset(proto.CodecNone)
+		for range 4 {
+			binary.BigEndian.PutUint64(r.Key, binary.BigEndian.Uint64(r.Key)+1)
+			_ = b.Append(&r) // Build fails without records
+		}
+		batch, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		q.UseBatch(batch)
+	}
+}
+
 // BenchmarkMillionWaitingJobs is BenchmarkQueueTurn after a million jobs have begun to wait, each
 // followed by a finished job. Compare each case with its baseline, in which none waits. It also reports
 // the heap that they take, and the time to save and load their state.
 func BenchmarkMillionWaitingJobs(b *testing.B) {
 	const jobs = 1_000_000
-	for _, name := range []string{"retries-baseline", "retries", "key-baseline", "key"} {
+	for _, name := range []string{"retries-baseline", "retries", "key-baseline", "key", "ordered-baseline", "ordered"} {
 		b.Run(name, func(b *testing.B) {
 			q := newNullQueue(b, "queue.backoff.ms", "1h", "queue.backoff.jitter.percent", "20")
 			others, baseline := jobBatch(q.Node, proto.CodecNone, "...."), strings.HasSuffix(name, "baseline")
 			q.UseBatch(others)
 			if strings.HasPrefix(name, "key") {
 				alter(q.Node, "key.max.rate=1/h")
+			} else if strings.HasPrefix(name, "ordered") {
+				alter(q.Node, "order=key")
+				q.useDistinctKeys(b)
 			}
 			for range 3000 { // fills the cache
 				q.turn(64)
 			}
 			before, table := heapMiB(), &q.Machines[0].Parts(q.ID).Offsets.Table
-			if q.nackEven = name == "retries"; name == "key" {
+			if q.nackEven = name == "retries" || name == "ordered"; name == "key" {
 				q.UseBatch(jobBatch(q.Node, proto.CodecNone, "a.a."))
 			}
 			for turns := 0; !baseline && table.Window("g").Size() < jobs; turns++ {

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -79,13 +80,12 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 		g.freshMax = freshMin + int16(min(int64(limit.Burst)/g.interval, gatedGapMax))
 	}
 	for i := w.low; i < w.high; i = w.blockEnd(i) {
-		w.block(i).gated = new([blockSlots]gated)
+		b := w.block(i)
+		for b.gated = new([blockSlots]gated); b.bits[classReady] != 0; b.bits[classReady] &= b.bits[classReady] - 1 {
+			b.gated[bits.TrailingZeros64(b.bits[classReady])].ready = true
+		}
 	}
-	for i := range w.all(classReady) {
-		w.gated(i).ready = true
-		w.setReady(i, false)
-	}
-	w.gate = g
+	w.readyCount, w.readyAlone, w.gate = 0, 0, g
 }
 
 // Ungate removes the gate, if there is one.

@@ -106,3 +106,20 @@ func TestKeysWithASlowRateAreBounded(t *testing.T) {
 		t.Errorf("%d keys are kept, and the newest is %v", n, ks.numberOf(count))
 	}
 }
+
+func TestFinishedKeysTakeNoMemoryWhileManyOthersWait(t *testing.T) {
+	const waiting = idleKeysMax + 1
+	w := newSparse()
+	w.Gate(KeyLimits{1, NoKeyLimits.Rate}, nil, 0)
+	for offset := range int64(2 * waiting) {
+		if w.Admit(uint64(offset+1), 0); offset >= waiting {
+			w.Apply(&Op{Kind: Settle, Base: offset, Next: offset + 1}, 0)
+		}
+	}
+	for offset := range waiting {
+		w.Admit(uint64(offset+1), 0)
+	}
+	if w.gate.last > waiting+1 || w.KeyWaiting() != waiting {
+		t.Errorf("there is room for %d keys, and %d jobs wait for theirs, want %d", w.gate.last, w.KeyWaiting(), waiting)
+	}
+}

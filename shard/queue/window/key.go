@@ -140,7 +140,7 @@ func (w *Window) activateWaiting(i slot, k *key) {
 
 // leaveKey removes an ended record from its key.
 func (w *Window) leaveKey(i slot) {
-	s, k := w.gated(i), w.key(i)
+	g, s, k, number := w.gate, w.gated(i), w.key(i), w.gated(i).key
 	if s.locked || s.hold == lockedOut {
 		w.unlock(i)
 	}
@@ -149,7 +149,9 @@ func (w *Window) leaveKey(i slot) {
 	}
 	s.key = 0
 	w.setHold(i, open)
-	w.activateWaiting(i, k)
+	if w.activateWaiting(i, k); k.active == 0 && g.interval == 0 && g.count > idleKeysMax {
+		g.remove(number) // a sweep of so many keys would hold up the shard
+	}
 }
 
 // ratedKey returns a record's key, or nil if there is no per-key rate limit.

@@ -55,6 +55,17 @@ func (t *keyTable) add(k key) uint32 {
 	return n
 }
 
+// remove removes one key.
+func (t *keyTable) remove(n uint32) {
+	k := t.get(n)
+	link := t.chain(k.hash)
+	for *link != n {
+		link = &t.get(*link).next
+	}
+	*link, k.hash, k.next, t.spare = k.next, 0, t.spare, n
+	t.count--
+}
+
 // removeIf removes the keys that match, and rebuilds the chains from the others.
 func (t *keyTable) removeIf(match func(*key) bool) {
 	clear(t.chains)
