@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 
 // BenchmarkQueueRecovery measures the time from a kill -9 of a queue's leader until a new job has been sent,
 // leased and acked. One node restarts, and three fail over. The partition has a million older jobs, which
-// are either done or waiting for a retry. In an ordered group, they have a number of distinct keys.
+// are either done or waiting for a retry or their key. In an ordered group, they have a number of distinct keys,
+// and each new job has another.
 // Run it with -benchtime 5x.
 func BenchmarkQueueRecovery(b *testing.B) {
 	for _, kind := range []string{"restart", "failover"} {
@@ -42,10 +44,23 @@ func benchmarkQueueRecovery(b *testing.B, failover, waiting bool, keys int) {
 		Config: map[string]string{"queue.backoff.ms": "1h", "queue.backoff.jitter.percent": "20"}})
 	processtest.Must(b, err)
 	produceKeyedJobs(b, client, jobs, keys)
-	processtest.Must(b, settleJobs(b, client, jobs, waiting).Close(ctx))
+	delivered := jobs
 	if keys > 0 {
 		processtest.Must(b, client.Admin().AlterQueue(ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"order": "key"}}))
+		if waiting {
+			delivered = keys
+		}
 	}
+	first := settleJobs(b, client, delivered, waiting)
+	for ; waiting; time.Sleep(100 * time.Millisecond) {
+		queue, err := client.Admin().DescribeQueue(ctx, "workers")
+		if processtest.Must(b, err); queue[0].Delayed+queue[0].KeyWaiting == jobs {
+			break
+		}
+	}
+	time.Sleep(2 * time.Second) // the broker stores a filter of the keys in the background
+	processtest.Must(b, first.Close(ctx))
+	var times []time.Duration
 	for b.Loop() {
 		b.StopTimer()
 		if failover {
@@ -55,23 +70,27 @@ func benchmarkQueueRecovery(b *testing.B, failover, waiting bool, keys int) {
 		processtest.Must(b, err)
 		leader := c.Nodes[topic.Partitions[0].Leader-1]
 		leader.Crash()
+		before := b.Elapsed()
 		b.StartTimer()
 		if !failover {
 			leader.Start()
 		}
 		fresh := c.Connect(quick) // an older client would be in a backoff
-		produceJobs(b, fresh, 1, 1, pulsemq.CompressionNone)
+		producer, err := fresh.NewProducer()
+		processtest.Must(b, err)
+		_, err = producer.Send(ctx, &pulsemq.Message{Topic: "jobs", Key: fmt.Append(nil, "new-", len(times))})
+		processtest.Must(b, err)
 		worker := settleJobs(b, fresh, 1, false)
 		b.StopTimer()
+		times = append(times, b.Elapsed()-before)
 		if failover {
 			leader.Start()
 		}
 		processtest.Must(b, errors.Join(worker.Close(ctx), fresh.Close()))
 		b.StartTimer()
 	}
-	queue, err := client.Admin().DescribeQueue(ctx, "workers")
-	processtest.Must(b, err)
-	b.ReportMetric(float64(queue[0].Delayed), "waiting-jobs")
+	slices.Sort(times)
+	b.ReportMetric(times[len(times)/2].Seconds()*1e3, "p50-ms")
 }
 
 func produceKeyedJobs(b *testing.B, client *pulsemq.Client, jobs, keys int) {

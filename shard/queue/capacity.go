@@ -16,7 +16,7 @@ const (
 	jobMemoryBytes = 64
 
 	// roomForOtherGroups is the space, in jobs, that a window with more than queue.window.max unfinished
-	// jobs leaves free in its partition.
+	// jobs leaves free in its partition. Its key filter can take about half of that.
 	roomForOtherGroups = core.QueueWindowMax
 
 	// capacityCheckInterval is how often a group without capacity checks whether others have freed some.
@@ -51,7 +51,8 @@ func (v *level) ownCapacity() int {
 	}
 	size, disk := v.window.Size(), room/window.EntryBytes
 	memory := int(m.Options.MemoryBytes/jobMemoryBytes) - (m.jobs - v.charged + size)
-	return min(disk, max(q.config().WindowMax-size, min(disk-roomForOtherGroups, memory)))
+	forOthers := roomForOtherGroups - v.window.KeyFilter.Bytes()/window.EntryBytes
+	return min(disk, max(q.config().WindowMax-size, min(disk-forOthers, memory)))
 }
 
 func (v *level) outOfCapacity() bool { return v.capacity() <= 0 }

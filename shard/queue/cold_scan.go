@@ -35,6 +35,8 @@ func (s *scanner) mayPass() bool {
 func (s *scanner) mayRead() bool {
 	w, window, p := &s.download, s.level.window, s.level.queue.partition
 	switch {
+	case s.replaced():
+		return false
 	case !w.wait.Waiting():
 		if w.passed {
 			w.passed, w.returned, s.pending = false, true, nil

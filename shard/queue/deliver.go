@@ -37,6 +37,9 @@ func (q *queueGroup) Serve() push.Next {
 		if admitted {
 			without = 0
 		}
+		for _, v := range q.levels {
+			v.noteKeys()
+		}
 		if q.ready.Len() <= without || !q.claimable() || q.stalled {
 			return q.afterServing(more)
 		}

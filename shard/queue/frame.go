@@ -136,7 +136,7 @@ func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 // windowsChanged resumes the work that a stored change to the windows may have unblocked.
 func (q *queueGroup) windowsChanged() {
 	for _, v := range q.levels {
-		if v.shedding = false; int64(v.trimmed) <= v.window.Low() {
+		if v.shedding, v.notingKeys = false, false; int64(v.trimmed) <= v.window.Low() {
 			v.trimmed = 0
 		}
 	}
@@ -232,7 +232,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
-		q.levels[0].trimmed, q.levels[0].shedding = 0, false
+		q.levels[0].trimmed, q.levels[0].shedding, q.levels[0].notingKeys = 0, false, false
 		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.consumers) {
 			if s.started && s.owner < e.Epoch {

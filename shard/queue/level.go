@@ -28,6 +28,9 @@ type level struct {
 	removed bool           // the table no longer has the window
 
 	scanner     *scanner          // nil while keys and priorities do not matter
+	ahead       *scanAhead        // nil unless it passes waiting jobs that the scanner has yet to read
+	filtersKeys bool              // the window keeps a KeyFilter
+	notingKeys  bool              // an op in flight changes the KeyFilter
 	deadLetters *deadLetterWriter // nil until a record needs dead-lettering
 	trimmed     core.Offset       // an op in flight settles everything below this offset
 	served      int64             // records delivered in the current round of levels
@@ -45,7 +48,7 @@ type level struct {
 func (q *queueGroup) loadLevels() {
 	windows := q.partition.Offsets.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
-		v.scanner, v.removed = nil, true
+		v.scanner, v.ahead, v.removed = nil, nil, true
 		v.charge()
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]

@@ -51,7 +51,9 @@ func (q *queueGroup) rescan() {
 		since = append(since, v.window.Since)
 	}
 	for _, v := range q.levels {
-		if v.scanner = nil; limits == window.NoKeyLimits && len(q.levels) == 1 {
+		// With locks, a job may be delivered only once the keys of all levels are known.
+		v.filtersKeys = limits != window.NoKeyLimits && locks == nil
+		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 {
 			v.window.Ungate()
 			continue
 		}
@@ -61,6 +63,9 @@ func (q *queueGroup) rescan() {
 				keyed: limits != window.NoKeyLimits}}
 		if locks != nil {
 			v.scanner.locksUntil = v.window.High()
+		}
+		if v.filtersKeys {
+			v.beginScanAhead()
 		}
 	}
 }
@@ -105,16 +110,26 @@ func (q *queueGroup) scan() (admitted, more bool) {
 		return false, false
 	}
 	for _, v := range q.levels {
-		before := v.window.Unread()
-		for s := v.scanner; !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit(); s.begin() {
-			if q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes) {
-				more = true
-				break
-			}
-		}
-		admitted = admitted || v.window.Unread() > before
+		admittedAhead, moreAhead := v.advanceAhead()
+		admittedNow, moreNow := v.scanner.advance()
+		admitted, more = admitted || admittedAhead || admittedNow, more || moreAhead || moreNow
 	}
 	return admitted, more
+}
+
+// advance is scan for one scanner.
+func (s *scanner) advance() (admitted, more bool) {
+	v, q := s.level, s.level.queue
+	before := v.window.Unread()
+	for !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit() {
+		if more = q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes); more {
+			break
+		}
+		if s.begin(); v.ahead != nil && s == v.scanner && q.ready.Len() > 0 && q.claimable() {
+			return true, false // the deliveries need their share of the read budget
+		}
+	}
+	return v.window.Unread() > before, more
 }
 
 // admit passes scanned records to the window, and reports whether another read is needed.
@@ -139,6 +154,8 @@ func (s *scanner) admit() bool {
 			return v.trimmed == 0 // after a trim, wait until its op is stored
 		}
 		switch r := &s.pending[0]; {
+		case s.isAhead() && v.ahead.filter.MayHave(r.key):
+			w.PassUnread()
 		case r.kind == runOwn:
 			w.Admit(r.key, limits.Now)
 			v.noteExpiry(o, r.expiresAt)
@@ -157,7 +174,8 @@ func (s *scanner) wants(offset int64) bool {
 	if q := s.level.queue; len(q.consumers) == 0 && (!q.needsSweep() || s.unreadable) {
 		return s.level.lagsOtherLevels()
 	}
-	return s.level.window.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned
+	return s.level.window.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
+		s.level.ahead != nil && !s.isAhead() && offset < s.level.ahead.next
 }
 
 // compact makes room in a full window that has nothing to deliver, so that waiting records don't
@@ -186,7 +204,9 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	s.recordBytes = r.Bytes / max(1, r.Records)
 	s.classifier.runs = s.classifier.runs[:0]
 	switch {
-	case s.level.scanner != s || p.Retired || p.shard.Stopping:
+	case s.replaced() || p.Retired || p.shard.Stopping:
+	case r.Err != nil && s.isAhead():
+		s.level.ahead = nil
 	case port.DownloadOf(r.Err) != nil:
 		s.awaitDownload(port.DownloadOf(r.Err))
 	case r.Err != nil:

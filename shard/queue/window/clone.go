@@ -24,6 +24,7 @@ func (w *Window) Clone() *Window {
 	c.handOffs.byOffset = maps.Clone(w.handOffs.byOffset)
 	c.deadRanges = slices.Clone(w.deadRanges)
 	c.Failures.ranges = slices.Clone(w.Failures.ranges)
+	c.KeyFilter.words = slices.Clone(w.KeyFilter.words)
 	c.Shrink()
 	return &c
 }

@@ -45,10 +45,15 @@ const (
 	Requeue OpKind = 14
 	// HandOff stores the lease of one record (hand_off.go). It needs core.LevelJobs.
 	HandOff OpKind = 15
+	// NoteKeys adds the keys of records to the window's KeyFilter. It needs core.LevelJobs.
+	NoteKeys OpKind = 16
 )
 
-// kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
-const kindBits = 4
+// An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
+const (
+	kindBits  = 4
+	levelBits = 3
+)
 
 // Reason is the cause of a record's permanent failure.
 type Reason uint8
@@ -89,10 +94,10 @@ type Op struct {
 	Kind       OpKind
 	Level      uint8  // priority level, which selects the group's window
 	Reason     Reason // for MarkDeadLettering and MarkDead
-	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count
+	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count; for NoteKeys: log2 of the filter's words
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
-	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints
 	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token
 }
 
@@ -137,7 +142,7 @@ func (h Header) Append(b []byte) []byte {
 
 // Append appends the op to a body. previous is the previous op's Next, or 0 for the first op.
 func (op *Op) Append(b []byte, previous int64) []byte {
-	b = append(b, op.Level<<kindBits|byte(op.Kind))
+	b = append(b, byte(op.Kind)>>kindBits<<7|op.Level<<kindBits|byte(op.Kind)&(1<<kindBits-1))
 	b = binary.AppendVarint(b, op.Base-previous)
 	b = binary.AppendUvarint(b, uint64(op.Next-op.Base))
 	switch op.Kind {
@@ -155,6 +160,8 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	case HandOff:
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(op.Attempts)), op.Time)
 		b = appendReason(binary.BigEndian.AppendUint64(b, op.Identity), NoReason, op.Text)
+	case NoteKeys:
+		b = append(binary.AppendUvarint(append(b, byte(op.Attempts)), uint64(len(op.Text))), op.Text...)
 	}
 	return b
 }
@@ -240,16 +247,20 @@ func (r *reader) reason() (Reason, string) {
 		r.fail(fmt.Errorf("unknown kind of failure reason: %d", reason))
 		return 0, ""
 	}
-	n := int(r.uvarint(core.SettleReasonBytesMax))
+	return reason, r.string(core.SettleReasonBytesMax)
+}
+
+func (r *reader) string(bytesMax uint64) string {
+	n := int(r.uvarint(bytesMax))
 	if n > len(r.b) {
 		r.fail(errTruncated)
-		return 0, ""
+		return ""
 	}
 	if r.text != string(r.b[:n]) {
 		r.text = string(r.b[:n])
 	}
 	r.b = r.b[n:]
-	return reason, r.text
+	return r.text
 }
 
 // Parse decodes a body and appends its ops to ops.
@@ -259,7 +270,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 	previous := int64(0)
 	for len(r.b) > 0 {
 		first := r.u8()
-		op := Op{Kind: OpKind(first & (1<<kindBits - 1)), Level: first >> kindBits}
+		op := Op{Kind: OpKind(first>>7<<kindBits | first&(1<<kindBits-1)), Level: first >> kindBits & (1<<levelBits - 1)}
 		if op.Level >= core.QueuePrioritiesMax {
 			r.fail(fmt.Errorf("found an operation for priority level %d, which this build does not read", op.Level))
 		}
@@ -284,6 +295,8 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			if _, op.Text = r.reason(); op.Next != op.Base+1 || op.Attempts == 0 {
 				r.fail(errors.New("found a stored lease that is not for one delivered record"))
 			}
+		case NoteKeys:
+			op.Attempts, op.Text = uint16(r.uvarint(filterBitsMax)), r.string(4*NotedRecordsMax)
 		default:
 			r.fail(fmt.Errorf("found an operation of kind %d, which this build does not read", op.Kind))
 		}

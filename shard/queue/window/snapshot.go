@@ -41,9 +41,13 @@ import (
 //
 //	lease  offset minus the previous lease's offset: uvarint | until varint | token u64 | reason u8, member
 //
-// With partitionsFlag, Partitions follows as a uvarint. With failuresFlag, the snapshot ends with Failures:
+// With partitionsFlag, Partitions follows as a uvarint. With failuresFlag, Failures is next:
 //
 //	since uvarint | unknown below uvarint | ranges uvarint | for each: gap before it, length and failed jobs as uvarints
+//
+// With keyFilterFlag, the snapshot ends with KeyFilter:
+//
+//	below uvarint | log2 of the number of words u8 | words u32
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -52,7 +56,8 @@ const (
 	handOffsFlag    = 4
 	partitionsFlag  = 8
 	failuresFlag    = 16
-	allFlags        = 31
+	keyFilterFlag   = 32
+	allFlags        = 63
 )
 
 // durable is the part of a record's state that a snapshot stores.
@@ -111,15 +116,16 @@ const (
 func (w *Window) Bytes() int {
 	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes()
 	if w.Sparse {
-		return bytes + w.entriesBytes() + partitionsBytes + failuresBytes
+		return bytes + w.entriesBytes() + partitionsBytes + failuresBytes + w.KeyFilter.Bytes()
 	}
 	return bytes + RecordBytes*w.Size()
 }
 
-// durableEnd returns the slot and the offset after the last record with a durable state.
+// durableEnd returns the slot and the offset after the last record that has a durable state or that the
+// key filter covers.
 func (w *Window) durableEnd() (end slot, next int64) {
 	end, next = w.high, w.next
-	for end > w.low && w.at(end-1).offset == next-1 && w.durable(end-1) == (durable{}) {
+	for end > w.low && next > w.KeyFilter.Below && w.at(end-1).offset == next-1 && w.durable(end-1) == (durable{}) {
 		end, next = end-1, next-1
 	}
 	return end, next
@@ -152,6 +158,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	if w.flags()&failuresFlag != 0 {
 		b = w.Failures.append(b)
+	}
+	if w.KeyFilter.words != nil {
+		b = w.KeyFilter.append(b)
 	}
 	return b
 }
@@ -208,6 +217,9 @@ func (w *Window) flags() (flags byte) {
 	if w.Failures.unknownBelow > 0 || len(w.Failures.ranges) > 0 {
 		flags |= failuresFlag
 	}
+	if w.KeyFilter.words != nil {
+		flags |= keyFilterFlag
+	}
 	return flags
 }
 
@@ -245,6 +257,9 @@ func Restore(b []byte) (*Window, error) {
 		}
 		if flags&failuresFlag != 0 && sparse {
 			w.Failures.read(&r)
+		}
+		if flags&keyFilterFlag != 0 && sparse {
+			w.KeyFilter.read(&r, w.next)
 		}
 	}
 	if len(r.b) > 0 {

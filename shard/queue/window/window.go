@@ -85,6 +85,9 @@ type Window struct {
 	// Failures covers all of the group's priority levels. Only the lowest level's sparse window has it.
 	Failures Failures
 
+	// KeyFilter is empty unless the window is sparse, and many records wait while keys matter.
+	KeyFilter KeyFilter
+
 	blocks    []block
 	low, high slot
 	next      int64 // see High
@@ -351,6 +354,9 @@ func (w *Window) Apply(op *Op, room int) {
 	case MakeSparse:
 		w.Sparse, w.Partitions = true, cmp.Or(w.Partitions, uint32(op.Next))
 		return
+	case NoteKeys:
+		w.noteKeys(op)
+		return
 	case OpenBreaker, CloseBreaker:
 		w.BreakerOpen = op.Kind == OpenBreaker
 		return
@@ -404,6 +410,9 @@ func (w *Window) Apply(op *Op, room int) {
 			w.set(i, r, Dead, free, false)
 		case Requeue:
 			if r.state == Dead {
+				if r.offset < w.KeyFilter.Below { // it may lack the record's key
+					w.KeyFilter = KeyFilter{reserved: w.KeyFilter.reserved}
+				}
 				w.causes.drop(r)
 				w.clearCrash(i)
 				w.setHistory(i, 0)
@@ -514,7 +523,7 @@ func (w *Window) Reset(offset int64) {
 	w.settleAll(w.next)
 	w.removeDead(w.Oldest(), w.Low())
 	w.Shrink()
-	w.next = offset
+	w.next, w.KeyFilter = offset, KeyFilter{}
 	w.leaseDue, w.delayDue = never, never
 }
 

@@ -210,6 +210,10 @@ func FuzzParse(f *testing.F) {
 	f.Add(w.AppendSnapshot(nil))
 	w.Apply(&Op{Kind: MakeSparse}, 0)
 	f.Add(w.AppendSnapshot(nil))
+	note := Op{Kind: NoteKeys, Base: 5, Next: 20, Attempts: filterBitsMin, Text: "abcdefgh"}
+	w.Apply(&note, 0)
+	f.Add(note.Append((&Op{Kind: MakeSparse}).Append(Header{}.Append(nil), 0), 0))
+	f.Add(w.AppendSnapshot(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if head, ops, err := Parse(b, nil); err == nil {
 			again, previous := head.Append(nil), int64(0)

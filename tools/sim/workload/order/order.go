@@ -207,10 +207,11 @@ func (o *Run) failOneKey(g *client.QueueGroup) {
 		})
 	})
 	o.failing = false
-	waiting := []int64{store(1, 0, "fails"), store(1, 3, "fails")}
+	waiting := []int64{store(orderBacklog, 0, "fails"), store(1, 3, "fails")} // enough for a filter of keys
 	for round := range 2 {
 		if round > 0 {
 			o.KillOne(world.Pick(o.World, o.Nodes...))
+			waiting = append(waiting, store(1, 0, "fails"))
 		}
 		next := store(orderBacklog, 0, "", "", "", "a", "b")
 		o.awaitThat("other keys pass one that fails", func() bool {
