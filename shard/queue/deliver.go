@@ -94,7 +94,7 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	switch {
 	case !moreToScan:
 		return push.Done
-	case q.partition.ReadBudgetExhausted():
+	case q.partition.ReadBudgetExhausted(), q.shard().HasReadMemory(queueGrantBytes):
 		return push.Requeue
 	}
 	return push.AwaitMemory

@@ -104,7 +104,7 @@ func (v *level) lagsOtherLevels() bool {
 
 // scan reads ahead and adds as many records to the windows as fit. The admitted result is true if
 // it added any. The more result is true if it stopped because the turn's read budget or the memory
-// ran out.
+// ran out, or to let deliveries go first.
 func (q *queueGroup) scan() (admitted, more bool) {
 	if !q.needsScan() {
 		return false, false
@@ -125,8 +125,9 @@ func (s *scanner) advance() (admitted, more bool) {
 		if more = q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes); more {
 			break
 		}
-		if s.begin(); v.ahead != nil && s == v.scanner && q.ready.Len() > 0 && q.claimable() {
-			return true, false // the deliveries need their share of the read budget
+		if s.begin(); v.ahead != nil && s == v.scanner {
+			more = true // one read at a time, so that the deliveries don't wait for long turns
+			break
 		}
 	}
 	return v.window.Unread() > before, more
