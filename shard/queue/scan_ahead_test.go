@@ -65,13 +65,16 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 		if below := windowOf(n, id).KeyFilter.Below; below != 100 {
 			t.Fatalf("the filter covers %d jobs, want 100", below)
 		}
+		if produce(n, id, proto.CodecNone, "a"); windowOf(n, id).KeyFilter.Below != 101 {
+			t.Fatal("the filter of an idle group lacks its newest waiting job")
+		}
 		want := []int64{101, 103}
 		if w.Disconnect(); requeue {
 			w.TrySettle(shardtest.Outcome(proto.SettlementRequeue, 0, 0, 1))
 			want = []int64{0, 101}
 		}
 		shardtest.PowerLoss(n)
-		produce(n, id, proto.CodecNone, "abbc")
+		produce(n, id, proto.CodecNone, "bbca")
 		w.Lease(-1)
 		wantOffsets(t, "after the restart", w.Credit(200), want...)
 		for _, offset := range want {
@@ -79,7 +82,7 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 		}
 		got := ackAll(w, w.Wait(time.Second))
 		got = append(got, ackAll(w, w.Wait(2*time.Hour))...)
-		if f := windowOf(n, id).KeyFilter; windowOf(n, id).Low() != 104 || f.Bytes() != 0 {
+		if f := windowOf(n, id).KeyFilter; windowOf(n, id).Low() != 105 || f.Bytes() != 0 {
 			t.Errorf("the filter takes %d bytes after %v, want none and all jobs done", f.Bytes(), got)
 		}
 	}

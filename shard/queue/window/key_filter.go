@@ -62,7 +62,8 @@ func (f *KeyFilter) crowded() bool {
 
 // NextKeyNote returns the NoteKeys op that is due, if any. That is an op that removes a filter which the
 // window no longer needs, or one that covers more records. The latter is due once recordsMin admitted records
-// wait after Below, if the filter fits in room more bytes.
+// wait after Below, if the filter fits in room more bytes. Fewer are added once they are old or the window is idle,
+// because a new leader may need to index a whole segment to read them.
 func (w *Window) NextKeyNote(recordsMin, room int) (op Op, due bool) {
 	f := &w.KeyFilter
 	if op = (Op{Kind: NoteKeys, Base: w.Start(), Next: w.Start()}); len(f.words) > 4*w.Size() {
@@ -72,7 +73,10 @@ func (w *Window) NextKeyNote(recordsMin, room int) (op Op, due bool) {
 		return op, false
 	}
 	i, to, words := w.slotOf(f.Below), w.unread(), len(f.words)
-	if int(to-i)-w.byState[Settled]-w.Records() < recordsMin {
+	unfinished := int(to-i) - w.byState[Settled] // a lower bound
+	few := unfinished-w.Records() < recordsMin
+	idle, old := w.Records() == 0 && unfinished > 0, w.next-w.offsetOf(i) >= NotedRecordsMax
+	if few && (words == 0 || i >= to || !idle && !old) {
 		return op, false
 	}
 	if i == w.low || f.crowded() {
@@ -88,6 +92,9 @@ func (w *Window) NextKeyNote(recordsMin, room int) (op Op, due bool) {
 	for previous := (*key)(nil); i < min(to, from+NotedRecordsMax); i++ {
 		if w.gated(i).hold == unread || w.peek(i).mark == closing {
 			break // its key may be unknown, as for a dead record that is being requeued
+		}
+		if few && (w.is(classReady, i) || w.peek(i).mark != free) {
+			break // it will probably end soon
 		}
 		if k := w.key(i); k != nil && k != previous {
 			text, previous = binary.BigEndian.AppendUint32(text, fingerprint(k.hash)), k
