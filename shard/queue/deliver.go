@@ -37,6 +37,9 @@ func (q *queueGroup) Serve() push.Next {
 		if admitted {
 			without = 0
 		}
+		for _, v := range q.levels {
+			v.noteKeys()
+		}
 		if q.ready.Len() <= without || !q.claimable() || q.stalled {
 			return q.afterServing(more)
 		}
@@ -91,7 +94,7 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	switch {
 	case !moreToScan:
 		return push.Done
-	case q.partition.ReadBudgetExhausted():
+	case q.partition.ReadBudgetExhausted(), q.shard().HasReadMemory(queueGrantBytes):
 		return push.Requeue
 	}
 	return push.AwaitMemory
