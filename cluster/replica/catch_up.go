@@ -40,7 +40,7 @@ func (r *Replicator) startStream(s Slot, p *partition, followerIndex int, after 
 		return
 	}
 	f.first, f.next = true, min(after, p.closed.Index)+1
-	f.acked = f.next - 1
+	f.acked, f.stale = f.next-1, false
 	if f.next > p.closed.Index {
 		f.state = stateReplicate
 	} else {

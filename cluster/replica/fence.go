@@ -89,6 +89,9 @@ func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 		// acks may be lost. The epoch's first entry is always sent, and its ack covers all earlier
 		// entries.
 		f.response, f.commonIndex = response, lastCommonIndex(p.log, a)
+		if response.Suspect {
+			f.joined = p.commit
+		}
 		r.startStream(s, p, at, min(f.commonIndex, max(p.commit, p.epochStart-1)))
 		f.needsCommitNotice = true
 		r.queueCommitNotice(s, p)

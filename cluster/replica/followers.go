@@ -15,9 +15,11 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	acked  core.Index
 	offset core.Offset // after the last record it acked in this epoch, or 0
-	// The joined field is the commit index at the time the follower started following. The
-	// follower's lag is measured from that time, and is meaningless until its log reaches that
-	// index.
+	// The stale field is set from the loss of a link until the follower reports its log end. The
+	// follower may have restarted without the entries that it had acked.
+	stale bool
+	// The joined field is the commit index at the time the follower started following, or returned
+	// as a suspect. The follower's lag is meaningless until its log reaches that index.
 	joined core.Index
 	// The goal field is the index that the follower must reach next: the leader's log end at time
 	// goalAt. When the follower reaches it, goalAt is copied to caughtUpAt.
@@ -71,7 +73,7 @@ func (r *Replicator) lag(p *partition, f *follower) int64 {
 }
 
 func (r *Replicator) inSync(p *partition, f *follower) bool {
-	return p.leading() && f.peer != nil && !f.peer.node.unreachable &&
+	return p.leading() && f.peer != nil && !f.peer.node.unreachable && !f.stale &&
 		f.acked >= max(p.epochStart, f.joined) && r.lag(p, f) <= lagMax
 }
 

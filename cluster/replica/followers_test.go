@@ -118,3 +118,46 @@ func TestFirstEntryIsCommittedWhenTheEpochBecomesActive(t *testing.T) {
 		a.Active = true
 	}
 }
+
+// Otherwise can-stop would allow a node to stop although the partition couldn't elect a leader without it.
+func TestAFollowerThatMayHaveLostEntriesIsNotInSync(t *testing.T) {
+	d := newDirect(3, 1)
+	d.lead()
+	d.heard()
+	leader, log := d.replicators[0], d.logs[0][0]
+	replicated := &Replicated{replicator: leader}
+	want := func(when string, inSync bool) {
+		t.Helper()
+		if got := replicated.InSync(3); got != inSync {
+			t.Errorf("%s: in sync is %v, want %v", when, got, inSync)
+		}
+	}
+	reconnect := func() {
+		leader.Connected(3, 1)
+		d.links[0].sequence[3] = 0
+	}
+	reconnect()
+	want("before it has responded on a new link", false)
+	d.settle()
+	want("after it has reported an intact log", true)
+
+	log.append(5)
+	d.write(1, 0, testFrame(17, log.last, "record"))
+	d.settle()
+	d.logs[2][0].Truncate(log.last.Index)
+	follower := d.replicators[2]
+	saved := follower.Replica(0).Promise
+	follower.Remove(0)
+	follower.Add(17, d.logs[2][0], Options{SavedPromise: saved, Synced: true, Suspect: true})
+	reconnect()
+	d.settle()
+	want("after it has lost an entry", false)
+	if len(log.reads) != 1 {
+		t.Fatalf("the leader has %d reads, want one for the lost entry", len(log.reads))
+	}
+	frame := testFrame(17, log.last, "record")
+	slab := leader.ports.Slabs.Get(len(frame))
+	leader.ReadDone(log.reads[0], slab.Bytes[:copy(slab.Bytes, frame)], slab)
+	d.settle()
+	want("after it has caught up", true)
+}

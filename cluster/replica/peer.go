@@ -143,7 +143,7 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 		if p := &r.partitions[i]; p.followerIndex(node) >= 0 {
 			f := &p.followers[p.followerIndex(node)]
 			r.becomeProbe(f)
-			f.peer = nil
+			f.peer, f.stale = nil, true
 		}
 	}
 }
