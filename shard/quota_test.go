@@ -2,6 +2,7 @@ package shard_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -109,6 +110,47 @@ func TestGroupQuotaLeavesOutACoordinatorThatIsDown(t *testing.T) {
 		}
 		if err != nil {
 			t.Fatalf("creating group %d of 2: %v", created, err)
+		}
+	}
+}
+
+// groupsView replaces the groups topic of a view.
+type groupsView struct {
+	core.View
+	groups core.Topic
+}
+
+func (v *groupsView) TopicByName(name string) *core.Topic {
+	if name == core.GroupsTopic {
+		return &v.groups
+	}
+	return v.View.TopicByName(name)
+}
+
+func TestGroupQuotaWaitsOnlyForACoordinatorThatCanFailOver(t *testing.T) {
+	for _, c := range []struct {
+		voters []core.NodeID
+		waits  bool
+	}{{nil, false}, {[]core.NodeID{1, 2}, false}, {[]core.NodeID{1, 2, 3}, false}, {[]core.NodeID{1, 2, 4}, true}} {
+		n := shardtest.New(t, 1)
+		members := n.Metadata().Ports.Members
+		if members == nil {
+			return // a single broker has no other nodes
+		}
+		n.Create("t", 1)
+		n.Groups()
+		r := n.GroupRequest("shop.a", &proto.JoinGroupRequest{Group: "shop.a", MemberID: "m",
+			SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, Topics: []string{"t"}})
+		view := &groupsView{n.View, *n.View.TopicByName(core.GroupsTopic)}
+		view.groups.Partitions = slices.Clone(view.groups.Partitions)
+		down := &view.groups.Partitions[0]
+		down.Leader, down.Voters = 2, c.voters
+		n.Drop(down.ID)
+		members.SetUnreachable([]core.NodeID{2, 3})
+		command := r.Body.(*mail.GroupCommand)
+		command.View, command.Quota = view, &mail.Quota{Groups: 2, GroupScope: shopScope}
+		if got := n.Ask(r); (len(got) == 0) != c.waits || !c.waits && got[0].Err != nil {
+			t.Errorf("voters %v: the responses are %+v, want waiting: %t", c.voters, got, c.waits)
 		}
 	}
 }

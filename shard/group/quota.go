@@ -26,8 +26,8 @@ var errGroupsUncounted = port.Overloaded(
 // also count other requests that are waiting for this check, so concurrent requests cannot exceed
 // the quota together.
 //
-// A coordinator that does not respond in time is left out, so that one dead node does not block all
-// new groups. The principal can then exceed its quota by the groups of that coordinator.
+// A coordinator that can't fail over or does not respond in time is left out, so that one dead node
+// does not block all new groups. The principal can then exceed its quota by that coordinator's groups.
 type groupCount struct {
 	shard   *Shard
 	request mail.Request
@@ -53,18 +53,35 @@ func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
 	}
 	command := r.Body.(*mail.GroupCommand)
 	coordinators := command.View.TopicByName(core.GroupsTopic).Partitions
-	c := &groupCount{shard: m, request: *r, group: group, outstanding: len(coordinators),
-		rpcs: make([]groupCountRPC, len(coordinators))}
+	c := &groupCount{shard: m, request: *r, group: group, rpcs: make([]groupCountRPC, len(coordinators))}
 	m.quotaChecks = append(m.quotaChecks, c)
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(groupCountTimeout))
 	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
 	for i := range coordinators {
+		if coordinators[i].ID != r.Partition && m.staysDown(&coordinators[i]) {
+			continue
+		}
 		q := &c.rpcs[i]
 		q.count = c
+		c.outstanding++
 		m.SendRPC(&q.RPC, q,
 			&mail.Message{Kind: mail.MessageCountGroups, Partition: coordinators[i].ID, Body: body})
 	}
 	return nil
+}
+
+// staysDown reports whether a partition's leader is down, and too few replicas are up to replace it.
+func (m *Shard) staysDown(p *core.TopicPartition) bool {
+	if m.Options.Cluster == nil || !m.Ports.Members.Unreachable(p.Leader) {
+		return false
+	}
+	up := 0
+	for _, node := range p.Voters {
+		if !m.Ports.Members.Unreachable(node) {
+			up++
+		}
+	}
+	return 2*up <= len(p.Voters)
 }
 
 // CountGroups handles mail.MessageCountGroups for one of the shard's coordinators.
