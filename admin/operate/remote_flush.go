@@ -134,12 +134,14 @@ func (f *RemoteFlush) checkNodes(progress *RemoteProgress, nodes []report.Remote
 	}
 	switch {
 	case len(nodes) == 0:
-	case controller == nil || controller.Epoch < f.epoch:
+	case controller == nil:
 		progress.Done = false
 		progress.wait(true, "the cluster has no controller to upload the metadata")
 	case controller.Problem != "":
 		progress.Done = false
 		progress.wait(true, "node %d cannot use the bucket: %s", controller.Node, controller.Problem)
+	case controller.Epoch < f.epoch: // it has responded before a change, or is about to step down
+		progress.Done = false
 	case controller.Pending && controller.UploadedEpoch < f.epoch:
 		progress.Done = false
 	}

@@ -131,6 +131,15 @@ func TestFlushDoesNotTrustADeposedOrBlindController(t *testing.T) {
 	}
 }
 
+// The metadata can change between the responses of two nodes.
+func TestFlushWaitsForAControllerThatRespondedBeforeAChange(t *testing.T) {
+	progress := RemoteProgress{Partitions: 1}
+	new(RemoteFlush).checkNodes(&progress, []report.Remote{{Controller: true, Epoch: 6, UploadedEpoch: 6}, {Epoch: 7}})
+	if progress.Done || progress.Trouble {
+		t.Errorf("got %+v, want it to wait without an error", progress)
+	}
+}
+
 func TestFlushWaitsUntilTheGroupsTopicUploads(t *testing.T) {
 	groups := tiered(func(p *pulsemq.RemotePartition) { p.Mode, p.Uploading = report.RemoteUnused, false })
 	groups[0].Name, groups[0].Enabled = core.GroupsTopic, false
