@@ -41,6 +41,7 @@ var kept = []struct {
 	{on(3, "", ""), 3805, "a batch that the third replica had no room for, and a replaced node"},
 	{on(3, "", ""), 3894, "a start after a kill that follows a quarantine"},
 	{on(3, "", ""), 4422, "a follower loses the end of its log in a failed write, while a fetch waits there"},
+	{on(3, "", ""), 103530, "the lasting fault began while a node with recovered metadata was still starting"},
 }
 
 func TestRegressionSeeds(t *testing.T) {
