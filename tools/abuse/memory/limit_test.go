@@ -51,8 +51,9 @@ func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
 	}
 	s := &scenario{t: t, ctx: t.Context(), limit: int(config.Memory.Limit), factor: factor,
 		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
-	s.Node = processtest.Start(t, "memory.limit="+limitMiB+"MiB", "kafka.port=0", "storage.compaction-interval=1s",
-		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
+	s.Node = processtest.Start(t, append([]string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
+		"storage.compaction-interval=1s", "storage.journal-size=512MiB", "storage.journal-file-size=64MiB"},
+		strings.Fields(os.Getenv("MEMORY_SETTINGS"))...)...)
 	admin := s.Connect().Admin()
 	for _, l := range loads {
 		if l.partitions > 0 {
