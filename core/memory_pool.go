@@ -22,6 +22,9 @@ func NewMemoryPool(bytes int) *MemoryPool {
 	return p
 }
 
+// Free returns the memory that no budget has borrowed. It is negative while the pool is overdrawn.
+func (p *MemoryPool) Free() int { return int(p.free.Load()) }
+
 // AddListable records a change in the memory of the state that clients can list, such as partitions and groups.
 func (p *MemoryPool) AddListable(bytes int) {
 	if p != nil {

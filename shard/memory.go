@@ -51,6 +51,10 @@ type census struct {
 	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
 	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
 	holders []core.PartitionID
+
+	// Only the first shard of a cluster node uses these. See memory_peers.go.
+	announceAt int64
+	peers      map[core.NodeID]peerMemory
 }
 
 // replicaCount is what the census remembers of a replica.
@@ -87,6 +91,7 @@ func (m *Machine) tickMemory() {
 		c.allowedAt = m.Now + gap
 		m.settleMemory()
 	}
+	m.announceMemory()
 }
 
 // stateChanged is called after a replica has restored or replayed some bytes, which were stored at the

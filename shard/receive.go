@@ -81,6 +81,8 @@ func (m *Machine) Message(r *mail.Message) {
 		m.replicas.scrub(r)
 	case mail.MessageListLagging:
 		m.listLagging(r)
+	case mail.MessageMemory:
+		m.receiveMemory(r)
 	case mail.MessageReplicaCommand:
 		m.replicas.handleCommands(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,

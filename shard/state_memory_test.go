@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -81,6 +82,60 @@ func TestProducersAreEvictedOnlyOnceTheyNoLongerRetry(t *testing.T) {
 		if a := produceAs(n, flooded, producer, sequence); a.Err != nil {
 			t.Errorf("producer %d, after the idle ones were evicted: %v", producer, a.Err)
 		}
+	}
+}
+
+// announce tells a node about the memory of another one.
+func announce(n *shardtest.Node, free, wanted int) {
+	body := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(free)), uint64(wanted))
+	n.Machines[0].Message(&mail.Message{Kind: mail.MessageMemory, From: mail.Address{Node: 9}, Body: body})
+}
+
+func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	stateOf(n)
+	announce(n, stateBytes/8, 0)
+	fit := 0
+	for produceAs(n, id, 1+fit, 0).Err == nil {
+		fit++
+	}
+	if got := stateOf(n).ProducerMemory; got < stateBytes/10 || got > stateBytes/7 {
+		t.Fatalf("producers got %d bytes, want about the %d that the follower has free", got, stateBytes/8)
+	}
+	shardtest.WantCode(t, produceAs(n, id, 1+fit, 0).Err, proto.CodeOverloaded)
+	if a := produceAs(n, id, 1, 1); a.Err != nil {
+		t.Errorf("a known producer cannot continue: %v", a.Err)
+	}
+	announce(n, stateBytes, 0)
+	if a := produceAs(n, id, 1+fit, 0); a.Err != nil {
+		t.Errorf("after the follower has made room: %v", a.Err)
+	}
+	if n.Machines[0].Options.Cluster == nil {
+		return
+	}
+	announce(n, -stateBytes, 0)
+	shardtest.WantCode(t, produceAs(n, id, 2+fit, 0).Err, proto.CodeOverloaded)
+	n.Clock.Advance(time.Minute)
+	stateOf(n)
+	if a := produceAs(n, id, 2+fit, 0); a.Err != nil {
+		t.Errorf("after the follower has gone silent: %v", a.Err)
+	}
+}
+
+func TestANodeEvictsOnlyIfItLacksWhatAnotherHasRejected(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	for i := range 350 {
+		produceAs(n, id, 1+i, 0)
+	}
+	n.Clock.Advance(6 * time.Minute)
+	before := stateOf(n).ProducerMemory
+	if announce(n, 0, 1000); stateOf(n).ProducerMemory != before || before < stateBytes/2 {
+		t.Fatalf("a node with room did not keep its %d bytes of idle producers", before)
+	}
+	if announce(n, stateBytes, stateBytes/2); stateOf(n).ProducerMemory >= before {
+		t.Error("the idle producers still block the request that another node has rejected")
 	}
 }
 

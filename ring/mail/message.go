@@ -73,6 +73,11 @@ const MessageScrubReplica MessageKind = 0x51
 // no response, and it needs core.LevelSafeguards.
 const MessageToken MessageKind = 0x5a
 
+// MessageMemory tells the other nodes about the sender's memory for state. Body has the free bytes as an i64, and
+// the size of the largest request that was recently rejected as an i64. It has no response, and it needs
+// core.LevelJobs.
+const MessageMemory MessageKind = 0x5b
+
 // MessageWrote tells the metadata shard that another shard on its node has written to a log.
 const MessageWrote MessageKind = 0x8180
 

@@ -43,6 +43,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	REPLICA_REPORT       request u64 (0) | body
 //	REPLICA_ORDER        request u64 (0) | body
 //	TOKEN                request u64 (0) | body
+//	MEMORY               request u64 (0) | body
 //
 // Group and batch extend to the end of the body. In FIND_GROUP and in the messages with an epoch, a
 // zero byte and a TopicFilter may precede the group.
@@ -78,7 +79,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
-		MessageScrubReplica, MessageToken, MessageFindProducers:
+		MessageScrubReplica, MessageToken, MessageMemory, MessageFindProducers:
 		return append(b, m.Body...)
 	}
 	core.Assert(false, "messages that apply a metadata change must not leave the node")
@@ -104,7 +105,8 @@ func (k MessageKind) Routable() bool {
 	return k >= MessageResponse && k <= MessageReplicaCommand ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
-		k == MessageScrubReplica || k == MessageToken || k == MessageCountGroups || k.aboutTransactions()
+		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
+		k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -148,7 +150,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
-		MessageScrubReplica, MessageToken, MessageFindProducers:
+		MessageScrubReplica, MessageToken, MessageMemory, MessageFindProducers:
 		m.Body = r.rest
 	}
 	if r.short {

@@ -27,8 +27,8 @@ func ReplicaMemory(clustered, first bool) int {
 	return bytes
 }
 
-// checkMemory rejects a command that adds more partitions than there is memory for. In a cluster, it
-// assumes that the other nodes have as much room as this one.
+// checkMemory rejects a command that adds more partitions than there is memory for. In a cluster, the
+// ledger has only as much room as the fullest node.
 func (s *Service) checkMemory(command cluster.Command) *proto.Error {
 	bytes, clustered := s.memoryOf(command), s.shard.Options.Cluster != nil
 	if bytes == 0 {

@@ -164,7 +164,15 @@ func (l *Ledger) ReserveSubscription(bytes int) *proto.Error {
 func (l *Ledger) AddSubscribed(bytes int) { l.subscribed += bytes }
 
 // Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
-func (l *Ledger) Reject(bytes int) { l.wanted, l.urgent, l.rejected = max(l.wanted, bytes), true, true }
+func (l *Ledger) Reject(bytes int) {
+	l.wanted, l.urgent, l.rejected = max(l.wanted, bytes), true, true
+	if l.node != nil && int64(bytes) > l.node.wanted.Load() {
+		l.node.wanted.Store(int64(bytes))
+	}
+}
+
+// mostWanted returns the largest request that this shard or another node has recently rejected.
+func (l *Ledger) mostWanted() int { return max(l.wanted, int(l.node.peersWanted.Load())) }
 
 // Add records growth that cannot be rejected, or that the caller has checked against Room.
 func (l *Ledger) Add(kind StateKind, bytes int) {
@@ -180,13 +188,13 @@ func (l *Ledger) Urgent() bool { return l.urgent }
 
 // Short reports whether the node's shards should evict what they can.
 func (l *Ledger) Short() bool {
-	return l.node != nil && l.node.free() < max(l.node.plan.State/shortShare, min(l.wanted, l.node.plan.State/2))
+	return l.node != nil && l.node.Free() < max(l.node.plan.State/shortShare, min(l.mostWanted(), l.node.plan.State/2))
 }
 
 // Excess returns how much of a kind the shard should evict to end a shortage.
 func (l *Ledger) Excess(kind StateKind) int {
 	state := l.node.plan.State
-	return min(l.used[kind]-l.guaranteed(), max(2*state/shortShare, l.wanted)-l.node.free())
+	return min(l.used[kind]-l.guaranteed(), max(2*state/shortShare, l.mostWanted())-max(0, l.node.Free()))
 }
 
 // Set replaces the usage of all kinds with a new count.
@@ -224,5 +232,5 @@ func (l *Ledger) EndCount(now int64) {
 
 // Full reports whether the ledger has recently rejected something, or holds more than it would admit.
 func (l *Ledger) Full(now int64) bool {
-	return l.rejected || l.fullUntil != 0 && now < l.fullUntil || l.node != nil && l.node.free() == 0
+	return l.rejected || l.fullUntil != 0 && now < l.fullUntil || l.node != nil && l.node.Free() <= 0
 }

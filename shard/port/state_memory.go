@@ -16,6 +16,12 @@ type StateMemory struct {
 	lent    atomic.Int64 // by the reactors' arenas
 	tiering atomic.Int64 // charged for tiered storage
 
+	// In a cluster, the node with the least free memory limits the others.
+	forPeers    core.Loan    // from shared; only the first shard uses it
+	withheld    atomic.Int64 // the size of that loan
+	wanted      atomic.Int64 // the largest request that this node has rejected since the last call of TakeWanted
+	peersWanted atomic.Int64 // the same for the other nodes
+
 	// Shortfall is how much more than HeapMax the heap needed when it was last measured. The shards' own arenas
 	// make up for it.
 	Shortfall atomic.Int64
@@ -26,8 +32,8 @@ const guaranteedShare = 64
 
 // NewStateMemory returns the memory for state that a plan provides.
 func NewStateMemory(plan *core.MemoryPlan, shards int, heap *core.MemoryPool) *StateMemory {
-	return &StateMemory{plan: plan, shards: shards, heap: heap,
-		shared: core.NewMemoryPool(plan.State - int(admittedKinds)*(plan.State/guaranteedShare))}
+	shared := core.NewMemoryPool(plan.State - int(admittedKinds)*(plan.State/guaranteedShare))
+	return &StateMemory{plan: plan, shards: shards, heap: heap, shared: shared, forPeers: shared.Loan(0)}
 }
 
 // Lent returns the memory that the reactors' arenas must do without, because state uses it.
@@ -36,10 +42,19 @@ func (n *StateMemory) Lent() int64 { return n.lent.Load() }
 // HeapMax returns the limit for the garbage collector. Tiered storage has its memory outside the heap.
 func (n *StateMemory) HeapMax() int { return n.plan.Heap + int(n.lent.Load()-n.tiering.Load()) }
 
-// free returns the memory that any kind can still use.
-func (n *StateMemory) free() int {
-	probe := n.shared.Loan(0)
-	return probe.Limit()
+// Free returns the memory that any kind could still use if no other node had less. It is negative while the node
+// has too much state.
+func (n *StateMemory) Free() int { return n.shared.Free() + int(n.withheld.Load()) }
+
+// TakeWanted returns the size of the largest request that was rejected since the last call.
+func (n *StateMemory) TakeWanted() int { return int(n.wanted.Swap(0)) }
+
+// YieldToPeers makes the ledgers leave some free memory unused, and evict enough for a request that another node
+// has rejected. Only the first shard may call it.
+func (n *StateMemory) YieldToPeers(withheld, wanted int) {
+	n.forPeers.Use(withheld)
+	n.withheld.Store(int64(withheld))
+	n.peersWanted.Store(int64(wanted))
 }
 
 // PoolSlabs is a core.SlabSource for the rare slab that doesn't fit in its arena. The slab is on the heap, and

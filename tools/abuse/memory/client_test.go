@@ -101,13 +101,25 @@ func (s *scenario) findCoordinator(kind int8) error {
 
 // produceToAll sends a batch to a topic's first partitions on the Kafka port. The transaction may be nil.
 func (s *scenario) produceToAll(c *client, transaction *string, topic string, partitions int, batch []byte) error {
+	return s.produceTo(c, transaction, topic, firstPartitions(partitions), batch)
+}
+
+func firstPartitions(n int) []int32 {
+	partitions := make([]int32, n)
+	for p := range partitions {
+		partitions[p] = int32(p)
+	}
+	return partitions
+}
+
+func (s *scenario) produceTo(c *client, transaction *string, topic string, partitions []int32, batch []byte) error {
 	to := kmsg.ProduceRequestTopic{Topic: topic}
-	for p := range int32(partitions) {
+	for _, p := range partitions {
 		to.Partitions = append(to.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
 	}
 	r, err := ask[*kmsg.ProduceResponse](s, c, &kmsg.ProduceRequest{Version: 7, TransactionID: transaction, Acks: -1,
 		TimeoutMillis: 100_000, Topics: []kmsg.ProduceRequestTopic{to}})
-	for i := 0; err == nil && i < partitions; i++ {
+	for i := 0; err == nil && i < len(partitions); i++ {
 		err = kerr.ErrorForCode(r.Topics[0].Partitions[i].ErrorCode)
 	}
 	return err

@@ -1,6 +1,6 @@
 // Package memory checks that a real broker stays within memory.limit. Its test asks for ten times as much
 // of each kind of state as fits, first alone and then all together, and restarts the broker after a crash.
-// A watchdog kills the broker at 110% of the limit.
+// A watchdog kills the broker at 110% of the limit. The same is then done to a follower whose leader has more memory.
 //
 // The test takes many minutes, so it runs only if MEMORY_LIMITS lists limits in MiB, as make memory-limit
 // does. MEMORY_FACTOR replaces the factor of ten. MEMORY_SETTINGS adds settings to the broker, such as

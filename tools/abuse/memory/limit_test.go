@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -28,6 +30,7 @@ func TestMemoryLimit(t *testing.T) {
 		}
 		// Batches fill the arenas a second time once the state is at its largest.
 		t.Run(limit+"MiB/together", func(t *testing.T) { newScenario(t, limit, loads...).run(loads, traffic) })
+		t.Run(limit+"MiB/follower", func(t *testing.T) { overloadFollower(t, limit) })
 	}
 }
 
@@ -42,15 +45,20 @@ type scenario struct {
 	topics map[string]pulsemq.TopicID
 }
 
-func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
+// planScenario returns a scenario without a broker.
+func planScenario(t *testing.T, limitMiB string) *scenario {
 	config, errs := core.ParseConfig([]core.Setting{{Key: "memory.limit", Value: limitMiB + "MiB"}},
 		core.Machine{CPUs: 2, MemoryBytes: core.GiB})
 	factor, err := strconv.Atoi(cmp.Or(os.Getenv("MEMORY_FACTOR"), "10"))
 	if errs != nil || err != nil {
 		t.Fatal(errs, err)
 	}
-	s := &scenario{t: t, ctx: t.Context(), limit: int(config.Memory.Limit), factor: factor,
+	return &scenario{t: t, ctx: t.Context(), limit: int(config.Memory.Limit), factor: factor,
 		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
+}
+
+func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
+	s := planScenario(t, limitMiB)
 	s.Node = processtest.Start(t, append([]string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
 		"storage.compaction-interval=1s", "storage.journal-size=512MiB", "storage.journal-file-size=64MiB"},
 		strings.Fields(os.Getenv("MEMORY_SETTINGS"))...)...)
@@ -63,6 +71,33 @@ func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
 		}
 	}
 	return s
+}
+
+// overloadFollower sends new producers to a leader that has eight times the memory of one of its followers.
+func overloadFollower(t *testing.T, limitMiB string) {
+	follower := planScenario(t, limitMiB)
+	cluster := processtest.NewCluster(t, 3, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
+		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
+	leader := *follower
+	leader.Node, follower.Node = cluster.Nodes[0], cluster.Nodes[2]
+	follower.Set("memory.limit=" + limitMiB + "MiB")
+	cluster.Start()
+	_, err := leader.Connect().Admin().CreateTopic(leader.ctx, pulsemq.TopicSpec{Name: "producers", Partitions: 3 * wide})
+	processtest.Must(t, err)
+	metadata, err := ask[*kmsg.MetadataResponse](&leader, new(client),
+		&kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("producers")}}})
+	processtest.Must(t, err)
+	var led []int32
+	for _, p := range metadata.Topics[0].Partitions {
+		if int(p.Leader) == leader.ID && len(p.Replicas) == 3 {
+			led = append(led, p.Partition)
+		}
+	}
+	follower.run([]load{{name: "producers", fills: true, run: func(_ *scenario, topic string) (int, int, error) {
+		return leader.attempt(leader.times(leader.plan.State, len(led)*330), 32, func(c *client, i int) error {
+			return leader.produceTo(c, nil, topic, led, batchFrom(int64(1_000_000+i), 0, false))
+		})
+	}}})
 }
 
 // times returns how many items of a size make the factor times some memory.

@@ -94,10 +94,7 @@ func (s *scenario) transactions(topic string, n, partitions int, end bool) (int,
 	if err := s.findCoordinator(1); err != nil {
 		return 0, 0, err
 	}
-	all := make([]int32, partitions)
-	for p := range all {
-		all[p] = int32(p)
-	}
+	all := firstPartitions(partitions)
 	return s.attempt(n, 16, func(c *client, i int) error {
 		id := fmt.Sprint(topic, "-", i)
 		p, err := ask[*kmsg.InitProducerIDResponse](s, c,
