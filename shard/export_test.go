@@ -34,6 +34,9 @@ func (x *Machine) EvictionCandidates() []core.PartitionID { return x.census.hold
 // CountVisits returns the number of replicas that the last count of memory visited.
 func (x *Machine) CountVisits() int { return x.census.visited }
 
+// MemoryCounts returns how often the shard has counted its memory.
+func (x *Machine) MemoryCounts() uint64 { return x.census.round }
+
 // CommittedState returns the contents of a state file for a partition's committed state.
 func (x *Machine) CommittedState(id core.PartitionID) []byte {
 	return x.replicas.byID[id].applied.AppendState(nil)

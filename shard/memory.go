@@ -15,11 +15,13 @@ import (
 const (
 	// countInterval is the usual time between two counts, and the least time between two evictions.
 	countInterval = int64(time.Second)
-	// An urgent count waits for countGapMin, plus some time for each replica, and more for each that the last
-	// count visited. That keeps counting to about a tenth of a CPU.
-	countGapMin        = int64(10 * time.Millisecond)
-	countGapPerReplica = int64(4 * time.Microsecond)
-	countGapPerVisit   = int64(40 * time.Microsecond)
+	// After a count, the next one waits countGapFactor times as long as it took, even if it is urgent. That keeps
+	// counting to a tenth of the shard's time, however slow the CPU is.
+	countGapFactor = 9
+	countGapMin    = int64(10 * time.Millisecond)
+	countGapMax    = int64(10 * time.Second)
+	// evictGapPerVisit spaces out the evictions of a shard that has many replicas.
+	evictGapPerVisit = int64(40 * time.Microsecond)
 
 	// A replica is idle if it has only a log of up to idleBytesMax, and hasn't changed since its last visit.
 	// Each count visits about idleVisits of them in turn, because readers and retention change them too.
@@ -85,11 +87,13 @@ func (m *Machine) tickMemory() {
 	if m.Now < c.dueAt && (!m.Ledger.Urgent() || m.Now < c.allowedAt) {
 		return
 	}
-	gap := countGapMin + countGapPerReplica*int64(len(m.replicas.byID)) + countGapPerVisit*int64(c.visited)
-	c.dueAt = m.Now + countInterval + gap - countGapMin
+	c.dueAt = m.Now + countInterval
 	if m.MemoryTracked.Load() || m.Ledger.Urgent() || m.Ledger.Short() {
-		c.allowedAt = m.Now + gap
+		began := m.Ports.Clock.Monotonic()
 		m.settleMemory()
+		ended := m.Ports.Clock.Monotonic()
+		c.allowedAt = ended + min(max(countGapMin, countGapFactor*(ended-began)), countGapMax)
+		c.dueAt = max(c.dueAt, c.allowedAt)
 	}
 	m.announceMemory()
 }
@@ -112,7 +116,7 @@ func (r *localReplica) stateChanged(bytes int, stamp int64) {
 func (m *Machine) settleMemory() {
 	c := &m.census
 	if m.countMemory(); m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
-		c.evictAt = m.Now + max(countInterval, countGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
+		c.evictAt = m.Now + max(countInterval, evictGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
 		if !c.opening {
 			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
 		}

@@ -165,6 +165,32 @@ func TestACountSkipsIdlePartitionsUntilTheyChange(t *testing.T) {
 	}
 }
 
+// slowClock makes each count of memory take some time.
+type slowClock struct {
+	core.Clock
+	machine *shard.Machine
+	each    time.Duration
+}
+
+func (c slowClock) Monotonic() int64 {
+	return c.Clock.Monotonic() + int64(c.machine.MemoryCounts())*int64(c.each)
+}
+
+func TestSlowCountsLeaveTimeForRequests(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id, m := n.Create("t", 1).Partitions[0].ID, n.Machines[0]
+	fit := fillState(n, func(i int) *proto.Error { return produceAs(n, id, 1+i, 0).Err })
+	m.Ports.Clock = slowClock{m.Ports.Clock, m, 10 * time.Millisecond}
+	before := m.MemoryCounts()
+	for range 1000 {
+		n.Clock.Advance(time.Millisecond)
+		shardtest.WantCode(t, produceAs(n, id, 1+fit, 0).Err, proto.CodeOverloaded)
+	}
+	if counts := m.MemoryCounts() - before; counts < 2 || counts > 12 {
+		t.Errorf("got %d counts of 10 ms during a second of requests, want a tenth of the time", counts)
+	}
+}
+
 func TestACountIncludesUncommittedStateOfIdlePartitions(t *testing.T) {
 	n := shardtest.New(t, 1, shardtest.LimitState(64<<20, nil))
 	partitions := n.Create("t", 2100).Partitions
