@@ -18,6 +18,9 @@ const (
 	metadataPagePartitionsMax = 20_000
 	// listingPagePartitionsMax is for a list of all topics. It is lower because building a page reserves no memory.
 	listingPagePartitionsMax = 4_000
+	// Once the requests in one read have listed listedPartitionsMax partitions, further lists are rejected. One
+	// read can hold thousands of them, and the reactor's other connections wait until all are handled.
+	listedPartitionsMax = 5 * listingPagePartitionsMax
 )
 
 // metadata responds from the View. It involves a shard only to auto-create topics.
@@ -133,6 +136,10 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 	page := metadataPage{session: s, topicsMax: pageTopicsMax(m)}
 	switch m.Selection {
 	case proto.TopicSelectionAll:
+		if s.listed >= listedPartitionsMax {
+			s.reject(id, netio.ErrOverloaded)
+			return
+		}
 		last := string(m.Cursor)
 		view.TopicsAfter(last, func(t *core.Topic) bool {
 			if core.TopicReserved(t.Name) || !s.conn.May(proto.ResourceTopic, t.Name, permission) {
@@ -146,6 +153,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 			last = t.Name
 			return true
 		})
+		s.listed += page.partitions
 	case proto.TopicSelectionNames:
 		page.list(m, len(m.Names), func(i int) {
 			if e := s.conn.Allow(proto.ResourceTopic, m.Names[i], permission); e != nil {

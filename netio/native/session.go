@@ -37,6 +37,8 @@ type session struct {
 	producing bool // has produced, for the metrics
 	consuming bool // has fetched or subscribed
 
+	listed int // partitions in the lists of all topics that the current call of Receive has built
+
 	clientName string // as reported in HELLO
 	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
 	predatesTransactions bool
