@@ -218,6 +218,14 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 	})
 }
 
+// limitTime starts requestTime when a request arrives, so that it includes the wait for a connection to a busy
+// broker. A request with a body has its time start later, because its client may send the body slowly.
+func limitTime(ctx huma.Context, next func(huma.Context)) {
+	limited, cancel := context.WithTimeout(ctx.Context(), requestTime)
+	defer cancel()
+	next(huma.WithContext(ctx, limited))
+}
+
 // admitRequest counts a request toward its caller's limits, from before its body is read until its
 // response has been written. A slow client therefore uses only its own share.
 func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(huma.Context)) {
@@ -291,6 +299,9 @@ type response[T any] struct {
 // route is register for the usual handler, which has one status when it succeeds.
 func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	handle func(context.Context, *caller, *In) (Out, error)) {
+	if op.Method == http.MethodGet {
+		op.Middlewares = append(op.Middlewares, limitTime)
+	}
 	register(a, needs, op, func(ctx context.Context, c *caller, in *In) (*response[Out], error) {
 		leave, err := a.reserveResponse(ctx, c, &op)
 		if err != nil {
