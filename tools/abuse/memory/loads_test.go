@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -327,6 +328,10 @@ func (s *scenario) listings(topic string) (int, int, error) {
 }
 
 func closedAsOverloaded(err error) error {
+	// net/http replaces an EOF that arrives before the request is sent with this error, which it doesn't export.
+	if err != nil && strings.HasSuffix(err.Error(), "http: server closed idle connection") {
+		return proto.CodeOverloaded
+	}
 	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, closed) {
 			return proto.CodeOverloaded
