@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -94,10 +95,7 @@ func (s *scenario) transactions(topic string, n, partitions int, end bool) (int,
 	if err := s.findCoordinator(1); err != nil {
 		return 0, 0, err
 	}
-	all := make([]int32, partitions)
-	for p := range all {
-		all[p] = int32(p)
-	}
+	all := firstPartitions(partitions)
 	return s.attempt(n, 16, func(c *client, i int) error {
 		id := fmt.Sprint(topic, "-", i)
 		p, err := ask[*kmsg.InitProducerIDResponse](s, c,
@@ -330,6 +328,10 @@ func (s *scenario) listings(topic string) (int, int, error) {
 }
 
 func closedAsOverloaded(err error) error {
+	// net/http replaces an EOF that arrives before the request is sent with this error, which it doesn't export.
+	if err != nil && strings.HasSuffix(err.Error(), "http: server closed idle connection") {
+		return proto.CodeOverloaded
+	}
 	for _, closed := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, closed) {
 			return proto.CodeOverloaded
