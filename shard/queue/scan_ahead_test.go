@@ -87,3 +87,19 @@ func TestKeysStayInOrderWhileOlderJobsAreRead(t *testing.T) {
 		}
 	}
 }
+
+func TestADeadJobFromBeforeARestartDoesNotPreventAFilter(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "queue.window.max", "20")
+	alter(n, "order=key")
+	produce(n, id, proto.CodecNone, "c")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	settleAll(w, proto.SettlementReject, w.Credit(1))
+	shardtest.PowerLoss(n)
+	w.Lease(-1)
+	produce(n, id, proto.CodecNone, strings.Repeat("a", 99))
+	settleAll(w, proto.SettlementNack, w.Credit(1))
+	if below := windowOf(n, id).KeyFilter.Below; below != 100 {
+		t.Errorf("the filter covers %d jobs, want 100", below)
+	}
+}

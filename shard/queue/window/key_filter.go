@@ -90,7 +90,7 @@ func (w *Window) NextKeyNote(recordsMin, room int) (op Op, due bool) {
 	var text []byte
 	from := i
 	for previous := (*key)(nil); i < min(to, from+NotedRecordsMax); i++ {
-		if w.gated(i).hold == unread || w.peek(i).mark == closing {
+		if w.gated(i).hold == unread && !w.peek(i).state.ended() || w.peek(i).mark == closing {
 			break // its key may be unknown, as for a dead record that is being requeued
 		}
 		if few && (w.is(classReady, i) || w.peek(i).mark != free) {
