@@ -45,7 +45,8 @@ func (m *Machine) receiveMemory(r *mail.Message) {
 	if c.peers == nil {
 		c.peers = map[core.NodeID]peerMemory{}
 	}
-	c.peers[r.From.Node] = peerMemory{deficit: node.Free() - int(binary.BigEndian.Uint64(r.Body)),
+	// A node that is over its limit counts as full. Passing its excess on would stop the groups of healthy nodes.
+	c.peers[r.From.Node] = peerMemory{deficit: node.Free() - max(0, int(binary.BigEndian.Uint64(r.Body))),
 		wanted: int(binary.BigEndian.Uint64(r.Body[8:])), expires: m.Now + peerMemoryTTL}
 	m.yieldToPeers()
 }

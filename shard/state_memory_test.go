@@ -115,6 +115,9 @@ func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
 		return
 	}
 	announce(n, -stateBytes, 0)
+	if room := n.Machines[0].Ledger.Room(port.Producers); room < 0 {
+		t.Errorf("another node's excess has overdrawn this one by %d bytes, which stops existing groups", -room)
+	}
 	shardtest.WantCode(t, produceAs(n, id, 2+fit, 0).Err, proto.CodeOverloaded)
 	n.Clock.Advance(time.Minute)
 	stateOf(n)
