@@ -19,8 +19,9 @@ const (
 	// listingPagePartitionsMax is for a list of all topics. It is lower because building a page reserves no memory.
 	listingPagePartitionsMax = 4_000
 	// Once the requests in one read have listed listedPartitionsMax partitions, further lists are rejected. One
-	// read can hold thousands of them, and the reactor's other connections wait until all are handled.
-	listedPartitionsMax = 5 * listingPagePartitionsMax
+	// read can hold thousands of them, and the reactor's other connections wait until all are handled. The limit is
+	// high because older clients don't retry a list.
+	listedPartitionsMax = 25 * listingPagePartitionsMax
 )
 
 // metadata responds from the View. It involves a shard only to auto-create topics.

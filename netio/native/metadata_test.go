@@ -63,28 +63,28 @@ func TestMetadataOfSelectedTopics(t *testing.T) {
 	}
 }
 
-// Pages never split a topic, hold a bounded number of partitions, and together
-// hold every topic once.
 func TestPipelinedListsOfAllTopicsCannotHoldUpTheReactor(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.view.topics = []*core.Topic{testTopic(core.TopicID{1}, "wide", 1000, 16)}
 	s, c := b.connect()
 	var requests []byte
-	for id := range uint64(100) {
+	for id := range uint64(150) {
 		requests = proto.AppendFrame(requests, 10+id, &proto.MetadataRequest{})
 	}
 	c.sent = nil
 	b.receive(s, requests)
 	b.run()
 	got, served := frames(t, c.sent), listedPartitionsMax/1000
-	if len(got) != 100 {
-		t.Fatalf("got %d responses, want 100", len(got))
+	if len(got) != 150 {
+		t.Fatalf("got %d responses, want 150", len(got))
 	}
 	decode(t, got[served-1:served], &proto.MetadataResponse{})
 	wantError(t, got[served:served+1], 10+uint64(served), proto.CodeOverloaded)
 	decode(t, b.ask(s, c, 200, &proto.MetadataRequest{}), &proto.MetadataResponse{})
 }
 
+// Pages never split a topic, hold a bounded number of partitions, and together
+// hold every topic once.
 func TestMetadataPages(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.view.topics = nil
