@@ -105,7 +105,7 @@ func ladderBlock(r *results) string {
 		}
 	}
 	return table(row{"Messages/s", "Per request", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
-		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...)
+		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...) + "\n\n" + measuredOn(r.ladder.Environment)
 }
 
 func replicationBlock(r *results) string {
@@ -159,7 +159,7 @@ func languagesBlock(r *results) string {
 		}
 	}
 	return table(row{"Language", "Client", "Producer, messages/s", "Consumer, messages/s", "Worker, jobs/s"}, rows...) +
-		fmt.Sprintf("\n\nRuns per client: %d.", r.sdks.Runs)
+		fmt.Sprintf("\n\nRuns per client: %d. %s", r.sdks.Runs, measuredOn(r.sdks.Environment))
 }
 
 func rabbitMQBlock(r *results) string {
@@ -173,8 +173,13 @@ func rabbitMQBlock(r *results) string {
 	}
 	version := strings.Join(c.Row(queueRow(1, queueLive)).Notes, "")
 	return table(row{"Nodes", "Workload", namePulseMQ, version}, rows...) +
-		fmt.Sprintf("\n\nThe backlog of %s is filled and drained once. Runs of the other workloads: %d, of %g s each.",
-			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration)
+		fmt.Sprintf("\n\nThe backlog of %s is filled and drained once. Runs of the other workloads: %d, of %g s each.\n%s",
+			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration, measuredOn(c.Environment))
+}
+
+// measuredOn names the machine of a section that can be published separately from the setup.
+func measuredOn(env report.Environment) string {
+	return fmt.Sprintf("Measured on %s, with %d cores (%s).", env.Time.Format("January 2, 2006"), env.Cores, env.CPUModel)
 }
 
 type row []string
