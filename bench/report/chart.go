@@ -68,6 +68,7 @@ func (l *Ladder) WriteChart(w io.Writer) error {
 		"no-op server, p99", lines[3], "raw disk, p99", lines[4]); err != nil {
 		return err
 	}
+	p.X.Max *= 2 // room for the last label
 	return writeSVG(w, p, 450)
 }
 
