@@ -40,6 +40,10 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 		slab := s.ports.Slabs.Get(max(l.tail.size, need))
 		if slab == nil {
 			s.evict(int64(l.tail.size))
+			slab = s.ports.Slabs.Get(need)
+		}
+		if slab == nil { // the free memory may all be in blocks for other sizes
+			s.evict(evictBatchBytes)
 			if slab = s.ports.Slabs.Get(need); slab == nil {
 				return nil
 			}

@@ -42,6 +42,7 @@ var kept = []struct {
 	{on(3, "", ""), 3894, "a start after a kill that follows a quarantine"},
 	{on(3, "", ""), 4422, "a follower loses the end of its log in a failed write, while a fetch waits there"},
 	{on(3, "", ""), 103530, "the lasting fault began while a node with recovered metadata was still starting"},
+	{on(3, "", ""), 106986, "dead letters need a buffer while the free memory is all in blocks for other sizes"},
 }
 
 func TestRegressionSeeds(t *testing.T) {
