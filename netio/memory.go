@@ -74,6 +74,13 @@ func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }
 // CanReserve reports whether the budget for large requests and the principal's share of it have room.
 func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 
+// CanOverdraw reports whether a large request is small enough to be served although the memory pool is
+// empty. The caller must allow only one such request at a time.
+func (c *Conn) CanOverdraw(bytes int) bool {
+	r := c.reactor
+	return bytes <= r.large.max/4 && r.large.used+bytes <= r.ReservationMax()
+}
+
 // CanReserveSmall is CanReserve for the budget for small requests.
 func (c *Conn) CanReserveSmall(bytes int) bool { return c.canReserve(true, bytes) }
 

@@ -179,6 +179,10 @@ func newBenchWith(t testing.TB, requestMemory int, policy *access.Policy) *bench
 }
 
 func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access.Policy) *bench {
+	return newBenchOnPool(t, sendBuffer, requestMemory, policy, nil)
+}
+
+func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.Policy, pool *core.MemoryPool) *bench {
 	b := &bench{t: t, clock: &testClock{now: 1e9}, views: &mail.Views{}, slabs: &testSlabs{},
 		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}, policy: policy},
 		logs: map[core.PartitionID][][]byte{}}
@@ -193,12 +197,12 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 				Network: core.NetworkConfig{Plaintext: true}}, nil, nil)}
 	}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
-		Security: security, Links: []*mail.Link{b.link},
+		Memory: pool, Security: security, Links: []*mail.Link{b.link},
 		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, UnauthenticatedMax: 16,
 			Requests: core.MemoryBudget{Max: requestMemory}, Unsent: core.MemoryBudget{Max: 4 * requestMemory},
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
-			Input:         core.MemoryBudget{Max: heldCopies * heldBytesMax},
+			Input:         core.MemoryBudget{Max: heldCopies * heldBytesMax, Guaranteed: 1 << 20},
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)

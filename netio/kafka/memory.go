@@ -147,11 +147,32 @@ func (s *session) canDecode(x *exchange) bool {
 // checkMemory reports whether cost bytes are available and no earlier request is waiting for
 // memory. Otherwise, it queues the exchange.
 func (s *session) checkMemory(x *exchange, cost int) bool {
-	if !s.conn.CanReserve(cost) || !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil {
+	if !s.canReserve(cost) || !x.waited && s.reactor.nextMemoryWait(s.conn.Principal) != nil {
 		s.awaitMemory(x, cost)
 		return false
 	}
 	return true
+}
+
+// canReserve reports whether there is memory for a request now. State and subscriptions can keep the
+// memory pool empty indefinitely, so one request at a time may overdraw it.
+func (s *session) canReserve(cost int) bool {
+	return s.conn.CanReserve(cost) || s.reactor.reservations == 0 && s.conn.CanOverdraw(cost)
+}
+
+// addReservation adds to the memory that an exchange has reserved.
+func (s *session) addReservation(x *exchange, bytes int) {
+	if x.memory.Bytes() == 0 {
+		s.reactor.reservations++
+	}
+	s.conn.Reserve(&x.memory, bytes)
+}
+
+func (r *reactor) endReservation(x *exchange) {
+	if x.memory.Bytes() > 0 {
+		r.reservations--
+		r.Release(&x.memory)
+	}
 }
 
 // reserve reserves memory for the oldest request, and reports whether it can be served now. If not,
@@ -171,7 +192,7 @@ func (s *session) reserve(x *exchange, cost int) bool {
 	case !s.checkMemory(x, cost):
 		return false
 	}
-	s.conn.Reserve(&x.memory, cost)
+	s.addReservation(x, cost)
 	return true
 }
 
@@ -203,7 +224,7 @@ func (s *session) awaitMemory(x *exchange, cost int) {
 
 func (w *memoryWait) resume() {
 	switch s := w.session; {
-	case w.element.Prev() == nil && s.conn.CanReserve(w.cost):
+	case s.canReserve(w.cost) && s.reactor.nextMemoryWait(w.principal) == w:
 		w.exchange.waited, s.call = true, nil
 		w.drop()
 	case s.reactor.Uptime() >= w.deadline:
@@ -224,10 +245,25 @@ func (w *memoryWait) drop() {
 	r.wakeMemoryWait(w.principal)
 }
 
-// wakeMemoryWait lets a principal's first waiting request try again before the next tick.
+// nextMemoryWait returns the request of a principal that gets memory next, or nil. While no request has
+// memory to give back, it skips those that don't fit, because waiting for them would gain nothing.
+func (r *reactor) nextMemoryWait(p *netio.Principal) *memoryWait {
+	queue := r.memoryWaits[p]
+	if queue == nil {
+		return nil
+	}
+	for e := queue.Front(); e != nil; e = e.Next() {
+		if w := e.Value.(*memoryWait); r.reservations > 0 || w.session.canReserve(w.cost) {
+			return w
+		}
+	}
+	return nil
+}
+
+// wakeMemoryWait lets a principal's next waiting request try again before the next tick.
 func (r *reactor) wakeMemoryWait(p *netio.Principal) {
-	if queue := r.memoryWaits[p]; queue != nil {
-		queue.Front().Value.(*memoryWait).session.conn.AwaitTurn()
+	if w := r.nextMemoryWait(p); w != nil {
+		w.session.conn.AwaitTurn()
 	}
 }
 
@@ -236,14 +272,14 @@ func (r *reactor) wakeMemoryWait(p *netio.Principal) {
 // accepted the member by now, and counts it toward its own limit.
 func (s *session) releaseJoin() {
 	if x := *s.exchanges.Front(); x.api == apiJoinGroup && s.reactor.Now()-x.received >= joinReservedTime {
-		s.reactor.Release(&x.memory)
+		s.reactor.endReservation(x)
 	}
 }
 
 // chargeResponse counts memory that the oldest exchange has gathered for its response.
 func (s *session) chargeResponse(bytes int) {
 	if bytes > 0 && !s.ended {
-		s.conn.Reserve(&(*s.exchanges.Front()).memory, bytes)
+		s.addReservation(*s.exchanges.Front(), bytes)
 	}
 }
 

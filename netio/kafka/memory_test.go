@@ -245,6 +245,29 @@ func TestRequestsGetMemoryInOrder(t *testing.T) {
 	}
 }
 
+func TestRequestsAreServedOneAtATimeWhileTheMemoryPoolIsEmpty(t *testing.T) {
+	b := newBenchOnPool(t, 64<<10, testRequestMemory, nil, core.NewMemoryPool(0))
+	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
+	if !b.waits(deleting(1500)) {
+		t.Fatal("a request for most of the budget overdrew the pool")
+	}
+	if b.waits(deleting(300)) {
+		t.Fatal("a request waits for one that can't get memory")
+	}
+	first := b.socket
+	if !b.waits(deleting(300)) {
+		t.Fatal("two requests overdrew the pool at once")
+	}
+	second := b.socket
+	b.run()
+	for _, b.socket = range []*testSocket{first, second} {
+		next(b, 1, 0, &kmsg.DeleteGroupsResponse{})
+	}
+	if b.reactor.reservations != 0 || b.reactor.Reserved() != 0 {
+		t.Errorf("%d reservations of %d bytes remain", b.reactor.reservations, b.reactor.Reserved())
+	}
+}
+
 // The request is malformed, so decoding it closes the connection.
 func TestLargeRequestsAreNotDecodedWithoutMemory(t *testing.T) {
 	b := newMemoryBench(t)

@@ -69,6 +69,7 @@ func (s *session) finishExchange() {
 	s.parts -= len(x.topics) + len(x.parts)
 	s.reactor.Stats.RecordResponse(commandOf(x.api), s.reactor.Now()-x.received)
 	if x.memory.Bytes() > 0 {
+		s.reactor.endReservation(x)
 		s.reactor.wakeMemoryWait(s.conn.Principal)
 	}
 	s.reactor.putExchange(x)

@@ -36,7 +36,8 @@ type reactor struct {
 	unacked   int   // sum over all sessions
 	logged    int64 // Reactor.Uptime of the last log line
 
-	memoryWaits map[*netio.Principal]*list.List // of *memoryWait; no list is empty
+	memoryWaits  map[*netio.Principal]*list.List // of *memoryWait; no list is empty
+	reservations int                             // exchanges that have reserved memory
 
 	missing missingTopics
 
@@ -64,7 +65,7 @@ func (r *reactor) getExchange() *exchange {
 
 func (r *reactor) putExchange(x *exchange) {
 	r.PutBuffer(x.body)
-	r.Release(&x.memory)
+	r.endReservation(x)
 	if len(r.exchanges) >= pooledExchangesMax || cap(x.topics)+cap(x.parts) > pooledPartsMax {
 		return
 	}
