@@ -191,6 +191,10 @@ func (s *reads) slab(n int) *core.Slab {
 		}
 	}
 	s.tails.evict(int64(n))
+	if slab := s.ports.Slabs.Get(n); slab != nil {
+		return slab
+	}
+	s.tails.evict(evictBatchBytes) // the free memory may all be in blocks for other sizes
 	return s.ports.Slabs.Get(n)
 }
 
