@@ -176,8 +176,11 @@ func (w *World) NewestView() (newest core.View) {
 	return newest
 }
 
-// Settled checks that the metrics report every replica in sync.
+// Settled checks that all nodes serve, and that their metrics report every replica in sync.
 func (w *World) Settled() string {
+	if problem := w.AllServe(); problem != "" {
+		return problem
+	}
 	for _, n := range w.Nodes {
 		if n.State != NodeUp {
 			continue

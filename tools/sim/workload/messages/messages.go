@@ -91,7 +91,6 @@ func (c *Run) Recover() {
 	c.Once(client.AtRest, func() {})
 	c.Await(world.HealTime, c.Changed)
 	c.AwaitWrites(world.HealTime, 1)
-	c.Await(world.HealTime, c.AllServe) // Settled skips a node that is still starting
 	c.Await(world.HealTime, c.Settled)
 	c.lastingFault()
 }
