@@ -80,7 +80,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	p.State = nil
 	r := c.log.replica
 	early := r.applied < min(r.commit, at.Index+p.Gap(at)-1)
-	c.store.ReadPiece(c.log, at.Index, localPieceBytes, func(own *transfer.Piece, err error) {
+	c.store.ReadPiece(c.log, at.Index, localPieceBytes, nil, func(own *transfer.Piece, err error) {
 		if c.err = err; early {
 			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {

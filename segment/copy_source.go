@@ -22,6 +22,7 @@ type pieceRead struct {
 	piece    transfer.Piece
 	skipped  bool // it has skipped corrupt entries
 	done     func(*transfer.Piece, error)
+	round    *CopyRound // may be nil
 
 	segment *segment
 	bounds  format.CompactionBounds // of that segment
@@ -30,10 +31,14 @@ type pieceRead struct {
 
 // ReadPiece reads a piece of a copy of a replicated log: applied entries starting at index from, or
 // at the beginning of the log if from is 0. The piece that reaches the applied index includes the
-// owner's Snapshot. done may be called synchronously. After an error the read may be retried.
-func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
+// owner's Snapshot. With a round, which may be nil, the copy also ends if the log grows faster than it is
+// read. done may be called synchronously. After an error the read may be retried.
+func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int, round *CopyRound,
 	done func(*transfer.Piece, error)) {
-	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done}
+	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done, round: round}
+	if round != nil {
+		round.advance(l, from, s.mono)
+	}
 	l.compaction.copiedAt = s.mono
 	if l.replica.applied < l.replica.commit {
 		s.logs.requestSync(l) // the receiver may be waiting for a state as new as its own log
@@ -67,6 +72,22 @@ func (l *Log) RemoteCopyStart() (transfer.Point, bool) {
 	return transfer.Point{Index: m.Index + 1, Offset: m.Next}, true
 }
 
+// pinned returns the state at which the copy must end, or nil if it ends at the applied index.
+func (r *pieceRead) pinned() *format.State {
+	if !r.round.Pinned() || r.next > r.round.last+1 || r.round.swaps != r.log.compaction.swaps {
+		return nil
+	}
+	return r.round.state
+}
+
+// last returns the index of the last entry that the piece may have.
+func (r *pieceRead) last() core.Index {
+	if state := r.pinned(); state != nil {
+		return state.Index
+	}
+	return r.log.replica.applied
+}
+
 func (r *pieceRead) step() {
 	l := r.log
 	if l.state == logDropped || l.swapping() {
@@ -79,9 +100,10 @@ func (r *pieceRead) step() {
 			first = end
 		}
 		r.next, r.piece.First = first.Index, first
+		r.round.End()
 	}
 	g := l.segmentFrom(r.next)
-	if g == nil || r.next > min(l.sealed.Index, l.replica.applied) ||
+	if g == nil || r.next > min(l.sealed.Index, r.last()) ||
 		l.chunks.len() > 0 && l.chunks.at(0).firstIndex <= r.next {
 		r.fromMemory()
 		return
@@ -96,9 +118,9 @@ func (r *pieceRead) step() {
 }
 
 func (r *pieceRead) fromMemory() {
-	l, p := r.log, &r.piece
+	l, p, last := r.log, &r.piece, r.last()
 	for f, frame := range l.framesFrom(r.next) {
-		if f.index > l.replica.applied ||
+		if f.index > last ||
 			len(p.Frames) > 0 && (f.index != r.next || len(p.Frames)+len(frame) > r.bytesMax) {
 			break
 		}
@@ -111,7 +133,7 @@ func (r *pieceRead) fromMemory() {
 func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
 	r.job = transfer.Read{Files: s.bulkFiles, Path: g.path, Header: g.header, End: l.writtenEnd(g),
-		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, l.replica.applied) + 1,
+		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, r.last()) + 1,
 		BytesMax: r.bytesMax}
 	if g.index != nil {
 		r.job.Entry, _ = g.index.FindIndex(r.next)
@@ -148,7 +170,8 @@ func (r *pieceRead) Done() {
 			r.piece.Bounds = r.bounds
 		}
 		r.finish()
-	case j.IndexLimit > l.replica.applied: // a state must follow an intact entry
+	case j.IndexLimit > r.last(): // a state must follow an intact entry
+		r.round.End()
 		r.done(&r.piece, nil)
 	default:
 		r.next, r.skipped = j.IndexLimit, true
@@ -156,18 +179,28 @@ func (r *pieceRead) Done() {
 	}
 }
 
-// finish adds the state snapshot to the piece if the piece reaches the applied index and the two
-// fit in one message.
+// finish adds a state snapshot to the piece if the piece reaches the end of the copy and the two fit in one
+// message.
 func (r *pieceRead) finish() {
 	l, p := r.log, &r.piece
-	if at := l.replica; at.applied > 0 && r.next == at.applied+1 && l.state != logDropped {
-		state := &format.State{Index: at.applied, NextOffset: at.appliedOffset, LogStart: l.start,
-			Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}
-		state.Epochs.Truncate(r.next)
+	if last := r.last(); last > 0 && r.next == last+1 && l.state != logDropped {
+		state := r.pinned()
+		if state == nil {
+			state = l.appliedState()
+		}
 		if len(p.Frames)+len(state.Owner)+len(state.Epochs.Starts)*format.EpochStartBytes <=
 			core.BatchBytesMax {
 			p.State = state
+			r.round.sent(state)
 		}
 	}
 	r.done(p, nil)
+}
+
+// appliedState returns a snapshot of the log's state after its last applied entry.
+func (l *Log) appliedState() *format.State {
+	state := &format.State{Index: l.replica.applied, NextOffset: l.replica.appliedOffset, LogStart: l.start,
+		Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}
+	state.Epochs.Truncate(state.Index + 1)
+	return state
 }

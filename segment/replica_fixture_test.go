@@ -235,7 +235,7 @@ func (r *fixtureReplica) catchUp(leader *fixtureReplica) {
 // readPiece returns a piece of a copy as it would arrive from the network.
 func (r *fixtureReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
 	r.t.Helper()
-	r.store.ReadPiece(r.log, from, bytesMax, func(read *transfer.Piece, e error) {
+	r.store.ReadPiece(r.log, from, bytesMax, nil, func(read *transfer.Piece, e error) {
 		if err = e; e == nil {
 			if p, e = transfer.ParsePiece(read.Append(nil)); e != nil {
 				r.t.Fatal(e)

@@ -57,6 +57,7 @@ func (r *Replicator) setFollowers(p *partition, a *LeaderAssignment) {
 		}
 	}
 	for i := changed; i < len(p.followers); i++ {
+		p.followers[i].throttledRequest = pieceRequest{}
 		r.requestPromise(p, &p.followers[i])
 	}
 }

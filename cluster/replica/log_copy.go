@@ -27,7 +27,7 @@ const (
 	copyStallTimeout = int64(30 * time.Second)
 	// repairPauseMax limits how long at a time a replica rejects new entries while it copies the
 	// leader's log to repair its own. The pause lets the copy catch up with the log that it is
-	// going to replace.
+	// going to replace. The leader extends the pause for as long as it commits without this replica.
 	repairPauseMax = int64(time.Second)
 	// copyRetryDelay is the delay after a failed copy.
 	copyRetryDelay = int64(3 * time.Second)
@@ -178,6 +178,9 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 	piece, err := transfer.ParsePiece(slices.Clone(body))
 	if err != nil {
 		return errors.Join(errMessage, err)
+	}
+	if piece.KeepPausing && r.now < f.pausedUntil {
+		f.pausedUntil = r.now + repairPauseMax
 	}
 	if state := piece.State; state != nil {
 		end := Position{state.Term, state.Index}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
@@ -58,24 +59,31 @@ func (r *Replicator) handlePieceRequest(c *peer, w pieceRequest) {
 		return
 	}
 	f.copyingUntil = r.now + 2*pieceTimeout
+	if f.copyRound == nil {
+		f.copyRound = new(segment.CopyRound)
+	}
 	if !p.isLearner(f) || f.peer == nil {
-		r.readPiece(c, l, w, 0)
+		r.readPiece(c, p, f, w, 0)
 		return
 	}
 	if f.throttledRequest.partition == 0 {
-		*r.throttled.push() = followerID{s, uint32(at), f.stream}
+		*r.throttled.push() = followerID{s, uint32(at), streamOfPieces}
 	}
 	f.throttledRequest = w
 }
 
 // readPiece reads a piece of the log and sends it. For a learner, whose copy is rate limited, the
 // charged argument is the number of bytes to read. It is 0 for other followers.
-func (r *Replicator) readPiece(c *peer, l *Replicated, w pieceRequest, charged int) {
+func (r *Replicator) readPiece(c *peer, p *partition, f *follower, w pieceRequest, charged int) {
 	c.pieceReads++
-	bytes := cmp.Or(charged, pieceBytes)
-	l.store.ReadPiece(l.log, w.from, bytes, func(piece *transfer.Piece, err error) {
+	l, round := p.stored, f.copyRound
+	// The follower is not needed if the others have committed more than it has, and are still committing.
+	unneeded := p.commit > max(f.acked, w.acked) && (p.commit > f.copyCommit || p.commit >= p.closed.Index)
+	f.copyCommit = p.commit
+	l.store.ReadPiece(l.log, w.from, cmp.Or(charged, pieceBytes), round, func(piece *transfer.Piece, err error) {
 		if c.pieceReads--; err == nil && c.node.shards > 0 {
 			piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
+			piece.KeepPausing = r.SelfRepair && unneeded && round.Pinned()
 			r.refund(charged, len(piece.Frames))
 			c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
 			r.queueFlush(c)

@@ -87,7 +87,9 @@ func (n *storedNode) Restore(b []byte) error {
 	return nil
 }
 
-func newStored(t *testing.T, voters Voters) *stored {
+func newStored(t *testing.T, voters Voters) *stored { return newStoredWith(t, voters, 1<<20) }
+
+func newStoredWith(t *testing.T, voters Voters, segmentBytes int64) *stored {
 	s := &stored{t: t, now: 1e9, direct: direct{silent: true}}
 	for id := core.NodeID(1); id <= 2; id++ {
 		n := &storedNode{fs: mem.New()}
@@ -109,7 +111,7 @@ func newStored(t *testing.T, voters Voters) *stored {
 		n.Replicated = NewReplicated(n)
 		r.Replicate(n.Replicated, 17, store, store.CreateLog(segment.LogIdentity{Partition: 17},
 			segment.LogOptions{Replicated: true, Durability: core.DurabilitySync,
-				SegmentBytes: 1 << 20}, n.Replicated), core.DurabilitySync)
+				SegmentBytes: segmentBytes}, n.Replicated), core.DurabilitySync)
 		s.nodes, s.links, s.replicators = append(s.nodes, n), append(s.links, links),
 			append(s.replicators, r)
 	}
@@ -200,7 +202,7 @@ func (s *stored) hurt(n *storedNode, offset int) {
 	files, err := n.fs.List(dir)
 	s.must(err)
 	for _, e := range files {
-		b, err := format.ReadFile(n.fs, path.Join(dir, e.Name), 2<<20)
+		b, err := format.ReadFile(n.fs, path.Join(dir, e.Name), 128<<20)
 		s.must(err)
 		if at := bytes.Index(b, storedValue(offset)); at >= 0 {
 			f, err := n.fs.Open(path.Join(dir, e.Name))

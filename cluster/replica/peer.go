@@ -158,6 +158,5 @@ func (r *Replicator) MarkAlive(node core.NodeID) { r.node(node).lastHeard = r.no
 // becomeProbe stops sending to a follower until it reports where its log ends.
 func (r *Replicator) becomeProbe(f *follower) {
 	r.lastStream++
-	f.state, f.stream, f.needsCommitNotice, f.throttledRequest =
-		stateProbe, r.lastStream, false, pieceRequest{}
+	f.state, f.stream, f.needsCommitNotice = stateProbe, r.lastStream, false
 }

@@ -186,6 +186,9 @@ func (r *Replicator) resetEpoch(s Slot, p *partition) {
 		p.leaderReported = false
 		r.ports.Owner.LeadershipChanged(s, false)
 	}
+	for i := range p.followers {
+		p.followers[i].copyRound = nil // the array is reused, and must not keep a snapshot alive
+	}
 	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
 	p.opened, p.activeReported, p.fetchingTail = false, false, false
 	p.rejected, p.confirmAgain, p.leader.responseDue = false, false, false

@@ -5,6 +5,10 @@ import "time"
 // Learners take turns copying within Limits.CopyRate. Voters are never throttled, because a commit
 // may depend on them.
 
+// streamOfPieces marks a queued request for a piece of a copy. That request outlasts the follower's
+// stream, which restarts whenever the follower rejects an entry.
+const streamOfPieces = 0
+
 // copyBytesPerTick returns the budget per tick. It also caps one read, so no learner waits long.
 func (r *Replicator) copyBytesPerTick() int64 {
 	return r.Limits.CopyRate / int64(time.Second/TickInterval)
@@ -20,13 +24,16 @@ func (r *Replicator) readThrottled() {
 		id := *r.throttled.at(0)
 		r.throttled.drop(1)
 		p := &r.partitions[id.slot]
-		if int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream {
+		if int(id.followerIndex) >= len(p.followers) {
 			continue
 		}
 		switch f := &p.followers[id.followerIndex]; {
-		case f.throttledRequest.partition != 0:
-			r.readPiece(f.peer, p.stored, f.throttledRequest, r.charge(pieceBytes))
+		case id.stream == streamOfPieces:
+			if f.throttledRequest.partition != 0 && f.peer != nil {
+				r.readPiece(f.peer, p, f, f.throttledRequest, r.charge(pieceBytes))
+			}
 			f.throttledRequest = pieceRequest{}
+		case id.stream != f.stream:
 		case f.peer.node.hasCatchUpRoom():
 			r.readForFollower(id, f.peer.node, r.charge(readBytesMax))
 		default:

@@ -30,12 +30,14 @@ type Piece struct {
 	AfterLoss bool
 	// Frames are contiguous. Corruption at the source appears as a gap before the first frame.
 	Frames []byte
-	// State is the log's derived state after Frames. It is nil if the source has applied later
-	// entries.
+	// State is the log's derived state after Frames. It is nil unless the copy can end there.
 	State *format.State
 	// StateLost is set if State is incomplete, and another replica may be able to repair it. It needs
 	// core.LevelJobs.
 	StateLost bool
+	// KeepPausing is set if the copy will end at a fixed index, and the source doesn't need the receiver's
+	// acks to commit. It needs core.LevelJobs.
+	KeepPausing bool
 }
 
 // Point is where an entry begins.
@@ -55,6 +57,8 @@ const (
 	pieceAfterLoss
 	pieceStateLost
 	pieceBounds
+	pieceKeepPausing
+	pieceFlagsEnd
 
 	pieceHeadBytes = 1 + 8 + 8 + 4
 	boundsBytes    = 2 * 8
@@ -75,6 +79,9 @@ func (p *Piece) Append(b []byte) []byte {
 	}
 	if p.StateLost {
 		flags |= pieceStateLost
+	}
+	if p.KeepPausing {
+		flags |= pieceKeepPausing
 	}
 	if p.Bounds.Applied != 0 {
 		flags |= pieceBounds
@@ -109,7 +116,7 @@ func ParsePiece(b []byte) (*Piece, error) {
 	if flags&pieceBounds != 0 {
 		stateAt += boundsBytes
 	}
-	if flags&^(pieceCompacted|pieceState|pieceAfterLoss|pieceStateLost|pieceBounds) != 0 || stateAt > int64(len(rest)) ||
+	if flags >= pieceFlagsEnd || stateAt > int64(len(rest)) ||
 		flags&pieceState == 0 && stateAt != int64(len(rest)) {
 		return nil, fmt.Errorf("%w: invalid flags (%#x) or length (it declares %d bytes of log entries, and %d bytes were received)", ErrPiece, flags, n,
 			len(b))
@@ -117,6 +124,7 @@ func ParsePiece(b []byte) (*Piece, error) {
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
 		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}
 	p.AfterLoss, p.StateLost = flags&pieceAfterLoss != 0, flags&pieceStateLost != 0
+	p.KeepPausing = flags&pieceKeepPausing != 0
 	if flags&pieceBounds != 0 {
 		p.Bounds.Applied = core.Offset(binary.BigEndian.Uint64(rest[n:]))
 		p.Bounds.Dropped = core.Offset(binary.BigEndian.Uint64(rest[n+8:]))
