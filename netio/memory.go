@@ -78,7 +78,7 @@ func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 // empty. The caller must allow only one such request at a time.
 func (c *Conn) CanOverdraw(bytes int) bool {
 	r := c.reactor
-	return bytes <= r.large.max/4 && r.large.used+bytes <= r.ReservationMax()
+	return bytes <= r.ReservationMax()/2 && r.large.used+bytes <= r.ReservationMax()
 }
 
 // CanReserveSmall is CanReserve for the budget for small requests.

@@ -144,8 +144,8 @@ func (s *session) canDecode(x *exchange) bool {
 		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
 }
 
-// checkMemory reports whether cost bytes are available and no earlier request is waiting for
-// memory. Otherwise, it queues the exchange.
+// checkMemory reports whether cost bytes are available and no earlier request gets memory
+// first. Otherwise, it queues the exchange.
 func (s *session) checkMemory(x *exchange, cost int) bool {
 	if !s.canReserve(cost) || !x.waited && s.reactor.nextMemoryWait(s.conn.Principal) != nil {
 		s.awaitMemory(x, cost)
@@ -197,7 +197,7 @@ func (s *session) reserve(x *exchange, cost int) bool {
 }
 
 // memoryWait holds up a connection's requests until there is memory for the oldest. A principal's
-// requests get memory in order, so that smaller ones cannot starve a large one. Each principal has
+// requests get memory in order, so that smaller ones cannot starve a large one (but see nextMemoryWait). Each principal has
 // its own queue, so that one that has used up its share does not block the others.
 type memoryWait struct {
 	session   *session
@@ -242,11 +242,13 @@ func (w *memoryWait) drop() {
 	if queue.Remove(w.element); queue.Len() == 0 {
 		delete(r.memoryWaits, w.principal)
 	}
-	r.wakeMemoryWait(w.principal)
+	if r.Uptime() < w.deadline { // many requests can time out in one tick, which retries the others anyway
+		r.wakeMemoryWait(w.principal)
+	}
 }
 
-// nextMemoryWait returns the request of a principal that gets memory next, or nil. While no request has
-// memory to give back, it skips those that don't fit, because waiting for them would gain nothing.
+// nextMemoryWait returns the request of a principal that gets memory next, or nil. If no request has a
+// reservation, it skips waiting requests that don't fit, because no memory is about to be released for them.
 func (r *reactor) nextMemoryWait(p *netio.Principal) *memoryWait {
 	queue := r.memoryWaits[p]
 	if queue == nil {
