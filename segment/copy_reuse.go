@@ -18,7 +18,7 @@ import (
 // the segments that the repair has kept.
 const repairCompactionDelay = 30e9
 
-var errKeptChanged = errors.New("a segment that the repair has kept was compacted or found corrupt")
+var errKeptChanged = errors.New("a segment that the repair has kept was compacted, deleted or found corrupt")
 
 // copyReuse tracks the parts of a copy that did not come from its current source.
 type copyReuse struct {
@@ -248,6 +248,9 @@ func exactTerm(t *format.EpochTable, index core.Index) (core.Term, bool) {
 func (c *Copy) checkKept() error {
 	l, d := c.log, &c.dataDir
 	for len(l.segments) > 0 && d.Segments[0].Kept && d.Segments[0].End.Index < l.segments[0].header.BaseIndex {
+		if l.start > c.piece.State.LogStart && d.Segments[0].End.NextOffset > c.piece.State.LogStart {
+			return errKeptChanged // the log was trimmed after the source took its snapshot
+		}
 		d.Segments = d.Segments[1:]
 	}
 	i := 0

@@ -16,7 +16,7 @@ type CopyRound struct {
 	first, last core.Index
 	state       *format.State // the pinned snapshot at last, or nil
 	stateSent   bool
-	swaps       uint32 // logCompaction.swaps when the round began; later compaction can remove what state needs
+	swaps       uint32 // logCompaction.swaps when the round began; compaction can remove entries that the snapshot depends on
 }
 
 // Pinned reports whether the copy ends with this round. The round may be nil.
@@ -29,8 +29,18 @@ func (c *CopyRound) End() {
 	}
 }
 
-// advance handles a request for the entries from an index on, and starts the next round if it is due.
-func (c *CopyRound) advance(l *Log, from core.Index, now int64) {
+// Protect postpones compaction, which would cancel the pinned snapshot.
+func (c *CopyRound) Protect(s *Store, l *Log) {
+	if c.Pinned() {
+		l.postponeCompaction(s.mono + repairCompactionDelay)
+	}
+}
+
+// advance handles a request that starts at index from. It starts a new round when the current one is complete.
+func (c *CopyRound) advance(l *Log, from core.Index) {
+	if c.swaps != l.compaction.swaps {
+		c.state = nil
+	}
 	applied := l.replica.applied
 	switch {
 	case from == 0 || from > applied+1:
@@ -42,9 +52,6 @@ func (c *CopyRound) advance(l *Log, from core.Index, now int64) {
 		if *c = (CopyRound{first: from, last: applied, swaps: l.compaction.swaps}); outpaced {
 			c.state = l.appliedState()
 		}
-	}
-	if c.Pinned() {
-		l.postponeCompaction(now + repairCompactionDelay)
 	}
 }
 

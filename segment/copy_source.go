@@ -37,7 +37,7 @@ func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int, round *CopyRoun
 	done func(*transfer.Piece, error)) {
 	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done, round: round}
 	if round != nil {
-		round.advance(l, from, s.mono)
+		round.advance(l, from)
 	}
 	l.compaction.copiedAt = s.mono
 	if l.replica.applied < l.replica.commit {

@@ -179,8 +179,8 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 	if err != nil {
 		return errors.Join(errMessage, err)
 	}
-	if piece.KeepPausing && r.now < f.pausedUntil {
-		f.pausedUntil = r.now + repairPauseMax
+	if f.pausedUntil = min(f.pausedUntil, r.now+repairPauseMax); piece.KeepPausing && r.now < f.pausedUntil {
+		f.pausedUntil = r.now + pieceTimeout + repairPauseMax // long enough to retry a lost request
 	}
 	if state := piece.State; state != nil {
 		end := Position{state.Term, state.Index}

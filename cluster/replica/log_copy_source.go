@@ -89,6 +89,9 @@ func (r *Replicator) readPiece(c *peer, p *partition, f *follower, w pieceReques
 			r.queueFlush(c)
 		}
 	})
+	if unneeded {
+		round.Protect(l.store, l.log)
+	}
 }
 
 // IsCopying reports whether a follower is copying this log. That follower would end its copy if it led.
