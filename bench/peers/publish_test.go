@@ -96,8 +96,10 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 		check(t, publish(root, dir))
 	}
 	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |", "| 3 | "+queueDrain+" | 8 | 9 |")
-	if read(t, root, readme) != read(t, "../..", readme) {
-		t.Errorf("%s was changed without its reports", readme)
+	front := read(t, root, readme)
+	wantIn(t, front, "| C# | 7 | 7 | 7 |", "| "+queueDrain+" | 8 | 9 |")
+	if headline, _, _ := strings.Cut(read(t, "../..", readme), "<!-- end of figures"); !strings.HasPrefix(front, headline) {
+		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}
 }
 
