@@ -63,7 +63,7 @@ func sdkHeadlineBlock(r *results) string {
 func rabbitMQHeadlineBlock(r *results) string {
 	var rows []row
 	for _, workload := range []string{queueLive, queueDrain, queueP99} {
-		cell := func(broker string) string { return number(r.figureOf(&r.rabbitMQ, queueRow(1, workload), broker).Median) }
+		cell := func(broker string) string { return spread(r.figureOf(&r.rabbitMQ, queueRow(1, workload), broker)) }
 		rows = append(rows, row{workload, cell(namePulseMQ), cell(nameRabbitMQ)})
 	}
 	return table(row{"Work queues on one node", namePulseMQ, "RabbitMQ's quorum queues"}, rows...)
