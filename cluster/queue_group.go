@@ -30,7 +30,13 @@ func (c *QueueAlter) level() core.Level {
 		given[s.Key] = s.Value
 	}
 	g, _ := core.ParseQueueGroup(c.Group, given) // applying the command reports the errors
-	return g.Config.Level()
+	level := g.Config.Level()
+	for _, key := range core.QueueGroupKeys() {
+		if _, named := given[key.Name]; named {
+			level = max(level, key.Level())
+		}
+	}
+	return level
 }
 
 // PlanQueue is like PlanAlter, but for the settings of a queue group.

@@ -56,7 +56,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelTransactions: {"transactions", "0.3"},
 	LevelTiering:      {"tiered storage", "0.3"},
 	LevelMirroring:    {"mirroring", "0.3"},
-	LevelJobs:         {"queues with many waiting jobs", "0.4"},
+	LevelJobs:         {"queues with many waiting jobs, filters and retry policies for queue groups", "0.4"},
 }
 
 // This fails to compile if the newest level has no description.

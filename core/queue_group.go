@@ -26,6 +26,7 @@ type QueueGroup struct {
 // QueueGroupConfig is the effective configuration of a queue group. A limit that is not set is
 // CountUnlimited or RateUnlimited.
 type QueueGroupConfig struct {
+	Filter         string // the text of a QueueFilter
 	Paused         bool
 	Order          int // QueueOrderNone or QueueOrderKey
 	InFlightMax    int
@@ -82,6 +83,14 @@ type QueueGroupKey struct {
 	field func(*QueueGroupConfig) any
 }
 
+// Level returns the lowest feature level at which every node knows the key.
+func (k QueueGroupKey) Level() Level {
+	if k.Name == "filter" {
+		return LevelJobs
+	}
+	return LevelQueues
+}
+
 // Value returns the key's value in c, in configuration syntax.
 func (k QueueGroupKey) Value(c QueueGroupConfig) string { return k.format(load(k.field(&c))) }
 
@@ -120,6 +129,9 @@ var queueGroupKeys = []QueueGroupKey{
 		Max: int64(Day), Millis: true},
 		"How long an open circuit breaker waits before it tries a single delivery.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPause }},
+	{"filter", queueFilterDomain,
+		"Which messages are jobs for the group, by key or header, such as `key=order.* or header.type=refund`. The group skips all other messages. If this is empty, every message is a job.",
+		func(c *QueueGroupConfig) any { return &c.Filter }},
 }
 
 // QueueGroupKeys returns the declarations in the order in which they are listed.

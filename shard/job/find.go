@@ -154,9 +154,11 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 	var priority uint8
 	var timestamp int64
 	var checksum uint32
+	var skipped bool
 	return l.scan(core.Offset(offset), 1, func(r *proto.Record) bool {
 		attributes, _ := proto.AttributesOf(r.Headers) // invalid ones have no effect
 		priority, timestamp, checksum = attributes.Priority, max(0, r.Timestamp), proto.CRC(r.Value)
+		skipped = l.Queue.Skips(l.body.Group, r)
 		return r.Offset == offset
 	}, func(found bool, _ core.Offset) {
 		switch job, err := l.Queue.Job(l.body.Group, offset, priority); {
@@ -164,12 +166,21 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 			l.Shard.Reject(&l.request, err)
 		case !found:
 			l.reply(result(status(proto.JobStateUnknown)))
+		case skipped && l.neverFailed(&job):
+			job.State, job.Reason = proto.JobStateOutcomeUnknown, "the message does not match the group's filter"
+			l.reply(result(job))
 		case job.State == proto.JobStateDone:
 			l.finished(offset, timestamp, checksum)
 		default:
 			l.reply(result(job))
 		}
 	})
+}
+
+// neverFailed reports whether a job is done or has not started, and certainly has no dead letter.
+func (l *lookup) neverFailed(job *proto.JobStatus) bool {
+	failures, _ := l.Queue.FailuresAround(l.body.Group, job.Offset)
+	return job.State == proto.JobStateReady && job.Attempts == 0 || job.State == proto.JobStateDone && failures.Jobs == 0
 }
 
 // nextPartition counts this partition as searched, and returns the next one if any is left.

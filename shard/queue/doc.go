@@ -6,7 +6,7 @@
 //
 //	LEASE ─> lease.go ─> deliver.go ─> grant.go ─> frame.go ─> response
 //	         adds the    picks the     reads and    stores the
-//	         consumer    next worker   filters      attempt counts
+//	         consumer    next worker   trims        attempt counts
 //
 //	SETTLE ─> settle.go ─> frame.go ─> response
 //	          checks the   stores the
@@ -30,7 +30,8 @@
 //	isolate.go            runs a job alone after crashes, one partition at a time (isolate_turn.go)
 //	settings.go           the group's settings, from the metadata
 //	level.go              a window for each priority level, and the round robin between them
-//	scan.go               reads ahead for keys and priorities (classifier.go), for per-key limits
+//	scan.go               reads ahead for keys, priorities and the filter (classifier.go)
+//	filter.go             which records are jobs for the group
 //	permits.go            a partition's side of the group-wide limits
 //	breaker.go            a partition's side of the circuit breaker
 //	limiter.go            the coordinator's side of both; wraps package limit

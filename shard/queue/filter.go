@@ -3,63 +3,69 @@ package queue
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// filterBytesMin is the smallest delivery worth filtering. Below it, the background job costs more
-// than the bytes it saves.
-const filterBytesMin = 16 << 10
+// A group with a filter has a scanner, which settles the records that don't match (scan.go). It does so
+// even without workers, so that other groups' messages neither count as jobs nor hold back retention.
+// See docs/adr/0102-queue-filters.md.
 
-// batchFilter removes unleased records from a delivery's batches. Consumers take the records of a
-// large batch a few at a time, and would otherwise receive and decode the whole batch each time.
-type batchFilter struct {
-	batches *mail.Batches
-	leases  []proto.LeasedRange
-	owner   filterOwner
-	filter  proto.BatchFilter
-	out     []byte
+// sampleRecordsMax is about how many recent records a matchSample represents.
+const sampleRecordsMax = 1 << 16
+
+// setFilter applies a filter to every record that the group has neither settled nor delivered.
+func (q *queueGroup) setFilter(text string) {
+	filter, err := core.ParseQueueFilter(text)
+	core.Assert(err == nil, "the metadata validates filters")
+	q.filter, q.sample, q.gaps = filter, matchSample{}, nil
 }
 
-// filterOwner continues a delivery after its batches have been filtered.
-type filterOwner interface{ filterDone() }
-
-// Run filters the batches on a worker goroutine. The shard leaves the delivery alone until Done.
-func (c *batchFilter) Run() {
-	leases := c.leases
-	leased := func(r *proto.Record) bool {
-		for len(leases) > 0 && leases[0].NextOffset <= r.Offset {
-			leases = leases[1:]
-		}
-		return len(leases) > 0 && leases[0].BaseOffset <= r.Offset
-	}
-	for _, rest := range c.batches.Slices {
-		for len(rest) > 0 {
-			batch, after, err := proto.NextBatch(rest)
-			core.Assert(err == nil, "a log read must return whole batches")
-			before, records := len(c.out), 0
-			if c.out, records, err = c.filter.Append(c.out, batch, core.DecompressedBytesMax,
-				leased); err != nil {
-				c.out = nil // the batch is corrupt, which the consumer will detect
-				return
-			}
-			if records == 0 {
-				c.out = c.out[:before]
-			}
-			rest = after
-		}
-	}
+// Skips reports whether a group's current filter rejects a record.
+func (p *Partition) Skips(group string, r *proto.Record) bool {
+	q := p.byName[group]
+	return q != nil && q.filter != nil && !matches(q.filter, r)
 }
 
-// Done swaps in the filtered batches if they are smaller, and continues the delivery.
-func (c *batchFilter) Done() {
-	if n := len(c.out); n > 0 && n < c.batches.Bytes {
-		for i, slab := range c.batches.Slabs {
-			slab.Release()
-			c.batches.Slabs[i] = nil
+func matches(filter core.QueueFilter, r *proto.Record) bool {
+alternatives:
+	for _, terms := range filter {
+		for i := range terms {
+			if !matchesTerm(&terms[i], r) {
+				continue alternatives
+			}
 		}
-		clear(c.batches.Slices)
-		c.batches.Slabs, c.batches.Slices, c.batches.Bytes = c.batches.Slabs[:0],
-			append(c.batches.Slices[:0], c.out), n
+		return true
 	}
-	c.owner.filterDone()
+	return false
+}
+
+// matchesTerm treats a null key or header value as empty. Of several headers with one name, any may match.
+func matchesTerm(term *core.FilterTerm, r *proto.Record) bool {
+	if term.Header == "" {
+		return term.Matches(r.Key)
+	}
+	for i := range r.Headers {
+		if h := &r.Headers[i]; string(h.Key) == term.Header && term.Matches(h.Value) {
+			return true
+		}
+	}
+	return false
+}
+
+// matchSample counts how many offsets held a record that matched a filter.
+type matchSample struct{ offsets, matched int64 }
+
+// add includes a newer sample, and gives older ones less weight.
+func (s *matchSample) add(newer matchSample) {
+	if s.offsets > sampleRecordsMax {
+		s.offsets, s.matched = s.offsets/2, s.matched/2
+	}
+	s.offsets, s.matched = s.offsets+newer.offsets, s.matched+newer.matched
+}
+
+// skipped estimates how many of some unread offsets have no job. Without a sample, that is none.
+func (s matchSample) skipped(offsets int64) int64 {
+	if s.offsets == 0 || offsets <= 0 {
+		return 0
+	}
+	return offsets - int64(float64(offsets)*float64(s.matched)/float64(s.offsets)+0.5)
 }

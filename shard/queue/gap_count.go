@@ -17,9 +17,10 @@ const (
 	gapReadBytesMax = 32 << 20
 )
 
-// gapCounter reads the backlog after a group's windows to find the gaps that transactions have left in
-// it, so that they don't count toward the queue's depth. It reads each batch once, and only when
-// somebody asks for the depth. Offsets that it has not reached count as jobs.
+// gapCounter reads the backlog after a group's windows to find the offsets without a job, so that they
+// don't count toward the queue's depth. Those are the gaps that transactions leave, and the records that
+// the group's filter skips. It reads each batch once, and only when somebody asks for the depth. Offsets
+// that it has not reached count as jobs, except for the share that the filter has recently skipped.
 type gapCounter struct {
 	queue  *queueGroup
 	gaps   []gap // ascending
@@ -27,12 +28,15 @@ type gapCounter struct {
 	read   segment.Read
 	busy   bool
 	budget int // bytes
+
+	filter  core.QueueFilter // the group's; a new filter gets a new counter
+	matched int64            // records in read
 }
 
 // gap says how many of the offsets in [base, next) have no job.
 type gap struct{ base, next, offsets int64 }
 
-// jobsAfterWindow returns an upper bound on the jobs that the window has not reached.
+// jobsAfterWindow returns the jobs that the window has not reached. Without a filter, it is an upper bound.
 func (v *level) jobsAfterWindow() int64 {
 	from := v.window.High()
 	to := int64(v.queue.partition.LagEnd(core.Offset(from)))
@@ -41,17 +45,18 @@ func (v *level) jobsAfterWindow() int64 {
 		for _, g := range c.gaps {
 			jobs -= max(0, g.offsets-max(0, from-g.base)-max(0, g.next-to))
 		}
+		jobs -= v.queue.sample.skipped(to - max(from, c.next))
 	}
 	return jobs
 }
 
 // countGaps continues the search for gaps in the background.
 func (q *queueGroup) countGaps() {
-	if q.partition.Transactions == nil {
+	if q.partition.Transactions == nil && q.filter == nil {
 		return
 	}
 	if q.gaps == nil {
-		q.gaps = &gapCounter{queue: q}
+		q.gaps = &gapCounter{queue: q, filter: q.filter}
 	}
 	c, from := q.gaps, int64(math.MaxInt64)
 	for _, v := range q.levels {
@@ -64,7 +69,12 @@ func (q *queueGroup) countGaps() {
 
 func (c *gapCounter) readNext() {
 	p, r := c.queue.partition, &c.read
-	c.next = max(c.next, int64(p.Replica.LogStartOffset()), int64(p.OffloadedEnd())) // metrics download nothing
+	if local := int64(max(p.Replica.LogStartOffset(), p.OffloadedEnd())); c.next < local { // metrics download nothing
+		if c.filter != nil && c.queue.sample.offsets == 0 {
+			return // the scanner will provide an estimate
+		}
+		c.add(local, c.queue.sample.skipped(local-c.next))
+	}
 	if c.busy || c.budget <= 0 || c.queue.gaps != c || p.Retired || p.shard.Stopping ||
 		c.next >= int64(p.RecordsEnd()) || !p.shard.HasReadMemory(queueGrantBytes) {
 		return
@@ -78,34 +88,82 @@ func (c *gapCounter) readNext() {
 
 // ReadDone notes the gaps that were read. It ignores an error, which a delivery will run into.
 func (c *gapCounter) ReadDone(r *segment.Read) {
-	if r.Err == nil && r.Next > r.Offset {
+	c.budget -= max(r.Bytes, queueGrantBytes)
+	switch {
+	case r.Err != nil || r.Next <= r.Offset:
+		c.budget = 0
+	case c.filter == nil:
 		eachBatch(r.Slices, func(b proto.Batch) {
 			if b.Count() > 0 {
-				c.addGapUntil(b.BaseOffset())
-				c.next = max(c.next, b.NextOffset())
+				c.add(b.BaseOffset(), b.BaseOffset()-c.next)
+				c.add(b.NextOffset(), 0)
 			}
 		})
-		c.addGapUntil(int64(r.Next))
-		c.budget -= max(r.Bytes, queueGrantBytes)
-	} else {
+		c.add(int64(r.Next), int64(r.Next)-c.next)
+	case c.queue.shard().Ports.Workers.Submit(c):
+		return
+	default:
 		c.budget = 0
 	}
-	r.Release()
+	c.endRead()
+}
+
+// Run applies the filter on a worker goroutine. The shard leaves read and matched alone until Done.
+func (c *gapCounter) Run() {
+	var records proto.RecordIterator
+	c.matched = 0
+	eachBatch(c.read.Slices, func(b proto.Batch) {
+		if b.Count() == 0 || records.Reset(b, core.DecompressedBytesMax) != nil {
+			return
+		}
+		for records.Next() {
+			if r := records.Record(); r.Offset >= int64(c.read.Offset) && matches(c.filter, r) {
+				c.matched++
+			}
+		}
+	})
+}
+
+// Done notes the records that the filter skips as a single gap.
+func (c *gapCounter) Done() {
+	if r := &c.read; c.queue.gaps == c {
+		c.queue.sample.add(matchSample{offsets: int64(r.Next - r.Offset), matched: c.matched})
+		c.add(int64(r.Next), int64(r.Next)-c.next-c.matched)
+	}
+	c.endRead()
+}
+
+func (c *gapCounter) endRead() {
+	c.read.Release()
 	c.queue.shard().Memory.Responses -= queueGrantBytes
 	c.busy = false
 	c.readNext()
 }
 
-func (c *gapCounter) addGapUntil(next int64) {
+// add moves on to the offset next. The given number of the offsets before it have no job.
+func (c *gapCounter) add(next, offsets int64) {
 	if next <= c.next {
 		return
 	}
-	if len(c.gaps) == gapsMax {
-		for i := range gapsMax / 2 {
-			a, b := c.gaps[2*i], c.gaps[2*i+1]
-			c.gaps[i] = gap{a.base, b.next, a.offsets + b.offsets}
+	if offsets > 0 {
+		if len(c.gaps) == gapsMax {
+			c.mergeGaps()
 		}
-		c.gaps = c.gaps[:gapsMax/2]
+		c.gaps = append(c.gaps, gap{c.next, next, offsets})
 	}
-	c.gaps, c.next = append(c.gaps, gap{c.next, next, next - c.next}), next
+	c.next = next
+}
+
+// mergeGaps frees about half of the entries. It keeps them evenly sized, because the depth is too high by
+// up to one entry's jobs while the window passes through it.
+func (c *gapCounter) mergeGaps() {
+	spanMax, merged := (c.next-c.gaps[0].base)/(gapsMax/4), c.gaps[:1]
+	for _, g := range c.gaps[1:] {
+		if last := &merged[len(merged)-1]; g.next-last.base <= spanMax {
+			last.next, last.offsets = g.next, last.offsets+g.offsets
+		} else {
+			merged = append(merged, g)
+		}
+	}
+	c.gaps = merged
 }

@@ -63,14 +63,16 @@ type queueGroup struct {
 	clock     port.DelayClock
 
 	settings      core.QueueGroupConfig
-	permits       *permits // nil without group-wide limits
-	failing       bool     // it has a circuit breaker, and the latest outcome was a failure
-	breakerOpen   bool     // as last reported by the limiter
-	breakerStored bool     // the window's value once the ops in flight are stored
-	addingLevels  bool     // AddLevel ops are in flight
-	makingSparse  bool     // a MakeSparse op has been written
-	failed        int64    // jobs passed to failPermanently
-	searchUntil   int64    // see searching; 0 when the search is over
+	filter        core.QueueFilter // nil if every record is a job
+	sample        matchSample      // of the records that were last compared with the filter
+	permits       *permits         // nil without group-wide limits
+	failing       bool             // it has a circuit breaker, and the latest outcome was a failure
+	breakerOpen   bool             // as last reported by the limiter
+	breakerStored bool             // the window's value once the ops in flight are stored
+	addingLevels  bool             // AddLevel ops are in flight
+	makingSparse  bool             // a MakeSparse op has been written
+	failed        int64            // jobs passed to failPermanently
+	searchUntil   int64            // see searching; 0 when the search is over
 
 	ops     []window.Op
 	settles []*settlement // requests to respond to once ops are durable
@@ -84,7 +86,7 @@ type queueGroup struct {
 	holders   uint32                     // the last holder ID issued
 
 	download  deliveryDownload
-	gaps      *gapCounter // nil until the partition has transactions
+	gaps      *gapCounter // nil until the partition has transactions or the group has a filter
 	drain     drain
 	turn      *isolationTurn // nil unless jobs run alone or wait to
 	sweeper   *sweeper       // nil until it is needed

@@ -27,7 +27,7 @@ type level struct {
 	window  *window.Window // owned by the offset table
 	removed bool           // the table no longer has the window
 
-	scanner     *scanner          // nil while keys and priorities do not matter
+	scanner     *scanner          // nil while keys, priorities and filters do not matter
 	ahead       *scanAhead        // nil unless it passes waiting jobs that the scanner has yet to read
 	filtersKeys bool              // the window keeps a KeyFilter
 	notingKeys  bool              // an op in flight changes the KeyFilter

@@ -39,7 +39,7 @@ type scanner struct {
 	download    scanDownload
 }
 
-// rescan rebuilds all state derived from keys and priorities.
+// rescan rebuilds all state derived from keys, priorities and the filter.
 func (q *queueGroup) rescan() {
 	limits := q.keyLimits()
 	var locks window.KeyLocks
@@ -53,14 +53,14 @@ func (q *queueGroup) rescan() {
 	for _, v := range q.levels {
 		// With locks, a job may be delivered only once the keys of all levels are known.
 		v.filtersKeys = limits != window.NoKeyLimits && locks == nil
-		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 {
+		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 && q.filter == nil {
 			v.window.Ungate()
 			continue
 		}
 		v.window.Gate(limits, locks, q.shard().Now)
 		v.scanner = &scanner{level: v,
 			classifier: classifier{level: v.number, since: since,
-				keyed: limits != window.NoKeyLimits}}
+				keyed: limits != window.NoKeyLimits, filter: q.filter, deliveredEnd: v.window.High()}}
 		if locks != nil {
 			v.scanner.locksUntil = v.window.High()
 		}
@@ -80,15 +80,22 @@ func (q *queueGroup) recoveringLocks() bool {
 }
 
 // needsScan reports whether the group reads ahead. It does so even while its workers are busy, so
-// that an urgent record has been found by the time a worker is free.
+// that an urgent record has been found by the time a worker is free. A paused group skips nothing, so
+// that its filter can be tried out safely.
 func (q *queueGroup) needsScan() bool {
-	return q.levels[0].scanner != nil &&
+	return q.levels[0].scanner != nil && (q.filter == nil || !q.settings.Paused) &&
 		(len(q.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
 }
 
 // scansWithoutConsumers reports whether the level reads ahead although its group has no members.
 func (v *level) scansWithoutConsumers() bool {
-	return v.lagsOtherLevels() || v.queue.needsSweep() && !v.scanner.unreadable
+	return v.lagsOtherLevels() || v.scanner.admitsWithoutConsumers()
+}
+
+// admitsWithoutConsumers reports whether jobs must be found although nobody can take them.
+func (s *scanner) admitsWithoutConsumers() bool {
+	q := s.level.queue
+	return (q.filter != nil || q.needsSweep()) && !s.unreadable
 }
 
 // lagsOtherLevels reports whether this priority level has yet to scan past records that other
@@ -155,9 +162,11 @@ func (s *scanner) admit() bool {
 			return v.trimmed == 0 // after a trim, wait until its op is stored
 		}
 		switch r := &s.pending[0]; {
+		case r.kind == runOther && w.Skip(min(r.next, limits.End)):
+			v.add(window.Op{Kind: window.Settle, Base: o, Next: w.High()})
 		case s.isAhead() && v.ahead.filter.MayHave(r.key):
 			w.PassUnread()
-		case r.kind == runOwn:
+		case r.kind == runOwn, r.kind == runUnwanted && w.UnreadWasDelivered():
 			w.Admit(r.key, limits.Now)
 			v.noteExpiry(o, r.expiresAt)
 		case !w.Exclude():
@@ -172,7 +181,7 @@ func (s *scanner) admit() bool {
 
 // wants reports whether the next record should be admitted.
 func (s *scanner) wants(offset int64) bool {
-	if q := s.level.queue; len(q.consumers) == 0 && (!q.needsSweep() || s.unreadable) {
+	if len(s.level.queue.consumers) == 0 && !s.admitsWithoutConsumers() {
 		return s.level.lagsOtherLevels()
 	}
 	return s.level.window.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
@@ -203,7 +212,7 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
 	p.ChargeRead(r.Bytes)
 	s.recordBytes = r.Bytes / max(1, r.Records)
-	s.classifier.runs = s.classifier.runs[:0]
+	s.classifier.runs, s.classifier.sample = s.classifier.runs[:0], matchSample{}
 	switch {
 	case s.replaced() || p.Retired || p.shard.Stopping:
 	case r.Err != nil && s.isAhead():
@@ -252,6 +261,9 @@ func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterato
 // Done releases the read. The classified records then wait to be admitted to the window.
 func (s *scanner) Done() {
 	q := s.level.queue
+	if q.filter != nil && s.level.number == 0 && !s.replaced() {
+		q.sample.add(s.classifier.sample)
+	}
 	s.read.Release()
 	q.shard().Memory.Responses -= queueGrantBytes
 	s.busy, s.pending = false, s.classifier.runs

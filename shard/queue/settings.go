@@ -63,8 +63,11 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 	if settings == q.settings {
 		return
 	}
-	before := q.keyLimits()
-	if q.settings = settings; q.keyLimits() != before {
+	before, newFilter := q.keyLimits(), settings.Filter != q.settings.Filter
+	if newFilter {
+		q.setFilter(settings.Filter)
+	}
+	if q.settings = settings; q.keyLimits() != before || newFilter {
 		q.rescan()
 	}
 	// Drop the current permits, because they were granted under the old settings.

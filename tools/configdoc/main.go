@@ -110,8 +110,11 @@ See [work queues](queues.md) for how to use them.
 |---|---|---|---|
 `)
 	for _, key := range core.QueueGroupKeys() {
-		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", key.Name,
-			key.Value(core.QueueGroupDefaults()), key.Allowed(), key.Doc)
+		initial := "empty"
+		if value := key.Value(core.QueueGroupDefaults()); value != "" {
+			initial = "`" + value + "`"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", key.Name, initial, key.Allowed(), key.Doc)
 	}
 	return b.String()
 }

@@ -40,6 +40,6 @@
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //
-// A group has a window for each priority level. If it has several levels or per-key limits, a gate
-// (gate.go, key.go, lock.go) decides which of the available records may be claimed.
+// A group has a window for each priority level. If it has several levels, per-key limits or a filter, a
+// gate (gate.go, key.go, lock.go) decides which of the available records may be claimed.
 package window

@@ -170,6 +170,26 @@ func (w *Window) Exclude() bool {
 	return marked
 }
 
+// Skip settles the unread offsets up to next at once, if they lie after the end of a sparse window. If it
+// returns true, the caller must write the op. Until then, only this copy of the window is ahead.
+func (w *Window) Skip(next int64) bool {
+	if !w.Sparse || w.unread() < w.high {
+		return false
+	}
+	w.next = next
+	return true
+}
+
+// UnreadWasDelivered reports whether the next unread record has been given to a worker.
+func (w *Window) UnreadWasDelivered() bool {
+	i := w.unread()
+	if i == w.high {
+		return false
+	}
+	r := w.peek(i)
+	return r.attempts > 0 || r.state == Delayed || r.mark != free
+}
+
 // read returns the next unread record, which is read-only.
 func (w *Window) read() (slot, *record) {
 	w.tidy()
