@@ -45,7 +45,7 @@ const (
 
 	// filterReserved are the characters that need quotes. Other filter languages give them a meaning, so a
 	// user who types one rarely means it literally, and the filter would skip every message.
-	filterReserved = `"'(),=|&!<>?[]{}\+^$%`
+	filterReserved = `"'“”‘’(),=|&!<>?[]{}\+^$%~;`
 )
 
 // ParseQueueFilter parses the value of the setting. It returns nil for an empty text.
@@ -83,10 +83,14 @@ func ParseQueueFilter(text string) (filter QueueFilter, err error) {
 
 // parseFilterTerm parses the term at the start of text.
 func parseFilterTerm(text string) (term FilterTerm, rest string, err error) {
+	var quoted bool
 	rest, ok := strings.CutPrefix(text, "key=")
 	if name, isHeader := strings.CutPrefix(text, "header."); isHeader {
-		if term.Header, rest, _, err = cutFilterText(name, "= "); err != nil {
+		if term.Header, rest, quoted, err = cutFilterText(name, "= "); err != nil {
 			return term, "", err
+		}
+		if !quoted && strings.ContainsAny(term.Header, "*#") {
+			return term, "", fmt.Errorf("a header's name can't have wildcards; to match %s literally, use double quotes", Quote(term.Header))
 		}
 		rest, ok = strings.CutPrefix(rest, "=")
 		ok = ok && term.Header != ""
@@ -94,7 +98,6 @@ func parseFilterTerm(text string) (term FilterTerm, rest string, err error) {
 	if !ok {
 		return term, "", fmt.Errorf("expected key=VALUE or header.NAME=VALUE, but found %s; %s", Quote(text), filterExample)
 	}
-	var quoted bool
 	switch term.value, rest, quoted, err = cutFilterText(rest, " "); {
 	case err != nil:
 	case rest != "" && rest[0] != ' ':
@@ -122,9 +125,11 @@ func cutFilterText(text, delimiters string) (found, rest string, quoted bool, er
 	if found = text; strings.ContainsAny(text, delimiters) {
 		found = text[:strings.IndexAny(text, delimiters)]
 	}
-	if at := strings.IndexAny(found, filterReserved); at >= 0 {
-		err = fmt.Errorf("%q has no special meaning in %s; to match it literally, use double quotes; %s",
-			found[at:at+1], Quote(found), filterExample)
+	for _, c := range found {
+		if strings.ContainsRune(filterReserved, c) || !unicode.IsPrint(c) {
+			return "", "", false, fmt.Errorf("%q has no special meaning in %s; to match it literally, use double quotes; %s",
+				string(c), Quote(found), filterExample)
+		}
 	}
 	return found, text[len(found):], false, err
 }

@@ -3,6 +3,7 @@ package pulsemq_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -96,4 +97,53 @@ func produceJobs(b *testing.B, client *pulsemq.Client, jobs, batch int, codec pu
 	if err := p.Close(ctx); err != nil {
 		b.Error(err)
 	}
+}
+
+// BenchmarkQueueFilter measures how fast a group that wants 1% of a topic gets through its backlog.
+// Use -benchtime 3000000x.
+func BenchmarkQueueFilter(b *testing.B) {
+	for _, filter := range []string{"key=order.*.refunded", "header.type=order.*.refunded"} {
+		b.Run(filter, func(b *testing.B) { benchmarkQueueFilter(b, filter) })
+	}
+}
+
+func benchmarkQueueFilter(b *testing.B, filter string) {
+	must := func(err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	broker, ctx := processtest.NewNode(b), b.Context()
+	broker.Arguments = nil // the defaults
+	broker.Start()
+	client, err := pulsemq.Connect(ctx, broker.Address)
+	must(err)
+	defer client.Close()
+	_, err = client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "events", Partitions: 1})
+	must(err)
+	must(client.Admin().AlterQueue(ctx, "refunds", pulsemq.QueueChange{Set: map[string]string{"filter": filter}}))
+	producer, err := client.NewProducer()
+	must(err)
+	jobs, value := 0, make([]byte, 256)
+	for i := range b.N {
+		m := pulsemq.Message{Topic: "events", Key: []byte("order.eu.shipped"), Value: value}
+		if (b.N-1-i)%100 == 0 {
+			m.Key, jobs = []byte("order.eu.refunded"), jobs+1
+		}
+		if strings.HasPrefix(filter, "header.") {
+			m.Key, m.Headers = nil, []pulsemq.Header{{Key: "type", Value: m.Key}}
+		}
+		must(producer.SendAsync(ctx, &m, nil))
+	}
+	must(producer.Flush(ctx))
+	b.ResetTimer()
+	worker, err := client.NewQueueConsumer("refunds", pulsemq.QueueTopics("events"))
+	must(err)
+	for range jobs {
+		job, err := worker.Poll(ctx)
+		must(err)
+		job.Ack()
+	}
+	must(worker.Close(ctx))
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "messages/s")
 }

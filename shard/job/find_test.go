@@ -259,3 +259,13 @@ func TestADuplicateDeadLetterDoesNotMakeAFailedJobDone(t *testing.T) {
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: dead[0].ID, LeaderEpoch: -1, Offset: 1})
 	wantJobs(n, "outcome_unknown 0 /")
 }
+
+func TestMessageOutsideTheFilterIsNeitherReadyNorDone(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("jobs", 1).Partitions[0].ID
+	n.Ask(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterQueueRequest{Group: "g",
+		Set: []proto.TopicConfig{{Key: "filter", Value: "header.type=refund"}}}})
+	newWorker(n, 0)
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	wantJobs(n, "outcome_unknown 0 the message does not match the group's filter/")
+}

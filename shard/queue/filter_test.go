@@ -1,0 +1,237 @@
+package queue_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// idleQueue returns a group that has started and has no worker.
+func idleQueue(t *testing.T, filter string, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
+	n, id := shardtest.NewQueue(t, 0, settings...)
+	alter(n, "filter="+filter)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Disconnect()
+	return n, id, w
+}
+
+func TestFilterSelectsByKeyAndHeader(t *testing.T) {
+	record := func(key string, headers ...string) proto.Record {
+		r := proto.Record{Key: []byte(key)}
+		for _, h := range headers {
+			name, value, _ := strings.Cut(h, "=")
+			r.Headers = append(r.Headers, proto.Header{Key: []byte(name), Value: []byte(value)})
+		}
+		return r
+	}
+	records := []proto.Record{record("order.paid"), record("order.paid.late"), {},
+		record("x", "type=refund", "region=eu"), record("x", "type=refund", "region=us"),
+		record("x", "type=sale", "type=refund"), record("order.*", "Type=refund")}
+	for filter, want := range map[string][]int64{
+		`key=order.*`:        {0, 6},
+		`key=order.#`:        {0, 1, 6},
+		`key="order.*"`:      {6},
+		`key=""`:             {2},
+		`key=#`:              {0, 1, 2, 3, 4, 5, 6},
+		`header.type=#`:      {3, 4, 5},
+		`key=nothing`:        nil,
+		`header.type=refund`: {3, 4, 5},
+		`key=#.late or header.type=refund and header.region=eu`: {1, 3},
+	} {
+		for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecZstd} {
+			n, id, w := idleQueue(t, filter)
+			var b proto.BatchBuilder
+			b.Reset(codec)
+			for _, r := range records {
+				r.Timestamp, r.Value = n.Clock.Wall/1e6, make([]byte, 50)
+				if err := b.Append(&r); err != nil {
+					t.Fatal(err)
+				}
+			}
+			batch, _ := b.Build()
+			n.One(n.ProduceBatch(id, batch))
+			w.Lease(-1)
+			got := w.Credit(100)
+			wantOffsets(t, filter, got, want...)
+			settleAll(w, proto.SettlementAck, got)
+			w.WantState(7, 7, 0, 0, 0, 0)
+		}
+	}
+}
+
+func TestOtherMessagesAreNoBacklogWithoutWorkers(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
+	produce(n, id, proto.CodecNone, strings.Repeat("b", 5000))
+	w.WantState(5000, 5000, 0, 0, 0, 0)
+	produce(n, id, proto.CodecZstd, "bbabb")
+	if d := w.Describe(); d.Ready != 1 || d.LowOffset != 5002 {
+		t.Fatalf("want one job, at offset 5002: %+v", d)
+	}
+}
+
+// The jobs are all at the start or all at the end, so that a sample of the backlog would mislead.
+func TestDepthCountsOnlyMatchingJobs(t *testing.T) {
+	for _, parts := range [][]string{{"a", "a", "a", "b", "b", "b", "b"}, {"ab", "ab", "b", "b", "b", "a", "a"}} {
+		n, id, w := idleQueue(t, "key=a")
+		for _, keys := range parts {
+			for range 4 {
+				produce(n, id, proto.CodecNone, strings.Repeat(keys, 2000/len(keys)))
+			}
+		}
+		for range 2 {
+			if ready := queueMetrics(n, id).Ready; ready != 24_000 {
+				t.Fatalf("%v: %d jobs are ready, want 24000", parts, ready)
+			}
+			shardtest.PowerLoss(n)
+		}
+		w.Lease(-1)
+		for left := int64(24_000); left > 0; {
+			got := w.Credit(500)
+			w.MustSettle(ackEach(got)...)
+			left -= int64(len(got))
+			if ready := queueMetrics(n, id).Ready; len(got) == 0 || ready < left || ready > min(left+4000, 2*left) {
+				t.Fatalf("%v: after %d deliveries, %d jobs are ready, want about %d", parts, len(got), ready, left)
+			}
+		}
+	}
+}
+
+func ackEach(jobs []shardtest.Delivered) (ranges []proto.SettledRange) {
+	for _, d := range jobs {
+		ranges = append(ranges, shardtest.Outcome(proto.SettlementAck, d.Attempt, d.Offset, d.Offset+1))
+	}
+	return ranges
+}
+
+func TestDepthIsEstimatedUntilTheBacklogIsRead(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	for range 20 {
+		produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
+	}
+	if ready := w.Describe().Ready; ready < 3960 || ready > 4040 {
+		t.Fatalf("the first estimate is %d, want 4000 within 1%%", ready)
+	}
+}
+
+func TestChangedFilterAppliesToUndeliveredJobs(t *testing.T) {
+	for _, order := range []string{"none", "key"} {
+		n, id, w := idleQueue(t, "key=a or key=b or key=c", "queue.backoff.ms", "10s")
+		alter(n, "order="+order)
+		produce(n, id, proto.CodecNone, "abxc")
+		w.Lease(-1)
+		wantOffsets(t, "under the first filter", w.Credit(2), 0, 1)
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+		alter(n, "filter=key=x")
+		produce(n, id, proto.CodecNone, "ax")
+		wantOffsets(t, "under the second filter", w.Credit(9), 5)
+		w.Ack(1, 5, 6)
+		shardtest.PowerLoss(n)
+		w.Lease(-1)
+		got := append(w.Credit(9), w.Wait(11*time.Second)...)
+		slices.SortFunc(got, func(a, b shardtest.Delivered) int { return int(a.Offset - b.Offset) })
+		wantOffsets(t, "the retries of jobs that were delivered before", got, 0, 1)
+		settleAll(w, proto.SettlementAck, got)
+		w.Disconnect()
+		alter(n, "filter=")
+		produce(n, id, proto.CodecNone, "z")
+		w.Lease(-1)
+		wantOffsets(t, "without a filter", w.Credit(9), 6)
+	}
+}
+
+func TestPausedGroupCountsButSkipsNothing(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	alter(n, "paused=true", "filter=key=typo")
+	produce(n, id, proto.CodecNone, "abab")
+	if ready := queueMetrics(n, id).Ready; ready != 0 {
+		t.Fatalf("%d jobs match a typo", ready)
+	}
+	alter(n, "filter=key=b")
+	if ready := queueMetrics(n, id).Ready; ready != 2 {
+		t.Fatalf("%d jobs are ready, want 2", ready)
+	}
+	alter(n, "paused=false")
+	w.Lease(-1)
+	wantOffsets(t, "after the pause", w.Credit(9), 1, 3)
+}
+
+func TestSeekReturnsToSkippedMessages(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	produce(n, id, proto.CodecNone, "bbab")
+	alter(n, "filter=key=b")
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 0})
+	if err := w.TryLease(2, -1); err != nil {
+		t.Fatal(err)
+	}
+	wantOffsets(t, "after the seek", w.Credit(9), 0, 1, 3)
+}
+
+// Whatever the group's other settings and the crashes, it runs each matching job and no other.
+func TestFilterThroughRandomHistories(t *testing.T) {
+	for seed := range uint64(40) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
+		n, id, w := idleQueue(t, "key=a or key=c", "queue.priorities", pick("1", "2"),
+			"queue.window.max", pick("7", "1000"), "queue.max.deliveries", "unlimited")
+		alter(n, "order="+pick("none", "key"))
+		w.Lease(-1)
+		unfinished, end := map[int64]bool{}, int64(0)
+		work := func(credit uint32, nackEvery int) {
+			for _, d := range w.Credit(credit) {
+				if !unfinished[d.Offset] {
+					t.Fatalf("seed %d: offset %d is not a job, or was acked", seed, d.Offset)
+				}
+				outcome := proto.SettlementNack
+				if nackEvery == 0 || random.IntN(nackEvery) > 0 {
+					outcome = proto.SettlementAck
+					delete(unfinished, d.Offset)
+				}
+				w.MustSettle(shardtest.Outcome(outcome, d.Attempt, d.Offset, d.Offset+1))
+			}
+		}
+		for range 30 {
+			switch random.IntN(8) {
+			case 0:
+				shardtest.PowerLoss(n)
+				w.NewDeliveries()
+				w.Lease(-1)
+			case 1:
+				tx := n.NewTransactionalProducer("t")
+				tx.Produce(id, 3)
+				tx.Abort()
+				end += 3
+			case 2, 3, 4:
+				work(uint32(1+random.IntN(5)), 3)
+			default:
+				var keys string
+				for range 1 + random.IntN(6) {
+					keys += pick("a", "A", "c", "B", ".", strings.Repeat("b", 40), strings.Repeat("b", 1500))
+				}
+				for i, c := range []byte(keys) {
+					if c == 'a' || c == 'A' || c == 'c' {
+						unfinished[end+int64(i)] = true
+					}
+				}
+				end += int64(len(keys))
+				r := n.ProduceBatch(id, jobBatch(n, proto.CodecNone, keys))
+				n.Send(&r)
+				w.RunUntilIdle()
+			}
+		}
+		for rounds := 2 * len(unfinished); len(unfinished) > 0 && rounds > 0; rounds-- {
+			n.Clock.Advance(time.Second)
+			work(5, 0)
+		}
+		if d := w.Describe(); len(unfinished) > 0 || d.LowOffset != end || d.Ready != 0 {
+			t.Fatalf("seed %d: the log ends at %d, and the jobs %v never ran: %+v", seed, end, unfinished, d)
+		}
+	}
+}
