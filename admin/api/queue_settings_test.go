@@ -33,3 +33,19 @@ func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
 	u.expect(`PATCH /groups/g/settings {"unset":["breaker.failure.percent"]}`, "204")
 	u.await("GET /health", healthy, `503 "alarm":"BreakerOpen"`)
 }
+
+func TestHTTPWorkerAndDepthFollowTheFilter(t *testing.T) {
+	u := newUser(t)
+	u.expect(`PATCH /groups/g/settings {"set":{"filter":"key=1*"}}`, "422 .*a wildcard must be a whole word")
+	u.expect(`PATCH /groups/g/settings {"set":{"filter":"key=1 or key=3"}}`, "204")
+	u.expect(`POST /queues {"name":"t","partitions":1,"group":"g"}`, "201")
+	u.produce("t", "a", "b", "c", "d", "e")
+	u.expect("GET /groups/g", `200 .*"unfinished":2\b`)
+	for i, job := range u.lease("g", "t", 2) {
+		if want := []string{"b", "d"}[i]; *job.Text != want {
+			t.Errorf("job %d is %q, want %q", i, *job.Text, want)
+		}
+		u.expect(settling("g", job, "ack"), "204")
+	}
+	u.expect("GET /groups/g", `200 .*"unfinished":0\b`)
+}

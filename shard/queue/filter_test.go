@@ -235,3 +235,34 @@ func TestFilterThroughRandomHistories(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedMessagesDoNotExpireIntoDeadJobs(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a", "message.ttl.ms", "1m", "queue.expired", "dead-letter")
+	produce(n, id, proto.CodecNone, strings.Repeat("abb", 10))
+	for range 80 {
+		w.Wait(time.Second)
+	}
+	if d := w.Describe(); d.Dead != 10 || d.Ready != 0 {
+		t.Fatalf("want only the 10 jobs dead: %+v", d)
+	}
+}
+
+func TestSkippedMessagesDoNotFillTheQueue(t *testing.T) {
+	n, id, _ := idleQueue(t, "key=a", "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
+	if stored := fillQueue(n, id); stored != 100 {
+		t.Fatalf("the producer was rejected after %d messages, although the group has no job", stored)
+	}
+	pass(n, 2*time.Minute)
+	if start := n.Owner(id).Parts(id).Replica.LogStartOffset(); start < 50 {
+		t.Errorf("the log starts at %d, want the skipped messages beyond the limit deleted", start)
+	}
+}
+
+func TestSkippedMessagesUseNoRateLimit(t *testing.T) {
+	m := newTeam(t, "filter=key=a", "max.rate=10")
+	produce(m.Node, m.workers[0].ID, proto.CodecNone, strings.Repeat(strings.Repeat("b", 99)+"a", 50))
+	m.pass(2 * time.Second)
+	if got := len(m.workers[0].NewDeliveries()); got < 18 || got > 23 {
+		t.Fatalf("%d jobs were delivered in 2 seconds, want about 20", got)
+	}
+}

@@ -39,3 +39,26 @@ func TestShareGroupObeysOrderAndLimits(t *testing.T) {
 		must(t, worker.FlushAcks(ctx))
 	}
 }
+
+// The messages share a batch, so the consumer must pick out the records that it has acquired.
+func TestShareGroupObeysItsFilter(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	admin, ctx := newClient(t, b), within(t)
+	createTopic(t, admin, "jobs", 1)
+	shareFromTheStart(t, admin)
+	b.pulsectl("", "queue", "alter", "workers", "--config", "filter=key=order.*")
+	b.pulsectl("user.new:0\norder.new:1\norder:2\nuser.left:3\norder.paid:4\n", "produce", "jobs", "--key-separator", ":")
+	worker := newClient(t, b, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
+		kgo.FetchMaxWait(50*time.Millisecond))
+	var got string
+	for len(got) < 2 {
+		for _, r := range worker.PollFetches(ctx).Records() {
+			got += string(r.Value)
+		}
+		must(t, ctx.Err())
+	}
+	if got != "14" {
+		t.Errorf("the worker got the values %q, want 14", got)
+	}
+}
