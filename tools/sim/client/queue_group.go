@@ -45,6 +45,7 @@ type Job struct {
 	endedIn     uint32 // the attempt in which an ack or a rejection took effect
 	Acked       bool
 	DeadLetters int
+	Skipped     bool // the group's filter rejects it
 }
 
 // Worker leases from one partition, over a connection of its own.
@@ -272,10 +273,14 @@ func (g *QueueGroup) DeadLetterConsumer() *Consumer {
 	return r
 }
 
-// AuditJobs checks that every record was acked or dead-lettered, once.
+// AuditJobs checks that every record was acked or dead-lettered, once, unless it is not a job.
 func (g *QueueGroup) AuditJobs() {
 	for offset := range g.End {
 		switch t := g.Job(offset); {
+		case t.Skipped:
+			if len(t.Attempts)+t.DeadLetters > 0 {
+				g.Fail("record %d does not match the filter, but was treated as a job: %+v", offset, *t)
+			}
 		case t.DeadLetters > 1 || t.DeadLetters > 0 && t.Acked:
 			g.Fail("duplicate: record %d has ended more than once: %+v", offset, *t)
 		case t.DeadLetters == 0 && !g.Unread && (!t.AckSent || t.endedIn != 0 && !t.Acked):

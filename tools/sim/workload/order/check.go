@@ -78,6 +78,7 @@ func (o *Run) audit() {
 		log.Take = func(b proto.Batch) {
 			g.EachRecord(b, func(r *proto.Record) {
 				a, _ := proto.AttributesOf(r.Headers)
+				g.Job(r.Offset).Skipped = o.filtered && string(r.Key) == skippedKey
 				keys = append(keys, keyOf{string(r.Key), min(int(a.Priority), o.levels-1)})
 			})
 		}

@@ -1,4 +1,4 @@
-// Package order checks a queue group's order, limits and priorities.
+// Package order checks a queue group's order, limits, priorities and filter.
 package order
 
 import (
@@ -24,6 +24,7 @@ type Run struct {
 	inFlight, rate, keyInFlight, keyRate int
 	levels                               int
 	breaker                              bool
+	filtered                             bool // the group skips the key skippedKey
 
 	deliveries []*leasedRecord // in the order of their arrival
 	backlog    []int64         // start offset, by partition
@@ -40,13 +41,14 @@ const (
 	orderBacklog   = 100 // records per partition
 	breakerSample  = 10
 	breakerPause   = 500e6
+	skippedKey     = "d"
 )
 
 func New(c *client.Cluster, _ *fault.Injector) *Run {
 	w := c.World
 	o := &Run{Cluster: c, inFlight: world.Pick(w, 0, 3, 10), rate: world.Pick(w, 0, 0, 40),
 		keyInFlight: world.Pick(w, 0, 1, 1, 2), keyRate: world.Pick(w, 0, 0, 4), levels: world.Pick(w, 1, 2, 4),
-		breaker: w.Chance(3), keys: []string{"", "a", "b", "c", "d"}}
+		breaker: w.Chance(3), keys: []string{"", "a", "b", "c", skippedKey}, filtered: w.Seed%2 == 0}
 	w.Plan.Time, w.Plan.EndEvery = 8e9, w.Between(1500e6, 4e9) // a limiter grants nothing in its first second
 	// A member that stops reading for a while receives a burst of old leases.
 	w.Plan.Stalls = w.Plan.Stalls && o.inFlight+o.rate == 0
@@ -88,6 +90,9 @@ func (o *Run) Start() {
 		o.set("order", "key")
 	} else {
 		o.set("key.max.in.flight", o.keyInFlight)
+	}
+	if o.filtered {
+		o.set("filter", `key="" or key=a or key=b.# or key=c or key=fails`)
 	}
 	if o.breaker {
 		o.set("breaker.failure.percent", 90)
@@ -168,7 +173,10 @@ func (o *Run) pauseAndResume() {
 		o.backlog = append(o.backlog, h.End)
 		o.produce(h, orderBacklog, 0)
 		o.Await(world.HealTime, o.Changed)
+		keys := o.keys
+		o.keys = keys[:len(keys)-1] // the urgent record must pass the filter
 		o.produce(h, 1, 3)
+		o.keys = keys
 	}
 	o.Await(world.HealTime, o.Changed)
 	o.KillOne(world.Pick(o.World, o.Nodes...))
