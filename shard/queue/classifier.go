@@ -12,10 +12,9 @@ import (
 type runKind uint8
 
 const (
-	runOwn      runKind = iota
-	runOther            // records of another level or outside the filter, or offsets without a record
-	runUnwanted         // records outside the filter that are still jobs if they were delivered before it changed
-	runCorrupt          // unreadable because the log is corrupt
+	runOwn     runKind = iota
+	runOther           // records of another level or outside the filter, or offsets without a record
+	runCorrupt         // unreadable because the log is corrupt
 )
 
 // run is a range of offsets with the same classification, from the end of the previous run to next.
@@ -34,16 +33,16 @@ type classifier struct {
 	keyed bool
 	runs  []run
 
-	filter       core.QueueFilter
-	deliveredEnd int64       // no record from this offset on was delivered under an earlier filter
-	sample       matchSample // of the records in runs, at any level
+	selector   *selector
+	selectFrom int64       // unsettled records below this offset are jobs, whatever the filter is now
+	sample     matchSample // of the records in runs, at any level
 }
 
 // mustDecode reports whether a batch's records must be decoded to find their priorities or keys, or
 // for the filter.
 // All records in a batch without attributes have the lowest priority.
 func (s *classifier) mustDecode(b proto.Batch) bool {
-	return b.HasAttributes() || (s.keyed || s.filter != nil) && s.level == 0
+	return b.HasAttributes() || (s.keyed || s.selector != nil) && s.level == 0
 }
 
 func (s *classifier) needsDecompression(slices [][]byte) (any bool) {
@@ -77,12 +76,7 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 		r := records.Record()
 		s.add(run{next: r.Offset, kind: runOther})
 		one := run{next: r.Offset + 1}
-		if s.sample.offsets++; s.filter == nil || matches(s.filter, r) {
-			s.sample.matched++
-		} else {
-			one.kind = runUnwanted
-		}
-		if one.kind == runUnwanted && r.Offset >= s.deliveredEnd || prioritized && s.levelOf(r) != s.level {
+		if s.selector != nil && !s.selects(b, r) || prioritized && s.levelOf(r) != s.level {
 			one.kind = runOther
 		} else if s.keyed && len(r.Key) > 0 {
 			if one.key = keyHash(r.Key); b.HasAttributes() {
@@ -93,6 +87,15 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 		s.add(one)
 	}
 	return records.Err()
+}
+
+// selects applies the filter to a record.
+func (s *classifier) selects(b proto.Batch, r *proto.Record) bool {
+	if s.sample.offsets++; s.selector.selects(b, r) {
+		s.sample.matched++
+		return true
+	}
+	return r.Offset < s.selectFrom
 }
 
 // levelOf returns a record's level. It depends only on stored data, so exactly one level delivers a

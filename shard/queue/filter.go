@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -12,17 +14,41 @@ import (
 // sampleRecordsMax is about how many recent records a matchSample represents.
 const sampleRecordsMax = 1 << 16
 
-// setFilter applies a filter to every record that the group has neither settled nor delivered.
+// selector decides which records are jobs for a group. It is immutable, so worker goroutines may use it.
+type selector struct {
+	group  string
+	filter core.QueueFilter
+}
+
+// setFilter applies a filter to the records after the group's windows. The jobs in them stay jobs.
 func (q *queueGroup) setFilter(text string) {
 	filter, err := core.ParseQueueFilter(text)
 	core.Assert(err == nil, "the metadata validates filters")
-	q.filter, q.sample, q.gaps = filter, matchSample{}, nil
+	q.selector, q.sample, q.gaps = nil, matchSample{}, nil
+	if filter != nil {
+		q.selector = &selector{group: q.name, filter: filter}
+	}
 }
 
-// Skips reports whether a group's current filter rejects a record.
+// Skips reports whether a group's current filter rejects a record that is not one of its unfinished jobs.
 func (p *Partition) Skips(group string, r *proto.Record) bool {
 	q := p.byName[group]
-	return q != nil && q.filter != nil && !matches(q.filter, r)
+	return q != nil && q.selector != nil && !matches(q.selector.filter, r) &&
+		!slices.ContainsFunc(q.levels, func(v *level) bool {
+			info, ok := v.window.Find(r.Offset, nil)
+			return ok && info.Offset == r.Offset
+		})
+}
+
+// selects reports whether a record is a job. A replayed dead letter is one for the group that it names,
+// even if that group's filter has changed.
+func (s *selector) selects(b proto.Batch, r *proto.Record) bool {
+	if b.HasAttributes() {
+		if only := proto.ReplayGroupOf(r.Headers); len(only) > 0 {
+			return string(only) == s.group
+		}
+	}
+	return matches(s.filter, r)
 }
 
 func matches(filter core.QueueFilter, r *proto.Record) bool {

@@ -121,7 +121,7 @@ func TestDepthIsEstimatedUntilTheBacklogIsRead(t *testing.T) {
 	}
 }
 
-func TestChangedFilterAppliesToUndeliveredJobs(t *testing.T) {
+func TestChangedFilterKeepsTheJobsThatWereFound(t *testing.T) {
 	for _, order := range []string{"none", "key"} {
 		n, id, w := idleQueue(t, "key=a or key=b or key=c", "queue.backoff.ms", "10s")
 		alter(n, "order="+order)
@@ -131,13 +131,11 @@ func TestChangedFilterAppliesToUndeliveredJobs(t *testing.T) {
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 		alter(n, "filter=key=x")
 		produce(n, id, proto.CodecNone, "ax")
-		wantOffsets(t, "under the second filter", w.Credit(9), 5)
-		w.Ack(1, 5, 6)
 		shardtest.PowerLoss(n)
 		w.Lease(-1)
 		got := append(w.Credit(9), w.Wait(11*time.Second)...)
 		slices.SortFunc(got, func(a, b shardtest.Delivered) int { return int(a.Offset - b.Offset) })
-		wantOffsets(t, "the retries of jobs that were delivered before", got, 0, 1)
+		wantOffsets(t, "under the second filter", got, 0, 1, 3, 5)
 		settleAll(w, proto.SettlementAck, got)
 		w.Disconnect()
 		alter(n, "filter=")
@@ -147,20 +145,68 @@ func TestChangedFilterAppliesToUndeliveredJobs(t *testing.T) {
 	}
 }
 
-func TestPausedGroupCountsButSkipsNothing(t *testing.T) {
+func TestReplayedJobGoesToItsGroupWhateverTheFilter(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a")
-	alter(n, "paused=true", "filter=key=typo")
-	produce(n, id, proto.CodecNone, "abab")
-	if ready := queueMetrics(n, id).Ready; ready != 0 {
-		t.Fatalf("%d jobs match a typo", ready)
+	var b proto.BatchBuilder
+	b.Reset(proto.CodecNone)
+	b.UseAttributes()
+	for _, replay := range [][2]string{{"a", "other"}, {"b", "g"}} {
+		if err := b.Append(&proto.Record{Timestamp: n.Clock.Wall / 1e6, Key: []byte(replay[0]),
+			Headers: []proto.Header{{Key: []byte(proto.HeaderGroup), Value: []byte(replay[1])}}}); err != nil {
+			t.Fatal(err)
+		}
 	}
-	alter(n, "filter=key=b")
-	if ready := queueMetrics(n, id).Ready; ready != 2 {
-		t.Fatalf("%d jobs are ready, want 2", ready)
+	batch, _ := b.Build()
+	n.One(n.ProduceBatch(id, batch))
+	if ready := w.Describe().Ready; ready != 1 {
+		t.Errorf("%d jobs are ready, want 1", ready)
 	}
-	alter(n, "paused=false")
 	w.Lease(-1)
-	wantOffsets(t, "after the pause", w.Credit(9), 1, 3)
+	wantOffsets(t, "the replay", w.Credit(9), 1)
+}
+
+func TestIdleOrderedGroupLeavesItsBacklogInTheLog(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	alter(n, "order=key")
+	for range 5 {
+		produce(n, id, proto.CodecNone, strings.Repeat("ab", 1000))
+	}
+	if ready, d := queueMetrics(n, id).Ready, w.Describe(); d.KeyWaiting > 1100 || ready < 5000 || ready > 6000 {
+		t.Fatalf("%d of about 5000 jobs are in memory, and the depth is %d", d.KeyWaiting, ready)
+	}
+}
+
+// The source's group may still need what the mirror's copy of the filter rejects.
+func TestGroupOnAMirrorSkipsNothingUntilItIsPromoted(t *testing.T) {
+	n, id, w := idleQueue(t, "")
+	produce(n, id, proto.CodecNone, "bbab")
+	setMirror := func(value string) {
+		n.Admin(&proto.AlterTopicRequest{Name: "jobs", Set: []proto.TopicConfig{{Key: "mirror", Value: value}}})
+	}
+	setMirror("true")
+	alter(n, "filter=key=a")
+	if ready, low := queueMetrics(n, id).Ready, w.Describe().LowOffset; ready != 1 || low != 0 {
+		t.Fatalf("the mirror has %d jobs from offset %d, want 1 from 0", ready, low)
+	}
+	setMirror("false")
+	w.WantState(2, 4, 1, 0, 0, 0)
+}
+
+func TestFilteredGroupsTakeTurnsCounting(t *testing.T) {
+	n := shardtest.New(t, 1)
+	alter(n, "filter=key=a")
+	partitions := n.Create("jobs", 3).Partitions
+	for i, p := range partitions {
+		w := n.Worker(p.ID, uint32(i+1))
+		w.Lease(0)
+		w.Disconnect()
+		for _, keys := range "aabbbb" {
+			produce(n, p.ID, proto.CodecNone, strings.Repeat(string(keys), 4000))
+		}
+	}
+	if ready := queueMetrics(n, partitions[0].ID).Ready; ready != 3*8000 {
+		t.Fatalf("%d jobs are ready, want 24000", ready)
+	}
 }
 
 func TestSeekReturnsToSkippedMessages(t *testing.T) {

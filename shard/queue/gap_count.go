@@ -24,13 +24,15 @@ const (
 type gapCounter struct {
 	queue  *queueGroup
 	gaps   []gap // ascending
+	first  int64 // with a filter, the offsets below this were offloaded before they were read
 	next   int64 // the first offset that has not been read
 	read   segment.Read
 	busy   bool
 	budget int // bytes
 
-	filter  core.QueueFilter // the group's; a new filter gets a new counter
-	matched int64            // records in read
+	selector *selector // the group's; a new filter gets a new counter
+	matched  int64     // records in read
+	queued   bool      // it is in Shard.counters
 }
 
 // gap says how many of the offsets in [base, next) have no job.
@@ -45,18 +47,18 @@ func (v *level) jobsAfterWindow() int64 {
 		for _, g := range c.gaps {
 			jobs -= max(0, g.offsets-max(0, from-g.base)-max(0, g.next-to))
 		}
-		jobs -= v.queue.sample.skipped(to - max(from, c.next))
+		jobs -= v.queue.sample.skipped(to-max(from, c.next)) + v.queue.sample.skipped(min(c.first, to)-from)
 	}
 	return jobs
 }
 
 // countGaps continues the search for gaps in the background.
 func (q *queueGroup) countGaps() {
-	if q.partition.Transactions == nil && q.filter == nil {
+	if q.partition.Transactions == nil && q.selector == nil {
 		return
 	}
 	if q.gaps == nil {
-		q.gaps = &gapCounter{queue: q, filter: q.filter}
+		q.gaps = &gapCounter{queue: q, selector: q.selector}
 	}
 	c, from := q.gaps, int64(math.MaxInt64)
 	for _, v := range q.levels {
@@ -64,26 +66,50 @@ func (q *queueGroup) countGaps() {
 	}
 	c.gaps = slices.DeleteFunc(c.gaps, func(g gap) bool { return g.next <= from })
 	c.next, c.budget = max(c.next, from), gapReadBytesMax
-	c.readNext()
+	c.resume()
 }
 
-func (c *gapCounter) readNext() {
-	p, r := c.queue.partition, &c.read
-	if local := int64(max(p.Replica.LogStartOffset(), p.OffloadedEnd())); c.next < local { // metrics download nothing
-		if c.filter != nil && c.queue.sample.offsets == 0 {
-			return // the scanner will provide an estimate
+// resume continues reading. The counters of filtered groups take turns, so that together they occupy only
+// one worker goroutine.
+func (c *gapCounter) resume() {
+	switch m := c.queue.shard(); {
+	case c.selector == nil:
+		c.readNext()
+	case !c.queued:
+		if c.queued, m.counters = true, append(m.counters, c); len(m.counters) == 1 {
+			m.countNext()
 		}
-		c.add(local, c.queue.sample.skipped(local-c.next))
 	}
-	if c.busy || c.budget <= 0 || c.queue.gaps != c || p.Retired || p.shard.Stopping ||
-		c.next >= int64(p.RecordsEnd()) || !p.shard.HasReadMemory(queueGrantBytes) {
-		return
+}
+
+// countNext starts the first waiting counter that has something to read.
+func (m *Shard) countNext() {
+	for len(m.counters) > 0 && !m.counters[0].readNext() {
+		m.counters[0].queued, m.counters[0] = false, nil
+		m.counters = m.counters[1:]
+	}
+}
+
+// readNext starts a read, and reports whether it did.
+func (c *gapCounter) readNext() bool {
+	p, r := c.queue.partition, &c.read
+	if c.busy || c.budget <= 0 || c.queue.gaps != c || p.Retired || p.shard.Stopping {
+		return false
+	}
+	if local := int64(max(p.Replica.LogStartOffset(), p.OffloadedEnd())); c.next < local { // metrics download nothing
+		if c.next = local; c.selector != nil {
+			c.first, c.gaps = local, c.gaps[:0]
+		}
+	}
+	if c.next >= int64(p.RecordsEnd()) || !p.shard.HasReadMemory(queueGrantBytes) {
+		return false
 	}
 	c.busy = true
 	p.shard.Memory.Responses += queueGrantBytes
 	r.Offset, r.Limit = core.Offset(c.next), p.StableOffset()
 	r.BytesMax, r.Owner = queueGrantBytes, c
 	p.Read(r)
+	return true
 }
 
 // ReadDone notes the gaps that were read. It ignores an error, which a delivery will run into.
@@ -92,7 +118,7 @@ func (c *gapCounter) ReadDone(r *segment.Read) {
 	switch {
 	case r.Err != nil || r.Next <= r.Offset:
 		c.budget = 0
-	case c.filter == nil:
+	case c.selector == nil:
 		eachBatch(r.Slices, func(b proto.Batch) {
 			if b.Count() > 0 {
 				c.add(b.BaseOffset(), b.BaseOffset()-c.next)
@@ -117,7 +143,7 @@ func (c *gapCounter) Run() {
 			return
 		}
 		for records.Next() {
-			if r := records.Record(); r.Offset >= int64(c.read.Offset) && matches(c.filter, r) {
+			if r := records.Record(); r.Offset >= int64(c.read.Offset) && c.selector.selects(b, r) {
 				c.matched++
 			}
 		}
@@ -137,7 +163,12 @@ func (c *gapCounter) endRead() {
 	c.read.Release()
 	c.queue.shard().Memory.Responses -= queueGrantBytes
 	c.busy = false
-	c.readNext()
+	if m := c.queue.shard(); c.selector != nil {
+		m.counters = append(m.counters[1:], c)
+		m.countNext()
+	} else {
+		c.readNext()
+	}
 }
 
 // add moves on to the offset next. The given number of the offsets before it have no job.

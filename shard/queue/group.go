@@ -63,16 +63,16 @@ type queueGroup struct {
 	clock     port.DelayClock
 
 	settings      core.QueueGroupConfig
-	filter        core.QueueFilter // nil if every record is a job
-	sample        matchSample      // of the records that were last compared with the filter
-	permits       *permits         // nil without group-wide limits
-	failing       bool             // it has a circuit breaker, and the latest outcome was a failure
-	breakerOpen   bool             // as last reported by the limiter
-	breakerStored bool             // the window's value once the ops in flight are stored
-	addingLevels  bool             // AddLevel ops are in flight
-	makingSparse  bool             // a MakeSparse op has been written
-	failed        int64            // jobs passed to failPermanently
-	searchUntil   int64            // see searching; 0 when the search is over
+	selector      *selector   // nil without a filter
+	sample        matchSample // of the records that were last compared with the filter
+	permits       *permits    // nil without group-wide limits
+	failing       bool        // it has a circuit breaker, and the latest outcome was a failure
+	breakerOpen   bool        // as last reported by the limiter
+	breakerStored bool        // the window's value once the ops in flight are stored
+	addingLevels  bool        // AddLevel ops are in flight
+	makingSparse  bool        // a MakeSparse op has been written
+	failed        int64       // jobs passed to failPermanently
+	searchUntil   int64       // see searching; 0 when the search is over
 
 	ops     []window.Op
 	settles []*settlement // requests to respond to once ops are durable

@@ -53,14 +53,14 @@ func (q *queueGroup) rescan() {
 	for _, v := range q.levels {
 		// With locks, a job may be delivered only once the keys of all levels are known.
 		v.filtersKeys = limits != window.NoKeyLimits && locks == nil
-		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 && q.filter == nil {
+		if v.scanner, v.ahead = nil, nil; limits == window.NoKeyLimits && len(q.levels) == 1 && q.selector == nil {
 			v.window.Ungate()
 			continue
 		}
 		v.window.Gate(limits, locks, q.shard().Now)
 		v.scanner = &scanner{level: v,
 			classifier: classifier{level: v.number, since: since,
-				keyed: limits != window.NoKeyLimits, filter: q.filter, deliveredEnd: v.window.High()}}
+				keyed: limits != window.NoKeyLimits, selector: q.selector, selectFrom: v.window.High()}}
 		if locks != nil {
 			v.scanner.locksUntil = v.window.High()
 		}
@@ -80,10 +80,9 @@ func (q *queueGroup) recoveringLocks() bool {
 }
 
 // needsScan reports whether the group reads ahead. It does so even while its workers are busy, so
-// that an urgent record has been found by the time a worker is free. A paused group skips nothing, so
-// that its filter can be tried out safely.
+// that an urgent record has been found by the time a worker is free.
 func (q *queueGroup) needsScan() bool {
-	return q.levels[0].scanner != nil && (q.filter == nil || !q.settings.Paused) &&
+	return q.levels[0].scanner != nil &&
 		(len(q.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
 }
 
@@ -92,10 +91,11 @@ func (v *level) scansWithoutConsumers() bool {
 	return v.lagsOtherLevels() || v.scanner.admitsWithoutConsumers()
 }
 
-// admitsWithoutConsumers reports whether jobs must be found although nobody can take them.
+// admitsWithoutConsumers reports whether jobs must be found although nobody can take them. A mirror
+// skips nothing by itself, because the source's group may have a different filter by now.
 func (s *scanner) admitsWithoutConsumers() bool {
 	q := s.level.queue
-	return (q.filter != nil || q.needsSweep()) && !s.unreadable
+	return (q.selector != nil && !q.partition.Topic.Config.Mirror || q.needsSweep()) && !s.unreadable
 }
 
 // lagsOtherLevels reports whether this priority level has yet to scan past records that other
@@ -166,7 +166,7 @@ func (s *scanner) admit() bool {
 			v.add(window.Op{Kind: window.Settle, Base: o, Next: w.High()})
 		case s.isAhead() && v.ahead.filter.MayHave(r.key):
 			w.PassUnread()
-		case r.kind == runOwn, r.kind == runUnwanted && w.UnreadWasDelivered():
+		case r.kind == runOwn:
 			w.Admit(r.key, limits.Now)
 			v.noteExpiry(o, r.expiresAt)
 		case !w.Exclude():
@@ -181,10 +181,11 @@ func (s *scanner) admit() bool {
 
 // wants reports whether the next record should be admitted.
 func (s *scanner) wants(offset int64) bool {
-	if len(s.level.queue.consumers) == 0 && !s.admitsWithoutConsumers() {
+	q, w := s.level.queue, s.level.window
+	if len(q.consumers) == 0 && (!s.admitsWithoutConsumers() || !q.needsSweep() && w.KeyWaiting() >= readAheadRecords) {
 		return s.level.lagsOtherLevels()
 	}
-	return s.level.window.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
+	return w.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
 		s.level.ahead != nil && !s.isAhead() && offset < s.level.ahead.next
 }
 
@@ -211,6 +212,7 @@ func (s *scanner) begin() {
 func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
 	p.ChargeRead(r.Bytes)
+	s.unreadable = s.unreadable && r.Err != nil
 	s.recordBytes = r.Bytes / max(1, r.Records)
 	s.classifier.runs, s.classifier.sample = s.classifier.runs[:0], matchSample{}
 	switch {
@@ -261,7 +263,7 @@ func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterato
 // Done releases the read. The classified records then wait to be admitted to the window.
 func (s *scanner) Done() {
 	q := s.level.queue
-	if q.filter != nil && s.level.number == 0 && !s.replaced() {
+	if q.selector != nil && s.level.number == 0 && !s.replaced() {
 		q.sample.add(s.classifier.sample)
 	}
 	s.read.Release()

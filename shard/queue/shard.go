@@ -21,6 +21,8 @@ type Shard struct {
 	settingsEpoch uint64                 // the metadata epoch of the groups' current settings
 	level         core.Level             // the feature level at that epoch
 
+	counters []*gapCounter // those of filtered groups that have more to read; the first is reading
+
 	jobs int // unfinished jobs in all windows
 
 	Counts      progress.QueueCounts

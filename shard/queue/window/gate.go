@@ -180,16 +180,6 @@ func (w *Window) Skip(next int64) bool {
 	return true
 }
 
-// UnreadWasDelivered reports whether the next unread record has been given to a worker.
-func (w *Window) UnreadWasDelivered() bool {
-	i := w.unread()
-	if i == w.high {
-		return false
-	}
-	r := w.peek(i)
-	return r.attempts > 0 || r.state == Delayed || r.mark != free
-}
-
 // read returns the next unread record, which is read-only.
 func (w *Window) read() (slot, *record) {
 	w.tidy()
