@@ -3,13 +3,14 @@ package cluster
 import (
 	"fmt"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Invariants: a topic's dead-letter topic exists, so failed jobs have a destination. It is not
-// compacted, so it keeps every message and accepts those without keys. Chains of dead-letter topics
-// have no cycles.
+// Invariants: the dead-letter topic of a topic or a queue group exists, so failed jobs have a
+// destination. It is not compacted, so it keeps every message and accepts those without keys. Chains of
+// topics' dead-letter topics have no cycles. Package deadletter ends the cycles that groups form.
 
 // deadLetterPathMax limits the length of a chain of dead-letter topics.
 const deadLetterPathMax = 8
@@ -22,7 +23,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 		m.deadLetterSourceCount(name) > 0 {
 		return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: fmt.Sprintf(
-				"it is the dead-letter topic of %s, and compaction would drop dead-lettered messages that share a key and reject those without one: keep cleanup.policy=delete, or change dead.letter.topic on those topics first",
+				"it is the dead-letter topic of %s, and compaction would drop dead-lettered messages that share a key and reject those without one: keep cleanup.policy=delete, or change their dead.letter.topic first",
 				m.deadLetterSources(name))}
 	}
 	target := after.Queue.DeadLetterTopic
@@ -36,15 +37,10 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	if target == name {
 		return configErr("a topic cannot be its own dead-letter topic, because failed jobs would be redelivered forever; create a separate topic")
 	}
-	topic, ok := m.byName.get(target)
-	switch {
-	case !ok:
-		return configErr("there is no such topic; create it first (pulsectl topic create %s)", target)
-	case topic.Config.Cleanup.Compacts():
-		return configErr("that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete")
-	case topic.Config.Mirror && !after.Mirror:
-		return configErr("that topic is a read-only mirror of a topic in another cluster; use another topic, or run pulsectl mirror promote first")
+	if problem := m.targetProblem(target, after.Mirror); problem != nil {
+		return problem
 	}
+	topic, ok := m.byName.get(target)
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
 		next := topic.Config.Queue.DeadLetterTopic
 		if next == name {
@@ -62,6 +58,22 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	return nil
 }
 
+// targetProblem returns an error if a topic can't become a dead-letter topic.
+func (m *Metadata) targetProblem(target string, mayBeMirror bool) *core.ConfigError {
+	var problem string
+	switch topic, ok := m.byName.get(target); {
+	case !ok:
+		problem = fmt.Sprintf("there is no such topic; create it first (pulsectl topic create %s)", target)
+	case topic.Config.Cleanup.Compacts():
+		problem = "that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete"
+	case topic.Config.Mirror && !mayBeMirror:
+		problem = "that topic is a read-only mirror of a topic in another cluster; use another topic, or run pulsectl mirror promote first"
+	default:
+		return nil
+	}
+	return &core.ConfigError{Key: "dead.letter.topic", Value: target, Problem: problem}
+}
+
 // deadLetterAllowed runs deadLetterProblem when a command is applied, because the state may have
 // changed since it was planned.
 func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig) *proto.Error {
@@ -72,24 +84,29 @@ func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig
 	return nil
 }
 
-// checkNotDeadLetterTopic rejects the deletion of another topic's dead-letter topic, because
+// checkNotDeadLetterTopic rejects the deletion of a dead-letter topic that is in use, because
 // messages for it may be in flight.
 func (m *Metadata) checkNotDeadLetterTopic(topic *core.Topic) *proto.Error {
 	if m.deadLetterSourceCount(topic.Name) == 0 {
 		return nil
+	}
+	if m.groupUsing(topic.Name) != "" {
+		return proto.CodeInvalidRequest.Errorf(
+			"topic %s is the dead-letter topic of %s: change or unset their dead.letter.topic first (pulsectl queue alter GROUP --unset dead.letter.topic); pulsectl queue config lists the settings, which outlive a deleted group",
+			core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 	}
 	return proto.CodeInvalidRequest.Errorf(
 		"topic %s is the dead-letter topic of %s: change or unset dead.letter.topic on those topics first (pulsectl topic alter NAME --unset dead.letter.topic)",
 		core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 }
 
-// deadLetterSourceCount returns how many topics use the named topic as their dead-letter topic.
+// deadLetterSourceCount returns how many topics and queue groups dead-letter to the named topic.
 func (m *Metadata) deadLetterSourceCount(name string) int {
 	count, _ := m.deadLetters.get(name)
 	return count
 }
 
-// deadLetterMoved updates the counts when a topic's dead-letter topic changes. "" means none.
+// deadLetterMoved updates the counts when a dead.letter.topic setting changes. "" means none.
 func (m *Metadata) deadLetterMoved(before, after string) {
 	if before == after {
 		return
@@ -104,10 +121,27 @@ func (m *Metadata) deadLetterMoved(before, after string) {
 	}
 }
 
-// deadLetterSources names one topic that dead-letters to the named topic, and counts the others.
+// groupUsing returns a queue group whose own dead-letter topic is the named one, or "".
+func (m *Metadata) groupUsing(name string) (group string) {
+	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+		if g.Config.Retry.OwnDeadLetterTopic() == name {
+			group = g.Name
+		}
+		return group == ""
+	})
+	return group
+}
+
+// deadLetterSources names one queue group or topic that dead-letters to the named topic, and counts the
+// others. Like otherTopic, it hides the name if the cluster has an access policy.
 func (m *Metadata) deadLetterSources(name string) (sources string) {
+	if group := m.groupUsing(name); group != "" {
+		if sources = "a queue group"; m.access == access.Empty {
+			sources = "queue group " + core.Quote(group)
+		}
+	}
 	m.byName.all(func(source string, topic *core.Topic) bool {
-		if topic.Config.Queue.DeadLetterTopic == name {
+		if sources == "" && topic.Config.Queue.DeadLetterTopic == name {
 			sources = m.otherTopic(core.Quote(source))
 		}
 		return sources == ""
@@ -118,7 +152,7 @@ func (m *Metadata) deadLetterSources(name string) (sources string) {
 	return sources
 }
 
-// IsDeadLetterTopic reports whether any topic sends its dead letters to the named topic.
+// IsDeadLetterTopic reports whether any topic or queue group sends its dead letters to the named topic.
 func (v *view) IsDeadLetterTopic(name string) bool {
 	sources, _ := v.deadLetters.get(name)
 	return sources > 0

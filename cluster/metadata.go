@@ -26,7 +26,7 @@ type Options struct {
 //
 // Invariants: every topic is in byName and byID; ranges are those of the topics'
 // partitions, disjoint, and assigned in ids; partitions is their number;
-// deadLetters counts how many topics name each dead-letter topic.
+// deadLetters counts how many topics and queue groups name each dead-letter topic.
 type Metadata struct {
 	options Options
 
@@ -198,7 +198,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *Guarded:
 		err = m.applyGuarded(c, change)
 	case *QueueAlter:
-		err = m.queueAlter(c)
+		err = m.queueAlter(c, true)
 	case *RemoteSet:
 		err = m.remoteSet(c)
 	case *NodeRegister:

@@ -44,7 +44,8 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 	if problem := core.GroupNameProblem(r.Group); problem != "" {
 		return nil, proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	set, errs := parseSettings("queue group", core.QueueGroupKeyNames(), r.Set, r.Unset)
+	settings := slices.DeleteFunc(slices.Clone(r.Set), func(s proto.TopicConfig) bool { return s == byMirror })
+	set, errs := parseSettings("queue group", core.QueueGroupKeyNames(), settings, r.Unset)
 	given, more := core.ParseQueueGroup(r.Group, set)
 	if errs = append(errs, more...); len(errs) > 0 {
 		return nil, queueConfigError(r.Group, errs)
@@ -58,14 +59,33 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 	if _, err := m.Clone().Apply(c); err != nil {
 		return nil, err
 	}
+	if target := given.Config.Retry.OwnDeadLetterTopic(); target != "" && target != m.ownDeadLetterTopic(r.Group) {
+		if problem := m.targetProblem(target, slices.Contains(r.Set, byMirror)); problem != nil {
+			return nil, queueConfigError(r.Group, core.ConfigErrors{*problem})
+		}
+	}
 	return c, nil
+}
+
+// byMirror marks a request that copies a group's settings from another cluster. Only then may the
+// group's dead-letter topic be a mirror. The mark is not stored.
+var byMirror = proto.TopicConfig{Key: proto.TopicConfigMirror, Value: "true"}
+
+// ownDeadLetterTopic returns the topic that a group's dead.letter.topic names, or "".
+func (m *Metadata) ownDeadLetterTopic(group string) string {
+	if g, known := m.queueGroups.get(group); known {
+		return g.Config.Retry.OwnDeadLetterTopic()
+	}
+	return ""
 }
 
 func queueConfigError(group string, errs core.ConfigErrors) *proto.Error {
 	return proto.CodeInvalidConfig.Errorf("group %s: %s", core.Quote(group), errs.Error())
 }
 
-func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
+// queueAlter applies a change. A snapshot's settings were checked when they were set, so it passes false
+// for checkTarget.
+func (m *Metadata) queueAlter(c *QueueAlter, checkTarget bool) *proto.Error {
 	given := map[string]string{}
 	before, known := m.queueGroups.get(c.Group)
 	if known {
@@ -75,6 +95,12 @@ func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
 		given[s.Key] = s.Value
 	}
 	after, errs := core.ParseQueueGroup(c.Group, given)
+	oldTarget, target := m.ownDeadLetterTopic(c.Group), after.Config.Retry.OwnDeadLetterTopic()
+	if checkTarget && target != "" && target != oldTarget {
+		if problem := m.targetProblem(target, true); problem != nil {
+			errs = append(errs, *problem)
+		}
+	}
 	switch {
 	case len(errs) > 0:
 		return queueConfigError(c.Group, errs)
@@ -88,6 +114,7 @@ func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
 	default:
 		m.queueGroups = m.queueGroups.with(c.Group, after)
 	}
+	m.deadLetterMoved(oldTarget, target)
 	return nil
 }
 
@@ -105,7 +132,7 @@ func (m *Metadata) restoreQueueGroups(r *reader) error {
 	for range r.count(4 + 4) {
 		var c QueueAlter
 		c.decode(r)
-		if err := m.queueAlter(&c); err != nil {
+		if err := m.queueAlter(&c, false); err != nil {
 			return err
 		}
 	}

@@ -26,6 +26,13 @@ const (
 	QueuePrioritiesMax = 4
 )
 
+// Topics and queue groups share the domains of a retry policy.
+var (
+	deliveriesDomain = Domain{Kind: KindCount, Min: 1, Max: QueueDeliveriesMax, Unlimited: true}
+	backoffDomain    = Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax), Millis: true}
+	jitterDomain     = Domain{Kind: KindCount, Max: 100}
+)
+
 // QueueConfig is how queue groups treat the records of a topic.
 type QueueConfig struct {
 	WindowMax       int // jobs in flight per partition and group

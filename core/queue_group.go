@@ -37,6 +37,8 @@ type QueueGroupConfig struct {
 	BreakerPercent    int // -1: there is no circuit breaker
 	BreakerDeliveries int
 	BreakerPause      time.Duration
+
+	Retry GroupRetryPolicy
 }
 
 // The delivery orders of a queue group.
@@ -85,14 +87,49 @@ type QueueGroupKey struct {
 
 // Level returns the lowest feature level at which every node knows the key.
 func (k QueueGroupKey) Level() Level {
-	if k.Name == "filter" {
+	if k.Name == "filter" || k.OverridesTopic() {
 		return LevelJobs
 	}
 	return LevelQueues
 }
 
+// OverridesTopic reports whether the key overrides the topic setting with the same name.
+func (k QueueGroupKey) OverridesTopic() bool {
+	_, overrides := k.field(new(QueueGroupConfig)).(overridingField)
+	return overrides
+}
+
 // Value returns the key's value in c, in configuration syntax.
-func (k QueueGroupKey) Value(c QueueGroupConfig) string { return k.format(load(k.field(&c))) }
+func (k QueueGroupKey) Value(c QueueGroupConfig) string {
+	field := k.field(&c)
+	if o, overrides := field.(overridingField); overrides {
+		var set *bool
+		if set, field = o.fields(); !*set {
+			return FollowTopic
+		}
+	}
+	return k.format(load(field))
+}
+
+// apply parses text and stores it in c, in which the key must have its default.
+func (k QueueGroupKey) apply(c *QueueGroupConfig, text string) error {
+	field := k.field(c)
+	o, overrides := field.(overridingField)
+	if overrides && strings.TrimSpace(text) == FollowTopic {
+		return nil
+	}
+	v, err := k.parse(text)
+	if err != nil {
+		return err
+	}
+	if overrides {
+		var set *bool
+		set, field = o.fields()
+		*set = true
+	}
+	store(field, v)
+	return nil
+}
 
 var (
 	queueLimitDomain = Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax, Unlimited: true}
@@ -132,6 +169,18 @@ var queueGroupKeys = []QueueGroupKey{
 	{"filter", queueFilterDomain,
 		"Which messages are jobs for the group, by key or header, such as `key=order.* or header.type=refund`. The group skips all other messages. If this is empty, every message is a job.",
 		func(c *QueueGroupConfig) any { return &c.Filter }},
+	{"queue.max.deliveries", deliveriesDomain,
+		"Maximum number of attempts for a job in this group. By default, the topic's setting applies.",
+		func(c *QueueGroupConfig) any { return &c.Retry.deliveriesMax }},
+	{"queue.backoff.ms", backoffDomain,
+		"Delays before a job that failed in this group is retried. The last delay repeats. By default, the topic's setting applies.",
+		func(c *QueueGroupConfig) any { return &c.Retry.backoff }},
+	{"queue.backoff.jitter.percent", jitterDomain,
+		"Maximum random increase of a nacked job's backoff in this group, in percent. By default, the topic's setting applies.",
+		func(c *QueueGroupConfig) any { return &c.Retry.jitterPercent }},
+	{"dead.letter.topic", deadLetterDomain,
+		"Topic that receives the jobs that have failed permanently in this group. It must exist and must not be compacted. If this is empty, the group has no dead-letter topic. By default, the topic's setting applies.",
+		func(c *QueueGroupConfig) any { return &c.Retry.deadLetterTopic }},
 }
 
 // QueueGroupKeys returns the declarations in the order in which they are listed.
@@ -159,12 +208,10 @@ func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, ConfigE
 			continue
 		}
 		key := queueGroupKeys[at]
-		v, err := key.parse(given[name])
-		if err != nil {
+		if err := key.apply(&g.Config, given[name]); err != nil {
 			errs = append(errs, ConfigError{Key: name, Value: given[name], Problem: err.Error()})
 			continue
 		}
-		store(key.field(&g.Config), v)
 		if value := key.Value(g.Config); value != key.Value(QueueGroupDefaults()) {
 			g.Overrides[name] = value
 		}

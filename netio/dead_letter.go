@@ -53,17 +53,40 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 				core.Quote(target), deadLetterBytesMax, err)
 		}
 	}
+	groupsChecked := false
 	for name, value := range proto.AllHeaders(records) {
 		if string(name) != proto.HeaderTopic {
 			continue
 		}
-		source := c.reactor.view.TopicByName(string(value))
-		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.mayDeadLetter(source.Name) {
-			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
+		source := string(value)
+		if c.mayDeadLetter(source) {
+			continue
+		}
+		// A group can dead-letter the jobs of any topic, so a replay may trust any name.
+		if !groupsChecked && usedByGroup(c.reactor.view, target) || usedByTopic(c.reactor.view, target, source) {
+			source = source[:min(len(source), core.TopicNameBytesMax)]
+			return c.denial("topic:"+source, proto.RightProduce, "topic "+core.Quote(source)+
 				": your dead-letter message names that topic as its source (in the "+proto.HeaderTopic+" header)")
 		}
+		groupsChecked = true
 	}
 	return nil
+}
+
+// usedByTopic reports whether target is the dead-letter topic of the topic source.
+func usedByTopic(view core.View, target, source string) bool {
+	t := view.TopicByName(source)
+	return t != nil && t.Config.Queue.DeadLetterTopic == target
+}
+
+// usedByGroup reports whether target is some queue group's own dead-letter topic.
+func usedByGroup(view core.View, target string) bool {
+	for g := range view.QueueGroups {
+		if g.Config.Retry.OwnDeadLetterTopic() == target {
+			return true
+		}
+	}
+	return false
 }
 
 // mayDeadLetter reports whether the connection may dead-letter a topic's messages. The consume

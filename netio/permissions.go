@@ -150,6 +150,26 @@ func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
 	return nil
 }
 
+// AllowQueueSettings is like AllowSettings, but for a queue group. A group can consume any topic, now or
+// later, so whoever chooses its dead-letter topic could read the failed jobs of any topic. That needs a
+// permission on all topics: consume, or manage, with which one can redirect each topic's failed jobs.
+func (c *Conn) AllowQueueSettings(settings []proto.TopicConfig) *proto.Error {
+	for _, s := range settings {
+		target := strings.TrimSpace(s.Value)
+		if s.Key != proto.TopicConfigDeadLetterTopic || target == "" || target == core.FollowTopic {
+			continue
+		}
+		if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
+			return e
+		}
+		if !c.May(proto.ResourceTopic, "", proto.RightConsume) && !c.May(proto.ResourceTopic, "", proto.RightManage) {
+			return c.denial("topic:*", proto.RightConsume,
+				"all topics; a group's dead.letter.topic receives failed jobs from any topic, so setting it needs consume or manage on topic:*")
+		}
+	}
+	return nil
+}
+
 func (c *Conn) recordUse(permission proto.Right) {
 	if permission == proto.RightConsume || permission == proto.RightJoin {
 		c.login.hasRead = true

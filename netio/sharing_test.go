@@ -241,8 +241,9 @@ func TestEndedLoginCanOnlyWaitForItsResponse(t *testing.T) {
 // sharedDeadLetterView has topics of any name, all with the dead-letter topic "dead".
 type sharedDeadLetterView struct{ policyView }
 
-func (sharedDeadLetterView) Level() core.Level                  { return core.LevelNewest }
-func (sharedDeadLetterView) IsDeadLetterTopic(name string) bool { return name == "dead" }
+func (sharedDeadLetterView) Level() core.Level                       { return core.LevelNewest }
+func (sharedDeadLetterView) IsDeadLetterTopic(name string) bool      { return name == "dead" }
+func (sharedDeadLetterView) QueueGroups(func(*core.QueueGroup) bool) {}
 func (sharedDeadLetterView) TopicByName(name string) *core.Topic {
 	t := *testTopic
 	t.Name, t.Config.Queue.DeadLetterTopic = name, "dead"

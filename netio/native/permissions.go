@@ -97,7 +97,9 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 	case *proto.AlterTopicRequest:
 		e, settings = s.scope().allow(m.Name, m.TopicID), m.Set
 	case *proto.AlterQueueRequest:
-		_, e = s.groupScope(m.Command(), m.Group)
+		if _, e = s.groupScope(m.Command(), m.Group); e == nil {
+			e = s.conn.AllowQueueSettings(m.Set)
+		}
 	case *proto.DeleteTopicRequest:
 		e = s.scope().allow(m.Name, m.TopicID)
 	}

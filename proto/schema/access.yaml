@@ -39,7 +39,7 @@ access:
   - {command: MARK_DEAD_LETTERS, topic: manage, doc: '`consume` on the topic is enough with `manage` on the groups `dlq-replay.TOPIC.*`.'}
   - {command: FIND_JOB, group: see, topic: see, doc: 'Looking up a finished job also needs `see` on the dead-letter topic.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
-  - {command: ALTER_QUEUE, group: manage}
+  - {command: ALTER_QUEUE, group: manage, doc: 'If the request names a dead.letter.topic, it also needs `produce` on that topic, and `consume` or `manage` on all topics.'}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
   - {command: INIT_TRANSACTION, login: true, doc: 'It needs `produce` or `consume` on at least one topic. Only the caller can use the ID. Topics and groups need their usual permissions.'}

@@ -4,10 +4,12 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_CONFIG, INVALID_REQUEST, GROUP_FULL, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Changes the settings of a queue group: its limits, its circuit breaker, whether it orders by key, and whether it is
-  paused. DESCRIBE_QUEUE_CONFIG lists the names of the settings. The changes are atomic and apply to every delivery that
+  Changes the settings of a queue group: its limits, its circuit breaker, its retry policy, whether it orders by key,
+  and whether it is paused. DESCRIBE_QUEUE_CONFIG lists the names of the settings. The changes are atomic and apply to every delivery that
   starts after the response. Settings belong to the group name, so they can be set before the group has members and they
   survive its deletion. The broker enforces them without help from clients. Requires feature level 3.
+
+  The group's `dead.letter.topic` can be a mirror only if `set` also has `mirror=true`, which is not stored.
 request:
   doc: Names the group and the changes.
   fields:

@@ -116,6 +116,7 @@ type Catalog interface {
 	Epoch() uint64
 	TopicByName(name string) *core.Topic
 	TopicsAfter(name string, each func(*core.Topic) bool)
+	QueueGroups(each func(*core.QueueGroup) bool)
 }
 
 // New creates an empty group whose epochs start above floor.

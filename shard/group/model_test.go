@@ -16,11 +16,21 @@ type catalog struct {
 	epoch  uint64
 	topics map[string]*core.Topic
 	order  []string
+
+	queueGroups []*core.QueueGroup
 }
 
 func (c *catalog) Epoch() uint64                       { return c.epoch }
 func (c *catalog) TopicByName(name string) *core.Topic { return c.topics[name] }
 func (c *catalog) Level() core.Level                   { return core.LevelNewest }
+
+func (c *catalog) QueueGroups(each func(*core.QueueGroup) bool) {
+	for _, g := range c.queueGroups {
+		if !each(g) {
+			return
+		}
+	}
+}
 
 func (c *catalog) TopicsAfter(after string, each func(*core.Topic) bool) {
 	for _, name := range c.order {

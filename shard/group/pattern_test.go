@@ -49,3 +49,27 @@ func TestAPatternSkipsTheDeadLetterTopicsOfItsMatches(t *testing.T) {
 		}
 	}
 }
+
+func TestAPatternSkipsTheDeadLetterTopicsOfGroups(t *testing.T) {
+	topics := &catalog{order: []string{"events.g.dead", "events.other.dead", "events.paid", "events.paid.dead"}}
+	for i, name := range topics.order {
+		topics.set(name, byte(i+1), 1)
+	}
+	topics.topics["events.paid"].Config.Queue.DeadLetterTopic = "events.paid.dead"
+	for _, name := range []string{"g", "other"} {
+		q, _ := core.ParseQueueGroup(name, map[string]string{"dead.letter.topic": "events." + name + ".dead"})
+		topics.queueGroups = append(topics.queueGroups, q)
+	}
+	for pattern, want := range map[string]string{`events\..*`: "events.paid", `.*\.dead`: "events.other.dead events.paid.dead"} {
+		g := New("g", Queue, 0, 1)
+		_, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
+			RebalanceTimeout: int64(time.Minute), Pattern: pattern}, topics, 1)
+		var got []string
+		for _, topic := range g.Topics {
+			got = append(got, topic.Name)
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q and %v, want %s", pattern, got, err, want)
+		}
+	}
+}

@@ -21,6 +21,22 @@ func (q *queueGroup) writeDeadLetters() {
 	}
 }
 
+// retryDeadLetters ends the backoff of the group's dead-letter writers, because their topic may have
+// changed.
+func (q *queueGroup) retryDeadLetters() {
+	for _, v := range q.levels {
+		if v.deadLetters != nil {
+			v.deadLetters.retryNow()
+		}
+	}
+}
+
+// DeadLetterTopic returns where a group's failed jobs in this partition go, or "" for nowhere.
+func (p *Partition) DeadLetterTopic(group string) string {
+	settings := p.shard.settingsOf(group)
+	return settings.Retry.DeadLetterTopic(p.Topic)
+}
+
 // endDeadLetters stops the group's dead-letter writers after its windows have been deleted or
 // replaced. Otherwise a write that is still in flight could settle records in a new window.
 func (q *queueGroup) endDeadLetters() {

@@ -182,7 +182,10 @@ func (b *deadLetterWriter) begin() {
 		return
 	}
 	switch {
-	case p.Topic.Config.Queue.DeadLetterTopic == "": // removed after the records failed
+	case p.awaitsView: // the group's own setting is unknown
+		b.pause(deadLetterPause)
+		return
+	case p.DeadLetterTopic(b.group) == "": // removed after the records failed
 		b.endWithoutTopic()
 		return
 	case b.trimmed(&b.records[0]):
@@ -304,14 +307,15 @@ func (b *deadLetterWriter) compose() {
 		b.pause(deadLetterPause)
 		return
 	}
-	target := view.TopicByName(p.Topic.Config.Queue.DeadLetterTopic)
+	target := view.TopicByName(p.DeadLetterTopic(b.group))
 	if target == nil { // the view is older or newer than the configuration
 		b.fail()
 		return
 	}
 	j := &b.job
 	j.target = target.Partitions[int(p.Number)%len(target.Partitions)].ID
-	j.origin = deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group}
+	j.origin = deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group,
+		OwnTarget: target.Name != p.Topic.Config.Queue.DeadLetterTopic}
 	j.source, j.now, j.bytesMax = b.read.Slices, m.WallMillis(),
 		int(target.Config.MessageBytesMax)
 	if m.levelEnabled(core.LevelJobs) { // older nodes enforce the dead-letter topic's limit
@@ -370,6 +374,8 @@ func (j *deadLetterJob) Done() {
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
 	case deadletter.TooLarge:
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.TooLarge})
+	case deadletter.Looping:
+		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: b.records[0].Reason})
 	case deadletter.NotRead:
 		if b.read.Offset == core.Offset(b.records[0].Offset) { // its whole batch was compacted away
 			b.rejectFirst(window.Op{Kind: window.Settle})

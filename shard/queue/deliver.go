@@ -145,10 +145,18 @@ func (v *level) deliverySize(credit int64) int64 {
 	return min(credit, max(even, deliveryRecordsMin))
 }
 
-// Start resumes the windows that were recovered at startup.
+// Start resumes the windows that were recovered at startup. That needs the groups' retry policies, so
+// if there is no metadata yet, the groups stall until RefreshSettings calls Start again.
 func (p *Partition) Start() {
+	p.awaitsView = p.shard.view() == nil && p.Offsets.Table.Queues() > 0
 	for _, group := range p.Offsets.Table.QueueNames() {
 		q := p.queueFor(group)
+		if p.awaitsView {
+			q.stall()
+			continue
+		}
+		q.stalled = false
+		p.shard.Wheel.Disarm(&q.timer)
 		for _, v := range q.levels {
 			v.window.RecoverHandOffs(p.shard.Now, q.delayTime())
 			v.window.Recover(p.shard.Now, q.delayTime(), func(attempts uint16) int64 {
@@ -202,6 +210,10 @@ func (q *queueGroup) Expire() {
 	q.stalled, q.drain.polls = false, false
 	m := q.shard()
 	if !q.started() || q.partition.Retired || m.Stopping {
+		return
+	}
+	if m.RefreshSettings(); q.partition.awaitsView {
+		q.stall()
 		return
 	}
 	q.searching() // ends the search if it has timed out

@@ -149,11 +149,12 @@ func (q *queueGroup) release() {
 
 func (q *queueGroup) shard() *Shard { return q.partition.shard }
 
+// config returns the topic's settings. For those that a group can override, use q.settings.Retry.
 func (q *queueGroup) config() *core.QueueConfig { return &q.partition.Topic.Config.Queue }
 
 // attemptsMax returns the maximum number of deliveries per record, or 0 for no limit.
 func (q *queueGroup) attemptsMax() uint16 {
-	if n := q.config().DeliveriesMax; n < window.AttemptsMax {
+	if n := q.settings.Retry.DeliveriesMax(q.config()); n < window.AttemptsMax {
 		return uint16(n)
 	}
 	return 0
@@ -161,7 +162,12 @@ func (q *queueGroup) attemptsMax() uint16 {
 
 // backoff returns the backoff after a failed delivery, in nanoseconds.
 func (q *queueGroup) backoff(attempts uint16) int64 {
-	return int64(q.config().Backoff.After(int(attempts)))
+	return int64(q.settings.Retry.Backoff(q.config()).After(int(attempts)))
+}
+
+// hasDeadLetterTopic reports whether the group's failed jobs have a topic to go to.
+func (q *queueGroup) hasDeadLetterTopic() bool {
+	return q.settings.Retry.DeadLetterTopic(q.partition.Topic) != ""
 }
 
 // started reports whether the group has windows in this partition.

@@ -228,6 +228,7 @@ func (s *consumer) start(r *mail.Request) {
 
 // Unlease takes a partition off a lease subscription, or ends it.
 func (m *Shard) Unlease(r *mail.Request) {
+	m.RefreshSettings()
 	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l == nil {
 		return

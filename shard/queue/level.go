@@ -202,7 +202,7 @@ func (v *level) failPermanently(base, next int64, attempts uint16, reason window
 		v.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})
 	}
 	op := window.Op{Kind: window.MarkDead, Base: base, Next: next, Reason: reason, Text: text}
-	if v.queue.config().DeadLetterTopic != "" {
+	if v.queue.hasDeadLetterTopic() {
 		op.Kind = window.MarkDeadLettering
 	}
 	v.add(op)

@@ -27,6 +27,7 @@ type Partition struct {
 	writing    int           // entries of ops that the progress log has not stored yet
 	settles    int           // ranges in pending SETTLE requests
 	registered bool          // in Shard.partitions
+	awaitsView bool          // Start is postponed until there is metadata
 	starter    groupStarter
 }
 
@@ -71,6 +72,7 @@ func (p *Partition) RetentionHold() core.Offset {
 
 // Receive handles a worker's or an operator's request.
 func (p *Partition) Receive(r mail.Request) {
+	p.shard.RefreshSettings() // an outcome must follow a retry policy that was just acknowledged
 	switch r.Kind {
 	case mail.RequestLease:
 		p.Lease(&r)
@@ -85,11 +87,7 @@ func (p *Partition) Receive(r mail.Request) {
 // dead-letter topic, a larger window or a higher attempt limit may have unblocked.
 func (p *Partition) Configured() {
 	for _, q := range p.list {
-		for _, v := range q.levels {
-			if v.deadLetters != nil {
-				v.deadLetters.retryNow()
-			}
-		}
+		q.retryDeadLetters()
 	}
 	p.LogAdvanced()
 }

@@ -22,11 +22,11 @@ func (q *queueGroup) delayTime() int64 { return q.clock.At(q.shard().Now) }
 
 // retry queues the state changes (ops) that retry nacked jobs with attempts left.
 func (v *level) retry(base, end int64, r *proto.SettledRange) {
-	m, config := v.queue.shard(), v.queue.config()
+	m, policy, topic := v.queue.shard(), &v.queue.settings.Retry, v.queue.config()
 	delay, jitter := int64(r.DelayMs), int64(0)
 	if delay == 0 {
-		delay = config.Backoff.After(int(r.Attempt)).Milliseconds()
-		jitter = max(0, min(delay*int64(config.JitterPercent)/100, jitteredMax-delay))
+		delay = policy.Backoff(topic).After(int(r.Attempt)).Milliseconds()
+		jitter = max(0, min(delay*int64(policy.JitterPercent(topic))/100, jitteredMax-delay))
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
 	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {

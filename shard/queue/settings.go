@@ -36,7 +36,8 @@ func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
 }
 
 // RefreshSettings updates the groups' settings when the metadata has changed. It runs before each
-// turn's deliveries, so no delivery starts under the old settings after a change is acknowledged.
+// turn's deliveries, each request and each lease timeout, so that none of them uses the old settings
+// after a change is acknowledged.
 func (m *Shard) RefreshSettings() {
 	if len(m.partitions)+len(m.limiters) == 0 {
 		return
@@ -55,6 +56,9 @@ func (m *Shard) RefreshSettings() {
 				q.enqueue() // a full window may be compacted or made sparse now
 			}
 		}
+		if p.awaitsView {
+			p.Start()
+		}
 	}
 	m.configureLimiters()
 }
@@ -62,6 +66,9 @@ func (m *Shard) RefreshSettings() {
 func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 	if settings == q.settings {
 		return
+	}
+	if settings.Retry != q.settings.Retry {
+		q.retryDeadLetters()
 	}
 	before, newFilter := q.keyLimits(), settings.Filter != q.settings.Filter
 	if newFilter {

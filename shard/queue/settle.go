@@ -55,7 +55,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 			records, wrote := v.settle(b.Member, &b.Ranges[i])
 			n, written = n+records, written || wrote
 		}
-		if q.config().DeadLetterTopic == "" {
+		if !q.hasDeadLetterTopic() {
 			results[i].Dead = uint32(q.failed - failed)
 		}
 		if results[i].Settled = uint32(n); mail.NeedsLease(b.Member, &b.Ranges[i]) {

@@ -104,7 +104,8 @@ If the default is the name of a broker setting, the topic follows that setting u
 ## Keys of a queue group
 
 You can change these at any time, for example ` + "`pulsectl queue alter senders --config max.rate=100`" + `.
-See [work queues](queues.md) for how to use them.
+See [work queues](queues.md) for how to use them. The default ` + "`" + core.FollowTopic + "`" + ` stands for the topic's setting
+with the same name.
 
 | Setting | Default | Allowed values | Description |
 |---|---|---|---|

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -23,6 +24,8 @@ type Origin struct {
 	Topic     string
 	Partition uint32
 	Group     string
+	// OwnTarget is true if the dead-letter topic is the group's own instead of the topic's.
+	OwnTarget bool
 }
 
 // Failure describes a record that failed permanently.
@@ -48,6 +51,8 @@ const (
 	TooLarge
 	// NotRead means that the offset is not in the batches that were read.
 	NotRead
+	// Looping means that the record has been dead-lettered HopsMax times in a row.
+	Looping
 )
 
 // Result is the result of Compose.
@@ -85,6 +90,9 @@ func (c *Composer) Compose(source [][]byte, origin Origin, failures []Failure, n
 	room := min(bytesMax, batchBytesMax)
 	for n := range failures {
 		obstacle, err := c.find(failures[n].Offset)
+		if obstacle == NoObstacle && origin.OwnTarget && hopsOf(c.it.Record().Headers, origin) >= HopsMax {
+			obstacle, err = Looping, errLooping
+		}
 		switch {
 		case obstacle != NoObstacle && n == 0:
 			return Result{Obstacle: obstacle, Err: err}
@@ -116,6 +124,9 @@ func (c *Composer) deadLetter(origin Origin, d *Failure, now int64) proto.Record
 		Attempts: d.Attempts, Reason: d.Reason, Text: d.Text,
 	}
 	c.headers = p.AppendHeaders(c.headers[:0], r.Headers)
+	if hops := hopsOf(r.Headers, origin); hops > 0 {
+		c.headers = append(c.headers, proto.Header{Key: []byte(HeaderHops), Value: strconv.AppendUint(nil, hops+1, 10)})
+	}
 	return proto.Record{Timestamp: max(0, now), Key: r.Key, Value: r.Value, Headers: c.headers}
 }
 
@@ -187,7 +198,10 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 	return Compacted, errCompacted
 }
 
-var errCompacted = errors.New("the message at this offset no longer exists")
+var (
+	errCompacted = errors.New("the message at this offset no longer exists")
+	errLooping   = errors.New("the message has been dead-lettered too many times in a row")
+)
 
 // covering returns the batch that contains an offset, or nil.
 func (c *Composer) covering(offset int64) (proto.Batch, error) {

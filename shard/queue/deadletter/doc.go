@@ -12,6 +12,7 @@
 //	mq-group      name of the queue group in which it failed
 //	mq-attempts   how often it was delivered to that group, decimal
 //	mq-reason     one word, optionally followed by ": " and the worker's error text and stack trace
+//	mq-hops       only on some dead letters of dead letters; see hops.go
 //
 // The headers mq-id and mq-priority are kept for a replay. They have no effect in the dead-letter
 // topic, because the batch is not marked as having attributes.
