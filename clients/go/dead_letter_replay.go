@@ -16,8 +16,8 @@ import (
 // exactly once. It reports false if the message is not waiting. With again, it sends the message whatever its
 // state. The broker must be at feature level 9.
 //
-// It fails if the message's original topic doesn't use this dead-letter topic, or if the group no longer
-// consumes that topic.
+// It fails if neither the message's original topic nor its group uses this dead-letter topic, or if the group
+// no longer consumes that topic.
 func (a *Admin) ReplayDeadLetter(ctx context.Context, topic string, partition uint32, offset int64,
 	again bool) (bool, error) {
 	r, err := a.readRecord(ctx, topic, partition, offset)
@@ -33,11 +33,15 @@ func (a *Admin) ReplayDeadLetter(ctx context.Context, topic string, partition ui
 	if err != nil {
 		return false, err
 	}
-	if !slices.ContainsFunc(d.Config, func(c ConfigEntry) bool {
-		return c.Key == proto.TopicConfigDeadLetterTopic && c.Value == topic
-	}) {
-		return false, ErrInvalidRequest.Errorf("the message came from topic %q, which does not use %s as its dead-letter topic",
-			m.Topic, topic)
+	if settingsOf(&d)[proto.TopicConfigDeadLetterTopic] != topic {
+		group, err := a.groupSettings(ctx, m.ReplayGroup)
+		if err != nil {
+			return false, err
+		}
+		if group[proto.TopicConfigDeadLetterTopic] != topic {
+			return false, ErrInvalidRequest.Errorf("the message came from topic %q, which does not use %s as its dead-letter topic, and neither does group %q",
+				m.Topic, topic, m.ReplayGroup)
+		}
 	}
 	if int64(origin) < int64(len(d.Partitions)) {
 		m.Partition = PartitionNumber(origin)

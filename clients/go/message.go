@@ -71,7 +71,7 @@ const HeaderPrefixReserved = "mq-"
 func writtenByBroker(header string) bool {
 	switch header {
 	case "mq-topic", "mq-partition", "mq-offset", "mq-timestamp", "mq-group", "mq-attempts",
-		"mq-reason", proto.HeaderSchedule:
+		"mq-reason", "mq-hops", proto.HeaderSchedule:
 		return true
 	}
 	return false

@@ -95,10 +95,9 @@ func (m *QueueMessage) keepIfUndecodable(ctx context.Context, err error) error {
 	}
 	client := m.consumer.client
 	topic, _ := client.Admin().DescribeTopic(ctx, m.Topic) // if this fails, keep the job
-	for _, setting := range topic.Config {
-		if setting.Key == proto.TopicConfigDeadLetterTopic && setting.Value != "" {
-			return err
-		}
+	group, _ := client.Admin().groupSettings(ctx, m.consumer.group)
+	if effectiveSetting(group, &topic, proto.TopicConfigDeadLetterTopic) != "" {
+		return err
 	}
 	client.config.warn("pulsemq: snoozing an undecodable job, because it cannot be dead-lettered",
 		"topic", m.Topic, "partition", m.Partition, "offset", m.Offset)

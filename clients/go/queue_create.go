@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -32,12 +34,19 @@ type QueueSpec struct {
 	Replicas   uint16            // 0 uses the broker's default
 	Config     map[string]string // topic settings that override the queue's defaults
 
-	// Update applies Config to a topic that already exists. This needs the manage permission if a
-	// setting differs. Other settings, the partition count and the replication factor stay as they are.
+	// GroupConfig has settings for the group, such as a filter or its own retry policy. They apply before
+	// the group starts, and need the manage permission on it. If they name a dead-letter topic that doesn't
+	// exist, CreateQueue creates it.
+	GroupConfig map[string]string
+
+	// Update applies Config and GroupConfig to a topic and a group that already exist. This needs the manage
+	// permission if a setting differs. Other settings, the partition count and the replication factor stay as
+	// they are.
 	Update bool
 }
 
-// CreatedQueue describes a queue after [Admin.CreateQueue].
+// CreatedQueue describes a queue after [Admin.CreateQueue]. The retry settings are those that apply to
+// its group.
 type CreatedQueue struct {
 	Topic           string
 	Partitions      int
@@ -47,7 +56,7 @@ type CreatedQueue struct {
 	Backoff         string // queue.backoff.ms
 	TopicExisted    bool   // if so, its settings were left as they were, unless Updated is set
 	Updated         bool   // Update has changed the topic's settings
-	Differences     string // describes how the topic differs from the spec; empty if it doesn't
+	Differences     string // describes how the topic or the group differs from the spec; empty if it doesn't
 }
 
 // CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. An
@@ -55,12 +64,17 @@ type CreatedQueue struct {
 // logs a warning and leaves it unchanged, unless you set [QueueSpec.Update].
 func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, error) {
 	group := cmp.Or(spec.Group, spec.Name)
-	switch g, err := a.DescribeGroup(ctx, group); {
+	g, err := a.DescribeGroup(ctx, group)
+	switch {
 	case errors.Is(err, ErrInvalidName):
 		return CreatedQueue{}, err
 	case err == nil && g.Kind != GroupQueue:
 		return CreatedQueue{}, ErrGroupKindMismatch.Errorf(
 			"group %q is a consumer group; choose another name for the queue group", group)
+	}
+	groupChanges, differences, err := a.planGroup(ctx, &spec, group, err == nil)
+	if err != nil {
+		return CreatedQueue{}, err
 	}
 	// Describing comes first, so that an existing queue needs no permission to create topics.
 	d, err := a.DescribeTopic(ctx, spec.Name)
@@ -82,19 +96,29 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	if err != nil {
 		return CreatedQueue{}, err
 	}
+	if len(groupChanges) > 0 {
+		if err := a.configureGroup(ctx, group, groupChanges, &d); err != nil {
+			return CreatedQueue{}, fmt.Errorf("configure queue group %q: %w", group, err)
+		}
+	}
 	if err := a.startQueueGroup(ctx, group, &d); err != nil {
 		return CreatedQueue{}, fmt.Errorf("start queue group %q: %w; create the queue again to finish setting it up",
 			group, err)
 	}
-	settings := settingsOf(&d)
+	own, err := a.groupSettings(ctx, group)
+	if err != nil {
+		return CreatedQueue{}, fmt.Errorf("read the settings of queue group %q: %w", group, err)
+	}
 	q := CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
-		DeadLetterTopic: settings[proto.TopicConfigDeadLetterTopic],
-		Attempts:        settings[proto.TopicConfigQueueMaxDeliveries],
-		Backoff:         settings[proto.TopicConfigQueueBackoffMs], TopicExisted: existed, Updated: update}
-	if differences := spec.differences(&d); existed && differences != "" {
-		q.Differences = differences
+		DeadLetterTopic: effectiveSetting(own, &d, proto.TopicConfigDeadLetterTopic),
+		Attempts:        effectiveSetting(own, &d, proto.TopicConfigQueueMaxDeliveries),
+		Backoff:         effectiveSetting(own, &d, proto.TopicConfigQueueBackoffMs), TopicExisted: existed, Updated: update}
+	if ofTopic := spec.differences(&d); existed && ofTopic != "" {
+		differences = slices.Insert(differences, 0, ofTopic)
+	}
+	if q.Differences = strings.Join(differences, "; "); q.Differences != "" {
 		a.client.config.warn("the queue already exists and differs from its QueueSpec; to apply the settings, set Update",
-			"topic", d.Name, "differences", differences)
+			"topic", d.Name, "differences", q.Differences)
 	}
 	return q, nil
 }

@@ -197,7 +197,7 @@ func (t *settler) fail(err error) {
 	}
 }
 
-// ErrNoDeadLetterTopic means that a job failed permanently and its topic has no dead-letter topic.
+// ErrNoDeadLetterTopic means that a job failed permanently and its group has no dead-letter topic.
 // The job stays in the topic but is no longer delivered to the group. [Admin.DescribeQueue] reports
 // its offset.
 var ErrNoDeadLetterTopic = errors.New("pulsemq: the job failed permanently, and no dead-letter topic is configured (dead.letter.topic)")

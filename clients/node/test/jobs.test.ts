@@ -85,6 +85,13 @@ void test('a replay that would go astray fails', async () => {
   await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /does not use that dead-letter/);
 });
 
+void test("a message is replayed from its group's own dead-letter topic", async () => {
+  await failJobs('own');
+  await admin.alterTopic('own', { config: { 'dead.letter.topic': null } });
+  await admin.alterQueue('own', { 'dead.letter.topic': 'own.dead' });
+  assert.equal(await admin.replayDeadLetter('own.dead', 0, 0), true);
+});
+
 void test('a job is found by its position or ID', async () => {
   await failJobs('d');
   const dead = await admin.findJob({ topic: 'd', id: '1' });

@@ -92,6 +92,17 @@ async def test_a_replay_that_would_go_astray_fails(client: pulsemq.Client, queue
         await replay(0)
 
 
+async def test_a_groups_own_dead_letter_topic(client: pulsemq.Client, queue: str) -> None:
+    await client.admin.alter_topic(queue, config={"dead.letter.topic": None})
+    await client.admin.alter_queue(queue, {"dead.letter.topic": f"{queue}.dead"})
+    assert await client.admin.replay_dead_letter(f"{queue}.dead", 0, 0)
+    async with client.queue_consumer(queue, queue) as worker:
+        assert await worker._has_dead_letter_topic(queue)
+        await client.admin.alter_topic(queue, config={"dead.letter.topic": f"{queue}.dead"})
+        await client.admin.alter_queue(queue, {"dead.letter.topic": ""})
+        assert not await worker._has_dead_letter_topic(queue)
+
+
 async def test_find_job(client: pulsemq.Client, queue: str) -> None:
     find = partial(client.admin.find_job, queue)
     dead = await find(id="1")

@@ -144,7 +144,9 @@ public sealed partial class Admin
 
         // Anyone who may write to the dead-letter topic can make a message name any topic.
         var origin = await DescribeTopicAsync(topic, cancel);
-        if (origin.Settings.GetValueOrDefault(DeadLetterTopic) != letter.Partition.Topic)
+        if (origin.Settings.GetValueOrDefault(DeadLetterTopic) != letter.Partition.Topic
+            && (await GetQueueConfigAsync(group, cancel)).GetValueOrDefault(DeadLetterTopic)
+                != letter.Partition.Topic)
         {
             throw new MqException(
                 Code.InvalidRequest,

@@ -145,14 +145,34 @@ public sealed class QueueConsumer : IQueueConsumer
         }
     }
 
+    /// <summary>Returns the group's own dead-letter topic, or else the topic's.</summary>
+    private async Task<string> DeadLetterTopicOf(string topic)
+    {
+        const string Key = "dead.letter.topic";
+        var admin = new Admin(cluster);
+        try
+        {
+            var own = (await admin.GetQueueConfigAsync(Group)).GetValueOrDefault(Key, "@topic");
+            if (own != "@topic" && own != topic)
+            {
+                return own;
+            }
+        }
+        catch (MqException)
+        {
+            // An older broker has only the topic's setting.
+        }
+
+        return (await admin.DescribeTopicAsync(topic)).Settings.GetValueOrDefault(Key, "");
+    }
+
     /// <summary>Keeps a job that cannot be read from being skipped.</summary>
     private async Task SnoozeUnlessDeadLettered(QueueMessage message)
     {
         MqException? unknown = null;
         try
         {
-            var topic = await new Admin(cluster).DescribeTopicAsync(message.Record.Partition.Topic);
-            if (topic.Settings.GetValueOrDefault("dead.letter.topic", "") != "")
+            if (await DeadLetterTopicOf(message.Record.Partition.Topic) != "")
             {
                 return;
             }

@@ -82,6 +82,8 @@ internal static class JobTests
         await admin.AlterTopicAsync("t", new Dictionary<string, string?> { ["dead.letter.topic"] = null });
         var foreign = await Assert.Fails<MqException>(admin.ReplayDeadLetterAsync(dead, 1, true));
         Assert.True(foreign.Message.Contains("does not use"), $"got {foreign}");
+        await admin.AlterQueueAsync("t", new Dictionary<string, string?> { ["dead.letter.topic"] = "t.dead" });
+        Assert.True(await admin.ReplayDeadLetterAsync(dead, 1, true), "the group's own topic is trusted");
 
         async Task<ConsumerRecord> Next() => (await reader.PollAsync(1, Assert.Patience))[0];
     }

@@ -131,6 +131,13 @@ export class QueueConsumer {
   /** Returns whether a nack would make the group skip a job that it cannot decode. */
   private async wouldSkip(message: QueueMessage, e: unknown): Promise<boolean> {
     if (!message.last || !(e instanceof PulseError && e.code === 'UNDECODABLE')) return false;
+    const { group } = this.member.join;
+    const settings = await this.cluster
+      .any()
+      .then((live) => live.ask(calls.describeQueueConfig, { group }))
+      .catch(ignore);
+    const own = settings?.configs.find(({ key }) => key === 'dead.letter.topic')?.value ?? '@topic';
+    if (own !== '@topic' && own !== message.record.topic) return !own;
     const request = { name: message.record.topic, topicId: '0'.repeat(32) };
     const asked = this.cluster.any().then((live) => live.ask(calls.describeTopic, request));
     const found = await asked.catch(ignore);

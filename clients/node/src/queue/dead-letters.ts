@@ -102,7 +102,10 @@ async function origin(
     throw new PulseError('INVALID_REQUEST', `${show(record)} has no valid dead-letter headers`);
   // Anyone who may write to the dead-letter topic can make a message name any topic.
   const { topicId, configs, partitions } = await admin.describeTopic(topic);
-  if (!configs.some(({ key, value }) => key === 'dead.letter.topic' && value === record.topic)) {
+  if (
+    !configs.some(({ key, value }) => key === 'dead.letter.topic' && value === record.topic) &&
+    (await admin.queueConfig(group))['dead.letter.topic'] !== record.topic
+  ) {
     const text = `${show(record)} came from topic "${topic}", which does not use that dead-letter topic`;
     throw new PulseError('INVALID_REQUEST', text);
   }

@@ -11,6 +11,7 @@ const leftOut = new Set([
   'mq-group',
   'mq-attempts',
   'mq-reason',
+  'mq-hops',
   'mq-schedule',
   ...attributeNames,
 ]);

@@ -117,7 +117,10 @@ async def _origin(admin: Admin, record: Record) -> tuple[str, int | None, int]:
         raise Refused.of(Code.INVALID_REQUEST, f"{what} has no valid dead-letter headers")
     # Anyone who may write to the dead-letter topic can make a message name any topic.
     found = await admin.describe_topic(topic)
-    if not any(c.key == "dead.letter.topic" and c.value == record.topic for c in found.configs):
+    if not (
+        any(c.key == "dead.letter.topic" and c.value == record.topic for c in found.configs)
+        or (await admin.queue_config(group)).get("dead.letter.topic") == record.topic
+    ):
         text = f"{what} came from topic {topic!r}, which does not use that dead-letter topic"
         raise Refused.of(Code.INVALID_REQUEST, text)
     partition = int(number) if int(number) < len(found.partitions) else None

@@ -18,6 +18,7 @@ _LEFT_OUT = {
     "mq-group",
     "mq-attempts",
     "mq-reason",
+    "mq-hops",
     "mq-schedule",
 }
 _SCHEDULING = {"mq-delay": "delay", "mq-deliver-at": "deliver_at"}

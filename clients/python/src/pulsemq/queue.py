@@ -6,12 +6,17 @@ import asyncio
 import inspect
 from collections import OrderedDict, deque
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from time import monotonic
 
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, give_back
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
+from pulsemq._protocol.describe_queue_config import (
+    DescribeQueueConfigRequest,
+    DescribeQueueConfigResponse,
+)
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
@@ -168,6 +173,12 @@ class QueueConsumer(Closing):
             message._settle(Settlement.NACK, self._report, 0, reason_for(error))
 
     async def _has_dead_letter_topic(self, topic: str) -> bool:
+        with suppress(Error):  # an older broker has only the topic's setting
+            live = await self._cluster.any()
+            request = DescribeQueueConfigRequest(self._group)
+            for c in (await live.ask(request, DescribeQueueConfigResponse)).configs:
+                if c.key == "dead.letter.topic" and c.value not in ("@topic", topic):
+                    return bool(c.value)
         try:
             live = await self._cluster.any()
             found = await live.ask(DescribeTopicRequest(topic, bytes(16)), DescribeTopicResponse)

@@ -120,6 +120,8 @@ async fn a_failed_job_is_found_and_replayed_once() -> Result<()> {
     admin.alter_topic("t", None, &[], &["dead.letter.topic"]).await?;
     let foreign = admin.replay_dead_letter("t.dead", 0, error, true).await.unwrap_err();
     assert!(foreign.to_string().contains("does not use"), "{foreign}");
+    admin.alter_queue("g", &[("dead.letter.topic", "t.dead")], &[]).await?;
+    assert!(admin.replay_dead_letter("t.dead", 0, error, true).await?);
     Ok(())
 }
 

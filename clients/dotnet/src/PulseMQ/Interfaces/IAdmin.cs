@@ -141,7 +141,7 @@ public interface IAdmin
     /// <summary>
     /// Sends one message in a dead-letter topic back to the queue group in which it failed, exactly
     /// once. It returns false if the message has been replayed or discarded, unless <c>again</c> is
-    /// true. It fails if the original topic does not use this dead-letter topic, or if the group no
+    /// true. It fails if neither its topic nor its group uses this topic, or if the group no
     /// longer consumes that topic. The broker must be at feature level 9.
     /// </summary>
     Task<bool> ReplayDeadLetterAsync(

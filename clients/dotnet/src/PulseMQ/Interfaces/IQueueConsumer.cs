@@ -30,7 +30,7 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
 
     /// <summary>
     /// Runs handlers that also receive each job's deserialized value. A job that cannot be
-    /// deserialized is nacked. If its topic has no dead-letter topic, it is snoozed on its last
+    /// deserialized is nacked. If its group has no dead-letter topic, it is snoozed on its last
     /// attempt instead, so that it is never skipped.
     /// </summary>
     Task HandleAsync<T>(

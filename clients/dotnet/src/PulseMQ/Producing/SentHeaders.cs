@@ -13,7 +13,7 @@ internal static class SentHeaders
     private static readonly string[] LeftOut =
     [
         "mq-topic", "mq-partition", "mq-offset", "mq-timestamp", "mq-group", "mq-attempts",
-        "mq-reason", "mq-schedule", "mq-id", "mq-expires-at", "mq-priority",
+        "mq-reason", "mq-hops", "mq-schedule", "mq-id", "mq-expires-at", "mq-priority",
     ];
 
     public static Header[] Of(ProducerRecord record)

@@ -52,7 +52,8 @@ public sealed record JoinGroupRequest : IMessage<JoinGroupRequest>
     /// <summary>
     /// An RE2 regular expression that must match the whole topic name, or empty. At most 255
     /// bytes. Matching topics that are created later are picked up. The dead-letter topic of a
-    /// matching topic is skipped unless it is in `topics`.
+    /// matching topic is skipped unless it is in `topics`. So is that of a queue group, if it is
+    /// this group's or if the pattern also matches an ordinary topic.
     /// </summary>
     public required string Pattern { get; init; }
 

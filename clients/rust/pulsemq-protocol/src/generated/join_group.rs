@@ -45,7 +45,8 @@ pub struct JoinGroupRequest {
     pub topics: Vec<String>,
     /// An RE2 regular expression that must match the whole topic name, or empty. At most 255
     /// bytes. Matching topics that are created later are picked up. The dead-letter topic of a
-    /// matching topic is skipped unless it is in `topics`.
+    /// matching topic is skipped unless it is in `topics`. So is that of a queue group, if it is
+    /// this group's or if the pattern also matches an ordinary topic.
     pub pattern: String,
 }
 

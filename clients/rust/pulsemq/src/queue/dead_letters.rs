@@ -15,7 +15,7 @@ impl Admin {
     ///
     /// # Errors
     ///
-    /// Fails if the original topic does not use this dead-letter topic, or if the group no longer
+    /// Fails if neither its topic nor its group uses this dead-letter topic, or the group no longer
     /// consumes that topic.
     pub async fn replay_dead_letter(
         &self,
@@ -110,6 +110,8 @@ impl Admin {
         // Anyone who may write to the dead-letter topic can make a message name any topic.
         let origin = self.describe_topic(topic).await?;
         if !origin.configs.iter().any(|s| s.key == "dead.letter.topic" && s.value == *letter.topic)
+            && self.queue_config(group).await?.get("dead.letter.topic").map(String::as_str)
+                != Some(&*letter.topic)
         {
             let text = format!("the message's topic {topic:?} does not use this dead-letter topic");
             return reject(Code::INVALID_REQUEST, &text);

@@ -160,12 +160,19 @@ fn finish(job: &QueueMessage, outcome: Result<(), String>) {
 async fn fail_undecodable(job: impl Borrow<QueueMessage>, error: Error) {
     log::warn!("{error}");
     let job = job.borrow();
-    if job.is_last() {
-        let found = Admin(job.queue.cluster.clone()).describe_topic(&job.topic).await;
-        let settings = found.unwrap_or_default().configs;
-        if !settings.iter().any(|s| s.key == "dead.letter.topic" && !s.value.is_empty()) {
-            return drop(job.settle(Settlement::RELEASE, UNDECODABLE_SNOOZE, ""));
-        }
+    let admin = Admin(job.queue.cluster.clone());
+    if job.is_last() && !has_dead_letter_topic(&admin, &job.queue.group, &job.topic).await {
+        return drop(job.settle(Settlement::RELEASE, UNDECODABLE_SNOOZE, ""));
     }
     drop(job.settle(Settlement::NACK, Duration::ZERO, &error.to_string()));
+}
+
+/// Returns whether a group is known to dead-letter the failed jobs of a topic.
+async fn has_dead_letter_topic(admin: &Admin, group: &str, topic: &str) -> bool {
+    let own = admin.queue_config(group).await.unwrap_or_default().remove("dead.letter.topic");
+    if let Some(own) = own.filter(|own| own != "@topic" && own != topic) {
+        return !own.is_empty();
+    }
+    let settings = admin.describe_topic(topic).await.unwrap_or_default().configs;
+    settings.iter().any(|s| s.key == "dead.letter.topic" && !s.value.is_empty())
 }

@@ -13,6 +13,7 @@ const LEFT_OUT: &[&str] = &[
     "mq-group",
     "mq-attempts",
     "mq-reason",
+    "mq-hops",
     "mq-schedule",
 ];
 

@@ -166,6 +166,18 @@ class WorkQueueTest {
   }
 
   @Test
+  void aMessageIsReplayedFromItsGroupsOwnDeadLetterTopic() {
+    String own = topic + "-own";
+    admin.createTopic(own, 1);
+    admin.alterQueue(topic, Map.of("dead.letter.topic", own));
+    producer.send(ProducerRecord.of(topic, new byte[] {1})).join();
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    next(worker).reject("broken").join();
+    client.consumer(own, Position.EARLIEST).iterator().next();
+    assertThat(admin.replayDeadLetters(own)).isOne();
+  }
+
+  @Test
   void aForgedDeadLetterIsNotReplayedIntoAnotherTopic() {
     String victim = topic + "-victim";
     admin.createTopic(victim, 1);

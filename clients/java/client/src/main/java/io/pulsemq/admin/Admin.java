@@ -482,7 +482,7 @@ public class Admin {
    * returns false if the message has been replayed or discarded, unless {@code again} is true. The
    * broker must be at feature level 9.
    *
-   * @throws MqException if the original topic does not use this dead-letter topic, or the group no
+   * @throws MqException if neither its topic nor its group uses this topic, or the group no
    *     longer consumes that topic
    */
   public boolean replayDeadLetter(Partition partition, long offset, boolean again) {

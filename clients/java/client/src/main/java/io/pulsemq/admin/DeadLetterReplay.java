@@ -42,6 +42,7 @@ final class DeadLetterReplay {
   private final boolean allGroups;
   private final Duration timeout;
   private final Map<String, DescribeTopicResponse> destinations = new HashMap<>();
+  private final Map<String, Map<String, String>> groupSettings = new HashMap<>();
 
   DeadLetterReplay(Cluster cluster, Admin admin, String topic, boolean allGroups) {
     this.allGroups = allGroups;
@@ -209,7 +210,7 @@ final class DeadLetterReplay {
 
   /**
    * Anyone who can write to the dead-letter topic can forge its headers, so a message may go only
-   * to a topic that uses this dead-letter topic.
+   * to a topic that uses this dead-letter topic, or for a group that does.
    */
   private DescribeTopicResponse destination(String origin, ConsumerRecord letter) {
     DescribeTopicResponse found;
@@ -218,7 +219,8 @@ final class DeadLetterReplay {
     } catch (MqException e) {
       throw new MqException("cannot replay the message " + letter, e);
     }
-    if (setting(found, "dead.letter.topic").filter(each -> each.value().equals(topic)).isEmpty()) {
+    if (setting(found, "dead.letter.topic").filter(each -> each.value().equals(topic)).isEmpty()
+        && !letter.header("mq-group").map(this::isDeadLetterTopicOf).orElse(false)) {
       throw new MqException(
           Code.INVALID_REQUEST,
           ("the message %s came from topic '%s', which does not use '%s' as its dead-letter topic:"
@@ -226,6 +228,11 @@ final class DeadLetterReplay {
               .formatted(letter, origin, topic));
     }
     return found;
+  }
+
+  private boolean isDeadLetterTopicOf(String queueGroup) {
+    return topic.equals(
+        groupSettings.computeIfAbsent(queueGroup, admin::queueConfig).get("dead.letter.topic"));
   }
 
   /**

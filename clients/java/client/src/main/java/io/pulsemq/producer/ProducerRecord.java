@@ -28,6 +28,7 @@ public final class ProducerRecord {
           "mq-group",
           "mq-attempts",
           "mq-reason",
+          "mq-hops",
           "mq-schedule",
           "mq-id",
           "mq-deliver-at",

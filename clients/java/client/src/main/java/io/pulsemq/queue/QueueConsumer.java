@@ -119,7 +119,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
 
   /**
    * Works like {@link #handle(Handler)}, and passes each job's value as the given type. A job that
-   * cannot be deserialized is nacked. If its topic has no dead-letter topic, it is snoozed on its
+   * cannot be deserialized is nacked. If its group has no dead-letter topic, it is snoozed on its
    * last attempt instead, so that it is never skipped.
    */
   public <T> void handle(Class<T> type, Handler<? super T> handler) {

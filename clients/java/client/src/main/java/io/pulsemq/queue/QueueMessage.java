@@ -137,17 +137,15 @@ public class QueueMessage {
   }
 
   /**
-   * Snoozes the job for a minute and returns true, unless its topic is known to have a dead-letter
+   * Snoozes the job for a minute and returns true, unless its group is known to have a dead-letter
    * topic. Call this before giving up on a job that cannot be deserialized, so that it is not
    * skipped. This method blocks while it asks the broker.
    */
   public boolean snoozeUnlessDeadLettered() {
     Cluster cluster = settler.context.cluster();
-    String reason = "its topic has no dead.letter.topic";
+    String reason = "its group has no dead.letter.topic";
     try {
-      var topic =
-          new Admin(cluster, cluster.settings().requestTimeout()).describeTopic(record.topic());
-      if (!topic.settings().getOrDefault("dead.letter.topic", "").isEmpty()) {
+      if (!deadLetterTopic(new Admin(cluster, cluster.settings().requestTimeout())).isEmpty()) {
         return false;
       }
     } catch (MqException e) {
@@ -156,6 +154,20 @@ public class QueueMessage {
     LOG.log(Level.ERROR, record + " cannot be read and will be retried in a minute: " + reason);
     snooze(Duration.ofMinutes(1));
     return true;
+  }
+
+  /** Returns the group's own dead-letter topic, or else the topic's. It is empty for none. */
+  private String deadLetterTopic(Admin admin) {
+    String key = "dead.letter.topic";
+    try {
+      String own = admin.queueConfig(settler.context.group()).getOrDefault(key, "@topic");
+      if (!own.equals("@topic") && !own.equals(record.topic())) {
+        return own;
+      }
+    } catch (MqException e) {
+      LOG.log(Level.DEBUG, "cannot read the group's settings; using the topic's", e);
+    }
+    return admin.describeTopic(record.topic()).settings().getOrDefault(key, "");
   }
 
   /** Returns whether the job was already acked, nacked, rejected, snoozed or released. */
