@@ -30,12 +30,17 @@ func (j *Job) queueSettings(ctx context.Context) (map[string]map[string]string, 
 	return all, err
 }
 
-// restoreQueueSettings skips groups that already have settings. If the job names topics, it
-// restores only the groups that read them.
-func (j *Job) restoreQueueSettings(ctx context.Context, m *Manifest) error {
+// plannedQueueSettings returns the settings to restore, by group. It skips groups that already have
+// settings. If the job names topics, it returns only the groups that read them. The exists argument has the
+// topics that exist or will be restored.
+func (j *Job) plannedQueueSettings(ctx context.Context, m *Manifest,
+	exists map[string]bool) (map[string]map[string]string, error) {
 	wanted := map[string]map[string]string{}
-	if len(j.Topics) == 0 {
-		maps.Copy(wanted, m.Queues)
+	for group, settings := range m.Queues {
+		// A backup of some topics also has the settings of unrelated groups, but not their dead-letter topics.
+		if dead := settings[deadLetterKey]; len(j.Topics) == 0 && (dead == "" || exists[dead]) {
+			wanted[group] = settings
+		}
 	}
 	for _, t := range m.Topics {
 		for _, g := range t.Groups {
@@ -45,19 +50,36 @@ func (j *Job) restoreQueueSettings(ctx context.Context, m *Manifest) error {
 		}
 	}
 	if len(wanted) == 0 {
-		return nil
+		return nil, nil
 	}
 	configured, err := within(ctx, j, j.Client.Admin().ConfiguredQueues)
-	for group, settings := range wanted {
-		if err == nil && !slices.Contains(configured, group) {
-			_, err = within(ctx, j, func(ctx context.Context) (any, error) {
-				change := pulsemq.QueueChange{Set: settings}
-				return nil, j.Client.Admin().AlterQueue(ctx, group, change)
-			})
+	if err != nil {
+		return nil, fmt.Errorf("list the groups with settings: %w", err)
+	}
+	for _, group := range configured {
+		delete(wanted, group)
+	}
+	for _, group := range slices.Sorted(maps.Keys(wanted)) {
+		if dead := wanted[group][deadLetterKey]; dead != "" && !exists[dead] {
+			return nil, fmt.Errorf("group %q needs its dead-letter topic %s; restore or create that topic too", group, dead)
 		}
-		if err != nil {
+	}
+	return wanted, nil
+}
+
+// restoreQueueSettings applies the pending settings and removes them from the map. It leaves those whose
+// dead-letter topic is one of the topics that have yet to be restored.
+func (j *Job) restoreQueueSettings(ctx context.Context, pending map[string]map[string]string, left []*Topic) error {
+	for group, settings := range pending {
+		if dead := settings[deadLetterKey]; dead != "" && slices.ContainsFunc(left, func(t *Topic) bool { return t.Name == dead }) {
+			continue
+		}
+		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
+			return nil, j.Client.Admin().AlterQueue(ctx, group, pulsemq.QueueChange{Set: settings})
+		}); err != nil {
 			return fmt.Errorf("settings of group %q: %w", group, err)
 		}
+		delete(pending, group)
 	}
 	return nil
 }

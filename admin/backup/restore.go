@@ -72,17 +72,26 @@ func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 		return nil, err
 	}
 	topics := m.Topics
-	// A dead-letter topic must exist before another topic refers to it.
+	// A dead-letter topic must exist before another topic or a group refers to it.
+	rank := map[string]int{}
+	for _, settings := range m.Queues {
+		rank[settings[deadLetterKey]] = -1
+	}
 	slices.SortStableFunc(topics, func(a, b *Topic) int {
-		return strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey])
+		return cmp.Or(strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey]), rank[a.Name]-rank[b.Name])
 	})
-	if err := j.checkRoom(ctx, topics); err != nil {
+	exists, err := j.checkRoom(ctx, topics)
+	var queues map[string]map[string]string
+	if err == nil {
+		queues, err = j.plannedQueueSettings(ctx, m, exists)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("nothing was restored: %w", err)
 	}
-	if err := j.restoreQueueSettings(ctx, m); err != nil {
-		return nil, err
-	}
-	for _, t := range topics {
+	for i, t := range topics {
+		if err := j.restoreQueueSettings(ctx, queues, topics[i:]); err != nil {
+			return done, err
+		}
 		if err := j.restoreTopic(ctx, t); err != nil {
 			return done, fmt.Errorf("topic %s was only partly restored (delete it before you retry): %w",
 				t.Name, err)
@@ -91,14 +100,15 @@ func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 		s.Copied = s.Records
 		done = append(done, s)
 	}
-	return done, nil
+	return done, j.restoreQueueSettings(ctx, queues, nil)
 }
 
-func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
+// checkRoom looks for conflicts, and returns the names of the topics that will exist after the restore.
+func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, error) {
 	existing, topicsErr := within(ctx, j, j.Client.Admin().ListTopics)
 	groups, groupsErr := within(ctx, j, j.listGroups)
 	if err := cmp.Or(topicsErr, groupsErr); err != nil {
-		return err
+		return nil, err
 	}
 	there := map[string]bool{}
 	for _, t := range existing {
@@ -106,25 +116,25 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 	}
 	for _, t := range topics {
 		if there[t.Name] {
-			return fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
+			return nil, fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
 		}
 		there[t.Name] = true
 		if dead := t.Settings[deadLetterKey]; dead != "" && !there[dead] {
-			return fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
+			return nil, fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
 				t.Name, dead)
 		}
 		if err := j.checkTiering(ctx, t); err != nil {
-			return err
+			return nil, err
 		}
 		for _, g := range t.Groups {
 			if slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
 				return l.Group == g.Name && l.Members > 0
 			}) {
-				return fmt.Errorf("group %q has active consumers; stop them first", g.Name)
+				return nil, fmt.Errorf("group %q has active consumers; stop them first", g.Name)
 			}
 		}
 	}
-	return nil
+	return there, nil
 }
 
 // checkTiering returns an error if a tiered topic can't be created, because the cluster has no bucket

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // readShareOffsets sets the commits of one of Kafka's share groups to its start offsets in the given
@@ -62,19 +64,51 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 		return fmt.Errorf("cannot read its settings at the source: %w", err)
 	}
 	stored, err := m.admin.QueueConfig(ctx, group)
-	changes := map[string]string{}
-	for _, entry := range stored {
-		if value, known := source[entry.Key]; known && value != entry.Value {
-			changes[entry.Key] = value
-		}
+	if err != nil {
+		return fmt.Errorf("cannot copy its settings: %w", err)
 	}
-	if len(changes) > 0 && m.mayChange(ctx, group, commits, confirm) {
-		err = m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: changes})
+	changes := changedQueueSettings(source, stored)
+	if len(changes) == 0 || !m.mayChange(ctx, group, commits, confirm) {
+		return nil
+	}
+	if err = m.alterQueue(ctx, group, changes); lasting(err) {
+		// One rejected setting must not hold back the others.
+		err = nil
+		for _, key := range slices.Sorted(maps.Keys(changes)) {
+			if rejected := m.alterQueue(ctx, group, map[string]string{key: changes[key]}); rejected != nil {
+				err = errors.Join(err, fmt.Errorf("%s=%s: %w", key, changes[key], rejected))
+			}
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot copy its settings: %w", err)
 	}
 	return nil
+}
+
+// changedQueueSettings returns the source's settings that differ from the stored ones. A setting that an
+// older destination doesn't know counts as having its default there, so that any other value is reported.
+func changedQueueSettings(source map[string]string, stored []pulsemq.QueueConfigEntry) map[string]string {
+	changes := map[string]string{}
+	for _, key := range core.QueueGroupKeys() {
+		current := key.Value(core.QueueGroupDefaults())
+		if at := slices.IndexFunc(stored, func(e pulsemq.QueueConfigEntry) bool { return e.Key == key.Name }); at >= 0 {
+			current = stored[at].Value
+		}
+		if value, known := source[key.Name]; known && value != current {
+			changes[key.Name] = value
+		}
+	}
+	return changes
+}
+
+// alterQueue changes a group's settings at the destination, where its dead-letter topic may be a mirror.
+func (m *Mirror) alterQueue(ctx context.Context, group string, set map[string]string) error {
+	if set[keyDeadLetter] != "" {
+		set = maps.Clone(set)
+		set[proto.TopicConfigMirror] = "true"
+	}
+	return m.admin.AlterQueue(ctx, group, pulsemq.QueueChange{Set: set})
 }
 
 // mayChange reports whether a group has no members at the destination, and its topics are still mirrors.

@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// DeadLetterTopic is a topic that other topics use for dead-lettered messages.
+// DeadLetterTopic is a topic that other topics or queue groups use for dead-lettered messages.
 type DeadLetterTopic struct {
 	Topic   string   `json:"topic"`
 	Sources []string `json:"sources"`
@@ -62,6 +62,9 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	if failed != nil {
 		return nil, failed
 	}
+	if err := addGroupTargets(ctx, a, found, descriptions); err != nil {
+		return nil, err
+	}
 	var all []*DeadLetterTopic
 	for name, d := range found {
 		slices.Sort(d.Sources)
@@ -105,9 +108,9 @@ func settingOf(d *pulsemq.TopicDescription, key string) string {
 	return ""
 }
 
-// ErrNoDeadLetters means that no topic uses this topic for dead letters, so its records are
-// ordinary data.
-var ErrNoDeadLetters = errors.New("is not a dead-letter topic (no topic's dead.letter.topic setting refers to it)")
+// ErrNoDeadLetters means that no topic or queue group uses this topic for dead letters, so its records
+// are ordinary data.
+var ErrNoDeadLetters = errors.New("is not a dead-letter topic (no topic's dead.letter.topic setting refers to it, and no queue group's)")
 
 // Purge counts the messages in a dead-letter topic, and deletes them if execute is set.
 func Purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) (int64, error) {

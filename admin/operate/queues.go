@@ -105,8 +105,14 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 		return counts{scheduled.Waiting, BlockedMessages(&d), settingOf(&d, proto.TopicConfigDeadLetterTopic)},
 			cmp.Or(err, scheduledErr)
 	})
+	targets, targetErrs := inParallel(queues, func(q QueueSummary) (groupTarget, error) {
+		return targetOf(ctx, a, q.Group)
+	})
 	for n := range queues {
 		q := &queues[n]
+		if targetErrs[n] != nil && q.Incomplete == "" {
+			q.Incomplete, q.Unavailable = fmt.Sprintf("settings: %v", targetErrs[n]), true
+		}
 		for _, topic := range q.Topics {
 			i, _ := slices.BinarySearch(topics, topic)
 			if errs[i] != nil && q.Incomplete == "" {
@@ -117,7 +123,11 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 			if q.Blocked += found[i].blocked; q.Blocked > 0 && q.Ready == 0 {
 				q.Hold = cmp.Or(q.Hold, "transaction")
 			}
-			if name := found[i].deadLetter; name != "" && !slices.Contains(q.DeadLetterTopics, name) {
+			name := found[i].deadLetter
+			if own := targets[n]; own.own && own.name != topic {
+				name = own.name
+			}
+			if name != "" && !slices.Contains(q.DeadLetterTopics, name) {
 				q.DeadLetterTopics = append(q.DeadLetterTopics, name)
 			}
 		}

@@ -69,6 +69,7 @@ type Replay struct {
 	states       []*DeadLetterStates
 	topics       map[string]int // partition counts of all topics
 	destinations map[string]*destination
+	ownedBy      map[string]bool // by queue group; see usedBy
 	done         Replayed
 	blockedBy    error // the first reason
 

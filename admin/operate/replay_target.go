@@ -29,8 +29,9 @@ type ReplayTarget struct {
 // destination is what a replay knows about a topic that messages name or are sent to.
 type destination struct {
 	records   int64
-	rejected  bool // it does not use this dead-letter topic
+	foreign   bool // it does not use this dead-letter topic, although some of its groups may
 	blocked   int64
+	rejected  int64     // blocked messages whose group does not use this dead-letter topic either
 	bytesMax  core.Size // its max.message.bytes
 	allGroups bool
 	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
@@ -52,13 +53,20 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 			fmt.Errorf("the message at offset %d of partition %d %s", l.Offset, l.Partition, fmt.Sprintf(format, args...)))
 		return nil, nil
 	}
+	trusted := !to.foreign
+	if !trusted && p.Group != "" {
+		if trusted, err = r.usedBy(ctx, p.Group); err != nil {
+			return nil, err
+		}
+	}
 	partitions, known := r.topics[m.Topic]
 	switch {
 	case !known:
 		return block("came from topic %q, which does not exist; create that topic with dead.letter.topic=%s, replay to another topic, or discard the message",
 			m.Topic, o.Topic)
-	case to.rejected:
-		return block("came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[2]s on that topic, name a destination with --to, or discard the message",
+	case !trusted:
+		to.rejected++
+		return block("came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[2]s on that topic or on the group, name a destination with --to, or discard the message",
 			m.Topic, o.Topic)
 	case batchBytes(m) > to.bytesMax:
 		return block("is %d bytes without compression, but topic %s allows %d; raise its max.message.bytes, or discard the message",
@@ -96,6 +104,23 @@ func batchBytes(m *pulsemq.Message) core.Size {
 	return core.Size(b.Bytes())
 }
 
+// usedBy reports whether this is a queue group's own dead-letter topic.
+func (r *Replay) usedBy(ctx context.Context, group string) (bool, error) {
+	if _, known := r.ownedBy[group]; !known {
+		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
+		defer cancel()
+		target, err := targetOf(ctx, r.client.Admin(), group)
+		if err != nil {
+			return false, err
+		}
+		if r.ownedBy == nil {
+			r.ownedBy = map[string]bool{}
+		}
+		r.ownedBy[group] = target.name == r.options.Topic
+	}
+	return r.ownedBy[group], nil
+}
+
 // consumes reports whether a queue group would run a job that is replayed to a topic. It assumes so if the
 // caller may not see the group.
 func (r *Replay) consumes(ctx context.Context, group, topic string) (bool, error) {
@@ -114,8 +139,8 @@ func (r *Replay) consumes(ctx context.Context, group, topic string) (bool, error
 }
 
 // destination looks a topic up when the first message needs it. Anyone who may write to the
-// dead-letter topic can make a message name any topic, so without To, a topic is rejected unless it
-// uses this dead-letter topic.
+// dead-letter topic can make a message name any topic, so without To, a message is rejected unless its
+// topic or its group uses this dead-letter topic.
 func (r *Replay) destination(ctx context.Context, topic string) (*destination, error) {
 	if to := r.destinations[topic]; to != nil {
 		return to, nil
@@ -135,7 +160,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 			return nil, fmt.Errorf("read max.message.bytes of topic %s: %w", topic, err)
 		}
 		if r.options.To == "" {
-			to.rejected = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
+			to.foreign = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)
 		}
 	}
@@ -167,11 +192,11 @@ func (r *Replay) summarize(ctx context.Context) {
 	for _, topic := range slices.Sorted(maps.Keys(r.destinations)) {
 		to := r.destinations[topic]
 		t := ReplayTarget{Topic: topic, Records: to.records, Missing: r.topics[topic] == 0}
+		if to.rejected > 0 && !r.options.Execute {
+			r.done.Rejected = append(r.done.Rejected, ReplayTarget{Topic: topic, Records: to.rejected})
+		}
 		switch {
-		case to.records == 0 && (r.options.Execute || to.blocked == 0):
-		case to.rejected:
-			t.Records = to.blocked
-			r.done.Rejected = append(r.done.Rejected, t)
+		case to.records == 0 && (r.options.Execute || to.blocked == to.rejected):
 		case t.Missing:
 			t.Records = to.blocked
 			r.done.Targets = append(r.done.Targets, t)

@@ -23,7 +23,8 @@ func newDLQ(s *session) *cobra.Command {
 say where each message came from and why it failed. To set up dead-lettering for a topic,
 run:
 
-  pulsectl topic alter orders --config dead.letter.topic=orders.dead`,
+  pulsectl topic alter orders --config dead.letter.topic=orders.dead
+  pulsectl queue alter billing --config dead.letter.topic=billing.dead`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return usagef("missing subcommand, such as dlq list")
@@ -100,6 +101,8 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 		sources := strings.Join(d.Sources[:min(len(d.Sources), sourcesShown)], ",")
 		if more := len(d.Sources) - sourcesShown; more > 0 {
 			sources += fmt.Sprintf(" and %d more", more)
+		} else if sources == "" { // its queue group has not started, or was deleted
+			sources = "-"
 		}
 		rows = append(rows, []string{d.Topic, sources, strconv.FormatInt(d.Records, 10), oldest,
 			known(d.Waiting), known(d.Replayed), known(d.Discarded)})

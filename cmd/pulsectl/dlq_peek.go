@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -170,13 +171,17 @@ func (s *session) hintAtDeadLetterTopic(ctx context.Context, a *pulsemq.Admin, t
 		return
 	}
 	advice := "pulsectl dlq list shows the dead-letter topics"
+	var commands []string
 	for _, d := range all {
 		if d.Topic == topic {
 			return
 		}
 		if slices.Contains(d.Sources, topic) {
-			advice = "to see its failed jobs, run: pulsectl dlq peek " + d.Topic
+			commands = append(commands, "pulsectl dlq peek "+d.Topic)
 		}
+	}
+	if len(commands) > 0 {
+		advice = "to see its failed jobs, run: " + strings.Join(commands, ", or ")
 	}
 	fmt.Fprintf(s.err, "pulsectl: %s is not a dead-letter topic; %s\n", topic, advice)
 }

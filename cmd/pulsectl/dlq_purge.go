@@ -25,7 +25,7 @@ func newDLQPurge(s *session) *cobra.Command {
 		Short: "Delete all messages in a dead-letter topic",
 		Long: `Shows how many messages a dead-letter topic contains. Add --execute to delete them
 permanently. Messages that arrive during the purge are kept. The command refuses a topic
-that is not another topic's dead-letter topic.`,
+that is not the dead-letter topic of another topic or of a queue group.`,
 		Example: `  pulsectl dlq purge orders.dead
   pulsectl dlq purge orders.dead --execute`,
 		Args:              oneArgument("TOPIC"),

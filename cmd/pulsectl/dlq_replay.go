@@ -34,7 +34,7 @@ Add --execute to replay them.
 Each message returns to its original topic and partition with its timestamp, ID and
 priority. Only the queue group in which it failed runs it again. Consumer groups read the
 whole topic, so they receive it too. A message stays waiting if its topic or queue group
-is gone, or if its topic does not use this dead-letter topic. The replay sends the other
+is gone, or if neither of them uses this dead-letter topic. The replay sends the other
 messages, and then exits with an error.
 
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,

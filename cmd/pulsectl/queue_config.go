@@ -17,14 +17,20 @@ func newQueueAlter(s *session) *cobra.Command {
 	var config []string
 	cmd := &cobra.Command{
 		Use:   "alter GROUP",
-		Short: "Change a queue group's ordering, limits and circuit breaker",
+		Short: "Change a queue group's filter, ordering, limits or retry policy",
 		Long: `Changes the given settings and leaves the others as they are. You can do this while the
 group is running, or before its first worker joins. Settings are stored under the group's
 name and are kept when the group is deleted.
 
+The retry policy and the dead-letter topic follow the topic's settings, which is shown as
+` + core.FollowTopic + `. Use --unset to return to that. With --config dead.letter.topic= the group has no
+dead-letter topic, even if its topic has one. Naming a dead-letter topic needs the produce
+permission on it, and consume or manage on all topics.
+
 ` + queueSettingsHelp(),
 		Example: `  pulsectl queue alter senders --config order=key
   pulsectl queue alter senders --config max.in.flight=20 --config max.rate=100
+  pulsectl queue alter senders --config queue.max.deliveries=3 --config dead.letter.topic=senders.dead
   pulsectl queue alter senders --unset max.rate`,
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -50,12 +56,13 @@ name and are kept when the group is deleted.
 	flags.StringArrayVar(&change.Unset, "unset", nil,
 		"setting to reset to its default (repeatable)")
 	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "validate the change without applying it")
-	keys := cobra.FixedCompletions(core.QueueGroupKeyNames(),
-		cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace)
-	_ = cmd.RegisterFlagCompletionFunc("config", keys)
-	_ = cmd.RegisterFlagCompletionFunc("unset", keys)
+	_ = cmd.RegisterFlagCompletionFunc("config", completeQueueSetting)
+	_ = cmd.RegisterFlagCompletionFunc("unset", completeQueueSetting)
 	return cmd
 }
+
+var completeQueueSetting = cobra.FixedCompletions(core.QueueGroupKeyNames(),
+	cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace)
 
 func queueSettingsHelp() string {
 	var b strings.Builder

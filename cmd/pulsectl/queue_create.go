@@ -27,7 +27,7 @@ type createdQueue struct {
 
 func newQueueCreate(s *session) *cobra.Command {
 	var spec pulsemq.QueueSpec
-	var config []string
+	var config, groupConfig []string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a work queue with retries and a dead-letter topic",
@@ -42,16 +42,27 @@ overrides:
 If the topic already exists, the command leaves it unchanged, and warns if it differs from your
 flags. Add --update to apply --config. To add a group to a topic that has one, use --group.
 
+--group-config gives the group its own settings before it starts, such as a filter, a retry
+policy or a dead-letter topic. That topic is created if it is missing. An existing group is
+changed only with --update. pulsectl queue alter --help lists the settings.
+
 The command needs these permissions:
   on the topic               consume, and manage to create or update it
   on the dead-letter topic   manage and produce, if the command creates the queue's topic
-  on the group               join`,
+  on the group               join, and manage for --group-config
+
+A group's own dead-letter topic needs produce on it, manage to create it, and consume or manage
+on all topics.`,
 		Example: `  pulsectl queue create emails
-  pulsectl queue create renders --group renderers --config queue.ack.timeout.ms=10m`,
+  pulsectl queue create renders --group renderers --config queue.ack.timeout.ms=10m
+  pulsectl queue create orders --group billing --group-config 'filter=key=order.paid' --group-config dead.letter.topic=billing.dead`,
 		Args: oneArgument("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
 			if spec.Config, err = settings(config); err != nil {
+				return err
+			}
+			if spec.GroupConfig, err = settings(groupConfig); err != nil {
 				return err
 			}
 			for flag, zero := range map[string]bool{"partitions": spec.Partitions == 0,
@@ -69,7 +80,9 @@ The command needs these permissions:
 		"number of partitions (default: set by the broker)")
 	flags.Uint16Var(&spec.Replicas, "replicas", 0, "replication factor (default: set by the broker)")
 	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
-	flags.BoolVar(&spec.Update, "update", false, "apply --config even if the topic already exists")
+	flags.StringArrayVar(&groupConfig, "group-config", nil, "queue group setting, as KEY=VALUE (repeatable)")
+	flags.BoolVar(&spec.Update, "update", false, "apply --config and --group-config even if the topic or group already exists")
+	_ = cmd.RegisterFlagCompletionFunc("group-config", completeQueueSetting)
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	return cmd
 }
@@ -92,7 +105,7 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		return err
 	}
 	if q.Differences != "" {
-		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply --config, add --update. For other changes, see pulsectl topic alter.\n",
+		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply --config or --group-config, add --update. For other changes, see pulsectl topic alter.\n",
 			q.Topic, printable(q.Differences))
 	}
 	if s.output == outputJSON {

@@ -36,7 +36,7 @@ func newQueueDiscard(s *session) *cobra.Command {
 	return s.deadJobsCommand(queueDiscardFlags{}, &cobra.Command{
 		Use:   "discard GROUP",
 		Short: "Discard a queue group's dead messages",
-		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
+		Long: `In a group without a dead-letter topic, a message is dead once it is rejected or runs out
 of retries. Retention keeps dead messages until you discard or requeue them.
 
 This command shows how many there are. Add --execute to make the group stop tracking them.
@@ -53,7 +53,7 @@ func newQueueRequeue(s *session) *cobra.Command {
 	return s.deadJobsCommand(queueDiscardFlags{requeue: true}, &cobra.Command{
 		Use:   "requeue GROUP",
 		Short: "Run a queue group's dead messages again",
-		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
+		Long: `In a group without a dead-letter topic, a message is dead once it is rejected or runs out
 of retries. This command shows how many there are. Add --execute to deliver them again,
 with all of their attempts. Other groups are not affected.
 

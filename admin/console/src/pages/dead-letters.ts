@@ -165,7 +165,7 @@ export function deadLettersPage(route: Route): Page {
     const { topics, reasons, letters } = await load();
     if (!topic) {
       return () => html`${heading("Dead letters", ["No dead-letter topics"])}
-        <p>To collect jobs that fail permanently, set ${code("dead.letter.topic")} on their topic.</p>`;
+        <p>To collect jobs that fail permanently, set ${code("dead.letter.topic")} on their topic or group.</p>`;
     }
     const listed = topics.find((t) => t.topic === topic);
     const partly = reasons && reasons.looked < reasons.records;
@@ -176,7 +176,7 @@ export function deadLettersPage(route: Route): Page {
         : `${exact(listed.waiting)} waiting, ${exact(listed.replayed ?? 0)} replayed, ${exact(listed.discarded ?? 0)} discarded`,
       reasons?.reasons &&
         `${partly ? "at least " : ""}${counted(reasons.reasons, "failure reason")}`,
-      listed && `from ${listed.sources.join(", ")}`,
+      listed?.sources[0] && `from ${listed.sources.join(", ")}`,
     ];
     const choice = tabs(
       "Dead-letter topics",

@@ -89,10 +89,18 @@ function jobCounts(q: Queue, summary?: QueueSummary): (Figure | false | undefine
 /** Links to the dead-letter topic of each topic that a queue group consumes. */
 async function deadLetterLinks(g: Group): Promise<TemplateResult[]> {
   // The group's page must still load if a topic is deleted, unavailable or not permitted.
+  const settings = await call("listQueueSettings", { group: g.name }).catch(() => undefined);
+  const own = settings?.items.find((s) => s.key === "dead.letter.topic" && s.own)?.value;
+  if (own === "") {
+    return [
+      html`<p class="quiet">This group has no dead-letter topic, so failed jobs stay in it.</p>`,
+    ];
+  }
   const one = async (source: string): Promise<TemplateResult> => {
     const t = await call("getTopic", { topic: source }).catch(() => undefined);
     if (!t) return html``;
-    const name = t.settings.find((s) => s.key === "dead.letter.topic")?.value;
+    const ofTopic = t.settings.find((s) => s.key === "dead.letter.topic")?.value;
+    const name = own && own !== source ? own : ofTopic;
     if (!name) {
       return html`<p class="quiet">${source} has no dead-letter topic, so failed jobs stay in this
         group. <a href=${href(["topics", source, "settings"])}>Set dead.letter.topic</a></p>`;

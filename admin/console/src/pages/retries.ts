@@ -31,7 +31,7 @@ function cancel(group: string, job: JobRef): void {
     "Cancel the retry",
     { destructive: "Cancel retry" },
     (execute) => call("cancelRetries", { group, body: { ...selection(job), execute } }),
-    () => html`<p>The job fails permanently. If its topic has a dead-letter topic, you can replay
+    () => html`<p>The job fails permanently. If its group has a dead-letter topic, you can replay
       the job from there.</p>`,
   );
 }

@@ -1,0 +1,47 @@
+package mirror
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestAGroupsRetryPolicyIsCopiedEvenBeforeItsDeadLetterTopic(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("dead", 1)
+	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{
+		Set: map[string]string{"queue.max.deliveries": "2", "dead.letter.topic": "dead"}}))
+	m := newMirror(source, destination, Options{})
+	copySettings := func(wantTarget string) error {
+		t.Helper()
+		copyErr := m.copyQueueSettings(source.ctx, "workers", nil, nil)
+		entries, err := destination.admin.QueueConfig(destination.ctx, "workers")
+		must(t, err)
+		got := map[string]string{}
+		for _, e := range entries {
+			got[e.Key] = e.Value
+		}
+		if got["queue.max.deliveries"] != "2" || got[keyDeadLetter] != wantTarget {
+			t.Fatalf("want 2 attempts and the dead-letter topic %q, got %v and %v", wantTarget, got, copyErr)
+		}
+		return copyErr
+	}
+	if err := copySettings(core.FollowTopic); err == nil || !strings.Contains(err.Error(), "no such topic") {
+		t.Errorf("want the missing topic to be reported, got %v", err)
+	}
+	destination.create("dead", 1, "mirror=true")
+	must(t, copySettings("dead"))
+	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{keyDeadLetter: ""}}))
+	must(t, copySettings(""))
+}
+
+func TestOnlyOverridesAreSentToADestinationThatDoesNotKnowThem(t *testing.T) {
+	source := map[string]string{"order": "none", "queue.max.deliveries": "2", "queue.backoff.ms": core.FollowTopic}
+	got := changedQueueSettings(source, []pulsemq.QueueConfigEntry{{Key: "order", Value: "none"}})
+	if want := map[string]string{"queue.max.deliveries": "2"}; !maps.Equal(got, want) {
+		t.Errorf("got the changes %v, want %v", got, want)
+	}
+}
