@@ -105,8 +105,12 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		return err
 	}
 	if q.Differences != "" {
-		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply --config or --group-config, add --update. For other changes, see pulsectl topic alter.\n",
-			q.Topic, printable(q.Differences))
+		flags := "--config"
+		if len(spec.GroupConfig) > 0 {
+			flags = "--config and --group-config"
+		}
+		fmt.Fprintf(s.err, "pulsectl: warning: topic %s differs from your flags: %s. To apply %s, add --update. For other changes, see pulsectl topic alter.\n",
+			q.Topic, printable(q.Differences), flags)
 	}
 	if s.output == outputJSON {
 		return printJSON(s, createdQueue(q))
