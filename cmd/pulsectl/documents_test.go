@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -37,6 +38,25 @@ var (
 	brokerItself  = regexp.MustCompile(`^(bin/)?pulsemq( --|$)`)
 	programInPath = regexp.MustCompile(`(^|\| )(pulsectl|pulsemq|pulsebench)\b`)
 )
+
+// exactDocuments show the exact output of their commands.
+var exactDocuments = []string{"docs/migrate/rabbitmq.md", "docs/queues/filters.md"}
+
+// shownOutput matches a command and the text block after it.
+var shownOutput = regexp.MustCompile("(?m)^ {4}(pulsectl .*)\n\n```text\n([^`]*)```")
+
+// checkOutputs compares the outputs that a document shows with those of its commands.
+func (r *shownReader) checkOutputs(text string) {
+	shown := shownOutput.FindAllStringSubmatch(text, -1)
+	if len(shown) == 0 {
+		r.Error("the document shows no output")
+	}
+	for _, match := range shown {
+		if got := r.outputs["bin/"+match[1]]; got != match[2] {
+			r.Errorf("%s\nprinted %q, but the document shows %q", match[1], got, match[2])
+		}
+	}
+}
 
 // shownCommands are the commands of a document, in their order.
 func shownCommands(text string) []string {
@@ -81,7 +101,10 @@ func TestDocumentedCommandsWork(t *testing.T) {
 		if len(commands) > 0 {
 			t.Run(document, func(t *testing.T) {
 				t.Parallel()
-				newShownReader(t, programs).runAll(commands)
+				r := newShownReader(t, programs)
+				if r.runAll(commands); slices.Contains(exactDocuments, document) {
+					r.checkOutputs(string(text))
+				}
 			})
 		}
 	}
@@ -96,10 +119,12 @@ type shownReader struct {
 	dir    string
 	broker *processtest.Node
 	env    []string
+
+	outputs map[string]string // by command
 }
 
 func newShownReader(t *testing.T, programs map[string]string) *shownReader {
-	r := &shownReader{T: t, dir: t.TempDir()}
+	r := &shownReader{T: t, dir: t.TempDir(), outputs: map[string]string{}}
 	r.broker = processtest.NewNode(t)
 	r.broker.Data, r.env = filepath.Join(r.dir, "data"), append(os.Environ(), brokersEnv+"="+r.broker.Clients)
 	if err := os.Mkdir(filepath.Join(r.dir, "bin"), 0o777); err != nil {
@@ -199,6 +224,7 @@ func (r *shownReader) run(line string) {
 		return
 	}
 	r.Logf("%s\n%s", line, out)
+	r.outputs[line] = string(out)
 }
 
 // follow interrupts a command that waits for more once it has printed a line.

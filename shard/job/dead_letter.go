@@ -18,15 +18,24 @@ var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 }
 
 // finished responds for a job that has left the window. If the job may have failed, the lookup
-// continues in the dead-letter topic.
-func (l *lookup) finished(offset, timestamp int64, checksum uint32) {
+// continues in the dead-letter topic. A message that the group's filter skips is never reported as done.
+func (l *lookup) finished(offset, timestamp int64, checksum uint32, skipped bool) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
 		Timestamp: timestamp, Checksum: checksum, Began: l.Shard.WallMillis()}
 	l.Failures, l.Since = l.Queue.FailuresAround(l.body.Group, offset)
-	if dead := l.findTopic(l.Queue.DeadLetterTopic(l.body.Group)); dead != nil && l.Failures.Jobs != 0 {
+	dead := l.findTopic(l.Queue.DeadLetterTopic(l.body.Group))
+	mayHaveFailed := dead != nil && l.Failures.Jobs != 0
+	if skipped {
+		l.Failures.Jobs = -1 // no count of dead letters shows that it has run
+	}
+	switch job := l.withoutDeadLetter(); {
+	case mayHaveFailed:
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
-	} else {
-		l.reply(result(l.withoutDeadLetter()))
+	case skipped:
+		job.Reason = "the message does not match the group's filter"
+		fallthrough
+	default:
+		l.reply(result(job))
 	}
 }
 

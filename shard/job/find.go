@@ -141,7 +141,7 @@ func (l *lookup) byOffset(offset int64) *proto.Error {
 	case l.body.LeaseOnly:
 		l.reply(result(status(proto.JobStateUnknown)))
 	case at < l.Replica.LogStartOffset():
-		l.finished(offset, -1, 0)
+		l.finished(offset, -1, 0, false)
 	default:
 		return l.readJob(offset)
 	}
@@ -166,21 +166,12 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 			l.Shard.Reject(&l.request, err)
 		case !found:
 			l.reply(result(status(proto.JobStateUnknown)))
-		case skipped && l.neverFailed(&job):
-			job.State, job.Reason = proto.JobStateOutcomeUnknown, "the message does not match the group's filter"
-			l.reply(result(job))
-		case job.State == proto.JobStateDone:
-			l.finished(offset, timestamp, checksum)
+		case skipped, job.State == proto.JobStateDone:
+			l.finished(offset, timestamp, checksum, skipped)
 		default:
 			l.reply(result(job))
 		}
 	})
-}
-
-// neverFailed reports whether a job is done or has not started, and certainly has no dead letter.
-func (l *lookup) neverFailed(job *proto.JobStatus) bool {
-	failures, _ := l.Queue.FailuresAround(l.body.Group, job.Offset)
-	return job.State == proto.JobStateReady && job.Attempts == 0 || job.State == proto.JobStateDone && failures.Jobs == 0
 }
 
 // nextPartition counts this partition as searched, and returns the next one if any is left.

@@ -192,8 +192,10 @@ func (q *queueGroup) trim() {
 		if q.shard().Stopping || int64(start) <= v.window.Oldest() || start <= v.trimmed {
 			continue
 		}
-		unsettled = max(unsettled,
-			v.window.Unsettled(int64(start))-v.window.Unsettled(int64(v.trimmed)))
+		jobs := v.window.Unsettled(int64(start)) - v.window.Unsettled(int64(v.trimmed))
+		// With a filter, only some of the unscanned records were jobs. An estimate never hides a loss.
+		skipped := q.sample.skipped(int64(start) - max(v.window.High(), int64(v.trimmed)))
+		unsettled = max(unsettled, jobs-skipped, min(jobs, 1))
 		v.trimmed = start
 		v.add(window.Op{Kind: window.Settle, Base: v.window.Oldest(), Next: int64(start)})
 	}

@@ -312,3 +312,14 @@ func TestSkippedMessagesUseNoRateLimit(t *testing.T) {
 		t.Fatalf("%d jobs were delivered in 2 seconds, want about 20", got)
 	}
 }
+
+func TestTrimReportsOnlyTheMatchingMessagesAsLost(t *testing.T) {
+	n, id, _ := idleQueue(t, "key=a")
+	for range 20 {
+		produce(n, id, proto.CodecNone, strings.Repeat("abbbbbbbbb", 200))
+	}
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 40_000})
+	if lost := queueMetrics(n, id).Trimmed; lost < 3960 || lost > 4040 {
+		t.Fatalf("%d jobs are reported as lost, want about 4000", lost)
+	}
+}
