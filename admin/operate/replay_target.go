@@ -72,6 +72,14 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 		return block("is %d bytes without compression, but topic %s allows %d; raise its max.message.bytes, or discard the message",
 			batchBytes(m), m.Topic, to.bytesMax)
 	}
+	if to.foreign { // otherwise a forged header could name any topic along with the group
+		if present, err := r.consumes(ctx, p.Group, m.Topic); err != nil {
+			return nil, err
+		} else if !present {
+			return block("failed in queue group %q, which does not consume topic %s; start its workers, name a destination with --to, or discard the message",
+				p.Group, m.Topic)
+		}
+	}
 	// Only a message for one group is exempt from deduplication. With its ID, any other could be
 	// dropped as a duplicate of its original.
 	if !to.allGroups && p.Group != "" {

@@ -56,6 +56,12 @@ func TestSubscribersOfOneTopicFailAndReplayIndependently(t *testing.T) {
 	next("billing", "third").Ack()
 
 	b.Ctl.Expect("dlq purge mail.dead --execute", `0 `)
+
+	// Without the group, nothing shows that the message's topic is genuine.
+	processtest.Must(t, workers["billing"].Close(ctx))
+	b.Ctl.Run("group delete billing")
+	b.Ctl.Expect("dlq replay billing.dead --again --all-groups --execute", `1 (?s)does not consume topic orders`)
+
 	b.Ctl.Run("queue alter billing --unset dead.letter.topic")
 	b.Ctl.Expect("dlq replay billing.dead --again --execute", `1 (?s)does not use billing.dead`)
 }

@@ -95,8 +95,8 @@ func (m *QueueMessage) keepIfUndecodable(ctx context.Context, err error) error {
 	}
 	client := m.consumer.client
 	topic, _ := client.Admin().DescribeTopic(ctx, m.Topic) // if this fails, keep the job
-	group, _ := client.Admin().groupSettings(ctx, m.consumer.group)
-	if effectiveSetting(group, &topic, proto.TopicConfigDeadLetterTopic) != "" {
+	group, unknown := client.Admin().groupSettings(ctx, m.consumer.group)
+	if unknown == nil && effectiveSetting(group, &topic, proto.TopicConfigDeadLetterTopic) != "" {
 		return err
 	}
 	client.config.warn("pulsemq: snoozing an undecodable job, because it cannot be dead-lettered",

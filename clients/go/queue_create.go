@@ -66,7 +66,8 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	group := cmp.Or(spec.Group, spec.Name)
 	g, err := a.DescribeGroup(ctx, group)
 	switch {
-	case errors.Is(err, ErrInvalidName):
+	case errors.Is(err, ErrInvalidName),
+		err != nil && len(spec.GroupConfig) > 0 && !errors.Is(err, ErrUnknownGroup): // it may exist, with newer settings
 		return CreatedQueue{}, err
 	case err == nil && g.Kind != GroupQueue:
 		return CreatedQueue{}, ErrGroupKindMismatch.Errorf(

@@ -158,7 +158,10 @@ func (g *Group) addMatches(found map[string]*core.Topic, catalog Catalog, patter
 		}
 		return true
 	})
-	if slices.ContainsFunc(matches, func(t *core.Topic) bool { return !ofAnyTopic[t.Name] && !ofGroups[t.Name] }) {
+	if slices.ContainsFunc(matches, func(t *core.Topic) bool {
+		// A topic NAME.dead is also unused for a moment while a queue is created, and after it is deleted.
+		return !ofAnyTopic[t.Name] && !ofGroups[t.Name] && !strings.HasSuffix(t.Name, ".dead")
+	}) {
 		maps.Copy(deadLetterTopics, ofGroups)
 	}
 	for _, t := range matches {

@@ -51,7 +51,7 @@ func TestAPatternSkipsTheDeadLetterTopicsOfItsMatches(t *testing.T) {
 }
 
 func TestAPatternSkipsTheDeadLetterTopicsOfGroups(t *testing.T) {
-	topics := &catalog{order: []string{"events.g.dead", "events.other.dead", "events.paid", "events.paid.dead"}}
+	topics := &catalog{order: []string{"events.g.dead", "events.other.dead", "events.paid", "events.paid.dead", "unused.dead"}}
 	for i, name := range topics.order {
 		topics.set(name, byte(i+1), 1)
 	}
@@ -60,7 +60,7 @@ func TestAPatternSkipsTheDeadLetterTopicsOfGroups(t *testing.T) {
 		q, _ := core.ParseQueueGroup(name, map[string]string{"dead.letter.topic": "events." + name + ".dead"})
 		topics.queueGroups = append(topics.queueGroups, q)
 	}
-	for pattern, want := range map[string]string{`events\..*`: "events.paid", `.*\.dead`: "events.other.dead events.paid.dead"} {
+	for pattern, want := range map[string]string{`events\..*`: "events.paid", `.*\.dead`: "events.other.dead events.paid.dead unused.dead"} {
 		g := New("g", Queue, 0, 1)
 		_, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
 			RebalanceTimeout: int64(time.Minute), Pattern: pattern}, topics, 1)

@@ -21,21 +21,12 @@ var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 // continues in the dead-letter topic. A message that the group's filter skips is never reported as done.
 func (l *lookup) finished(offset, timestamp int64, checksum uint32, skipped bool) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
-		Timestamp: timestamp, Checksum: checksum, Began: l.Shard.WallMillis()}
+		Timestamp: timestamp, Checksum: checksum, Skipped: skipped, Began: l.Shard.WallMillis()}
 	l.Failures, l.Since = l.Queue.FailuresAround(l.body.Group, offset)
-	dead := l.findTopic(l.Queue.DeadLetterTopic(l.body.Group))
-	mayHaveFailed := dead != nil && l.Failures.Jobs != 0
-	if skipped {
-		l.Failures.Jobs = -1 // no count of dead letters shows that it has run
-	}
-	switch job := l.withoutDeadLetter(); {
-	case mayHaveFailed:
+	if dead := l.findTopic(l.Queue.DeadLetterTopic(l.body.Group)); dead != nil && l.Failures.Jobs != 0 {
 		l.reply(l.continueAt(dead.Name, uint32(l.Number)%uint32(len(dead.Partitions))))
-	case skipped:
-		job.Reason = "the message does not match the group's filter"
-		fallthrough
-	default:
-		l.reply(result(job))
+	} else {
+		l.reply(result(l.withoutDeadLetter()))
 	}
 }
 
@@ -43,6 +34,8 @@ func (l *lookup) withoutDeadLetter() proto.JobStatus {
 	job := status(proto.JobStateDone)
 	if job.Partition, job.Offset = l.committedOffset.Partition, l.Offset; l.Timestamp < 0 {
 		job.State = proto.JobStateDeleted
+	} else if l.Skipped {
+		job.State, job.Reason = proto.JobStateOutcomeUnknown, "the message does not match the group's filter"
 	} else if l.Found != l.Failures.Jobs {
 		job.State = proto.JobStateOutcomeUnknown
 	}
@@ -58,7 +51,7 @@ func (l *lookup) searchDeadLetters() *proto.Error {
 		return nil
 	}
 	job := l.withoutDeadLetter()
-	return l.scan(from, scanBytesMax, func(r *proto.Record) bool {
+	return l.scan(from, scanBytesMax, func(_ proto.Batch, r *proto.Record) bool {
 		p, err := deadletter.ParseProvenance(r.Headers)
 		if err != nil || r.Offset < int64(from) || p.Partition != l.committedOffset.Partition || p.Topic != l.topic ||
 			p.Group != l.body.Group || l.Failures.Jobs > 0 && r.Timestamp < l.Since-clockSlackMillis {

@@ -53,6 +53,7 @@ type committedOffset struct {
 	Offset    int64
 	Timestamp int64  // -1 if the job has been deleted
 	Checksum  uint32 // of its value
+	Skipped   bool   // the group's filter rejects it
 
 	// The job is done if the search finds other jobs' dead letters for all the failures around it.
 	Failures queue.FailureRange
@@ -154,13 +155,14 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 	var priority uint8
 	var timestamp int64
 	var checksum uint32
-	var skipped bool
-	return l.scan(core.Offset(offset), 1, func(r *proto.Record) bool {
+	selected, selects := false, l.Queue.Selector(l.body.Group)
+	return l.scan(core.Offset(offset), 1, func(b proto.Batch, r *proto.Record) bool {
 		attributes, _ := proto.AttributesOf(r.Headers) // invalid ones have no effect
 		priority, timestamp, checksum = attributes.Priority, max(0, r.Timestamp), proto.CRC(r.Value)
-		skipped = l.Queue.Skips(l.body.Group, r)
+		selected = r.Offset == offset && selects(b, r)
 		return r.Offset == offset
 	}, func(found bool, _ core.Offset) {
+		skipped := !selected && !l.Queue.HasJob(l.body.Group, offset)
 		switch job, err := l.Queue.Job(l.body.Group, offset, priority); {
 		case err != nil:
 			l.Shard.Reject(&l.request, err)

@@ -27,14 +27,14 @@ func (s *Shard) Idle() bool { return s.scans == 0 }
 type scan struct {
 	*lookup
 	read  segment.Read
-	match func(*proto.Record) bool // runs on a worker goroutine, because batches may be compressed
+	match func(proto.Batch, *proto.Record) bool // runs on a worker goroutine, so it must not touch the shard
 	done  func(found bool, next core.Offset)
 	found bool
 }
 
 // scan passes records to match until it returns true, and then calls done. If the read fails, it
 // responds with the error instead. The first batch may begin before from.
-func (l *lookup) scan(from core.Offset, bytesMax int, match func(*proto.Record) bool,
+func (l *lookup) scan(from core.Offset, bytesMax int, match func(proto.Batch, *proto.Record) bool,
 	done func(found bool, next core.Offset)) *proto.Error {
 	if l.shard.scans == scansMax {
 		return errBusy
@@ -62,7 +62,7 @@ func (s *scan) Run() {
 	var records proto.RecordIterator
 	for batch := range expiry.Batches(&s.read) {
 		for err := records.Reset(batch, core.DecompressedBytesMax); err == nil && records.Next(); {
-			if s.found = s.match(records.Record()); s.found {
+			if s.found = s.match(batch, records.Record()); s.found {
 				return
 			}
 		}

@@ -30,14 +30,22 @@ func (q *queueGroup) setFilter(text string) {
 	}
 }
 
-// Skips reports whether a group's current filter rejects a record that is not one of its unfinished jobs.
-func (p *Partition) Skips(group string, r *proto.Record) bool {
+// Selector returns a function that reports whether a group's current filter selects a record. Unlike the
+// group's state, the function may be used on a worker goroutine.
+func (p *Partition) Selector(group string) func(proto.Batch, *proto.Record) bool {
+	if q := p.byName[group]; q != nil && q.selector != nil {
+		return q.selector.selects
+	}
+	return func(proto.Batch, *proto.Record) bool { return true }
+}
+
+// HasJob reports whether a group's windows hold an unfinished job at an offset.
+func (p *Partition) HasJob(group string, offset int64) bool {
 	q := p.byName[group]
-	return q != nil && q.selector != nil && !matches(q.selector.filter, r) &&
-		!slices.ContainsFunc(q.levels, func(v *level) bool {
-			info, ok := v.window.Find(r.Offset, nil)
-			return ok && info.Offset == r.Offset
-		})
+	return q != nil && slices.ContainsFunc(q.levels, func(v *level) bool {
+		info, ok := v.window.Find(offset, nil)
+		return ok && info.Offset == offset
+	})
 }
 
 // selects reports whether a record is a job. A replayed dead letter is one for the group that it names,

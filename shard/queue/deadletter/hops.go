@@ -20,16 +20,22 @@ const (
 
 // hopsOf returns how often a record has been dead-lettered, or 0 if its moves are not counted.
 func hopsOf(headers []proto.Header, origin Origin) (hops uint64) {
+	isDeadLetter := false
 	for _, h := range headers {
 		switch string(h.Key) {
 		case HeaderHops:
-			n, _ := strconv.ParseUint(string(h.Value), 10, 16) // a forged value counts as 0
-			hops = max(hops, n)
-		case HeaderReason:
-			if origin.OwnTarget {
-				hops = max(hops, 1)
+			if n, err := strconv.ParseUint(string(h.Value), 10, 16); err == nil {
+				hops = max(hops, n)
 			}
+		case HeaderReason:
+			isDeadLetter = true
 		}
+	}
+	switch {
+	case !isDeadLetter:
+		return 0
+	case origin.OwnTarget:
+		return max(hops, 1)
 	}
 	return hops
 }

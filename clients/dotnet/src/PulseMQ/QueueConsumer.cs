@@ -158,7 +158,7 @@ public sealed class QueueConsumer : IQueueConsumer
                 return own;
             }
         }
-        catch (MqException)
+        catch (MqException e) when (e.Code == Protocol.Code.UnknownCommand)
         {
             // An older broker has only the topic's setting.
         }

@@ -135,8 +135,12 @@ export class QueueConsumer {
     const settings = await this.cluster
       .any()
       .then((live) => live.ask(calls.describeQueueConfig, { group }))
-      .catch(ignore);
-    const own = settings?.configs.find(({ key }) => key === 'dead.letter.topic')?.value ?? '@topic';
+      // An older broker has only the topic's setting.
+      .catch((cause: unknown) =>
+        cause instanceof PulseError && cause.code === 'UNKNOWN_COMMAND' ? { configs: [] } : null,
+      );
+    if (!settings) return true;
+    const own = settings.configs.find(({ key }) => key === 'dead.letter.topic')?.value ?? '@topic';
     if (own !== '@topic' && own !== message.record.topic) return !own;
     const request = { name: message.record.topic, topicId: '0'.repeat(32) };
     const asked = this.cluster.any().then((live) => live.ask(calls.describeTopic, request));

@@ -6,7 +6,6 @@ import asyncio
 import inspect
 from collections import OrderedDict, deque
 from collections.abc import AsyncIterator, Callable
-from contextlib import suppress
 from time import monotonic
 
 from pulsemq._cluster import Cluster, Place
@@ -22,7 +21,7 @@ from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
 from pulsemq._tasks import Closing, Signal, log, spawn, within
-from pulsemq.errors import Error, Undecodable
+from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
@@ -173,12 +172,15 @@ class QueueConsumer(Closing):
             message._settle(Settlement.NACK, self._report, 0, reason_for(error))
 
     async def _has_dead_letter_topic(self, topic: str) -> bool:
-        with suppress(Error):  # an older broker has only the topic's setting
+        try:
             live = await self._cluster.any()
             request = DescribeQueueConfigRequest(self._group)
             for c in (await live.ask(request, DescribeQueueConfigResponse)).configs:
                 if c.key == "dead.letter.topic" and c.value not in ("@topic", topic):
                     return bool(c.value)
+        except Error as e:
+            if e.code != Code.UNKNOWN_COMMAND:  # an older broker has only the topic's setting
+                return False
         try:
             live = await self._cluster.any()
             found = await live.ask(DescribeTopicRequest(topic, bytes(16)), DescribeTopicResponse)

@@ -15,7 +15,7 @@ use tokio::task::{Id, JoinSet};
 use super::message::{REASON_BYTES_MAX, cut};
 use super::{QueueConsumer, QueueMessage};
 use crate::protocol::Settlement;
-use crate::{Admin, Deserializer, Error, Record, Result};
+use crate::{Admin, Code, Deserializer, Error, Record, Result};
 
 /// How long a job waits for a worker that can decode it.
 const UNDECODABLE_SNOOZE: Duration = Duration::from_secs(60);
@@ -169,7 +169,11 @@ async fn fail_undecodable(job: impl Borrow<QueueMessage>, error: Error) {
 
 /// Returns whether a group is known to dead-letter the failed jobs of a topic.
 async fn has_dead_letter_topic(admin: &Admin, group: &str, topic: &str) -> bool {
-    let own = admin.queue_config(group).await.unwrap_or_default().remove("dead.letter.topic");
+    let own = match admin.queue_config(group).await {
+        Ok(mut settings) => settings.remove("dead.letter.topic"),
+        Err(e) if e.code() == Code::UNKNOWN_COMMAND => None, // an older broker
+        Err(_) => return false,
+    };
     if let Some(own) = own.filter(|own| own != "@topic" && own != topic) {
         return !own.is_empty();
     }

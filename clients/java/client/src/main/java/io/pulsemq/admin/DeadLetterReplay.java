@@ -42,7 +42,7 @@ final class DeadLetterReplay {
   private final boolean allGroups;
   private final Duration timeout;
   private final Map<String, DescribeTopicResponse> destinations = new HashMap<>();
-  private final Map<String, Map<String, String>> groupSettings = new HashMap<>();
+  private final Map<List<String>, Boolean> usedBy = new HashMap<>();
 
   DeadLetterReplay(Cluster cluster, Admin admin, String topic, boolean allGroups) {
     this.allGroups = allGroups;
@@ -220,7 +220,7 @@ final class DeadLetterReplay {
       throw new MqException("cannot replay the message " + letter, e);
     }
     if (setting(found, "dead.letter.topic").filter(each -> each.value().equals(topic)).isEmpty()
-        && !letter.header("mq-group").map(this::isDeadLetterTopicOf).orElse(false)) {
+        && !letter.header("mq-group").map(name -> isUsedBy(name, origin)).orElse(false)) {
       throw new MqException(
           Code.INVALID_REQUEST,
           ("the message %s came from topic '%s', which does not use '%s' as its dead-letter topic:"
@@ -230,9 +230,17 @@ final class DeadLetterReplay {
     return found;
   }
 
-  private boolean isDeadLetterTopicOf(String queueGroup) {
-    return topic.equals(
-        groupSettings.computeIfAbsent(queueGroup, admin::queueConfig).get("dead.letter.topic"));
+  /** Fails if the group uses this dead-letter topic, but does not consume the origin. */
+  private boolean isUsedBy(String queueGroup, String origin) {
+    return usedBy.computeIfAbsent(
+        List.of(queueGroup, origin),
+        key -> {
+          boolean used = topic.equals(admin.queueConfig(queueGroup).get("dead.letter.topic"));
+          if (used) {
+            requireGroup(queueGroup, origin);
+          }
+          return used;
+        });
   }
 
   /**

@@ -6,6 +6,7 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Require;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
@@ -165,7 +166,9 @@ public class QueueMessage {
         return own;
       }
     } catch (MqException e) {
-      LOG.log(Level.DEBUG, "cannot read the group's settings; using the topic's", e);
+      if (e.code() != Code.UNKNOWN_COMMAND) { // an older broker has only the topic's setting
+        throw e;
+      }
     }
     return admin.describeTopic(record.topic()).settings().getOrDefault(key, "");
   }
