@@ -29,8 +29,8 @@ type groupSum struct {
 	samples samples
 }
 
-// backlog is a group's lag excluding queue windows. One job that is waiting for a retry makes the
-// lag grow even if all later jobs are done.
+// backlog is a group's lag, but of a queue group only the jobs that wait for a worker. One job that is waiting
+// for a retry makes the lag grow even if all later messages are done or skipped.
 type backlog struct {
 	Records int64 `group:"pulsemq_group_backlog_records Messages waiting for a group: the lag of a consumer group, or the jobs that a queue group has not yet delivered."`
 }
@@ -48,10 +48,10 @@ func (g *groupSums) add(s *shard.Snapshot) {
 		g.sum(s.Lags[i].Group).samples.add(&backlog{s.Lags[i].Records}, ofGroup)
 	}
 	g.others.samples.add(&s.LagOthers, ofGroup)
-	g.others.samples.add(&backlog{s.LagOthers.Records - s.QueueOthers.Records}, ofGroup)
+	g.others.samples.add(&backlog{s.LagOthers.Records - s.QueueOthers.LagWithoutJobs}, ofGroup)
 	for i := range s.Queues {
 		g.sum(s.Queues[i].Group).samples.add(&s.Queues[i], ofGroup)
-		g.sum(s.Queues[i].Group).samples.add(&backlog{-s.Queues[i].Records}, ofGroup)
+		g.sum(s.Queues[i].Group).samples.add(&backlog{-s.Queues[i].LagWithoutJobs}, ofGroup)
 	}
 	if s.QueueOthers.Windows > 0 {
 		g.others.samples.add(&s.QueueOthers, ofGroup)

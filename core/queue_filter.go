@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -76,7 +77,7 @@ func ParseQueueFilter(text string) (filter QueueFilter, err error) {
 			return filter, nil
 		case "and", "or":
 		default:
-			return nil, fmt.Errorf(`expected "and" or "or", but found %s; put a value with spaces in double quotes`, Quote(operator))
+			return nil, fmt.Errorf(`expected "and" or "or", in lowercase, but found %s; a value with spaces needs double quotes`, Quote(operator))
 		}
 	}
 }
@@ -96,12 +97,17 @@ func parseFilterTerm(text string) (term FilterTerm, rest string, err error) {
 		ok = ok && term.Header != ""
 	}
 	if !ok {
-		return term, "", fmt.Errorf("expected key=VALUE or header.NAME=VALUE, but found %s; %s", Quote(text), filterExample)
+		return term, "", fmt.Errorf("expected key=VALUE or header.NAME=VALUE, without spaces or parentheses, but found %s; %s",
+			Quote(text), filterExample)
 	}
+	written := rest
 	switch term.value, rest, quoted, err = cutFilterText(rest, " "); {
 	case err != nil:
 	case rest != "" && rest[0] != ' ':
 		err = fmt.Errorf("expected a space after the closing quote, but found %s", Quote(rest))
+	case quoted && slices.ContainsFunc(strings.Split(written[1:len(written)-len(rest)-1], "."), isWildcard):
+		err = fmt.Errorf(`wildcards don't work in quotes; remove the quotes from %s, or write \x2a for a literal * and \x23 for a literal #`,
+			Quote(term.value))
 	case quoted:
 	case term.value == "":
 		err = errors.New(`a value is missing after "="; write "" to match an empty one`)
@@ -110,6 +116,8 @@ func parseFilterTerm(text string) (term FilterTerm, rest string, err error) {
 	}
 	return term, rest, err
 }
+
+func isWildcard(word string) bool { return word == "*" || word == "#" }
 
 // cutFilterText returns the name or value at the start of text. Without quotes, it ends before any of the
 // delimiters.
@@ -127,7 +135,7 @@ func cutFilterText(text, delimiters string) (found, rest string, quoted bool, er
 	}
 	for _, c := range found {
 		if strings.ContainsRune(filterReserved, c) || !unicode.IsPrint(c) {
-			return "", "", false, fmt.Errorf("%q has no special meaning in %s; to match it literally, use double quotes; %s",
+			return "", "", false, fmt.Errorf("%q has no special meaning in %s: a filter has no lists, negation or regular expressions; %s; only a literal %[1]q needs double quotes",
 				string(c), Quote(found), filterExample)
 		}
 	}

@@ -14,7 +14,7 @@ func TestFilterSyntax(t *testing.T) {
 		`key=a`:                                  `[[key is "a"]]`,
 		`key=a.* or key=#`:                       `[[key like "a.*"] [key like "#"]]`,
 		`key=a  and  header.h=b or header.h.i=c`: `[[key is "a" h is "b"] [h.i is "c"]]`,
-		`key="a.* or b" and key=""`:              `[[key is "a.* or b" key is ""]]`,
+		`key="a.\x2a or b" and key=""`:           `[[key is "a.* or b" key is ""]]`,
 		`header."a b=c"="\x00\""`:                `[[a b=c is "\x00\""]]`,
 		`key=or or key=größe:1/2`:                `[[key is "or"] [key is "größe:1/2"]]`,
 	} {
@@ -63,6 +63,7 @@ func TestInvalidFiltersAreRejected(t *testing.T) {
 		`header.*=a`:       "a header's name can't have wildcards",
 		`key=“a”`:          `"“" has no special meaning`,
 		"key=a\u00a0or":    `"\u00a0" has no special meaning`,
+		`key="order.*"`:    "wildcards don't work in quotes",
 		`key="a`:           "no closing quote",
 		`key="a"b`:         "expected a space after the closing quote",
 		"key=a or\nkey=b":  "one line of text",

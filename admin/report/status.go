@@ -111,7 +111,7 @@ type GroupActivity struct {
 	Members    int              `json:"members"`
 	Lag        int64            `json:"lag" doc:"The number of messages after the committed offsets. For a queue group, this includes finished jobs that follow an unfinished one."`
 	LagSeconds float64          `json:"lag_seconds" doc:"The age of the oldest uncommitted message."`
-	Backlog    int64            `json:"backlog" doc:"The lag, excluding jobs that a queue group has already leased."`
+	Backlog    int64            `json:"backlog" doc:"The lag of a consumer group, or the jobs that wait for a worker in a queue group."`
 	Growth     float64          `json:"growth" doc:"The change in the backlog per second over the last minute."`
 	Arrivals   float64          `json:"arrivals" doc:"Messages per second produced to the group's topics over the last minute."`
 	Topics     map[string]int64 `json:"topics" doc:"The lag for each topic that the group consumes."`

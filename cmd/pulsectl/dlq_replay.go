@@ -198,7 +198,7 @@ func replayReceivers(t *operate.ReplayTarget) string {
 		}
 	}
 	if t.AllGroups {
-		list("In %s, these queue groups would each run every message: %s.\n", t.QueueGroups)
+		list("In %s, these queue groups would each run every message that their filter allows: %s.\n", t.QueueGroups)
 	} else {
 		list("Each message replayed to %s would run only in the queue group in which it failed: %s.\n",
 			t.QueueGroups)

@@ -14,15 +14,19 @@ func splitPair(flag, text string) (key, value string, err error) {
 }
 
 // settings reads repeated --config flags.
-func settings(pairs []string) (map[string]string, error) {
+func settings(pairs []string) (map[string]string, error) { return settingsOfFlag("--config", pairs) }
+
+func settingsOfFlag(flag string, pairs []string) (map[string]string, error) {
 	set := make(map[string]string, len(pairs))
 	for _, pair := range pairs {
-		key, value, err := splitPair("--config", pair)
+		key, value, err := splitPair(flag, pair)
 		if err != nil {
 			return nil, err
 		}
-		if _, twice := set[key]; twice {
-			return nil, usagef("--config %s is specified twice", key)
+		if _, twice := set[key]; twice && key == "filter" {
+			return nil, usagef(`%s filter is specified twice: a group has one filter, so join the terms with "or"`, flag)
+		} else if twice {
+			return nil, usagef("%s %s is specified twice", flag, key)
 		}
 		set[key] = value
 	}

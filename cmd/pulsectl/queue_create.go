@@ -62,8 +62,11 @@ on all topics.`,
 			if spec.Config, err = settings(config); err != nil {
 				return err
 			}
-			if spec.GroupConfig, err = settings(groupConfig); err != nil {
+			if spec.GroupConfig, err = settingsOfFlag("--group-config", groupConfig); err != nil {
 				return err
+			}
+			if _, misplaced := spec.Config["filter"]; misplaced { // an existing topic would get only a warning
+				return usagef("filter is a setting of the group: use --group-config instead of --config")
 			}
 			for flag, zero := range map[string]bool{"partitions": spec.Partitions == 0,
 				"replicas": spec.Replicas == 0} {
@@ -96,7 +99,7 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	if spec.Group == "" {
-		if spec.Group, err = defaultQueueGroup(ctx, client.Admin(), spec.Name); err != nil {
+		if spec.Group, err = defaultQueueGroup(ctx, client.Admin(), spec.Name, len(spec.GroupConfig) > 0); err != nil {
 			return err
 		}
 	}
@@ -125,16 +128,21 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		"topic %s %s: %s\nqueue group: %s\nattempts: %s, with backoff %s\ndead-letter topic: %s\n",
 		q.Topic, state, counted(q.Partitions, "partition"), printable(q.Group), q.Attempts,
 		q.Backoff, cmp.Or(q.DeadLetterTopic, "none"))
+	if filter := spec.GroupConfig["filter"]; filter != "" && q.Differences == "" && err == nil {
+		_, err = fmt.Fprintf(s.out, "filter: %s\n", printable(filter))
+	}
 	return err
 }
 
 // defaultQueueGroup returns a group that the topic already has, or else the topic's name. A second group
-// would run every job again.
-func defaultQueueGroup(ctx context.Context, a *pulsemq.Admin, topic string) (string, error) {
+// would run every job again. If the group is to be configured, it must be the only one.
+func defaultQueueGroup(ctx context.Context, a *pulsemq.Admin, topic string, configure bool) (string, error) {
 	if _, err := a.DescribeTopic(ctx, topic); err != nil {
 		return topic, nil // it is new, or CreateQueue reports the error
 	}
 	switch groups, err := operate.QueueGroupsOf(ctx, a, topic); {
+	case configure && len(groups) > 1:
+		return "", usagef("topic %s has %d queue groups: name the one to configure with --group", topic, len(groups))
 	case slices.Contains(groups, topic):
 	case err != nil:
 		return "", fmt.Errorf("find the queue groups of topic %s: %w; name the group with --group", topic, err)

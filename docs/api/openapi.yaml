@@ -922,7 +922,7 @@ components:
           format: double
           type: number
         backlog:
-          description: The lag, excluding jobs that a queue group has already leased.
+          description: The lag of a consumer group, or the jobs that wait for a worker in a queue group.
           format: int64
           type: integer
         breaker_open:

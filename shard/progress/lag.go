@@ -147,7 +147,7 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 		}
 		records := max(0, int64(end-at-p.GapOffsets(at)))
 		l.sum(group).Add(&Lag{Partitions: 1, Records: records})
-		l.addQueue(p, group)
+		l.addQueue(p, group, records)
 		reader := Reader{group, p.Topic.Name}
 		if lag, known := l.readers[reader]; known || len(l.readers) < readersMax {
 			l.readers[reader] = lag + records

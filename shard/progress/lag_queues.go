@@ -14,11 +14,12 @@ type queueSums struct {
 }
 
 // addQueue adds a queue group's metrics for one partition.
-func (l *lagPass) addQueue(p *Log, group string) {
+func (l *lagPass) addQueue(p *Log, group string, lag int64) {
 	if p.Queues == nil {
 		return
 	}
 	if stats, ok := p.Queues.GroupStats(group); ok {
+		stats.LagWithoutJobs = max(0, lag-stats.Ready)
 		l.queueSum(group).add(&stats)
 	}
 }

@@ -35,6 +35,7 @@ type QueueStats struct {
 	Group string
 	QueueCounts
 	Windows          int   // partitions in which the group has started
+	LagWithoutJobs   int64 // the part of the lag that is not waiting for a worker
 	WindowsFull      int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group because it has too many jobs in flight (see queue.window.max) or waiting."`
 	Records          int64 `group:"pulsemq_group_queue_window_records Jobs of a queue group that count toward queue.window.max, summed over partitions."`
 	Ready            int64 `group:"pulsemq_group_queue_ready_records Jobs waiting for a worker, including those held back by a limit. With priorities, this is an upper bound."`
@@ -54,6 +55,7 @@ func (g *QueueStats) add(o *QueueStats) {
 	g.QueueCounts.Add(&o.QueueCounts)
 	g.Windows += o.Windows
 	g.WindowsFull += o.WindowsFull
+	g.LagWithoutJobs += o.LagWithoutJobs
 	g.Records += o.Records
 	g.Ready += o.Ready
 	g.Leased += o.Leased

@@ -38,7 +38,7 @@ func TestFilterSelectsByKeyAndHeader(t *testing.T) {
 	for filter, want := range map[string][]int64{
 		`key=order.*`:        {0, 6},
 		`key=order.#`:        {0, 1, 6},
-		`key="order.*"`:      {6},
+		`key="order.\x2a"`:   {6},
 		`key=""`:             {2},
 		`key=#`:              {0, 1, 2, 3, 4, 5, 6},
 		`header.type=#`:      {3, 4, 5},
@@ -321,5 +321,29 @@ func TestTrimReportsOnlyTheMatchingMessagesAsLost(t *testing.T) {
 	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 40_000})
 	if lost := queueMetrics(n, id).Trimmed; lost < 3960 || lost > 4040 {
 		t.Fatalf("%d jobs are reported as lost, want about 4000", lost)
+	}
+}
+
+func TestWaitingJobsSurviveANewFilterAndARestart(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	produce(n, id, proto.CodecNone, "baa")
+	alter(n, "filter=key=b")
+	shardtest.PowerLoss(n)
+	w.Lease(-1)
+	wantOffsets(t, "after the restart", w.Credit(9), 1, 2)
+}
+
+// The backlog, on which GroupFallsBehind fires, is the lag minus LagWithoutJobs.
+func TestMessagesAfterARetryingJobAreNoBacklog(t *testing.T) {
+	for filter, waiting := range map[string]int64{"key=a": 0, "": 2} {
+		n, id, w := idleQueue(t, filter, "queue.backoff.ms", "1h")
+		produce(n, id, proto.CodecNone, "aaabb")
+		w.Lease(-1)
+		w.Credit(3)
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+		w.Ack(1, 1, 3)
+		if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; lag-g.LagWithoutJobs != waiting {
+			t.Errorf("filter %q: the lag is %d, of which %d are not waiting; want a backlog of %d", filter, lag, g.LagWithoutJobs, waiting)
+		}
 	}
 }

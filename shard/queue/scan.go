@@ -127,7 +127,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 // advance is scan for one scanner.
 func (s *scanner) advance() (admitted, more bool) {
 	v, q := s.level, s.level.queue
-	before := v.window.Unread()
+	before, high := v.window.Unread(), v.window.High()
 	for !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit() {
 		if more = q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes); more {
 			break
@@ -136,6 +136,9 @@ func (s *scanner) advance() (admitted, more bool) {
 			more = true // one read at a time, so that the deliveries don't wait for long turns
 			break
 		}
+	}
+	if w := v.window; q.selector != nil && w.Sparse && w.High() > high {
+		v.add(window.Op{Kind: window.Keep, Base: w.High() - 1, Next: w.High()})
 	}
 	return v.window.Unread() > before, more
 }

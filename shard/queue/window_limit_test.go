@@ -25,7 +25,7 @@ func TestQueueWindow(t *testing.T) {
 		t.Fatalf("%+v", d)
 	}
 	want := progress.QueueStats{Group: "g", QueueCounts: progress.QueueCounts{Delivered: 39, Acked: 19},
-		Windows: 1, WindowsFull: 1, Records: 20, Ready: 61, Leased: 20}
+		Windows: 1, LagWithoutJobs: 39, WindowsFull: 1, Records: 20, Ready: 61, Leased: 20}
 	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != want ||
 		s.QueueOthers != (progress.QueueStats{}) || s.Lags[0].Records != 100 {
 		t.Errorf("shown %+v, others %+v, lags %+v", s.Queues, s.QueueOthers, s.Lags)

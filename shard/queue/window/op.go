@@ -47,6 +47,9 @@ const (
 	HandOff OpKind = 15
 	// NoteKeys adds the keys of records to the window's KeyFilter. It needs core.LevelJobs.
 	NoteKeys OpKind = 16
+	// Keep adds records to the window without changing them, so that they stay jobs whatever the group's
+	// filter is later. It needs core.LevelJobs.
+	Keep OpKind = 17
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -282,7 +285,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep:
 		case Retry, Fail:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 			if op.Time = r.time(); op.Kind == Fail {

@@ -357,6 +357,12 @@ func (w *Window) Apply(op *Op, room int) {
 	case NoteKeys:
 		w.noteKeys(op)
 		return
+	case Keep:
+		if op.Next > w.next {
+			w.tidy()
+			w.makeRoom(op)
+		}
+		return
 	case OpenBreaker, CloseBreaker:
 		w.BreakerOpen = op.Kind == OpenBreaker
 		return
