@@ -1,0 +1,250 @@
+"""The AMQP channel interface that Kombu's queues, producers and consumers call."""
+
+from __future__ import annotations
+
+import asyncio
+import uuid
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from amqp.exceptions import ChannelError, RecoverableConnectionError
+from amqp.protocol import queue_declare_ok_t
+from kombu.message import Message
+from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
+
+from pulsemq.errors import DeliveryTimeout, Error
+from pulsemq.kombu._dispatcher import Consumer, Delivery, Dispatcher
+from pulsemq.kombu._envelope import Envelope
+from pulsemq.kombu._errors import translate
+from pulsemq.kombu._settings import warn_ignored
+from pulsemq.kombu._virtual_host import VirtualHost
+
+if TYPE_CHECKING:
+    from pulsemq.kombu._connection import Connection
+
+T = TypeVar("T")
+Arguments = Mapping[str, Any] | None
+
+
+class Channel(StdChannel):  # type: ignore[misc]
+    """Blocks until the broker has made each change, so nowait has no effect. Acks don't block."""
+
+    def __init__(self, connection: Connection, channel_id: int) -> None:
+        self.connection: Connection | None = connection  # None once the channel is closed
+        self.channel_id = channel_id
+        self.no_ack_consumers: set[str] = set()
+        self._inbox = connection.inbox
+        self._consumers: dict[str, Consumer] = {}
+        self._dispatcher = Dispatcher(
+            lambda delivery: self._inbox.put(partial(self._deliver, delivery)),
+            lambda consumer, error: self._inbox.put(partial(self._raise, consumer, error)),
+        )
+
+    @property
+    def closed(self) -> bool:
+        return self.connection is None
+
+    def _open(self, *, consuming: bool = False) -> Connection:
+        if not self.connection:
+            raise RecoverableConnectionError("the channel is closed")
+        if consuming:
+            self.connection.require_own_process()
+        return self.connection
+
+    def _run(self, work: Callable[[VirtualHost], Awaitable[T]], *, consuming: bool = False) -> T:
+        return self._open(consuming=consuming).session().run(work)
+
+    def _post(self, function: Callable[..., None], *arguments: object) -> None:
+        self._open(consuming=True).session().loop.post(partial(function, *arguments))
+
+    def exchange_declare(
+        self,
+        exchange: str,
+        type: str = "direct",
+        passive: bool = False,
+        arguments: Arguments = None,
+        **_: object,
+    ) -> None:
+        for name in arguments or ():
+            warn_ignored("exchange argument", name)
+        if exchange:
+            self._run(lambda host: host.declare_exchange(exchange, type or "direct", passive))
+
+    def exchange_delete(self, exchange: str, if_unused: bool = False, **_: object) -> None:
+        self._run(lambda host: host.delete_exchange(exchange, if_unused))
+
+    def exchange_bind(self, destination: str, source: str = "", **_: object) -> None:
+        raise ChannelError(
+            f"exchange {destination!r} cannot be bound to exchange {source!r}; "
+            "bind its queues to that exchange instead"
+        )
+
+    def prepare_queue_arguments(self, arguments: Arguments, **options: object) -> Any:
+        return to_rabbitmq_queue_arguments(arguments, **options)
+
+    def queue_declare(
+        self,
+        queue: str = "",
+        passive: bool = False,
+        exclusive: bool = False,
+        auto_delete: bool = False,
+        arguments: Arguments = None,
+        **_: object,
+    ) -> Any:
+        name, given = queue or f"amq.gen-{uuid.uuid4()}", arguments or {}
+        if passive:
+            counts = self._run(lambda host: host.count(name))
+        elif exclusive or auto_delete:
+            owner = self.connection if exclusive else None
+            counts = self._run(lambda host: host.declare_private_queue(name, given, owner))
+        else:
+            counts = self._run(lambda host: host.declare_work_queue(name, given))
+        return queue_declare_ok_t(name, *counts)
+
+    def queue_bind(
+        self, queue: str, exchange: str = "", routing_key: str = "", **_: object
+    ) -> None:
+        if exchange:
+            self._run(lambda host: host.bind(queue, exchange, routing_key or ""))
+
+    def queue_unbind(self, queue: str, exchange: str, routing_key: str = "", **_: object) -> None:
+        self._run(lambda host: host.unbind(queue, exchange, routing_key or ""))
+
+    def queue_purge(self, queue: str, **_: object) -> int:
+        return self._run(lambda host: host.purge(queue))
+
+    def queue_delete(
+        self, queue: str, if_unused: bool = False, if_empty: bool = False, **_: object
+    ) -> int:
+        return self._run(lambda host: host.delete_queue(queue, if_unused, if_empty))
+
+    def prepare_message(
+        self,
+        body: bytes | str,
+        priority: int | None = None,
+        content_type: str | None = None,
+        content_encoding: str | None = None,
+        headers: Arguments = None,
+        properties: Arguments = None,
+    ) -> Envelope:
+        encoded = body.encode() if isinstance(body, str) else body
+        given = {"priority": priority, **(properties or {})}
+        return Envelope(encoded, content_type, content_encoding, dict(headers or {}), given)
+
+    def basic_publish(
+        self,
+        message: Envelope,
+        exchange: str = "",
+        routing_key: str = "",
+        mandatory: bool = False,
+        timeout: float | None = None,
+        confirm_timeout: float | None = None,
+        **_: object,
+    ) -> None:
+        """Return when the message is stored in every queue that it is routed to."""
+        message.exchange, message.routing_key = exchange or "", routing_key or ""
+        headers, seconds = message.record_headers(), confirm_timeout or timeout
+
+        async def publish(host: VirtualHost) -> None:
+            try:
+                async with asyncio.timeout(seconds):
+                    await host.publish(message, headers, mandatory)
+            except TimeoutError:
+                text = f"the publish timed out after {seconds} s; the message may still be stored"
+                raise DeliveryTimeout(text) from None
+
+        self._run(publish)
+
+    def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, *_: object) -> None:
+        """Limit the unacked messages of all of the channel's consumers together."""
+        if prefetch_size:
+            warn_ignored("QoS setting", "prefetch_size")
+        self._post(self._dispatcher.set_prefetch, prefetch_count)
+
+    def basic_consume(
+        self,
+        queue: str,
+        no_ack: bool = False,
+        callback: Callable[[Message], object] | None = None,
+        consumer_tag: str = "",
+        arguments: Arguments = None,
+        **_: object,
+    ) -> str:
+        for name in arguments or ():
+            warn_ignored("consumer argument", name)
+        tag = consumer_tag or f"amq.ctag-{uuid.uuid4()}"
+        consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack), callback)
+        if no_ack:
+            self.no_ack_consumers.add(tag)
+        self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
+        self._consumers[tag] = consumer
+        return tag
+
+    def basic_cancel(self, consumer_tag: str, **_: object) -> None:
+        """Stop a consumer. The leases of the messages that it has received are still renewed."""
+        consumer = self._consumers.pop(consumer_tag, None)
+        self.no_ack_consumers.discard(consumer_tag)
+        if consumer and self.connection and not self.connection.inherited:
+            consumer.canceled = True
+            self._run(lambda host: self._dispatcher.cancel(host, consumer))
+
+    def basic_get(self, queue: str, no_ack: bool = False, **_: object) -> Message | None:
+        delivery = self._run(lambda host: self._dispatcher.get(host, queue), consuming=True)
+        return self._receive(delivery, no_ack) if delivery else None
+
+    def basic_ack(self, delivery_tag: int, multiple: bool = False) -> None:
+        self._post(self._dispatcher.settle, delivery_tag, "ack", multiple)
+
+    def basic_reject(self, delivery_tag: int, requeue: bool = False) -> None:
+        """Dead-letter a message, or return it to its queue without counting the attempt."""
+        self._post(self._dispatcher.settle, delivery_tag, "requeue" if requeue else "reject")
+
+    def basic_recover(self, requeue: bool = False) -> None:
+        self._post(self._dispatcher.requeue, lambda delivery: delivery.seen)
+
+    def _receive(self, delivery: Delivery, no_ack: bool) -> Message:
+        delivery.seen = True
+        if no_ack:
+            self.basic_ack(delivery.tag)
+        found = Envelope.of(delivery.taken.record, delivery.queue)
+        info = {
+            "exchange": found.exchange,
+            "routing_key": found.routing_key,
+            "redelivered": delivery.taken.redelivered,
+            "delivery_tag": delivery.tag,
+            "consumer_tag": delivery.consumer and delivery.consumer.tag,
+        }
+        return Message(
+            body=found.body,
+            delivery_tag=delivery.tag,
+            content_type=found.content_type,
+            content_encoding=found.content_encoding,
+            delivery_info=info,
+            properties=found.properties,
+            headers=found.headers,
+            channel=self,
+        )
+
+    def _deliver(self, delivery: Delivery) -> bool:
+        consumer = delivery.consumer
+        if not consumer or consumer.canceled:
+            return False
+        consumer.callback(self._receive(delivery, consumer.no_ack))
+        return True
+
+    def _raise(self, consumer: Consumer, error: Error) -> bool:
+        if consumer.canceled:
+            return False
+        raise translate(error)
+
+    def close(self) -> None:
+        """Cancel the consumers and release the unacked messages."""
+        connection, self.connection = self.connection, None
+        if not connection:
+            return
+        connection.channels.discard(self)
+        for consumer in self._consumers.values():
+            consumer.canceled = True
+        if not connection.inherited:
+            connection.session().run(self._dispatcher.close)

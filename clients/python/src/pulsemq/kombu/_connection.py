@@ -1,0 +1,97 @@
+"""What Kombu sees as an open connection."""
+
+from __future__ import annotations
+
+import atexit
+import itertools
+import os
+import weakref
+from typing import Any
+
+from amqp.exceptions import RecoverableConnectionError
+
+from pulsemq.kombu._channel import Channel
+from pulsemq.kombu._inbox import Inbox
+from pulsemq.kombu._session import Session
+from pulsemq.kombu._settings import Settings
+
+_open: weakref.WeakSet[Connection] = weakref.WeakSet()
+
+
+class Connection:
+    """A set of channels whose messages arrive in one inbox.
+
+    The session reconnects on its own, so a broker restart or failover doesn't end a connection.
+    After a fork, the child can publish on an inherited connection, but not consume.
+    """
+
+    def __init__(self, client: Any) -> None:
+        self.client = client  # the kombu.Connection
+        self._settings = Settings.of(client)
+        self._process = os.getpid()
+        self._session = Session.acquire(self._settings)
+        try:
+            self._session.check(self._settings.connect_timeout)
+            self.inbox = Inbox()
+        except BaseException:
+            self._session.release()
+            raise
+        self.channels: set[Channel] = set()
+        self.closed = False
+        self._channel_ids = itertools.count(1)
+        self._hub: Any = None
+        _open.add(self)
+
+    @property
+    def inherited(self) -> bool:
+        return self._process != os.getpid()
+
+    def require_own_process(self) -> None:
+        if self.inherited:
+            raise RecoverableConnectionError("the connection was opened before a fork; reconnect")
+
+    def session(self) -> Session:
+        if self._session.process != os.getpid():
+            self._session = Session.acquire(self._settings)
+        return self._session
+
+    def channel(self) -> Channel:
+        channel = Channel(self, next(self._channel_ids))
+        self.channels.add(channel)
+        return channel
+
+    def drain_events(self, timeout: float | None = None) -> None:
+        self.require_own_process()
+        self.inbox.run_one(timeout)
+
+    def register(self, hub: Any) -> None:
+        """Have Celery's event loop deliver messages as they arrive."""
+        self._hub = hub
+        hub.add_reader(self.inbox.fileno(), self.inbox.run_waiting)
+
+    def unregister(self) -> None:
+        hub, self._hub = self._hub, None
+        if hub and not self.inherited and self.inbox.fileno() in hub.readers:
+            hub.remove(self.inbox.fileno())
+
+    def close(self) -> None:
+        if self.closed:
+            return
+        self.closed = True
+        self.unregister()
+        try:
+            for channel in list(self.channels):
+                channel.close()
+        finally:
+            self.inbox.close()
+            if self._session.process == os.getpid():
+                self._session.run(lambda host: host.delete_exclusive_queues(self))
+                self._session.release()
+
+
+@atexit.register
+def _close_consumers() -> None:
+    """Send the last acks and release the unacked messages of a program that didn't close."""
+    for connection in list(_open):
+        if not connection.inherited:
+            connection.close()

@@ -1,0 +1,66 @@
+"""Reading one partition on demand.
+
+A Consumer reads ahead and can't tell when it has reached the end. The registry and basic_get need
+to know that, and a private queue that nobody consumes should cause no traffic.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from pulsemq import _batch
+from pulsemq._backoff import retry
+from pulsemq._cluster import Cluster, Place
+from pulsemq._partitioner import partition_for
+from pulsemq._protocol.fetch import FetchRequest, FetchResponse
+from pulsemq.errors import Code, Refused
+from pulsemq.options import Start
+from pulsemq.record import Record
+
+_FETCH_BYTES = 256 << 10
+
+
+class Cursor:
+    """A position in a partition. Concurrent reads return each record once, in order."""
+
+    def __init__(self, cluster: Cluster, place: Place, position: int) -> None:
+        self._cluster, self._place, self._position = cluster, place, position
+        self.at_end = False  # as of the last read
+
+    @classmethod
+    async def open(cls, cluster: Cluster, topic: str, at: Start, key: bytes = b"") -> Cursor:
+        """Return a cursor in the partition that stores a key."""
+
+        async def attempt() -> Cursor:
+            places = (await cluster.topic(topic)).places
+            place = places[partition_for(key, len(places))]
+            return cls(cluster, place, await cluster.offset(place, at))
+
+        return await retry(attempt, cluster.settings.request_timeout)
+
+    async def read(self, wait: float = 0) -> list[Record]:
+        """Return the next records, and wait up to wait seconds if there are none."""
+        return await retry(partial(self._read, wait), self._cluster.settings.request_timeout)
+
+    async def _read(self, wait: float) -> list[Record]:
+        topic, topic_id, number = self._place
+        limits = (1 if wait else 0, round(wait * 1000), _FETCH_BYTES, 0)
+        request = FetchRequest(topic_id, number, -1, self._position, -1, *limits)
+        try:
+            async with self._cluster.leader("consume", self._place) as live:
+                answer = await live.ask(request, FetchResponse, wait)
+        except Refused as e:
+            if e.code != Code.OFFSET_OUT_OF_RANGE:
+                raise
+            # Retention has passed this position.
+            self._position = await self._cluster.offset(self._place, "earliest")
+            self.at_end = False
+            return []
+        batches = _batch.split(answer.batches)
+        records = [
+            r for b in batches for r in b.records(topic, number) if r.offset >= self._position
+        ]
+        if records:
+            self._position = records[-1].offset + 1
+        self.at_end = not records or self._position >= answer.high_watermark
+        return records

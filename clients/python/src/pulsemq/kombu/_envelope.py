@@ -1,0 +1,89 @@
+"""How a Kombu message is stored: its body is the value, and the rest is JSON in one header."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta, timezone
+from typing import Any
+
+from kombu.utils import json
+
+from pulsemq.options import SendOptions
+from pulsemq.record import Record
+
+PRIORITY_LEVELS = 4
+MAX_PRIORITY_DEFAULT = 9
+
+_HEADER = "kombu"
+_EARLIEST_ZONE = timezone(timedelta(hours=14))
+
+
+@dataclass
+class Envelope:
+    """A Kombu message without a channel."""
+
+    body: bytes
+    content_type: str | None
+    content_encoding: str | None
+    headers: dict[str, Any]
+    properties: dict[str, Any]
+    exchange: str = ""
+    routing_key: str = ""
+
+    @classmethod
+    def of(cls, record: Record, queue: str) -> Envelope:
+        """Decode a record. One that Kombu didn't write becomes a message with a binary body."""
+        body = record.value or b""
+        with contextlib.suppress(KeyError, TypeError, ValueError, RecursionError):
+            found = cls(body, **json.loads(dict(record.headers)[_HEADER]))
+            if isinstance(found.headers, dict) and isinstance(found.properties, dict):
+                return found
+        return cls(body, "application/data", "binary", dict(record.headers), {}, "", queue)
+
+    def record_headers(self) -> dict[str, bytes]:
+        fields = {name: value for name, value in vars(self).items() if name != "body"}
+        return {_HEADER: json.dumps(fields).encode()}
+
+    @property
+    def is_task(self) -> bool:
+        return "task" in self.headers
+
+    def expiry(self) -> SendOptions:
+        """Return the message's TTL.
+
+        A Celery task gets none, because a worker has to receive an expired task to record that it
+        was revoked.
+        """
+        milliseconds = self.properties.get("expiration")
+        if milliseconds is None or (self.is_task and self.headers.get("expires")):
+            return {}
+        return {"ttl": max(int(milliseconds), 1) / 1000}
+
+    def schedule(self) -> SendOptions:
+        """Return when a Celery task is due. Its ID becomes the key, so that it can be canceled."""
+        eta = _time(self.headers.get("eta")) if self.is_task else None
+        if not eta or eta <= datetime.now(UTC):
+            return {}
+        expires = _time(self.headers.get("expires"))
+        return {"deliver_at": min(eta, expires or eta), "key": str(self.headers.get("id"))}
+
+    def level(self, max_priority: int, reverse: bool) -> int:
+        """Spread the priorities from 0 to max_priority over the broker's levels."""
+        priority = min(max(int(self.properties.get("priority") or 0), 0), max_priority)
+        level = math.ceil(priority * (PRIORITY_LEVELS - 1) / max(max_priority, 1))
+        return PRIORITY_LEVELS - 1 - level if reverse else level
+
+
+def _time(text: Any) -> datetime | None:
+    """Parse a time in a task's header. The worker reports one that is invalid.
+
+    A time without a zone is in the application's zone, which a transport doesn't know. It is read
+    as early as possible, and the worker waits for the remainder.
+    """
+    try:
+        time = datetime.fromisoformat(text)
+    except (TypeError, ValueError):
+        return None
+    return time if time.tzinfo else time.replace(tzinfo=_EARLIEST_ZONE)

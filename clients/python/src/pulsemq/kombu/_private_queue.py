@@ -1,0 +1,150 @@
+"""Exclusive and auto-delete queues, which belong to one process and cost the broker nothing.
+
+Celery creates one for each worker, monitor, remote control call and rpc:// client. Such a queue is
+only a set of positions in topics that all private queues share, one topic per exchange.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from functools import partial
+from time import monotonic, time
+
+from pulsemq._backoff import Backoff
+from pulsemq._tasks import Signal, spawn
+from pulsemq.errors import Error
+from pulsemq.kombu._cursor import Cursor
+from pulsemq.kombu._routing import matches
+from pulsemq.kombu._source import Demand, Outcome, Taken
+from pulsemq.record import Record
+
+# Reading pauses while this many messages are buffered. The others wait in their topic.
+_BUFFERED_MAX = 1000
+_FETCH_WAIT = 5.0
+
+
+class Feed:
+    """A private queue's bindings to one exchange, and its position in that exchange's topic."""
+
+    def __init__(self, cursor: Cursor, exchange_type: str) -> None:
+        self.cursor, self._type = cursor, exchange_type
+        self.keys: set[str] = set()
+
+    def wants(self, record: Record) -> bool:
+        routing_key = (record.key or b"").decode(errors="replace")
+        return any(matches(self._type, key, routing_key) for key in self.keys)
+
+
+class PrivateQueue:
+    """A queue in this process's memory. owner is the connection of an exclusive queue."""
+
+    def __init__(self, owner: object, expires: float | None, ttl: float | None) -> None:
+        self.owner, self._expires, self._ttl = owner, expires or math.inf, ttl or math.inf
+        self.feeds: dict[str, Feed] = {}  # by exchange
+        self.subscriptions: list[PrivateSubscription] = []
+        self.used = monotonic()
+        self._buffer: deque[tuple[Record, bool]] = deque()  # with whether it was requeued
+        self._readers: dict[Feed, asyncio.Task[None]] = {}
+        self._drained = Signal()
+
+    @property
+    def buffered(self) -> int:
+        return len(self._buffer)
+
+    @property
+    def expired(self) -> bool:
+        return not self.subscriptions and monotonic() - self.used > self._expires
+
+    def take(self) -> Taken | None:
+        self._drained.notify()
+        while self._buffer:
+            record, requeued = self._buffer.popleft()
+            deadline = record.timestamp / 1000 + self._ttl
+            for name, value in record.headers:
+                if name == "mq-expires-at" and value:
+                    deadline = min(deadline, int(value) / 1000)
+            if time() <= deadline:
+                return Taken(record, requeued, partial(self._settle, record))
+        return None
+
+    def _settle(self, record: Record, outcome: Outcome) -> None:
+        if outcome == "requeue":
+            self._buffer.appendleft((record, True))
+            self._announce()
+
+    def _announce(self) -> None:
+        for subscription in self.subscriptions:
+            asyncio.get_running_loop().call_soon(subscription.demand.on_ready)
+
+    async def get(self) -> Taken | None:
+        self.used = monotonic()
+        while not (taken := self.take()) and await self.fill():
+            pass
+        return taken
+
+    async def fill(self) -> int:
+        """Read until the buffer is full or has every stored message, and return its length."""
+        for feed in list(self.feeds.values()):
+            while len(self._buffer) < _BUFFERED_MAX:
+                await self._read(feed, 0)
+                if feed.cursor.at_end:
+                    break
+        return len(self._buffer)
+
+    async def purge(self) -> int:
+        count = 0
+        while True:
+            buffered = await self.fill()
+            count += buffered
+            self._buffer.clear()
+            self._drained.notify()
+            if buffered < _BUFFERED_MAX:
+                return count
+
+    async def _read(self, feed: Feed, wait: float) -> None:
+        if wanted := [(r, False) for r in await feed.cursor.read(wait) if feed.wants(r)]:
+            self._buffer += wanted
+            self._announce()
+
+    def update_readers(self) -> None:
+        """Follow each feed while the queue has a consumer."""
+        wanted = set(self.feeds.values()) if self.subscriptions else set()
+        for feed in self._readers.keys() - wanted:
+            self._readers.pop(feed).cancel()
+        for feed in wanted - self._readers.keys():
+            self._readers[feed] = spawn(self._follow(feed))
+
+    async def _follow(self, feed: Feed) -> None:
+        backoff = Backoff(0.05, 2.0)
+        while True:
+            await self._drained.until(lambda: len(self._buffer) < _BUFFERED_MAX)
+            try:
+                await self._read(feed, _FETCH_WAIT)
+                backoff.reset()
+            except Error as e:
+                if not e.retriable:
+                    for subscription in self.subscriptions:
+                        subscription.demand.on_error(e)
+                    return
+                await backoff.wait(e)
+
+
+class PrivateSubscription:
+    """A Source for a private queue."""
+
+    def __init__(self, queue: PrivateQueue, demand: Demand) -> None:
+        self._queue, self.demand = queue, demand
+        queue.subscriptions.append(self)
+        queue.update_readers()
+
+    def take(self) -> Taken | None:
+        return self._queue.take()
+
+    def stop(self) -> None:
+        self._queue.subscriptions.remove(self)
+        self._queue.update_readers()
+
+    async def stopped(self) -> None:
+        """The broker doesn't track a private queue's outcomes."""

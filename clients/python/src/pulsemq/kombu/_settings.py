@@ -1,0 +1,131 @@
+"""Reading a Kombu connection's URL, TLS settings and transport options."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+from pulsemq import _address
+from pulsemq._tasks import log
+from pulsemq.options import ConnectOptions, Token, require_positive
+
+_OPTIONS = ("delivery_timeout", "queue_config", "reverse_priorities", "token")
+# Kombu and Celery keep their own retry policies among the transport options.
+_KOMBU_OPTIONS = {
+    *("max_retries", "interval_start", "interval_step", "interval_max", "retry_errors"),
+    *("connect_retries_timeout", "errback", "callback", "on_revive", "confirm_publish"),
+}
+_TLS_KEYS = ("ca_certs", "certfile", "keyfile", "cert_reqs")
+_CONNECT_TIMEOUT = 5.0
+
+_warned: set[str] = set()
+
+
+def warn_ignored(what: str, name: str) -> None:
+    """Log, once per process, that a setting meant for another broker has no effect."""
+    if name not in _warned:
+        _warned.add(name)
+        log.warning("PulseMQ does not support the %s %r and ignores it; remove it", what, name)
+
+
+def apply_url(connection: Any) -> None:
+    """Move the parts of a connection's URL into its fields, where Kombu hides the password.
+
+    Kombu's own parser would forget that the scheme was mqs, and fails on a list of brokers.
+    """
+    if "://" not in (connection.hostname or ""):
+        return
+    url = urlsplit(connection.hostname)
+    if url.scheme not in ("mq", "mqs"):
+        raise ValueError(f"the broker URL starts with {url.scheme}://; use mq:// or mqs://")
+    if url.query or url.fragment:
+        raise ValueError(
+            "the broker URL cannot contain ? or #; percent-encode them in a password, "
+            "and put options in broker_transport_options"
+        )
+    hosts = url.netloc.rpartition("@")[2] or "localhost"
+    if "," in hosts:
+        connection.hostname = hosts
+    else:
+        connection.hostname = url.hostname or hosts
+        connection.port = url.port or connection.port
+    connection.userid = unquote(url.username or "") or connection.userid
+    connection.password = unquote(url.password or "") or connection.password
+    connection.virtual_host = unquote(url.path[1:]) or connection.virtual_host
+    connection.ssl = connection.ssl or url.scheme == "mqs"
+
+
+def hosts_of(connection: Any) -> str:
+    """Return the connection's brokers as host:port,host:port."""
+    host: str = connection.hostname or "localhost"
+    if "," in host:
+        return host
+    return f"{f'[{host}]' if ':' in host else host}:{connection.port or _address.PORT_DEFAULT}"
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What a Kombu connection asks for. Connections with equal settings share a session."""
+
+    hosts: str
+    virtual_host: str
+    credentials: tuple[str, str] | None = field(repr=False)
+    token: Token | None = field(repr=False)
+    tls: bool | ssl.SSLContext | tuple[tuple[str, Any], ...]
+    queue_config: tuple[tuple[str, str], ...]
+    reverse_priorities: bool
+    delivery_timeout: float
+    connect_timeout: float = field(compare=False)
+
+    @classmethod
+    def of(cls, connection: Any) -> Settings:
+        options, tls = connection.transport_options, connection.ssl or False
+        for name in options.keys() - _OPTIONS - _KOMBU_OPTIONS:
+            warn_ignored("transport option", name)
+        password = connection.password() if callable(connection.password) else connection.password
+        if bool(connection.userid) != bool(password):
+            raise ValueError("the broker URL needs both a user name and a password, or neither")
+        delivery_timeout = options.get("delivery_timeout", 30.0)
+        require_positive(delivery_timeout=delivery_timeout)
+        return cls(
+            hosts=hosts_of(connection),
+            virtual_host=connection.virtual_host or "/",
+            credentials=(connection.userid, password) if password else None,
+            token=options.get("token"),
+            tls=tuple(tls.items()) if isinstance(tls, Mapping) else tls,
+            queue_config=tuple((k, str(v)) for k, v in options.get("queue_config", {}).items()),
+            reverse_priorities=bool(options.get("reverse_priorities")),
+            delivery_timeout=delivery_timeout,
+            connect_timeout=connection.connect_timeout or _CONNECT_TIMEOUT,
+        )
+
+    def connect_options(self) -> ConnectOptions:
+        return ConnectOptions(
+            name="pulsemq-kombu",
+            timeout=self.connect_timeout,
+            connect_timeout=self.connect_timeout,
+            credentials=self.credentials,
+            token=self.token,
+            tls=self._tls_context(),
+        )
+
+    def _tls_context(self) -> ssl.SSLContext | None:
+        if isinstance(self.tls, ssl.SSLContext):
+            return self.tls
+        if not isinstance(self.tls, tuple):
+            return ssl.create_default_context() if self.tls else None
+        given = {key.removeprefix("ssl_"): value for key, value in self.tls}  # Redis has the prefix
+        if unknown := sorted(given.keys() - _TLS_KEYS):
+            raise ValueError(
+                f"broker_use_ssl has the key {unknown[0]!r}; use only {', '.join(_TLS_KEYS)}, "
+                "or pass an ssl.SSLContext"
+            )
+        context = ssl.create_default_context(cafile=given.get("ca_certs"))
+        if given.get("certfile"):
+            context.load_cert_chain(given["certfile"], given.get("keyfile"))
+        if given.get("cert_reqs") == ssl.CERT_NONE:
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        return context

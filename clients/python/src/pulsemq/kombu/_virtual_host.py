@@ -1,0 +1,273 @@
+"""AMQP's queues, exchanges and bindings, built from topics."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from time import monotonic
+from typing import Any
+
+from amqp.exceptions import ChannelError, NotFound, PreconditionFailed
+
+from pulsemq._create_queue import topic_exists
+from pulsemq._tasks import log
+from pulsemq.client import Client
+from pulsemq.errors import Code, Refused
+from pulsemq.kombu._cursor import Cursor
+from pulsemq.kombu._envelope import MAX_PRIORITY_DEFAULT, Envelope
+from pulsemq.kombu._names import Names
+from pulsemq.kombu._private_queue import Feed, PrivateQueue, PrivateSubscription
+from pulsemq.kombu._registry import Registry
+from pulsemq.kombu._routing import EXCHANGE_TYPES, matches
+from pulsemq.kombu._settings import Settings, warn_ignored
+from pulsemq.kombu._source import Demand, Source
+from pulsemq.kombu._work_queue import WorkQueue, WorkSubscription
+
+# Each partition of an exchange's topic drops its oldest messages at these limits.
+_EXCHANGE_CONFIG = {"retention.ms": "1h", "segment.ms": "10m", "retention.bytes": "256MiB"}
+# rpc:// results use the default exchange, and Celery keeps results for a day. A private queue
+# reads only the partition that its name selects.
+_REPLIES_CONFIG = {"retention.ms": "1d", "segment.ms": "1h", "retention.bytes": "64MiB"}
+_REPLIES_PARTITIONS = 16
+
+_PRIVATE_ARGUMENTS = {"x-expires", "x-message-ttl", "x-max-priority"}
+_WORK_ARGUMENTS = {"x-message-ttl", "x-max-priority", "x-queue-type", "x-delivery-limit"}
+
+_WORKER_DIRECT_SUFFIX = ".dq2"
+
+
+def _seconds(milliseconds: float | None) -> float | None:
+    return None if milliseconds is None else milliseconds / 1000
+
+
+class VirtualHost:
+    """One process's view of a virtual host. It is used only on the session's event loop."""
+
+    def __init__(self, client: Client, settings: Settings) -> None:
+        self.client, self._settings = client, settings
+        self._names = Names(settings.virtual_host)
+        self._producer = client.producer(linger=0, delivery_timeout=settings.delivery_timeout)
+        self._registry = Registry(client, self._producer, self._names.registry)
+        self._existing: set[str] = set()  # exchange topics
+        self.private: dict[str, PrivateQueue] = {}
+
+    async def declare_exchange(self, name: str, kind: str, passive: bool) -> None:
+        if kind not in EXCHANGE_TYPES:
+            allowed = ", ".join(EXCHANGE_TYPES)
+            raise ChannelError(f"exchange {name!r} has type {kind!r}; it must be one of {allowed}")
+        await self._registry.refresh()
+        if passive:
+            self._exchange_type(name)
+        elif (known := self._registry.get("exchange", name)) not in (None, kind):
+            raise PreconditionFailed(
+                f"exchange {name!r} has type {known!r}, not {kind!r}; delete it or use another name"
+            )
+        else:
+            await self._registry.put("exchange", name, value=kind)
+
+    def _exchange_type(self, name: str) -> str:
+        kind: str | None = self._registry.get("exchange", name)
+        if kind is None:
+            raise NotFound(f"exchange {name!r} does not exist; declare it first")
+        return kind
+
+    async def delete_exchange(self, name: str, if_unused: bool) -> None:
+        await self._registry.refresh()
+        bindings = self._registry.bindings(name)
+        if bindings and if_unused:
+            raise PreconditionFailed(f"exchange {name!r} still has bindings")
+        for binding in bindings:
+            await self._registry.put("binding", name, *binding, value=None)
+        await self._registry.put("exchange", name, value=None)
+
+    def work_queue(self, name: str) -> WorkQueue:
+        return WorkQueue(self.client, self._names.queue(name))
+
+    async def count(self, name: str) -> tuple[int, int]:
+        """Return a queue's numbers of ready messages and of consumers."""
+        if private := self.private.get(name):
+            return await private.fill(), len(private.subscriptions)
+        queue = self.work_queue(name)
+        if (ready := await queue.ready()) is None:
+            raise NotFound(f"queue {name!r} does not exist; declare it first")
+        return ready, await queue.consumers()
+
+    async def declare_work_queue(self, name: str, arguments: Mapping[str, Any]) -> tuple[int, int]:
+        for argument in arguments.keys() - _WORK_ARGUMENTS:
+            warn_ignored("queue argument", argument)
+        queue = self.work_queue(name)
+        if (ready := await queue.ready()) is None:
+            config = dict(self._settings.queue_config)
+            if (ttl := arguments.get("x-message-ttl")) is not None:
+                config["message.ttl.ms"] = str(max(int(ttl), 1))
+            if (limit := arguments.get("x-delivery-limit")) is not None:
+                config["queue.max.deliveries"] = str(limit + 1) if limit >= 0 else "unlimited"
+            await queue.create(config)
+            ready = await queue.ready()
+        await self._registry.refresh()
+        highest = arguments.get("x-max-priority") or self._registry.get("queue", name)
+        await self._registry.put("queue", name, value=int(highest or MAX_PRIORITY_DEFAULT))
+        return ready or 0, await queue.consumers()
+
+    async def declare_private_queue(
+        self, name: str, arguments: Mapping[str, Any], owner: object
+    ) -> tuple[int, int]:
+        if name not in self.private:
+            for argument in arguments.keys() - _PRIVATE_ARGUMENTS:
+                warn_ignored("queue argument", argument)
+            for expired in [n for n, queue in self.private.items() if queue.expired]:
+                del self.private[expired]
+            expires, ttl = arguments.get("x-expires"), arguments.get("x-message-ttl")
+            queue = PrivateQueue(owner, _seconds(expires), _seconds(ttl))
+            await self._listen(queue, "", "direct", name)
+            self.private.setdefault(name, queue)
+        queue = self.private[name]
+        queue.used = monotonic()
+        return queue.buffered, len(queue.subscriptions)
+
+    async def _listen(self, queue: PrivateQueue, exchange: str, kind: str, key: str) -> None:
+        if exchange not in queue.feeds:
+            topic = await self._exchange_topic(exchange)
+            cursor = await Cursor.open(self.client._cluster, topic, "latest", key.encode())
+            queue.feeds.setdefault(exchange, Feed(cursor, kind))
+            queue.update_readers()
+        queue.feeds[exchange].keys.add(key)
+
+    async def _exchange_topic(self, exchange: str) -> str:
+        admin, topic = self.client.admin, self._names.exchange(exchange)
+        if topic not in self._existing and not await topic_exists(admin, topic):
+            config = _EXCHANGE_CONFIG if exchange else _REPLIES_CONFIG
+            partitions = 1 if exchange else _REPLIES_PARTITIONS
+            await admin.create_topic(topic, partitions, config=config, exist_ok=True)
+        self._existing.add(topic)
+        return topic
+
+    def forget_topics(self) -> None:
+        """Check again that the exchanges' topics exist, because an operator may delete one."""
+        self._existing.clear()
+
+    async def bind(self, name: str, exchange: str, key: str) -> None:
+        queue = self.private.get(name)
+        if queue and exchange in queue.feeds:
+            queue.feeds[exchange].keys.add(key)
+            return
+        await self._registry.refresh()
+        kind = self._exchange_type(exchange)
+        if queue:
+            await self._listen(queue, exchange, kind, key)
+            await self._registry.put("private", exchange, value=True)
+        elif self._registry.get("queue", name) is None:
+            raise NotFound(f"queue {name!r} does not exist; declare it first")
+        else:
+            await self._registry.put("binding", exchange, name, key, value=True)
+
+    async def unbind(self, name: str, exchange: str, key: str) -> None:
+        if not (queue := self.private.get(name)):
+            await self._registry.refresh()
+            await self._registry.put("binding", exchange, name, key, value=None)
+        elif feed := queue.feeds.get(exchange):
+            await queue.fill()
+            feed.keys.discard(key)
+
+    async def purge(self, name: str) -> int:
+        if private := self.private.get(name):
+            return await private.purge()
+        await self.count(name)  # which raises if there is no such queue
+        return await self.work_queue(name).purge()
+
+    async def delete_queue(self, name: str, if_unused: bool, if_empty: bool) -> int:
+        try:
+            ready, consumers = await self.count(name)
+        except NotFound:
+            return 0
+        if (if_unused and consumers) or (if_empty and ready):
+            raise PreconditionFailed(f"queue {name!r} has {ready} messages, {consumers} consumers")
+        if private := self.private.pop(name, None):
+            private.feeds.clear()
+            private.update_readers()
+            return ready
+        await self._registry.refresh()
+        for exchange in self._registry.exchanges():
+            for queue, key in self._registry.bindings(exchange):
+                if queue == name:
+                    await self._registry.put("binding", exchange, queue, key, value=None)
+        await self._registry.put("queue", name, value=None)
+        await self.work_queue(name).delete()
+        return ready
+
+    def subscribe(self, name: str, demand: Demand) -> Source:
+        if private := self.private.get(name):
+            return PrivateSubscription(private, demand)
+        return WorkSubscription(self.client._cluster, self._names.queue(name), demand)
+
+    def unsubscribe(self, name: str, source: Source) -> None:
+        source.stop()
+        if (private := self.private.get(name)) and not private.subscriptions:
+            del self.private[name]
+
+    async def delete_exclusive_queues(self, owner: object) -> None:
+        self.private = {n: q for n, q in self.private.items() if q.owner is not owner}
+
+    async def publish(self, message: Envelope, headers: dict[str, bytes], mandatory: bool) -> None:
+        """Store a message in every queue that it is routed to."""
+        exchange, key = message.exchange, message.routing_key
+        queues, private = await (self._route(exchange, key) if exchange else self._address(message))
+        if not queues and mandatory and not (private and (exchange or key in self.private)):
+            raise NotFound(f"exchange {exchange!r} has no queue for the routing key {key!r}")
+        if not queues and message.is_task and not (private and (exchange or _is_direct(key))):
+            log.warning(
+                "task %s was dropped: exchange %r has no queue for the routing key %r",
+                *(message.headers.get("id"), exchange, key),
+            )
+        sends = [self._send_to_queue(queue, message, headers) for queue in queues]
+        if private:
+            sends.append(self._send_to_exchange(message, headers))
+        await (sends[0] if len(sends) == 1 else asyncio.gather(*sends))
+
+    async def _route(self, exchange: str, key: str) -> tuple[set[str], bool]:
+        """Return the work queues that match, and whether private queues may match too."""
+        await self._registry.refresh()
+        kind = self._registry.get("exchange", exchange)
+        queues = {q for q, bound in self._registry.bindings(exchange) if matches(kind, bound, key)}
+        return queues, bool(self._registry.get("private", exchange))
+
+    async def _address(self, message: Envelope) -> tuple[set[str], bool]:
+        """Route a message on the default exchange, where the routing key is a queue's name."""
+        name = message.routing_key
+        if private := self.private.get(name):
+            if message.is_task and not private.owner and not _is_direct(name):
+                raise ChannelError(
+                    f"queue {name!r} has auto_delete set, so each of its workers would run this "
+                    "task; remove auto_delete, or use a Broadcast queue if that is intentional"
+                )
+            return set(), True
+        if self._registry.get("queue", name) is None:
+            await self._registry.refresh()
+        return (set(), True) if self._registry.get("queue", name) is None else ({name}, False)
+
+    async def _send_to_queue(self, name: str, message: Envelope, headers: dict[str, bytes]) -> None:
+        highest = self._registry.get("queue", name) or MAX_PRIORITY_DEFAULT
+        options = message.expiry() | message.schedule()
+        options["headers"] = headers
+        if level := message.level(highest, self._settings.reverse_priorities):
+            options["priority"] = level
+        try:
+            await self._producer.send(self._names.queue(name), message.body, **options)
+        except Refused as e:
+            if e.code != Code.UNKNOWN_TOPIC:
+                raise
+            await self._registry.refresh()
+            if self._registry.get("queue", name) is not None or message.is_task:
+                raise  # otherwise the queue was deleted, and AMQP drops its messages
+
+    async def _send_to_exchange(self, message: Envelope, headers: dict[str, bytes]) -> None:
+        options = message.expiry()
+        options["key"], options["headers"] = message.routing_key, headers
+        await self._producer.send(
+            await self._exchange_topic(message.exchange), message.body, **options
+        )
+
+
+def _is_direct(queue: str) -> bool:
+    """Return whether a queue is one that Celery's worker_direct setting gives to each worker."""
+    return queue.endswith(_WORKER_DIRECT_SUFFIX)

@@ -1,0 +1,168 @@
+"""Queues that workers share. Each is a topic and a queue group of the same name."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable, Mapping
+from functools import partial
+from time import monotonic
+
+from pulsemq import _create_queue
+from pulsemq._backoff import retry
+from pulsemq._cluster import Cluster, Place
+from pulsemq._protocol.cancel_scheduled import CancelScheduledRequest, CancelScheduledResponse
+from pulsemq._protocol.describe_queue import (
+    DescribeQueueRequest,
+    DescribeQueueResponse,
+    QueuePartition,
+)
+from pulsemq._protocol.settle import Settlement
+from pulsemq._protocol.shared import TopicPartition
+from pulsemq._tasks import Signal, log, spawn
+from pulsemq.client import Client
+from pulsemq.errors import Code, Refused
+from pulsemq.kombu._envelope import PRIORITY_LEVELS
+from pulsemq.kombu._source import Demand, Outcome, Taken
+from pulsemq.queue import QueueConsumer
+from pulsemq.queue_message import QueueMessage
+
+# Celery retries failed tasks itself. An attempt fails only if its worker dies, so the next one
+# needn't wait long.
+_DEFAULTS = {"queue.priorities": str(PRIORITY_LEVELS), "queue.backoff.ms": "1s"}
+
+_SETTLEMENTS = {"ack": Settlement.ACK, "reject": Settlement.REJECT, "requeue": Settlement.RELEASE}
+
+
+class WorkQueue:
+    """Administers one work queue."""
+
+    def __init__(self, client: Client, topic: str) -> None:
+        self._admin, self._cluster, self.topic = client.admin, client._cluster, topic
+
+    async def create(self, config: Mapping[str, str]) -> None:
+        """Create what is missing of the topic, its dead-letter topic and its group."""
+        admin, topic = self._admin, self.topic
+        await _create_queue.require_queue_group(admin, topic)
+        if not await _create_queue.topic_exists(admin, topic):
+            await _create_queue.create_topics(admin, topic, 0, 0, {**_DEFAULTS, **config})
+        await _create_queue.start_group(admin, topic, topic)
+
+    async def ready(self) -> int | None:
+        """Return the number of messages that wait for a worker, or None if there is no queue."""
+        try:
+            return sum(p.ready for p in await self._describe())
+        except Refused as e:
+            if e.code not in (Code.UNKNOWN_TOPIC, Code.UNKNOWN_GROUP):
+                raise
+            return None
+
+    async def consumers(self) -> int:
+        try:
+            return len((await self._admin.describe_group(self.topic)).members)
+        except Refused as e:
+            if e.code != Code.UNKNOWN_GROUP:
+                raise
+            return 0
+
+    async def _describe(self) -> list[QueuePartition]:
+        async def one(place: Place) -> QueuePartition:
+            request = DescribeQueueRequest(self.topic, False, [TopicPartition(*place[1:])])
+            async with self._cluster.leader("produce", place) as live:
+                found = (await live.ask(request, DescribeQueueResponse)).items[0]
+                Refused.check(found.error)
+            return found
+
+        async def every() -> list[QueuePartition]:
+            topic = await self._cluster.topic(self.topic, refresh=True)
+            return [await one(place) for place in topic.places]
+
+        # Looking up a missing topic would create it on a broker with topics.auto-create.
+        if not await _create_queue.topic_exists(self._admin, self.topic):
+            raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {self.topic!r} does not exist")
+        return await retry(every, self._cluster.settings.request_timeout)
+
+    async def purge(self) -> int:
+        """Drop the ready and scheduled messages, and return their number."""
+        scheduler = self._admin.scheduler(self.topic)
+        if scheduled := (await scheduler.describe(0)).waiting:
+            cancel_all = partial(CancelScheduledRequest, matches=[], timeout_ms=0, all=True)
+            await scheduler._ask(cancel_all, CancelScheduledResponse)
+        partitions = await self._describe()
+        if waiting := sum(p.ready + p.delayed for p in partitions):
+            ends = dict(enumerate(await self._admin.offsets(self.topic)))
+            await self._admin.seek_group(self.topic, self.topic, ends, force=True)
+        return scheduled + waiting
+
+    async def delete(self) -> None:
+        """Delete the topic and the group. The dead-letter topic stays if it has messages."""
+        await self._admin.delete_topic(self.topic)
+        dead = f"{self.topic}.dead"
+        steps = (partial(self._admin.delete_group, self.topic), partial(self._delete_empty, dead))
+        for step in steps:
+            try:
+                await step()
+            except Refused as e:
+                if e.code not in (Code.UNKNOWN_TOPIC, Code.UNKNOWN_GROUP):
+                    log.warning("queue %r was deleted, but its cleanup failed: %s", self.topic, e)
+
+    async def _delete_empty(self, topic: str) -> None:
+        if await self._admin.offsets(topic, "earliest") == await self._admin.offsets(topic):
+            await self._admin.delete_topic(topic)
+
+
+class _Callback(Signal):
+    """A signal that also calls a function."""
+
+    def __init__(self, function: Callable[[], None]) -> None:
+        super().__init__()
+        self._function = function
+
+    def notify(self) -> None:
+        super().notify()
+        self._function()
+
+
+class WorkSubscription(QueueConsumer):
+    """A Source for a work queue. It renews a taken message's lease for as long as it is unsettled.
+
+    Celery's time limits decide how long a task may run.
+    """
+
+    def __init__(self, cluster: Cluster, topic: str, demand: Demand) -> None:
+        super().__init__(cluster, topic, (topic,), handle_timeout=math.inf)
+        self._demand, self._taken = demand, 0
+        self._arrived = _Callback(self._on_arrival)
+        self._member.start()
+        self._ticker = spawn(self._tick())
+
+    def _on_arrival(self) -> None:
+        error = self._errors.popleft() if self._errors else self._failure
+        if error:
+            self._demand.on_error(error)
+        elif self._ready:
+            self._demand.on_ready()
+
+    def _wanted(self) -> int:
+        # While tasks are short, 50 ms of work is leased ahead to hide the round trip. The base
+        # class returns those jobs to the queue as soon as the worker slows down.
+        ahead = (super()._wanted() - self._concurrency) // 2
+        return self._taken + self._demand.room() + ahead
+
+    def take(self) -> Taken | None:
+        if not self._ready:
+            return None
+        job, _ = self._ready.popitem(last=False)
+        job._begun = monotonic()
+        self._taken += 1
+        return Taken(job.record, job.attempt > 1, partial(self._finish, job))
+
+    def _finish(self, job: QueueMessage, outcome: Outcome) -> None:
+        self._taken -= 1
+        job._settle(_SETTLEMENTS[outcome], self._report)
+
+    def stop(self) -> None:
+        self._begin_closing(math.inf)
+
+    async def stopped(self) -> None:
+        await asyncio.shield(self._begin_closing(math.inf))
