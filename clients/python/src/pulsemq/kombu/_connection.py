@@ -31,7 +31,7 @@ class Connection:
         self._process = os.getpid()
         self._session = Session.acquire(self._settings)
         try:
-            self._session.check(self._settings.connect_timeout)
+            self._session.check()
             self.inbox = Inbox()
         except BaseException:
             self._session.release()

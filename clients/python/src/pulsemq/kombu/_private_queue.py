@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
+from collections.abc import Mapping
 from functools import partial
 from time import monotonic, time
+from typing import Any
 
 from pulsemq._backoff import Backoff
 from pulsemq._tasks import Signal, spawn
@@ -23,6 +25,10 @@ from pulsemq.record import Record
 # Reading pauses while this many messages are buffered. The others wait in their topic.
 _BUFFERED_MAX = 1000
 _FETCH_WAIT = 5.0
+
+
+def _level(record: Record) -> int:
+    return int(dict(record.headers).get("mq-priority") or 0)
 
 
 class Feed:
@@ -40,8 +46,11 @@ class Feed:
 class PrivateQueue:
     """A queue in this process's memory. owner is the connection of an exclusive queue."""
 
-    def __init__(self, owner: object, expires: float | None, ttl: float | None) -> None:
-        self.owner, self._expires, self._ttl = owner, expires or math.inf, ttl or math.inf
+    def __init__(self, owner: object, arguments: Mapping[str, Any]) -> None:
+        self.owner = owner
+        self._expires_ms: float = arguments.get("x-expires") or math.inf
+        self._ttl_ms: float = arguments.get("x-message-ttl") or math.inf
+        self._prioritized = "x-max-priority" in arguments
         self.feeds: dict[str, Feed] = {}  # by exchange
         self.subscriptions: list[PrivateSubscription] = []
         self.used = monotonic()
@@ -55,17 +64,14 @@ class PrivateQueue:
 
     @property
     def expired(self) -> bool:
-        return not self.subscriptions and monotonic() - self.used > self._expires
+        return not self.subscriptions and (monotonic() - self.used) * 1000 > self._expires_ms
 
     def take(self) -> Taken | None:
         self._drained.notify()
         while self._buffer:
             record, requeued = self._buffer.popleft()
-            deadline = record.timestamp / 1000 + self._ttl
-            for name, value in record.headers:
-                if name == "mq-expires-at" and value:
-                    deadline = min(deadline, int(value) / 1000)
-            if time() <= deadline:
+            expires = float(dict(record.headers).get("mq-expires-at") or math.inf)
+            if time() * 1000 <= min(expires, record.timestamp + self._ttl_ms):
                 return Taken(record, requeued, partial(self._settle, record))
         return None
 
@@ -106,6 +112,8 @@ class PrivateQueue:
     async def _read(self, feed: Feed, wait: float) -> None:
         if wanted := [(r, False) for r in await feed.cursor.read(wait) if feed.wants(r)]:
             self._buffer += wanted
+            if self._prioritized:
+                self._buffer = deque(sorted(self._buffer, key=lambda entry: -_level(entry[0])))
             self._announce()
 
     def update_readers(self) -> None:

@@ -12,10 +12,11 @@ import threading
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from pulsemq._backoff import retry
+from pulsemq import _address
+from pulsemq._cluster import Cluster
 from pulsemq._loop import Loop
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
-from pulsemq.client import connect
+from pulsemq.client import Client
 from pulsemq.errors import Code, Error
 from pulsemq.kombu._errors import translate
 from pulsemq.kombu._settings import Settings
@@ -75,16 +76,25 @@ class Session:
             raise translate(e) from e
 
     async def _connect(self) -> VirtualHost:
+        """Make one attempt, so that Kombu's retry policy and failover list stay in charge."""
         async with self._connecting:
             if not self._host:
-                client = await connect(self._settings.hosts, **self._settings.connect_options())
-                self._host = VirtualHost(client, self._settings)
+                cluster = Cluster(_address.parse(self._settings.hosts), self._settings.for_dialer())
+                try:
+                    await _ping(cluster)
+                except BaseException:
+                    cluster.dialer.close()
+                    raise
+                self._host = VirtualHost(Client(cluster), self._settings)
             return self._host
 
-    def check(self, timeout: float) -> None:
+    def check(self) -> None:
         """Raise a connection error unless a broker responds."""
-        brokers = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
-        self.run(lambda host: retry(lambda: host.client._cluster.metadata(brokers), timeout))
+        self.run(lambda host: _ping(host.client._cluster))
+
+
+async def _ping(cluster: Cluster) -> None:
+    await cluster.metadata(MetadataRequest(TopicSelection.NAMES, [], [], b"", 0))
 
 
 class _OpenSessions:

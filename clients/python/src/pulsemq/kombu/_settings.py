@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from pulsemq import _address
+from pulsemq import _address, _dialer
 from pulsemq._tasks import log
-from pulsemq.options import ConnectOptions, Token, require_positive
+from pulsemq.options import Token, require_positive
 
 _OPTIONS = ("delivery_timeout", "queue_config", "reverse_priorities", "token")
 # Kombu and Celery keep their own retry policies among the transport options.
@@ -88,6 +88,8 @@ class Settings:
         password = connection.password() if callable(connection.password) else connection.password
         if bool(connection.userid) != bool(password):
             raise ValueError("the broker URL needs both a user name and a password, or neither")
+        if password and options.get("token"):
+            raise ValueError("a password cannot be combined with the option token; use one of them")
         delivery_timeout = options.get("delivery_timeout", 30.0)
         require_positive(delivery_timeout=delivery_timeout)
         return cls(
@@ -102,10 +104,9 @@ class Settings:
             connect_timeout=connection.connect_timeout or _CONNECT_TIMEOUT,
         )
 
-    def connect_options(self) -> ConnectOptions:
-        return ConnectOptions(
+    def for_dialer(self) -> _dialer.Settings:
+        return _dialer.Settings(
             name="pulsemq-kombu",
-            timeout=self.connect_timeout,
             connect_timeout=self.connect_timeout,
             credentials=self.credentials,
             token=self.token,

@@ -36,10 +36,6 @@ _WORK_ARGUMENTS = {"x-message-ttl", "x-max-priority", "x-queue-type", "x-deliver
 _WORKER_DIRECT_SUFFIX = ".dq2"
 
 
-def _seconds(milliseconds: float | None) -> float | None:
-    return None if milliseconds is None else milliseconds / 1000
-
-
 class VirtualHost:
     """One process's view of a virtual host. It is used only on the session's event loop."""
 
@@ -117,8 +113,7 @@ class VirtualHost:
                 warn_ignored("queue argument", argument)
             for expired in [n for n, queue in self.private.items() if queue.expired]:
                 del self.private[expired]
-            expires, ttl = arguments.get("x-expires"), arguments.get("x-message-ttl")
-            queue = PrivateQueue(owner, _seconds(expires), _seconds(ttl))
+            queue = PrivateQueue(owner, arguments)
             await self._listen(queue, "", "direct", name)
             self.private.setdefault(name, queue)
         queue = self.private[name]
@@ -249,8 +244,7 @@ class VirtualHost:
         highest = self._registry.get("queue", name) or MAX_PRIORITY_DEFAULT
         options = message.expiry() | message.schedule()
         options["headers"] = headers
-        if level := message.level(highest, self._settings.reverse_priorities):
-            options["priority"] = level
+        options["priority"] = message.level(highest, self._settings.reverse_priorities)
         try:
             await self._producer.send(self._names.queue(name), message.body, **options)
         except Refused as e:
@@ -263,6 +257,7 @@ class VirtualHost:
     async def _send_to_exchange(self, message: Envelope, headers: dict[str, bytes]) -> None:
         options = message.expiry()
         options["key"], options["headers"] = message.routing_key, headers
+        options["priority"] = message.level(MAX_PRIORITY_DEFAULT, self._settings.reverse_priorities)
         await self._producer.send(
             await self._exchange_topic(message.exchange), message.body, **options
         )

@@ -1,0 +1,261 @@
+"""The Kombu transport without Celery workers."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import ssl
+import subprocess
+import sys
+import uuid
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+from amqp.exceptions import ChannelError, NotFound
+from kombu import Connection, Exchange, Queue
+from kombu.exceptions import OperationalError
+
+import pulsemq.sync
+from pulsemq.kombu._envelope import Envelope
+from pulsemq.kombu._names import Names
+from pulsemq.kombu._routing import matches
+from pulsemq.kombu._settings import Settings
+from pulsemq.testing import Broker
+
+WAIT = 60
+
+
+@pytest.fixture
+def url(shared_broker: Broker) -> str:
+    """Give the URL of a new virtual host."""
+    return f"mq://{shared_broker.address}/{uuid.uuid4().hex}"
+
+
+@pytest.fixture
+def connection(url: str) -> Iterator[Any]:
+    with Connection(url) as opened:
+        yield opened
+
+
+@pytest.fixture
+def native(shared_broker: Broker) -> Iterator[pulsemq.sync.Client]:
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        yield client
+
+
+def declare(connection: Any, name: str, *arguments: object, **options: object) -> Any:
+    queue = Queue(name, *arguments, **options)(connection.default_channel)
+    queue.declare()
+    return queue
+
+
+def topic_of(queue: Any) -> str:
+    return Names(queue.channel.connection.client.virtual_host).queue(queue.name)
+
+
+def receive(connection: Any, queues: list[Any], count: int, **options: object) -> list[Any]:
+    messages: list[Any] = []
+    with connection.Consumer(queues, on_message=messages.append, **options):
+        while len(messages) < count:
+            connection.drain_events(timeout=WAIT)
+    return messages
+
+
+def test_the_sdk_does_not_import_kombu() -> None:
+    program = "import sys, pulsemq.sync, pulsemq.worker; sys.exit('kombu' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", program], timeout=WAIT).returncode == 0
+
+
+def test_names_are_valid_and_never_collide() -> None:
+    queues = ["a", "a b", "a_b", "a.dead", "v--a", "kombu.bindings", "__groups", "é", "x" * 999]
+    queues += [Names("/").queue(name) for name in queues]
+    topics = []
+    for names in (Names("/"), Names("v"), Names("v" * 999)):
+        topics += [names.registry, names.exchange("")]
+        for name in set(queues):
+            topics += [names.queue(name), f"{names.queue(name)}.dead", names.exchange(name)]
+    assert len(set(topics)) == len(topics)
+    assert all(re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,228}", topic) for topic in topics)
+    assert Names("/").queue("high_priority.v2") == "high_priority.v2"
+
+
+@pytest.mark.parametrize(
+    ("binding", "matching", "other"),
+    [
+        ("a.*", ["a.b", "a."], ["a", "a.b.c"]),
+        ("a.#", ["a", "a.b.c"], ["ab", "b.a"]),
+        ("#.b.#.d", ["b.d", "a.b.b.c.d"], ["b.d.e", "d"]),
+        ("#", ["", "a.b"], []),
+        ("*", ["a"], ["", "a.b"]),
+    ],
+)
+def test_topic_wildcards(binding: str, matching: list[str], other: list[str]) -> None:
+    assert [key for key in matching + other if matches("topic", binding, key)] == matching
+
+
+def test_priorities_are_spread_over_the_levels() -> None:
+    def levels(highest: int, reverse: bool) -> list[int]:
+        messages = [Envelope(b"", None, None, {}, {"priority": p}) for p in range(highest + 2)]
+        return [message.level(highest, reverse) for message in messages]
+
+    assert levels(9, False) == [0, 1, 1, 1, 2, 2, 2, 3, 3, 3, 3]
+    assert levels(3, False) == [0, 1, 2, 3, 3]
+    assert levels(3, True) == [3, 2, 1, 0, 0]
+
+
+def test_the_url_selects_tls_and_its_password_stays_hidden() -> None:
+    given = Connection("mqs://ann:p%40ss@a:1,b:2/prod", transport="pulsemq.kombu:Transport")
+    assert given.as_uri() == "mqs://ann:**@a:1,b:2/prod"
+    settings = Settings.of(given.clone())
+    assert (settings.hosts, settings.credentials) == ("a:1,b:2", ("ann", "p@ss"))
+    context = settings.for_dialer().tls
+    assert context
+    assert context.verify_mode == ssl.CERT_REQUIRED
+    assert "p@ss" not in repr(settings) + given.info()["hostname"]
+
+
+def test_settings_for_other_brokers_are_reported(
+    url: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    with pytest.raises(ValueError, match="use mq:// or mqs://"):
+        Connection("redis://localhost", transport="pulsemq.kombu:Transport").connect()
+    with Connection(url, transport_options={"visibility_timeout": 1}) as connection:
+        declare(connection, "q", max_length=5)
+        with pytest.raises(ChannelError, match="must be one of direct, fanout, topic"):
+            Exchange("e", "headers")(connection).declare()
+    assert "'visibility_timeout'" in caplog.text
+    assert "'x-max-length'" in caplog.text
+
+
+def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) -> None:
+    retries: list[Exception] = []
+    with pytest.raises(OperationalError, match="connection refused"):
+        Connection(f"mq://{nobody}").ensure_connection(
+            lambda error, _: retries.append(error), max_retries=1, interval_start=0
+        )
+    assert len(retries) == 1
+
+
+def test_another_process_publishes_to_bindings_that_it_never_declared(
+    url: str, connection: Any
+) -> None:
+    queues = [
+        declare(connection, "direct queue", Exchange("d", "direct"), "eu.paid"),
+        declare(connection, "topic queue", Exchange("t", "topic"), "*.paid"),
+        declare(connection, "fanout queue", Exchange("f", "fanout")),
+        declare(connection, "private queue", Exchange("t", "topic"), "us.#", exclusive=True),
+    ]
+    program = """if True:
+        import sys, kombu
+        with kombu.Connection(sys.argv[1], transport="pulsemq.kombu:Transport") as connection:
+            for exchange in "dtf":
+                for key in ("eu.paid", "us.sent"):
+                    connection.Producer().publish(exchange + key, exchange=exchange, routing_key=key)
+    """
+    subprocess.run([sys.executable, "-c", program, url], check=True, timeout=WAIT)
+    assert [[m.payload for m in iter(q.get, None)] for q in queues] == [
+        ["deu.paid"],
+        ["teu.paid"],
+        ["feu.paid", "fus.sent"],
+        ["tus.sent"],
+    ]
+    queues[0].unbind_from(Exchange("d"), "eu.paid")
+    with pytest.raises(NotFound, match="no queue for the routing key"):
+        connection.Producer().publish("x", exchange="d", routing_key="eu.paid", mandatory=True)
+
+
+def test_a_private_queue_starts_at_its_declaration(connection: Any) -> None:
+    news = Exchange("news", "fanout")
+    early = declare(connection, "early", news, auto_delete=True)
+    connection.Producer().publish("one", exchange=news)
+    late = declare(connection, "late", news, auto_delete=True)
+    connection.Producer().publish("two", exchange=news)
+    assert [m.payload for m in receive(connection, [early], 2)] == ["one", "two"]
+    assert [m.payload for m in receive(connection, [late], 1)] == ["two"]
+
+
+def test_a_task_for_an_auto_delete_queue_is_refused(connection: Any) -> None:
+    queue = declare(connection, "q", auto_delete=True)
+    with pytest.raises(ChannelError, match="each of its workers would run this task"):
+        connection.Producer().publish("", routing_key="q", headers={"task": "t"})
+    queue.delete()
+
+
+def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
+    queues = [declare(connection, name) for name in "ab"]
+    for name in "aaabbb":
+        connection.Producer().publish(name, routing_key=name)
+    messages: list[Any] = []
+    with connection.Consumer(queues, on_message=messages.append, prefetch_count=1):
+        for count in range(1, 7):
+            connection.drain_events(timeout=WAIT)
+            with pytest.raises(TimeoutError):
+                connection.drain_events(timeout=0.05)
+            assert len(messages) == count
+            messages[-1].ack()
+    assert sorted(m.payload for m in messages) == list("aaabbb")
+
+
+def test_closing_and_requeuing_use_no_attempts(url: str, native: pulsemq.sync.Client) -> None:
+    options = {"queue_config": {"queue.max.deliveries": 1}}
+    for turn in range(3):
+        with Connection(url, transport_options=options) as connection:
+            queue = declare(connection, "q")
+            if turn == 0:
+                connection.Producer().publish(b"\xff\x00", routing_key="q")
+            receive(connection, [queue], 1)[0].requeue()
+            assert receive(connection, [queue], 1)[0].body == b"\xff\x00"
+            dead = f"{topic_of(queue)}.dead"
+    assert native.admin.offsets(dead) == [0]
+
+
+def test_an_eta_is_scheduled_and_purge_drops_it(
+    connection: Any, native: pulsemq.sync.Client
+) -> None:
+    queue, eta = declare(connection, "q"), datetime.now(UTC).replace(microsecond=0) + timedelta(30)
+    headers = {"task": "t", "id": "id-1", "eta": eta.isoformat()}
+    connection.Producer().publish("later", routing_key="q", headers=headers)
+    for priority in (0, 9):
+        connection.Producer().publish("now", routing_key="q", priority=priority)
+    scheduler = native.admin.scheduler(topic_of(queue))
+    assert [(r.due, r.key) for r in scheduler.describe().records] == [(eta, b"id-1")]
+    assert queue.queue_declare(passive=True).message_count == 2
+    assert queue.purge() == 3
+    assert (queue.get(), scheduler.describe().records) == (None, [])
+
+
+def test_a_publisher_recreates_a_deleted_topic(
+    connection: Any, native: pulsemq.sync.Client
+) -> None:
+    queue = Queue("q")
+    options = {"routing_key": "q", "declare": [queue], "retry": True}
+    connection.Producer().publish("deleted", **options)
+    native.admin.delete_topic(topic_of(queue(connection.default_channel)))
+    connection.Producer().publish("kept", **options)
+    assert receive(connection, [queue], 1)[0].payload == "kept"
+
+
+def test_a_message_from_another_sdk_has_a_binary_body(
+    connection: Any, native: pulsemq.sync.Client
+) -> None:
+    queue = declare(connection, "q")
+    native.producer().send(topic_of(queue), "plain", headers={"kombu": "not JSON"})
+    assert receive(connection, [queue], 1)[0].payload == b"plain"
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_publishes_on_an_inherited_producer(connection: Any) -> None:
+    queue, producer = declare(connection, "q"), connection.Producer()
+    producer.publish("before", routing_key="q")
+    if not (child := os.fork()):
+        with contextlib.suppress(BaseException):
+            producer.publish("child", routing_key="q")
+            connection.close()
+            os._exit(0)
+        os._exit(1)
+    assert os.waitpid(child, 0)[1] == 0
+    producer.publish("after", routing_key="q")
+    assert [m.payload for m in receive(connection, [queue], 3)] == ["before", "child", "after"]
