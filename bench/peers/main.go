@@ -8,6 +8,7 @@
 //	kafka_rate.go    both brokers at fixed rates, through franz-go
 //	transactions.go  the latency of small transactions
 //	sdks.go          each SDK and a Kafka client in the same language
+//	celery.go        one Celery application on PulseMQ and on RabbitMQ
 //	publish.go       writes results into the manual
 package main
 
@@ -45,6 +46,7 @@ var suites = []suite{
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
 	{"rabbitmq", "Queues and RabbitMQ's quorum queues", declareQueues},
+	{"celery", "Celery on PulseMQ and on RabbitMQ's quorum queues", declareCelery},
 }
 
 // driver holds the options that all suites share, and their results.
