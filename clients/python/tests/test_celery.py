@@ -224,9 +224,12 @@ def test_a_countdown_and_a_running_task_run_once_through_a_leader_kill(tmp_path:
     with three_nodes() as nodes:
         addresses = ",".join(node.address for node in nodes.values())
         with contextlib.closing(Deployment(addresses, tmp_path)) as site:
-            site.start("worker", "--concurrency=2", "--without-mingle")
+            # The idle worker would take any task that the broker delivered a second time.
+            for pool in ("prefork", "gevent"):
+                site.start("worker", "-c", "1", "-P", pool, "-n", pool, "--without-mingle")
             running = site.app.send_task("hold", ["running"])
             site.await_note("running")
+            eventually(lambda: len(site.admin.describe_group("celery").members) == 2, "two workers")
             countdown = 3 * celery_app.LEASE_SECONDS
             due = time.time() + countdown
             delayed = site.app.send_task("now", ["delayed"], countdown=countdown)

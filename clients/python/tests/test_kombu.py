@@ -11,6 +11,7 @@ import sys
 import uuid
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -139,6 +140,33 @@ def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) 
     assert len(retries) == 1
 
 
+def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
+    with Connection(f"mq://{broker.address}") as connection:
+        queue, events = declare(connection, "q"), Exchange("events", delivery_mode=1)
+        producer = connection.Producer()
+        messages: list[Any] = []
+        with connection.Consumer([queue], on_message=messages.append):
+            producer.publish("before", routing_key="q")
+            connection.drain_events(timeout=WAIT)
+            broker.kill()
+            with pytest.raises(connection.recoverable_connection_errors):
+                producer.publish("event", exchange=events)
+            broker.start()
+            producer.publish("after", routing_key="q")
+            connection.drain_events(timeout=WAIT)
+        assert [m.payload for m in messages] == ["before", "after"]
+
+
+def test_a_token_file_is_read_for_each_login(tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    given = Connection("mq://a", transport_options={"token_file": str(file)})
+    read = Settings.of(given.clone()).for_dialer().token
+    assert callable(read)
+    for token in ("old", "new"):
+        file.write_text(f"{token}\n")
+        assert read() == token
+
+
 def test_another_process_publishes_to_bindings_that_it_never_declared(
     url: str, connection: Any
 ) -> None:
@@ -151,9 +179,10 @@ def test_another_process_publishes_to_bindings_that_it_never_declared(
     program = """if True:
         import sys, kombu
         with kombu.Connection(sys.argv[1], transport="pulsemq.kombu:Transport") as connection:
+            producer = connection.Producer()
             for exchange in "dtf":
                 for key in ("eu.paid", "us.sent"):
-                    connection.Producer().publish(exchange + key, exchange=exchange, routing_key=key)
+                    producer.publish(exchange + key, exchange=exchange, routing_key=key)
     """
     subprocess.run([sys.executable, "-c", program, url], check=True, timeout=WAIT)
     assert [[m.payload for m in iter(q.get, None)] for q in queues] == [
@@ -242,8 +271,22 @@ def test_a_message_from_another_sdk_has_a_binary_body(
     connection: Any, native: pulsemq.sync.Client
 ) -> None:
     queue = declare(connection, "q")
-    native.producer().send(topic_of(queue), "plain", headers={"kombu": "not JSON"})
-    assert receive(connection, [queue], 1)[0].payload == b"plain"
+    native.producer().send(topic_of(queue), "plain", headers={"kombu": "[1]", "task": "t"})
+    message = receive(connection, [queue], 1)[0]
+    assert (message.payload, message.headers) == (b"plain", {})
+    assert message.properties["record_headers"]["task"] == b"t"
+
+
+def test_a_task_reaches_a_queue_that_only_an_operator_created(
+    connection: Any, native: pulsemq.sync.Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    queue = Queue("q")(connection.default_channel)
+    connection.Producer().publish("early", routing_key="q", headers={"task": "t", "id": "id-1"})
+    assert "task id-1 will not run" in caplog.text
+    native.admin.create_queue(topic_of(queue))
+    connection.Producer().publish("late", routing_key="q", headers={"task": "t"}, option=object())
+    assert receive(connection, [queue], 1)[0].payload == "late"
+    assert "property 'option'" in caplog.text
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

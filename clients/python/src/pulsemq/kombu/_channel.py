@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Arguments = Mapping[str, Any] | None
 
+_NOTIFICATION_TIMEOUT = 5.0
+
 
 class Channel(StdChannel):  # type: ignore[misc]
     """Blocks until the broker has made each change, so nowait has no effect. Acks don't block."""
@@ -145,10 +147,15 @@ class Channel(StdChannel):  # type: ignore[misc]
         """Return when the message is stored in every queue that it is routed to."""
         message.exchange, message.routing_key = exchange or "", routing_key or ""
         headers, seconds = message.record_headers(), confirm_timeout or timeout
+        # A worker sends notifications from its event loop, which an outage must not block for long.
+        if urgent := message.is_notification:
+            seconds = seconds or _NOTIFICATION_TIMEOUT
 
         async def publish(host: VirtualHost) -> None:
             try:
                 async with asyncio.timeout(seconds):
+                    if urgent:
+                        await host.client._cluster.any()  # which raises if no broker is reachable
                     await host.publish(message, headers, mandatory)
             except TimeoutError:
                 text = f"the publish timed out after {seconds} s; the message may still be stored"

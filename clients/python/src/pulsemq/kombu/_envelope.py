@@ -10,6 +10,7 @@ from typing import Any
 
 from kombu.utils import json
 
+from pulsemq.kombu._settings import warn_ignored
 from pulsemq.options import SendOptions
 from pulsemq.record import Record
 
@@ -40,15 +41,28 @@ class Envelope:
             found = cls(body, **json.loads(dict(record.headers)[_HEADER]))
             if isinstance(found.headers, dict) and isinstance(found.properties, dict):
                 return found
-        return cls(body, "application/data", "binary", dict(record.headers), {}, "", queue)
+        properties = {"record_headers": dict(record.headers)}
+        return cls(body, "application/data", "binary", {}, properties, "", queue)
 
     def record_headers(self) -> dict[str, bytes]:
         fields = {name: value for name, value in vars(self).items() if name != "body"}
-        return {_HEADER: json.dumps(fields).encode()}
+        try:
+            encoded = json.dumps(fields)
+        except TypeError:
+            # Celery passes unknown options on as properties, and AMQP would leave those out.
+            fields["properties"] = {n: v for n, v in self.properties.items() if _storable(n, v)}
+            encoded = json.dumps(fields)
+        return {_HEADER: encoded.encode()}
 
     @property
     def is_task(self) -> bool:
         return "task" in self.headers
+
+    @property
+    def is_notification(self) -> bool:
+        """Whether this is an event or a remote control reply, which its sender can do without."""
+        transient = self.properties.get("delivery_mode") == 1
+        return transient and bool(self.exchange) and not self.is_task
 
     def expiry(self) -> SendOptions:
         """Return the message's TTL.
@@ -74,6 +88,15 @@ class Envelope:
         priority = min(max(int(self.properties.get("priority") or 0), 0), max_priority)
         level = math.ceil(priority * (PRIORITY_LEVELS - 1) / max(max_priority, 1))
         return PRIORITY_LEVELS - 1 - level if reverse else level
+
+
+def _storable(name: str, value: object) -> bool:
+    try:
+        json.dumps(value)
+    except TypeError:
+        warn_ignored("non-JSON message property", name)
+        return False
+    return True
 
 
 def _time(text: Any) -> datetime | None:

@@ -16,6 +16,7 @@ from pulsemq import _address
 from pulsemq._cluster import Cluster
 from pulsemq._loop import Loop
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
+from pulsemq._tasks import within
 from pulsemq.client import Client
 from pulsemq.errors import Code, Error
 from pulsemq.kombu._errors import translate
@@ -23,6 +24,8 @@ from pulsemq.kombu._settings import Settings
 from pulsemq.kombu._virtual_host import VirtualHost
 
 T = TypeVar("T")
+
+_CLOSE_WAIT = 2.0
 
 
 class Session:
@@ -54,7 +57,7 @@ class Session:
             del _open.sessions[self._settings]
         try:
             if host := self._host:
-                self.loop.wait(lambda: host.client.close(0))
+                self.loop.wait(lambda: within(_CLOSE_WAIT, host.client.close(0)))
         finally:
             self.loop.end()
 

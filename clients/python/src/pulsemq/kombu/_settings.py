@@ -5,14 +5,15 @@ from __future__ import annotations
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from pulsemq import _address, _dialer
 from pulsemq._tasks import log
-from pulsemq.options import Token, require_positive
+from pulsemq.options import require_positive
 
-_OPTIONS = ("delivery_timeout", "queue_config", "reverse_priorities", "token")
+_OPTIONS = ("delivery_timeout", "queue_config", "reverse_priorities", "token_file")
 # Kombu and Celery keep their own retry policies among the transport options.
 _KOMBU_OPTIONS = {
     *("max_retries", "interval_start", "interval_step", "interval_max", "retry_errors"),
@@ -73,8 +74,8 @@ class Settings:
     hosts: str
     virtual_host: str
     credentials: tuple[str, str] | None = field(repr=False)
-    token: Token | None = field(repr=False)
-    tls: bool | ssl.SSLContext | tuple[tuple[str, Any], ...]
+    token_file: str | None  # not the token, because `celery inspect stats` prints the options
+    tls: bool | tuple[tuple[str, Any], ...]
     queue_config: tuple[tuple[str, str], ...]
     reverse_priorities: bool
     delivery_timeout: float
@@ -85,18 +86,20 @@ class Settings:
         options, tls = connection.transport_options, connection.ssl or False
         for name in options.keys() - _OPTIONS - _KOMBU_OPTIONS:
             warn_ignored("transport option", name)
+        if not isinstance(tls, bool | Mapping):
+            raise TypeError(f"broker_use_ssl is a {type(tls).__name__}; it must be True or a dict")
         password = connection.password() if callable(connection.password) else connection.password
         if bool(connection.userid) != bool(password):
             raise ValueError("the broker URL needs both a user name and a password, or neither")
-        if password and options.get("token"):
-            raise ValueError("a password cannot be combined with the option token; use one of them")
+        if password and options.get("token_file"):
+            raise ValueError("a password cannot be combined with token_file; use one of them")
         delivery_timeout = options.get("delivery_timeout", 30.0)
         require_positive(delivery_timeout=delivery_timeout)
         return cls(
             hosts=hosts_of(connection),
             virtual_host=connection.virtual_host or "/",
             credentials=(connection.userid, password) if password else None,
-            token=options.get("token"),
+            token_file=options.get("token_file"),
             tls=tuple(tls.items()) if isinstance(tls, Mapping) else tls,
             queue_config=tuple((k, str(v)) for k, v in options.get("queue_config", {}).items()),
             reverse_priorities=bool(options.get("reverse_priorities")),
@@ -109,20 +112,20 @@ class Settings:
             name="pulsemq-kombu",
             connect_timeout=self.connect_timeout,
             credentials=self.credentials,
-            token=self.token,
+            token=self._read_token if self.token_file else None,
             tls=self._tls_context(),
         )
 
+    def _read_token(self) -> str:
+        return Path(self.token_file or "").read_text().strip()
+
     def _tls_context(self) -> ssl.SSLContext | None:
-        if isinstance(self.tls, ssl.SSLContext):
-            return self.tls
         if not isinstance(self.tls, tuple):
             return ssl.create_default_context() if self.tls else None
         given = {key.removeprefix("ssl_"): value for key, value in self.tls}  # Redis has the prefix
         if unknown := sorted(given.keys() - _TLS_KEYS):
             raise ValueError(
-                f"broker_use_ssl has the key {unknown[0]!r}; use only {', '.join(_TLS_KEYS)}, "
-                "or pass an ssl.SSLContext"
+                f"broker_use_ssl has the key {unknown[0]!r}; use only {', '.join(_TLS_KEYS)}"
             )
         context = ssl.create_default_context(cafile=given.get("ca_certs"))
         if given.get("certfile"):

@@ -71,6 +71,9 @@ class Transport(base.Transport):  # type: ignore[misc]
         return f"{'mqs' if client.ssl else 'mq'}://{user}{hosts_of(client)}{path}"
 
     def establish_connection(self) -> Connection:
+        eventlet = sys.modules.get("eventlet.patcher")
+        if eventlet and eventlet.is_monkey_patched("thread"):
+            raise RuntimeError("PulseMQ does not support eventlet; use gevent or another pool")
         return Connection(self.client)
 
     def verify_connection(self, connection: Connection) -> bool:

@@ -33,7 +33,7 @@ _REPLIES_PARTITIONS = 16
 _PRIVATE_ARGUMENTS = {"x-expires", "x-message-ttl", "x-max-priority"}
 _WORK_ARGUMENTS = {"x-message-ttl", "x-max-priority", "x-queue-type", "x-delivery-limit"}
 
-_WORKER_DIRECT_SUFFIX = ".dq2"
+_SWEEP_SECONDS = 60
 
 
 class VirtualHost:
@@ -46,6 +46,7 @@ class VirtualHost:
         self._registry = Registry(client, self._producer, self._names.registry)
         self._existing: set[str] = set()  # exchange topics
         self.private: dict[str, PrivateQueue] = {}
+        self._swept = monotonic()
 
     async def declare_exchange(self, name: str, kind: str, passive: bool) -> None:
         if kind not in EXCHANGE_TYPES:
@@ -111,14 +112,18 @@ class VirtualHost:
         if name not in self.private:
             for argument in arguments.keys() - _PRIVATE_ARGUMENTS:
                 warn_ignored("queue argument", argument)
-            for expired in [n for n, queue in self.private.items() if queue.expired]:
-                del self.private[expired]
+            self._delete_expired_queues()
             queue = PrivateQueue(owner, arguments)
             await self._listen(queue, "", "direct", name)
             self.private.setdefault(name, queue)
         queue = self.private[name]
         queue.used = monotonic()
         return queue.buffered, len(queue.subscriptions)
+
+    def _delete_expired_queues(self) -> None:
+        if monotonic() - self._swept > _SWEEP_SECONDS:
+            self._swept = monotonic()
+            self.private = {n: queue for n, queue in self.private.items() if not queue.expired}
 
     async def _listen(self, queue: PrivateQueue, exchange: str, kind: str, key: str) -> None:
         if exchange not in queue.feeds:
@@ -201,19 +206,19 @@ class VirtualHost:
             del self.private[name]
 
     async def delete_exclusive_queues(self, owner: object) -> None:
-        self.private = {n: q for n, q in self.private.items() if q.owner is not owner}
+        for name in [name for name, queue in self.private.items() if queue.owner is owner]:
+            del self.private[name]
 
     async def publish(self, message: Envelope, headers: dict[str, bytes], mandatory: bool) -> None:
         """Store a message in every queue that it is routed to."""
         exchange, key = message.exchange, message.routing_key
         queues, private = await (self._route(exchange, key) if exchange else self._address(message))
-        if not queues and mandatory and not (private and (exchange or key in self.private)):
-            raise NotFound(f"exchange {exchange!r} has no queue for the routing key {key!r}")
-        if not queues and message.is_task and not (private and (exchange or _is_direct(key))):
-            log.warning(
-                "task %s was dropped: exchange %r has no queue for the routing key %r",
-                *(message.headers.get("id"), exchange, key),
-            )
+        if not queues and not (private if exchange else key in self.private):
+            problem = f"exchange {exchange!r} has no queue for the routing key {key!r}"
+            if mandatory:
+                raise NotFound(problem)
+            if message.is_task:
+                log.warning("task %s will not run: %s", message.headers.get("id"), problem)
         sends = [self._send_to_queue(queue, message, headers) for queue in queues]
         if private:
             sends.append(self._send_to_exchange(message, headers))
@@ -230,7 +235,7 @@ class VirtualHost:
         """Route a message on the default exchange, where the routing key is a queue's name."""
         name = message.routing_key
         if private := self.private.get(name):
-            if message.is_task and not private.owner and not _is_direct(name):
+            if message.is_task and not private.owner:
                 raise ChannelError(
                     f"queue {name!r} has auto_delete set, so each of its workers would run this "
                     "task; remove auto_delete, or use a Broadcast queue if that is intentional"
@@ -238,7 +243,12 @@ class VirtualHost:
             return set(), True
         if self._registry.get("queue", name) is None:
             await self._registry.refresh()
-        return (set(), True) if self._registry.get("queue", name) is None else ({name}, False)
+        if self._registry.get("queue", name) is not None:
+            return {name}, False
+        # An operator may have created a queue that the application never declares.
+        if message.is_task and await topic_exists(self.client.admin, self._names.queue(name)):
+            return {name}, False
+        return set(), True
 
     async def _send_to_queue(self, name: str, message: Envelope, headers: dict[str, bytes]) -> None:
         highest = self._registry.get("queue", name) or MAX_PRIORITY_DEFAULT
@@ -261,8 +271,3 @@ class VirtualHost:
         await self._producer.send(
             await self._exchange_topic(message.exchange), message.body, **options
         )
-
-
-def _is_direct(queue: str) -> bool:
-    """Return whether a queue is one that Celery's worker_direct setting gives to each worker."""
-    return queue.endswith(_WORKER_DIRECT_SUFFIX)

@@ -27,9 +27,9 @@ from pulsemq.kombu._source import Demand, Outcome, Taken
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
 
-# Celery retries failed tasks itself. An attempt fails only if its worker dies, so the next one
-# needn't wait long.
-_DEFAULTS = {"queue.priorities": str(PRIORITY_LEVELS), "queue.backoff.ms": "1s"}
+# Celery retries failed tasks itself, so an attempt fails only if a worker disconnects. The backoff
+# is the time that the worker has to reconnect and keep its tasks, also after a failover.
+_DEFAULTS = {"queue.priorities": str(PRIORITY_LEVELS), "queue.backoff.ms": "10s"}
 
 _SETTLEMENTS = {"ack": Settlement.ACK, "reject": Settlement.REJECT, "requeue": Settlement.RELEASE}
 
