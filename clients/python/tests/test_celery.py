@@ -192,6 +192,22 @@ def test_a_new_worker_learns_of_revoked_tasks_and_stops_without_using_attempts(
     assert all(job.attempt == 0 for job in jobs.blockers)
 
 
+def test_the_example_in_the_manual(shared_broker: Broker, tmp_path: Path) -> None:
+    page = (Path(__file__).parents[3] / "docs/celery.md").read_text()
+    program = page.split("```python\n")[1].split("```")[0]
+    call, printed = page.split('$ python -c "')[1].split("```")[0].split('"\n')
+    (tmp_path / "tasks.py").write_text(program.replace("localhost:9090", shared_broker.address))
+    command = [sys.executable, "-m", "celery", "-A", "tasks", "worker", "--pool=solo"]
+    with subprocess.Popen(command, cwd=tmp_path) as worker:
+        try:
+            sent = subprocess.run(
+                [sys.executable, "-c", call], cwd=tmp_path, capture_output=True, timeout=WAIT
+            )
+        finally:
+            worker.kill()
+    assert (sent.stdout.decode(), sent.stderr) == (printed, b"")
+
+
 class Node(Broker):
     """A cluster's node, which has to know its client port before it starts."""
 
