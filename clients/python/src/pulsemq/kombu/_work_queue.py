@@ -132,6 +132,7 @@ class WorkSubscription(QueueConsumer):
     def __init__(self, cluster: Cluster, topic: str, demand: Demand) -> None:
         super().__init__(cluster, topic, (topic,), handle_timeout=math.inf)
         self._demand, self._taken = demand, 0
+        self._finished: list[tuple[QueueMessage, Outcome]] = []
         self._arrived = _Callback(self._on_arrival)
         self._member.start()
         self._ticker = spawn(self._tick())
@@ -143,11 +144,15 @@ class WorkSubscription(QueueConsumer):
         elif self._ready:
             self._demand.on_ready()
 
+    def _ahead(self) -> int:
+        """Return how many jobs to lease beyond the prefetch count, to hide the round trip.
+
+        That is 50 ms of work. The base class returns those jobs when the worker slows down.
+        """
+        return (super()._wanted() - self._concurrency) // 2
+
     def _wanted(self) -> int:
-        # While tasks are short, 50 ms of work is leased ahead to hide the round trip. The base
-        # class returns those jobs to the queue as soon as the worker slows down.
-        ahead = (super()._wanted() - self._concurrency) // 2
-        return self._taken + self._demand.room() + ahead
+        return self._taken + self._demand.room() + self._ahead()
 
     def take(self) -> Taken | None:
         if not self._ready:
@@ -159,7 +164,19 @@ class WorkSubscription(QueueConsumer):
 
     def _finish(self, job: QueueMessage, outcome: Outcome) -> None:
         self._taken -= 1
-        job._settle(_SETTLEMENTS[outcome], self._report)
+        self._finished.append((job, outcome))
+        # While tasks are short, acks wait for the next tick, because requests cost CPU time.
+        if outcome != "ack" or len(self._finished) > self._ahead() // 2:
+            self._send_outcomes()
+
+    def _send_outcomes(self) -> None:
+        finished, self._finished = self._finished, []
+        for job, outcome in finished:
+            job._settle(_SETTLEMENTS[outcome], self._report)
+
+    def _grant(self) -> None:
+        self._send_outcomes()
+        super()._grant()
 
     def stop(self) -> None:
         self._begin_closing(math.inf)
