@@ -228,17 +228,29 @@ def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
     assert sorted(m.payload for m in messages) == list("aaabbb")
 
 
-def test_closing_and_requeuing_use_no_attempts(url: str, native: pulsemq.sync.Client) -> None:
+def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:
     options = {"queue_config": {"queue.max.deliveries": 1}}
     for turn in range(3):
         with Connection(url, transport_options=options) as connection:
             queue = declare(connection, "q")
             if turn == 0:
                 connection.Producer().publish(b"\xff\x00", routing_key="q")
-            receive(connection, [queue], 1)[0].requeue()
             assert receive(connection, [queue], 1)[0].body == b"\xff\x00"
             dead = f"{topic_of(queue)}.dead"
     assert native.admin.offsets(dead) == [0]
+
+
+def test_a_requeued_message_is_marked_and_cannot_loop_forever(
+    connection: Any, native: pulsemq.sync.Client
+) -> None:
+    queue = declare(connection, "q", queue_arguments={"x-delivery-limit": 1})
+    connection.Producer().publish("poison", routing_key="q")
+    for redelivered in (False, True):
+        (message,) = receive(connection, [queue], 1)
+        assert message.delivery_info["redelivered"] is redelivered
+        message.requeue()
+    (letter,) = native.consumer(f"{topic_of(queue)}.dead").poll(timeout=WAIT)
+    assert dict(letter.headers)["mq-reason"] == b"nacked: requeued by the worker"
 
 
 def test_an_eta_is_scheduled_and_purge_drops_it(

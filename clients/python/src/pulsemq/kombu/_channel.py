@@ -204,11 +204,11 @@ class Channel(StdChannel):  # type: ignore[misc]
         self._post(self._dispatcher.settle, delivery_tag, "ack", multiple)
 
     def basic_reject(self, delivery_tag: int, requeue: bool = False) -> None:
-        """Dead-letter a message, or return it to its queue without counting the attempt."""
+        """Dead-letter a message, or return it to its queue, which counts as an attempt."""
         self._post(self._dispatcher.settle, delivery_tag, "requeue" if requeue else "reject")
 
     def basic_recover(self, requeue: bool = False) -> None:
-        self._post(self._dispatcher.requeue, lambda delivery: delivery.seen)
+        self._post(self._dispatcher.settle_all, "requeue", lambda delivery: delivery.seen)
 
     def _receive(self, delivery: Delivery, no_ack: bool) -> Message:
         delivery.seen = True

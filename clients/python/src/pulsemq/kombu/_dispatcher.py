@@ -144,9 +144,9 @@ class Dispatcher:
                 self._prefetched -= not consumer.no_ack
             delivery.taken.settle(outcome)
 
-    def requeue(self, selected: Callable[[Delivery], bool] = lambda _: True) -> None:
+    def settle_all(self, outcome: Outcome, selected: Callable[[Delivery], bool]) -> None:
         for delivery in reversed([d for d in self._unacked.values() if selected(d)]):
-            self._settle(delivery.tag, "requeue")
+            self._settle(delivery.tag, outcome)
         self.dispatch()
 
     async def consume(self, host: VirtualHost, consumer: Consumer) -> None:
@@ -159,7 +159,7 @@ class Dispatcher:
     async def cancel(self, host: VirtualHost, consumer: Consumer) -> None:
         self._consumers.remove(consumer)
         self._stop(host, consumer.queue, consumer.source)
-        self.requeue(lambda delivery: delivery.consumer is consumer and not delivery.seen)
+        self.settle_all("release", lambda d: d.consumer is consumer and not d.seen)
 
     def _stop(self, host: VirtualHost, queue: str, source: Source) -> None:
         host.unsubscribe(queue, source)
@@ -189,5 +189,5 @@ class Dispatcher:
         while self._getters:
             queue, getter = self._getters.popitem()
             self._stop(host, queue, getter.source)
-        self.requeue()
+        self.settle_all("release", lambda _: True)
         await within(_CLOSE_WAIT, asyncio.gather(*self._stopping))

@@ -76,7 +76,7 @@ class PrivateQueue:
         return None
 
     def _settle(self, record: Record, outcome: Outcome) -> None:
-        if outcome == "requeue":
+        if outcome in ("requeue", "release"):
             self._buffer.appendleft((record, True))
             self._announce()
 

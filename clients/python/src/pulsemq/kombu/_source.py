@@ -8,7 +8,8 @@ from typing import Literal, NamedTuple, Protocol
 from pulsemq.errors import Error
 from pulsemq.record import Record
 
-Outcome = Literal["ack", "reject", "requeue"]
+# The application requeues a message, which counts as an attempt. A channel that closes releases it.
+Outcome = Literal["ack", "reject", "requeue", "release"]
 
 
 class Taken(NamedTuple):

@@ -27,11 +27,21 @@ from pulsemq.kombu._source import Demand, Outcome, Taken
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
 
-# Celery retries failed tasks itself, so an attempt fails only if a worker disconnects. The backoff
-# is the time that the worker has to reconnect and keep its tasks, also after a failover.
-_DEFAULTS = {"queue.priorities": str(PRIORITY_LEVELS), "queue.backoff.ms": "10s"}
+# Celery retries failed tasks itself, so the backoff applies only if a worker disconnects. It is the
+# time that the worker has to reconnect and keep its tasks, also after a failover.
+_DEFAULTS = {
+    "queue.priorities": str(PRIORITY_LEVELS),
+    "queue.backoff.ms": "10s",
+    "queue.max.deliveries": "20",
+}
 
-_SETTLEMENTS = {"ack": Settlement.ACK, "reject": Settlement.REJECT, "requeue": Settlement.RELEASE}
+# Each outcome's settlement, delay and reason. A delay of 0 would make a nack use the backoff.
+_SETTLEMENTS = {
+    "ack": (Settlement.ACK, 0.0, ""),
+    "reject": (Settlement.REJECT, 0.0, ""),
+    "requeue": (Settlement.NACK, 0.001, "requeued by the worker"),
+    "release": (Settlement.RELEASE, 0.0, ""),
+}
 
 
 class WorkQueue:
@@ -172,7 +182,8 @@ class WorkSubscription(QueueConsumer):
     def _send_outcomes(self) -> None:
         finished, self._finished = self._finished, []
         for job, outcome in finished:
-            job._settle(_SETTLEMENTS[outcome], self._report)
+            how, delay, reason = _SETTLEMENTS[outcome]
+            job._settle(how, self._report, delay, reason)
 
     def _grant(self) -> None:
         self._send_outcomes()
