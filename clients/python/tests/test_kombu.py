@@ -246,7 +246,7 @@ def test_a_requeued_message_is_marked_and_cannot_loop_forever(
     queue = declare(connection, "q", queue_arguments={"x-delivery-limit": 1})
     connection.Producer().publish("poison", routing_key="q")
     for redelivered in (False, True):
-        (message,) = receive(connection, [queue], 1)
+        message = queue.get()
         assert message.delivery_info["redelivered"] is redelivered
         message.requeue()
     (letter,) = native.consumer(f"{topic_of(queue)}.dead").poll(timeout=WAIT)

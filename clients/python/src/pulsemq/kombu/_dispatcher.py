@@ -102,6 +102,7 @@ class Dispatcher:
         self._on_delivery, self.on_error = on_delivery, on_error
         self._consumers: deque[Consumer] = deque()
         self._getters: dict[str, _Getter] = {}
+        self._requeued: set[str] = set()  # queues, since their last basic_get
         self._stopping: set[asyncio.Task[None]] = set()
         self._unacked: dict[int, Delivery] = {}
         self._tags = itertools.count(1)
@@ -142,6 +143,8 @@ class Dispatcher:
             if consumer := delivery.consumer:
                 consumer.unacked -= 1
                 self._prefetched -= not consumer.no_ack
+            if outcome == "requeue":
+                self._requeued.add(delivery.queue)
             delivery.taken.settle(outcome)
 
     def settle_all(self, outcome: Outcome, selected: Callable[[Delivery], bool]) -> None:
@@ -175,8 +178,10 @@ class Dispatcher:
         return self._track(queue, taken, None) if taken else None
 
     async def _lease_one(self, host: VirtualHost, queue: str) -> Taken | None:
-        if not (await host.count(queue))[0]:
+        # The broker may not count a message as ready yet if this channel has just requeued it.
+        if queue not in self._requeued and not (await host.count(queue))[0]:
             return None
+        self._requeued.discard(queue)
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
             getter.source = host.subscribe(queue, getter)
