@@ -22,7 +22,7 @@ var celeryWorkloads = []string{"Publishing, tasks/s", "Draining a backlog, tasks
 func declareCelery(flags *flag.FlagSet) func(context.Context, *fixture) error {
 	rabbitMQ := flags.String("rabbitmq", "bin/rabbitmq", "`directory` with bin/rabbitmq-server and bin/epmd")
 	nodes := flags.Int("nodes", 1, "nodes of each broker: 1 or 3")
-	tasks := flags.Int("tasks", 2000, "tasks in each workload")
+	tasks := flags.Int("tasks", 1500, "tasks in each workload")
 	build := flags.Bool("build", true, "install Celery and the SDK; false reuses the previous installation")
 	return func(ctx context.Context, f *fixture) error {
 		if *nodes != 1 && *nodes != 3 {
