@@ -40,7 +40,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	if problem := m.targetProblem(target, after.Mirror); problem != nil {
 		return problem
 	}
-	topic, ok := m.byName.get(target)
+	topic, _ := m.byName.get(target)
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
 		next := topic.Config.Queue.DeadLetterTopic
 		if next == name {
@@ -51,6 +51,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 			return configErr("this would create a chain of more than %d dead-letter topics; choose a topic closer to the end of the chain",
 				deadLetterPathMax)
 		}
+		var ok bool
 		if topic, ok = m.byName.get(next); !ok {
 			break
 		}
