@@ -161,7 +161,7 @@ class Channel(StdChannel):  # type: ignore[misc]
                 text = f"the publish timed out after {seconds} s; the message may still be stored"
                 raise DeliveryTimeout(text) from None
 
-        self._run(publish)
+        self._run(publish if seconds else lambda host: host.publish(message, headers, mandatory))
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, *_: object) -> None:
         """Limit the unacked messages of all of the channel's consumers together."""

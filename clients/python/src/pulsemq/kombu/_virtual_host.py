@@ -254,7 +254,8 @@ class VirtualHost:
         highest = self._registry.get("queue", name) or MAX_PRIORITY_DEFAULT
         options = message.expiry() | message.schedule()
         options["headers"] = headers
-        options["priority"] = message.level(highest, self._settings.reverse_priorities)
+        if level := message.level(highest, self._settings.reverse_priorities):
+            options["priority"] = level
         try:
             await self._producer.send(self._names.queue(name), message.body, **options)
         except Refused as e:
