@@ -51,12 +51,6 @@ def hold(name: str) -> str:
     return name
 
 
-def outlast_lease(name: str) -> str:
-    note(name)
-    time.sleep(2.5 * LEASE_SECONDS)
-    return name
-
-
 def now(name: str) -> float:
     note(name)
     return time.time()
@@ -78,6 +72,6 @@ def reject_until_fixed(name: str) -> None:
     note(name)
 
 
-for function in (note, hold, outlast_lease, now, spawn, reject_until_fixed):
+for function in (note, hold, now, spawn, reject_until_fixed):
     app.task(function, name=function.__name__)
 app.task(fail_once, name="fail_once", bind=True)

@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -17,18 +17,10 @@ from typing import Any
 import celery_app
 import pytest
 from celery.exceptions import TaskRevokedError
+from waiting import WAIT, assert_lease_is_renewed, eventually
 
 import pulsemq.sync
 from pulsemq.testing import Broker
-
-WAIT = 60
-
-
-def eventually(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + WAIT
-    while not condition():
-        assert time.monotonic() < deadline, f"expected {what}"
-        time.sleep(0.02)
 
 
 class Deployment:
@@ -94,7 +86,11 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployment]:
 
 
 def test_a_task_that_outlasts_its_lease_runs_once(site: Deployment) -> None:
-    assert site.app.send_task("outlast_lease", ["long"]).get(WAIT) == "long"
+    result = site.app.send_task("hold", ["long"])
+    site.await_note("long")
+    assert_lease_is_renewed(site.jobs, celery_app.LEASE_SECONDS)
+    site.create_file("long")
+    assert result.get(WAIT) == "long"
     site.await_acks()
     assert site.notes().count("long") == 1
 
@@ -258,6 +254,7 @@ def test_a_countdown_and_a_running_task_run_once_through_a_leader_kill(tmp_path:
             assert time.time() < due, "expected the leader to die before the task was due"
             assert delayed.get(WAIT) >= due
             assert leader() != killed
+            assert_lease_is_renewed(site.jobs, celery_app.LEASE_SECONDS)
             site.create_file("running")
             assert running.get(WAIT) == "running"
             site.await_acks()

@@ -18,6 +18,7 @@ import pytest
 from amqp.exceptions import ChannelError, NotFound
 from kombu import Connection, Exchange, Queue
 from kombu.exceptions import OperationalError
+from waiting import WAIT, assert_lease_is_renewed
 
 import pulsemq.sync
 from pulsemq.kombu._envelope import Envelope
@@ -25,8 +26,6 @@ from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
 from pulsemq.kombu._settings import Settings
 from pulsemq.testing import Broker
-
-WAIT = 60
 
 
 @pytest.fixture
@@ -141,7 +140,8 @@ def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) 
 
 
 def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
-    with Connection(f"mq://{broker.address}") as connection:
+    options = {"queue_config": {"queue.ack.timeout.ms": "1s"}}
+    with Connection(f"mq://{broker.address}", transport_options=options) as connection:
         queue, events = declare(connection, "q"), Exchange("events", delivery_mode=1)
         producer = connection.Producer()
         messages: list[Any] = []
@@ -154,6 +154,9 @@ def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
             broker.start()
             producer.publish("after", routing_key="q")
             connection.drain_events(timeout=WAIT)
+            messages[-1].ack()
+            with pulsemq.sync.connect(broker.address) as native:
+                assert_lease_is_renewed(lambda: native.admin.describe_queue("q")["q", 0], 1)
         assert [m.payload for m in messages] == ["before", "after"]
 
 
