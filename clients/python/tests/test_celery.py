@@ -134,9 +134,11 @@ def test_a_monitor_receives_events(site: Deployment) -> None:
         receiver = site.app.events.Receiver(connection, handlers)
         receiver.queue(connection.default_channel).declare()
         task = site.app.send_task("note", ["watched"])
+        deadline = time.monotonic() + WAIT  # each heartbeat resets itercapture's timeout
         for _ in receiver.itercapture(timeout=WAIT):
             if ("task-succeeded", task.id) in seen:
                 break
+            assert time.monotonic() < deadline, "expected a task-succeeded event"
     stages = [kind for kind, uuid in seen if uuid == task.id]
     assert stages == ["task-received", "task-started", "task-succeeded"]
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import signal
 import ssl
 import subprocess
 import sys
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -314,6 +316,12 @@ def test_a_forked_child_publishes_on_an_inherited_producer(connection: Any) -> N
             connection.close()
             os._exit(0)
         os._exit(1)
-    assert os.waitpid(child, 0)[1] == 0
+    with ThreadPoolExecutor(1) as thread:
+        exited = thread.submit(os.waitpid, child, 0)
+        try:
+            assert exited.result(WAIT)[1] == 0
+        finally:
+            if not exited.done():
+                os.kill(child, signal.SIGKILL)
     producer.publish("after", routing_key="q")
     assert [m.payload for m in receive(connection, [queue], 3)] == ["before", "child", "after"]
