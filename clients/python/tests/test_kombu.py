@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import re
@@ -23,6 +24,7 @@ from kombu.exceptions import OperationalError
 from waiting import WAIT, assert_lease_is_renewed
 
 import pulsemq.sync
+from pulsemq._member import Member
 from pulsemq.kombu._envelope import Envelope
 from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
@@ -231,6 +233,19 @@ def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
             assert len(messages) == count
             messages[-1].ack()
     assert sorted(m.payload for m in messages) == list("aaabbb")
+
+
+def test_get_waits_for_a_ready_message_if_joining_is_slow(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    queue, start = declare(connection, "q"), Member.start
+    connection.Producer().publish("ready", routing_key="q")
+    monkeypatch.setattr(
+        Member, "start", lambda member: asyncio.get_running_loop().call_later(1.2, start, member)
+    )
+    message = queue.get()
+    assert message, "expected the ready message"
+    assert message.payload == "ready"
 
 
 def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:

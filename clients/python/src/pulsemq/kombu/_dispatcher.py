@@ -7,17 +7,19 @@ import itertools
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from time import monotonic
 from typing import Any
 
 from pulsemq._tasks import Signal, spawn, within
 from pulsemq.errors import Error
 from pulsemq.kombu._source import Outcome, Source, Taken
 from pulsemq.kombu._virtual_host import VirtualHost
+from pulsemq.kombu._work_queue import WorkQueue
 
 # The limit on unacked messages if the channel has no prefetch count, and for a no_ack consumer.
 _UNACKED_MAX, _NO_ACK_MAX = 10_000, 256
 
-# How many seconds basic_get waits for a message that the broker has reported as ready.
+# How many seconds basic_get waits for a ready message before it checks that there still is one.
 _GET_WAIT = 1.0
 _CLOSE_WAIT = 10.0
 
@@ -65,8 +67,18 @@ class _Getter:
         self.error = error
         self.changed.notify()
 
-    async def get(self) -> Taken | None:
-        self.waiting = True
+    async def get(self, queue: WorkQueue, seconds: float) -> Taken | None:
+        """Wait for a message while the queue has ready ones, but no longer than seconds."""
+        self.waiting, deadline = True, monotonic() + seconds
+        try:
+            while not (taken := await self._wait()) and monotonic() < deadline:
+                if not await queue.ready():
+                    return await self._wait()  # the last message may be on its way here
+            return taken
+        finally:
+            self.waiting = False
+
+    async def _wait(self) -> Taken | None:
         try:
             async with asyncio.timeout(_GET_WAIT):
                 while not (taken := self.source.take()):
@@ -76,8 +88,6 @@ class _Getter:
                 return taken
         except TimeoutError:
             return None
-        finally:
-            self.waiting = False
 
 
 @dataclass
@@ -185,7 +195,9 @@ class Dispatcher:
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
             getter.source = host.subscribe(queue, getter)
-        return await getter.get()
+        return await getter.get(
+            host.work_queue(queue), host.client._cluster.settings.request_timeout
+        )
 
     async def close(self, host: VirtualHost) -> None:
         """Return the unacked messages to their queues, without counting an attempt."""
