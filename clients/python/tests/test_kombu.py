@@ -10,6 +10,7 @@ import signal
 import ssl
 import subprocess
 import sys
+import traceback
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -119,6 +120,15 @@ def test_the_url_selects_tls_and_its_password_stays_hidden() -> None:
     assert context
     assert context.verify_mode == ssl.CERT_REQUIRED
     assert "p@ss" not in repr(settings) + given.info()["hostname"]
+
+
+@pytest.mark.parametrize(
+    "rest", ["ann:s3cret/x@host", "ann:123/s3cret@host", "ann:s3cret", "ann:[s3cret]@host"]
+)
+def test_a_malformed_url_is_refused_without_showing_its_password(rest: str) -> None:
+    with pytest.raises(ValueError, match="percent-encode") as raised:
+        Connection(f"mq://{rest}", transport="pulsemq.kombu:Transport").as_uri()
+    assert "s3cret" not in "".join(traceback.format_exception(raised.value))
 
 
 def test_settings_for_other_brokers_are_reported(

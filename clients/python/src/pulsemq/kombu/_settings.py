@@ -21,6 +21,10 @@ _KOMBU_OPTIONS = {
 }
 _TLS_KEYS = ("ca_certs", "certfile", "keyfile", "cert_reqs")
 _CONNECT_TIMEOUT = 5.0
+_MALFORMED_URL = (
+    "the broker URL must have the form mq://USER:PASSWORD@HOST:PORT/VHOST; "
+    "percent-encode characters such as / and @ in the user name, password and virtual host"
+)
 
 _warned: set[str] = set()
 
@@ -39,7 +43,14 @@ def apply_url(connection: Any) -> None:
     """
     if "://" not in (connection.hostname or ""):
         return
-    url = urlsplit(connection.hostname)
+    try:
+        url = urlsplit(connection.hostname)
+        hosts = url.netloc.rpartition("@")[2] or "localhost"
+        port = None if "," in hosts else url.port
+    except ValueError:
+        raise ValueError(_MALFORMED_URL) from None  # urllib's message may quote the password
+    if "@" in url.path:
+        raise ValueError(_MALFORMED_URL)
     if url.scheme not in ("mq", "mqs"):
         raise ValueError(f"the broker URL starts with {url.scheme}://; use mq:// or mqs://")
     if url.query or url.fragment:
@@ -47,12 +58,11 @@ def apply_url(connection: Any) -> None:
             "the broker URL cannot contain ? or #; percent-encode them in a password, "
             "and put options in broker_transport_options"
         )
-    hosts = url.netloc.rpartition("@")[2] or "localhost"
     if "," in hosts:
         connection.hostname = hosts
     else:
         connection.hostname = url.hostname or hosts
-        connection.port = url.port or connection.port
+        connection.port = port or connection.port
     connection.userid = unquote(url.username or "") or connection.userid
     connection.password = unquote(url.password or "") or connection.password
     connection.virtual_host = unquote(url.path[1:]) or connection.virtual_host
