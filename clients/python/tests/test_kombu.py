@@ -26,6 +26,7 @@ from waiting import WAIT, assert_lease_is_renewed
 
 import pulsemq.sync
 from pulsemq._member import Member
+from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import Envelope
 from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
@@ -221,6 +222,21 @@ def test_a_private_queue_starts_at_its_declaration(connection: Any) -> None:
     connection.Producer().publish("two", exchange=news)
     assert [m.payload for m in receive(connection, [early], 2)] == ["one", "two"]
     assert [m.payload for m in receive(connection, [late], 1)] == ["two"]
+
+
+async def test_a_cursor_outside_its_partition_moves_to_the_nearest_end(
+    client: pulsemq.Client, topic: str
+) -> None:
+    producer = client.producer()
+    behind, beyond = [await Cursor.open(client._cluster, topic, "latest") for _ in range(2)]
+    beyond._position = 100  # as if the partition had lost its last records
+    for command in ("deleted", "shutdown"):
+        await producer.send(topic, command)
+    await client.admin.delete_records(topic, 0, 1)
+    assert (await behind.read(), await beyond.read()) == ([], [])
+    await producer.send(topic, "ping")
+    assert [r.value for r in await behind.read()] == [b"shutdown", b"ping"]
+    assert [r.value for r in await beyond.read()] == [b"ping"]
 
 
 def test_a_task_for_an_auto_delete_queue_is_refused(connection: Any) -> None:

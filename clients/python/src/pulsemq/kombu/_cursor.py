@@ -23,8 +23,9 @@ _FETCH_BYTES = 256 << 10
 class Cursor:
     """A position in a partition. Concurrent reads return each record once, in order."""
 
-    def __init__(self, cluster: Cluster, place: Place, position: int) -> None:
+    def __init__(self, cluster: Cluster, place: Place, position: int, start: Start) -> None:
         self._cluster, self._place, self._position = cluster, place, position
+        self._start: Start = start
         self.at_end = False  # as of the last read
 
     @classmethod
@@ -34,7 +35,7 @@ class Cursor:
         async def attempt() -> Cursor:
             places = (await cluster.topic(topic)).places
             place = places[partition_for(key, len(places))]
-            return cls(cluster, place, await cluster.offset(place, at))
+            return cls(cluster, place, await cluster.offset(place, at), at)
 
         return await retry(attempt, cluster.settings.request_timeout)
 
@@ -52,8 +53,13 @@ class Cursor:
         except Refused as e:
             if e.code != Code.OFFSET_OUT_OF_RANGE:
                 raise
-            # Retention has passed this position.
-            self._position = await self._cluster.offset(self._place, "earliest")
+            earliest = await self._cluster.offset(self._place, "earliest")
+            if self._position < earliest:  # retention has passed this position
+                self._position = earliest
+            else:
+                # The partition has lost its last records. A private queue continues at the end, so
+                # that it repeats no old commands. The registry reads every entry again.
+                self._position = await self._cluster.offset(self._place, self._start)
             self.at_end = False
             return []
         batches = _batch.split(answer.batches)
