@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import re
+import select
 import signal
 import ssl
 import subprocess
@@ -28,6 +29,7 @@ import pulsemq.sync
 from pulsemq._member import Member
 from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import Envelope
+from pulsemq.kombu._inbox import Inbox
 from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
 from pulsemq.kombu._settings import Settings
@@ -272,6 +274,23 @@ def test_get_waits_for_a_ready_message_if_joining_is_slow(
     message = queue.get()
     assert message, "expected the ready message"
     assert message.payload == "ready"
+
+
+def test_a_slow_delivery_returns_control_to_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    ran: list[None] = []
+    monkeypatch.setattr("pulsemq.kombu._inbox.monotonic", lambda: len(ran))  # a second per task
+
+    def run_task() -> bool:
+        ran.append(None)
+        return True
+
+    with contextlib.closing(Inbox()) as inbox:
+        for _ in range(3):
+            inbox.put(run_task)
+        for count in (1, 2, 3):
+            assert select.select([inbox], [], [], WAIT)[0], "expected the event loop to be woken"
+            inbox.run_waiting()
+            assert len(ran) == count
 
 
 def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:

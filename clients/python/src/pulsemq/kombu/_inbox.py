@@ -8,6 +8,9 @@ from collections import deque
 from collections.abc import Callable
 from time import monotonic
 
+# The solo pool runs a task inside its call, and acks or shuts down only between batches.
+_BATCH_SECONDS = 0.005
+
 
 class Inbox:
     """A queue of calls with a file descriptor that is readable while calls are waiting.
@@ -56,13 +59,15 @@ class Inbox:
                     return
 
     def run_waiting(self) -> None:
-        """Make the calls that are waiting, for an event loop that watches the file descriptor."""
+        """Make a batch of waiting calls, for an event loop that watches the file descriptor."""
         with contextlib.suppress(TimeoutError):
             self._await_signal(0)
+        deadline = monotonic() + _BATCH_SECONDS
         try:
-            for _ in range(len(self._calls)):
-                if self._calls:  # a callback may have drained the connection itself
-                    self._calls.popleft()()
+            while self._calls:
+                self._calls.popleft()()
+                if monotonic() >= deadline:
+                    break
         finally:
             if self._calls:
                 self._signal()
