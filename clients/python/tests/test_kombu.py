@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import os
 import re
 import select
@@ -13,6 +14,7 @@ import subprocess
 import sys
 import traceback
 import uuid
+import weakref
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -23,7 +25,7 @@ import pytest
 from amqp.exceptions import ChannelError, NotFound
 from kombu import Connection, Exchange, Queue
 from kombu.exceptions import OperationalError
-from waiting import WAIT, assert_lease_is_renewed
+from waiting import WAIT, assert_lease_is_renewed, eventually
 
 import pulsemq.sync
 from pulsemq._member import Member
@@ -291,6 +293,27 @@ def test_a_slow_delivery_returns_control_to_the_event_loop(monkeypatch: pytest.M
             assert select.select([inbox], [], [], WAIT)[0], "expected the event loop to be woken"
             inbox.run_waiting()
             assert len(ran) == count
+
+
+def test_garbage_collection_closes_an_abandoned_connection(url: str, connection: Any) -> None:
+    queue = declare(connection, "q")
+    connection.Producer().publish("held", routing_key="q")
+    abandoned = Connection(url)
+    queues = [Queue("q"), Queue("replies", auto_delete=True), Queue("own", exclusive=True)]
+    abandoned.Consumer(queues, on_message=lambda _: None).consume()
+    abandoned.drain_events(timeout=WAIT)
+    inbox, session = abandoned.connection.inbox, abandoned.connection.session()
+    reference = weakref.ref(abandoned)
+    del abandoned
+
+    def collected() -> bool:
+        gc.collect()
+        return reference() is None
+
+    eventually(collected, "the connection to be collected")
+    eventually(lambda: session._users == 1, "the session to be released")
+    assert (inbox.fileno(), session._host.private) == (-1, {})
+    assert queue.get().payload == "held"
 
 
 def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:

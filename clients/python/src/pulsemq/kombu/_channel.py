@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import uuid
+import weakref
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -29,6 +30,11 @@ Arguments = Mapping[str, Any] | None
 _NOTIFICATION_TIMEOUT = 5.0
 
 
+def _call_if_alive(method: weakref.WeakMethod[Any], *arguments: object) -> bool:
+    alive = method()
+    return bool(alive and alive(*arguments))
+
+
 class Channel(StdChannel):  # type: ignore[misc]
     """Blocks until the broker has made each change, so nowait has no effect. Acks don't block."""
 
@@ -36,12 +42,16 @@ class Channel(StdChannel):  # type: ignore[misc]
         self.connection: Connection | None = connection  # None once the channel is closed
         self.channel_id = channel_id
         self.no_ack_consumers: set[str] = set()
-        self._inbox = connection.inbox
         self._consumers: dict[str, Consumer] = {}
+        self._callbacks: dict[str, Any] = {}  # by consumer tag
+        # The session refers to the dispatcher, which must not keep an abandoned channel alive.
+        inbox = connection.inbox
+        deliver, fail = weakref.WeakMethod(self._deliver), weakref.WeakMethod(self._raise)
         self._dispatcher = Dispatcher(
-            lambda delivery: self._inbox.put(partial(self._deliver, delivery)),
-            lambda consumer, error: self._inbox.put(partial(self._raise, consumer, error)),
+            lambda delivery: inbox.put(partial(_call_if_alive, deliver, delivery)),
+            lambda consumer, error: inbox.put(partial(_call_if_alive, fail, consumer, error)),
         )
+        connection.dispatchers.add(self._dispatcher)
 
     @property
     def closed(self) -> bool:
@@ -98,7 +108,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         if passive:
             counts = self._run(lambda host: host.count(name))
         elif exclusive or auto_delete:
-            owner = self.connection if exclusive else None
+            owner = self._open().owner if exclusive else None
             counts = self._run(lambda host: host.declare_private_queue(name, given, owner))
         else:
             counts = self._run(lambda host: host.declare_work_queue(name, given))
@@ -181,16 +191,17 @@ class Channel(StdChannel):  # type: ignore[misc]
         for name in arguments or ():
             warn_ignored("consumer argument", name)
         tag = consumer_tag or f"amq.ctag-{uuid.uuid4()}"
-        consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack), callback)
+        consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack))
         if no_ack:
             self.no_ack_consumers.add(tag)
         self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
-        self._consumers[tag] = consumer
+        self._consumers[tag], self._callbacks[tag] = consumer, callback
         return tag
 
     def basic_cancel(self, consumer_tag: str, **_: object) -> None:
         """Stop a consumer. The leases of the messages that it has received are still renewed."""
         consumer = self._consumers.pop(consumer_tag, None)
+        self._callbacks.pop(consumer_tag, None)
         self.no_ack_consumers.discard(consumer_tag)
         if consumer and self.connection and not self.connection.inherited:
             consumer.canceled = True
@@ -237,7 +248,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         consumer = delivery.consumer
         if not consumer or consumer.canceled:
             return False
-        consumer.callback(self._receive(delivery, consumer.no_ack))
+        self._callbacks[consumer.tag](self._receive(delivery, consumer.no_ack))
         return True
 
     def _raise(self, consumer: Consumer, error: Error) -> bool:
@@ -251,6 +262,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         if not connection:
             return
         connection.channels.discard(self)
+        connection.dispatchers.discard(self._dispatcher)
         for consumer in self._consumers.values():
             consumer.canceled = True
         if not connection.inherited:

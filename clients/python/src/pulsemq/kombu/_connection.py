@@ -6,11 +6,13 @@ import atexit
 import itertools
 import os
 import weakref
+from functools import partial
 from typing import Any
 
 from amqp.exceptions import RecoverableConnectionError
 
 from pulsemq.kombu._channel import Channel
+from pulsemq.kombu._dispatcher import Dispatcher
 from pulsemq.kombu._inbox import Inbox
 from pulsemq.kombu._session import Session
 from pulsemq.kombu._settings import Settings
@@ -23,6 +25,9 @@ class Connection:
 
     The session reconnects on its own, so a broker restart or failover doesn't end a connection.
     After a fork, the child can publish on an inherited connection, but not consume.
+
+    Celery leaves it to the garbage collector to close a finished thread's rpc:// connection.
+    Nothing in the session may therefore refer to a connection, its channels or their callbacks.
     """
 
     def __init__(self, client: Any) -> None:
@@ -37,10 +42,16 @@ class Connection:
             self._session.release()
             raise
         self.channels: set[Channel] = set()
+        self.dispatchers: set[Dispatcher] = set()  # of the open channels
+        self.owner = object()  # identifies the connection's exclusive queues
         self.closed = False
         self._channel_ids = itertools.count(1)
         self._hub: Any = None
         _open.add(self)
+        # A finalizer must not block, because it can run on any thread, including the session's.
+        close = partial(_close_abandoned, self._session, self.dispatchers, self.inbox, self.owner)
+        self._finalizer = weakref.finalize(self, self._session.loop.callbacks.add, close)
+        self._finalizer.atexit = False
 
     @property
     def inherited(self) -> bool:
@@ -78,6 +89,7 @@ class Connection:
         if self.closed:
             return
         self.closed = True
+        self._finalizer.detach()
         self.unregister()
         try:
             for channel in list(self.channels):
@@ -85,8 +97,21 @@ class Connection:
         finally:
             self.inbox.close()
             if self._session.process == os.getpid():
-                self._session.run(lambda host: host.delete_exclusive_queues(self))
+                self._session.run(lambda host: host.delete_exclusive_queues(self.owner))
                 self._session.release()
+
+
+def _close_abandoned(
+    session: Session, dispatchers: set[Dispatcher], inbox: Inbox, owner: object
+) -> None:
+    """Release what a collected connection held. A forked child lacks the thread that runs this."""
+    try:
+        for dispatcher in dispatchers:
+            session.run(dispatcher.close)
+        session.run(lambda host: host.delete_exclusive_queues(owner))
+    finally:
+        inbox.close()
+        session.release()
 
 
 @atexit.register

@@ -8,7 +8,6 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from time import monotonic
-from typing import Any
 
 from pulsemq._tasks import Signal, spawn, within
 from pulsemq.errors import Error
@@ -29,11 +28,8 @@ class Consumer:
 
     source: Source
 
-    def __init__(
-        self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool, callback: Any
-    ) -> None:
+    def __init__(self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool) -> None:
         self._dispatcher, self.tag, self.queue, self.no_ack = dispatcher, tag, queue, no_ack
-        self.callback = callback
         self.unacked = 0
         self.canceled = False
 

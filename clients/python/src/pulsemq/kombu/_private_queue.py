@@ -44,7 +44,7 @@ class Feed:
 
 
 class PrivateQueue:
-    """A queue in this process's memory. owner is the connection of an exclusive queue."""
+    """A queue in this process's memory. owner identifies the connection of an exclusive queue."""
 
     def __init__(self, owner: object, arguments: Mapping[str, Any]) -> None:
         self.owner = owner
