@@ -24,6 +24,7 @@ from typing import Any
 import pytest
 from amqp.exceptions import ChannelError, NotFound
 from kombu import Connection, Exchange, Queue
+from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
 from waiting import WAIT, assert_lease_is_renewed, eventually
 
@@ -248,6 +249,21 @@ def test_a_task_for_an_auto_delete_queue_is_refused(connection: Any) -> None:
     with pytest.raises(ChannelError, match="each of its workers would run this task"):
         connection.Producer().publish("", routing_key="q", headers={"task": "t"})
     queue.delete()
+
+
+@pytest.mark.parametrize("kind", ["direct", "topic"])
+def test_a_task_for_an_auto_delete_queue_on_a_named_exchange_is_refused(
+    connection: Any, kind: str
+) -> None:
+    exchange, task = Exchange("e", kind), {"headers": {"task": "t"}, "exchange": "e"}
+    refused = declare(connection, "q", exchange, "refused", auto_delete=True)
+    with pytest.raises(ChannelError, match="each of its workers would run this task"):
+        connection.Producer().publish("", routing_key="refused", **task)
+    broadcast = Broadcast(exchange=exchange, routing_key="allowed")(connection.default_channel)
+    broadcast.declare()
+    connection.Producer().publish("broadcast", routing_key="allowed", **task)
+    assert receive(connection, [broadcast], 1)[0].payload == "broadcast"
+    refused.delete()
 
 
 def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:

@@ -39,7 +39,9 @@ class Feed:
         self.keys: set[str] = set()
 
     def wants(self, record: Record) -> bool:
-        routing_key = (record.key or b"").decode(errors="replace")
+        return self.matches((record.key or b"").decode(errors="replace"))
+
+    def matches(self, routing_key: str) -> bool:
         return any(matches(self._type, key, routing_key) for key in self.keys)
 
 

@@ -34,6 +34,16 @@ _PRIVATE_ARGUMENTS = {"x-expires", "x-message-ttl", "x-max-priority"}
 _WORK_ARGUMENTS = {"x-message-ttl", "x-max-priority", "x-queue-type", "x-delivery-limit"}
 
 _SWEEP_SECONDS = 60
+_BROADCAST_PREFIX = "bcast."  # of the names that Kombu generates for Broadcast queues
+
+
+def _require_exclusive(name: str, queue: PrivateQueue) -> None:
+    """Refuse a task for a private queue that other processes may have declared too."""
+    if not queue.owner:
+        raise ChannelError(
+            f"queue {name!r} has auto_delete set, so each of its workers would run this "
+            "task; remove auto_delete, or use a Broadcast queue if that is intentional"
+        )
 
 
 class VirtualHost:
@@ -212,7 +222,7 @@ class VirtualHost:
     async def publish(self, message: Envelope, headers: dict[str, bytes], mandatory: bool) -> None:
         """Store a message in every queue that it is routed to."""
         exchange, key = message.exchange, message.routing_key
-        queues, private = await (self._route(exchange, key) if exchange else self._address(message))
+        queues, private = await (self._route(message) if exchange else self._address(message))
         if not queues and not (private if exchange else key in self.private):
             problem = f"exchange {exchange!r} has no queue for the routing key {key!r}"
             if mandatory:
@@ -224,10 +234,16 @@ class VirtualHost:
             sends.append(self._send_to_exchange(message, headers))
         await (sends[0] if len(sends) == 1 else asyncio.gather(*sends))
 
-    async def _route(self, exchange: str, key: str) -> tuple[set[str], bool]:
+    async def _route(self, message: Envelope) -> tuple[set[str], bool]:
         """Return the work queues that match, and whether private queues may match too."""
+        exchange, key = message.exchange, message.routing_key
         await self._registry.refresh()
         kind = self._registry.get("exchange", exchange)
+        if message.is_task and kind != "fanout":
+            for name, private in self.private.items():
+                feed = private.feeds.get(exchange)
+                if feed and feed.matches(key) and not name.startswith(_BROADCAST_PREFIX):
+                    _require_exclusive(name, private)
         queues = {q for q, bound in self._registry.bindings(exchange) if matches(kind, bound, key)}
         return queues, bool(self._registry.get("private", exchange))
 
@@ -235,11 +251,8 @@ class VirtualHost:
         """Route a message on the default exchange, where the routing key is a queue's name."""
         name = message.routing_key
         if private := self.private.get(name):
-            if message.is_task and not private.owner:
-                raise ChannelError(
-                    f"queue {name!r} has auto_delete set, so each of its workers would run this "
-                    "task; remove auto_delete, or use a Broadcast queue if that is intentional"
-                )
+            if message.is_task:
+                _require_exclusive(name, private)
             return set(), True
         if self._registry.get("queue", name) is None:
             await self._registry.refresh()
