@@ -170,7 +170,7 @@ def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
             connection.drain_events(timeout=WAIT)
             broker.kill()
             with pytest.raises(connection.recoverable_connection_errors):
-                producer.publish("event", exchange=events)
+                producer.publish("event", exchange=events, mandatory=True)
             broker.start()
             producer.publish("after", routing_key="q")
             connection.drain_events(timeout=WAIT)
@@ -178,6 +178,18 @@ def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
             with pulsemq.sync.connect(broker.address) as native:
                 assert_lease_is_renewed(lambda: native.admin.describe_queue("q")["q", 0], 1)
         assert [m.payload for m in messages] == ["before", "after"]
+
+
+def test_an_outage_drops_events_but_fails_commands(
+    broker: Broker, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Connection(f"mq://{broker.address}") as connection:
+        producer = connection.Producer(connection.default_channel)
+        broker.kill()
+        producer.publish("heartbeat", exchange="celeryev", delivery_mode=1)
+        assert "dropped a transient message for exchange 'celeryev'" in caplog.text
+        with pytest.raises(connection.recoverable_connection_errors):
+            producer.publish("revoke", exchange="celery.pidbox", timeout=0.1)
 
 
 def test_a_token_file_is_read_for_each_login(tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from amqp.protocol import queue_declare_ok_t
 from kombu.message import Message
 from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
 
+from pulsemq._tasks import log
 from pulsemq.errors import DeliveryTimeout, Error
 from pulsemq.kombu._dispatcher import Consumer, Delivery, Dispatcher
 from pulsemq.kombu._envelope import Envelope
@@ -154,7 +155,10 @@ class Channel(StdChannel):  # type: ignore[misc]
         confirm_timeout: float | None = None,
         **_: object,
     ) -> None:
-        """Return when the message is stored in every queue that it is routed to."""
+        """Return when the message is stored in every queue that it is routed to.
+
+        During an outage, a notification is dropped unless it is mandatory.
+        """
         message.exchange, message.routing_key = exchange or "", routing_key or ""
         headers, seconds = message.record_headers(), confirm_timeout or timeout
         # A worker sends notifications from its event loop, which an outage must not block for long.
@@ -171,7 +175,14 @@ class Channel(StdChannel):  # type: ignore[misc]
                 text = f"the publish timed out after {seconds} s; the message may still be stored"
                 raise DeliveryTimeout(text) from None
 
-        self._run(publish)
+        try:
+            self._run(publish)
+        except RecoverableConnectionError as e:
+            # Celery would retry a heartbeat or a reply until the outage ends.
+            outage = isinstance(e.__cause__, Error) and e.__cause__.retriable
+            if not (urgent and outage) or mandatory:
+                raise
+            log.warning("dropped a transient message for exchange %r: %s", exchange, e)
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, *_: object) -> None:
         """Limit the unacked messages of all of the channel's consumers together."""
