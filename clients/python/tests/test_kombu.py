@@ -18,11 +18,13 @@ import weakref
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 from amqp.exceptions import ChannelError, NotFound
+from celery import Celery
 from kombu import Connection, Exchange, Queue
 from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
@@ -148,6 +150,25 @@ def test_settings_for_other_brokers_are_reported(
             Exchange("e", "headers")(connection).declare()
     assert "'visibility_timeout'" in caplog.text
     assert "'x-max-length'" in caplog.text
+
+
+def test_durable_event_and_control_queues_are_refused(
+    url: str, native: pulsemq.sync.Client
+) -> None:
+    topics = native.admin.topics()
+    with Celery(broker=url, set_as_current=False) as app, app.connection() as connection:
+        app.conf.update(event_queue_durable=True, event_queue_exclusive=False)
+        app.conf.update(control_queue_durable=True, control_queue_exclusive=False)
+        mailbox, events = app.control.mailbox, partial(app.events.Receiver, connection)
+        for setting, queue in [
+            ("event_queue_durable", events(node_id="monitor").queue),
+            ("event_queue_durable", events(queue_prefix="custom").queue),
+            ("control_queue_durable", mailbox.get_queue("worker@host")),
+            ("control_queue_durable", mailbox.get_reply_queue()),
+        ]:
+            with pytest.raises(ChannelError, match=setting):
+                queue(connection.default_channel).queue_declare()
+    assert native.admin.topics() == topics
 
 
 def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import uuid
 import weakref
 from collections.abc import Awaitable, Callable, Mapping
@@ -29,6 +30,24 @@ T = TypeVar("T")
 Arguments = Mapping[str, Any] | None
 
 _NOTIFICATION_TIMEOUT = 5.0
+_UUID_SUFFIX = re.compile(r"\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")
+
+
+def _refuse_durable_celery_queue(name: str, arguments: Mapping[str, Any]) -> None:
+    """Refuse Celery's per-process queues, whose topics would never be deleted.
+
+    An event queue with a custom event_queue_prefix is recognized by its random ID and its expiry.
+    """
+    if name.endswith(".pidbox"):
+        setting = "control_queue_durable"
+    elif name.startswith("celeryev.") or ("x-expires" in arguments and _UUID_SUFFIX.search(name)):
+        setting = "event_queue_durable"
+    else:
+        return
+    raise ChannelError(
+        f"queue {name!r} cannot be durable, because each process would leave its own topics "
+        f"behind; remove the Celery setting {setting}"
+    )
 
 
 def _call_if_alive(method: weakref.WeakMethod[Any], *arguments: object) -> bool:
@@ -112,6 +131,7 @@ class Channel(StdChannel):  # type: ignore[misc]
             owner = self._open().owner if exclusive else None
             counts = self._run(lambda host: host.declare_private_queue(name, given, owner))
         else:
+            _refuse_durable_celery_queue(name, given)
             counts = self._run(lambda host: host.declare_work_queue(name, given))
         return queue_declare_ok_t(name, *counts)
 
