@@ -299,7 +299,10 @@ def test_a_task_for_an_auto_delete_queue_on_a_named_exchange_is_refused(
     refused.delete()
 
 
-def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
+def test_queues_take_turns_within_one_prefetch_count(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pulsemq.kombu._work_queue._TURN_WAIT", WAIT)  # for slow machines
     queues = [declare(connection, name) for name in "ab"]
     for name in "aaabbb":
         connection.Producer().publish(name, routing_key=name)
@@ -311,7 +314,7 @@ def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
                 connection.drain_events(timeout=0.05)
             assert len(messages) == count
             messages[-1].ack()
-    assert sorted(m.payload for m in messages) == list("aaabbb")
+    assert "".join(m.payload for m in messages) in ("ababab", "bababa")
 
 
 def test_get_waits_for_a_ready_message_if_joining_is_slow(
@@ -363,6 +366,15 @@ def test_garbage_collection_closes_an_abandoned_connection(url: str, connection:
     eventually(lambda: session._users == 1, "the session to be released")
     assert (inbox.fileno(), session._host.private) == (-1, {})
     assert queue.get().payload == "held"
+
+
+def test_an_empty_queue_passes_its_turn(connection: Any) -> None:
+    queues = [declare(connection, name) for name in ("busy", "empty")]
+    for _ in range(3):
+        connection.Producer().publish("", routing_key="busy")
+    with connection.Consumer(queues, on_message=lambda m: m.ack(), prefetch_count=1):
+        for _ in range(3):
+            connection.drain_events(timeout=WAIT)
 
 
 def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:

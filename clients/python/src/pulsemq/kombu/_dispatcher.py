@@ -130,9 +130,19 @@ class Dispatcher:
                 self._prefetched += not consumer.no_ack
                 self._on_delivery(self._track(consumer.queue, taken, consumer))
                 passed = 0
+            elif self._keeps_turn(consumer):
+                return
             else:
                 passed += 1
             self._consumers.rotate(-1)
+
+    def _keeps_turn(self, consumer: Consumer) -> bool:
+        """Return whether the last free slot is reserved for a message that is on its way.
+
+        Otherwise the queue that freed the slot would always refill it first, and starve the others.
+        """
+        contested = len(self._consumers) > 1 and self.room() == 1 and not consumer.no_ack
+        return contested and consumer.source.expecting()
 
     def _track(self, queue: str, taken: Taken, consumer: Consumer | None) -> Delivery:
         delivery = Delivery(next(self._tags), queue, taken, consumer)
@@ -162,7 +172,7 @@ class Dispatcher:
         if consumer.queue not in host.private:
             await host.count(consumer.queue)  # which raises if there is no such queue
         consumer.source = host.subscribe(consumer.queue, consumer)
-        self._consumers.append(consumer)
+        self._consumers.appendleft(consumer)
         self.dispatch()
 
     async def cancel(self, host: VirtualHost, consumer: Consumer) -> None:

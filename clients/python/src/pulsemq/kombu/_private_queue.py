@@ -152,6 +152,9 @@ class PrivateSubscription:
     def take(self) -> Taken | None:
         return self._queue.take()
 
+    def expecting(self) -> bool:
+        return False  # a private queue reads ahead
+
     def stop(self) -> None:
         self._queue.subscriptions.remove(self)
         self._queue.update_readers()

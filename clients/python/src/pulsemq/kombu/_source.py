@@ -39,6 +39,9 @@ class Source(Protocol):
     def take(self) -> Taken | None:
         """Return the next message if one has arrived."""
 
+    def expecting(self) -> bool:
+        """Ask for a message, and return whether to wait for it. on_ready ends the wait."""
+
     def stop(self) -> None:
         """Stop receiving. The messages that were taken can still be settled."""
 

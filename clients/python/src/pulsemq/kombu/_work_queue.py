@@ -43,6 +43,9 @@ _SETTLEMENTS = {
     "release": (Settlement.RELEASE, 0.0, ""),
 }
 
+# A queue that delivers nothing within this many seconds of its turn is considered empty.
+_TURN_WAIT = 0.05
+
 
 class WorkQueue:
     """Administers one work queue."""
@@ -143,6 +146,8 @@ class WorkSubscription(QueueConsumer):
         super().__init__(cluster, topic, (topic,), handle_timeout=math.inf)
         self._demand, self._taken = demand, 0
         self._finished: list[tuple[QueueMessage, Outcome]] = []
+        self._empty = False  # until the next job arrives
+        self._turn: asyncio.TimerHandle | None = None
         self._arrived = _Callback(self._on_arrival)
         self._member.start()
         self._ticker = spawn(self._tick())
@@ -152,7 +157,20 @@ class WorkSubscription(QueueConsumer):
         if error:
             self._demand.on_error(error)
         elif self._ready:
+            if self._turn:
+                self._turn.cancel()
+            self._empty, self._turn = False, None
             self._demand.on_ready()
+
+    def expecting(self) -> bool:
+        super()._grant()  # now, before another queue takes the free slot
+        if not self._empty and not self._turn:
+            self._turn = asyncio.get_running_loop().call_later(_TURN_WAIT, self._pass_turn)
+        return not self._empty
+
+    def _pass_turn(self) -> None:
+        self._empty, self._turn = True, None
+        self._demand.on_ready()
 
     def _ahead(self) -> int:
         """Return how many jobs to lease beyond the prefetch count, to hide the round trip.
