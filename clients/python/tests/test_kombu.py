@@ -2,31 +2,43 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import gc
 import os
 import re
+import select
+import signal
 import ssl
 import subprocess
 import sys
+import traceback
 import uuid
+import weakref
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 from amqp.exceptions import ChannelError, NotFound
+from celery import Celery
 from kombu import Connection, Exchange, Queue
+from kombu.common import Broadcast
 from kombu.exceptions import OperationalError
+from waiting import WAIT, assert_lease_is_renewed, eventually
 
 import pulsemq.sync
+from pulsemq._member import Member
+from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import Envelope
+from pulsemq.kombu._inbox import Inbox
 from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
 from pulsemq.kombu._settings import Settings
 from pulsemq.testing import Broker
-
-WAIT = 60
 
 
 @pytest.fixture
@@ -118,6 +130,15 @@ def test_the_url_selects_tls_and_its_password_stays_hidden() -> None:
     assert "p@ss" not in repr(settings) + given.info()["hostname"]
 
 
+@pytest.mark.parametrize(
+    "rest", ["ann:s3cret/x@host", "ann:123/s3cret@host", "ann:s3cret", "ann:[s3cret]@host"]
+)
+def test_a_malformed_url_is_refused_without_showing_its_password(rest: str) -> None:
+    with pytest.raises(ValueError, match="percent-encode") as raised:
+        Connection(f"mq://{rest}", transport="pulsemq.kombu:Transport").as_uri()
+    assert "s3cret" not in "".join(traceback.format_exception(raised.value))
+
+
 def test_settings_for_other_brokers_are_reported(
     url: str, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -131,6 +152,25 @@ def test_settings_for_other_brokers_are_reported(
     assert "'x-max-length'" in caplog.text
 
 
+def test_durable_event_and_control_queues_are_refused(
+    url: str, native: pulsemq.sync.Client
+) -> None:
+    topics = native.admin.topics()
+    with Celery(broker=url, set_as_current=False) as app, app.connection() as connection:
+        app.conf.update(event_queue_durable=True, event_queue_exclusive=False)
+        app.conf.update(control_queue_durable=True, control_queue_exclusive=False)
+        mailbox, events = app.control.mailbox, partial(app.events.Receiver, connection)
+        for setting, queue in [
+            ("event_queue_durable", events(node_id="monitor").queue),
+            ("event_queue_durable", events(queue_prefix="custom").queue),
+            ("control_queue_durable", mailbox.get_queue("worker@host")),
+            ("control_queue_durable", mailbox.get_reply_queue()),
+        ]:
+            with pytest.raises(ChannelError, match=setting):
+                queue(connection.default_channel).queue_declare()
+    assert native.admin.topics() == topics
+
+
 def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) -> None:
     retries: list[Exception] = []
     with pytest.raises(OperationalError, match="connection refused"):
@@ -141,7 +181,8 @@ def test_an_unreachable_broker_raises_an_error_that_celery_retries(nobody: str) 
 
 
 def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
-    with Connection(f"mq://{broker.address}") as connection:
+    options = {"queue_config": {"queue.ack.timeout.ms": "1s"}}
+    with Connection(f"mq://{broker.address}", transport_options=options) as connection:
         queue, events = declare(connection, "q"), Exchange("events", delivery_mode=1)
         producer = connection.Producer()
         messages: list[Any] = []
@@ -150,11 +191,26 @@ def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
             connection.drain_events(timeout=WAIT)
             broker.kill()
             with pytest.raises(connection.recoverable_connection_errors):
-                producer.publish("event", exchange=events)
+                producer.publish("event", exchange=events, mandatory=True)
             broker.start()
             producer.publish("after", routing_key="q")
             connection.drain_events(timeout=WAIT)
+            messages[-1].ack()
+            with pulsemq.sync.connect(broker.address) as native:
+                assert_lease_is_renewed(lambda: native.admin.describe_queue("q")["q", 0], 1)
         assert [m.payload for m in messages] == ["before", "after"]
+
+
+def test_an_outage_drops_events_but_fails_commands(
+    broker: Broker, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Connection(f"mq://{broker.address}") as connection:
+        producer = connection.Producer(connection.default_channel)
+        broker.kill()
+        producer.publish("heartbeat", exchange="celeryev", delivery_mode=1)
+        assert "dropped a transient message for exchange 'celeryev'" in caplog.text
+        with pytest.raises(connection.recoverable_connection_errors):
+            producer.publish("revoke", exchange="celery.pidbox", timeout=0.1)
 
 
 def test_a_token_file_is_read_for_each_login(tmp_path: Path) -> None:
@@ -206,6 +262,21 @@ def test_a_private_queue_starts_at_its_declaration(connection: Any) -> None:
     assert [m.payload for m in receive(connection, [late], 1)] == ["two"]
 
 
+async def test_a_cursor_outside_its_partition_moves_to_the_nearest_end(
+    client: pulsemq.Client, topic: str
+) -> None:
+    producer = client.producer()
+    behind, beyond = [await Cursor.open(client._cluster, topic, "latest") for _ in range(2)]
+    beyond._position = 100  # as if the partition had lost its last records
+    for command in ("deleted", "shutdown"):
+        await producer.send(topic, command)
+    await client.admin.delete_records(topic, 0, 1)
+    assert (await behind.read(), await beyond.read()) == ([], [])
+    await producer.send(topic, "ping")
+    assert [r.value for r in await behind.read()] == [b"shutdown", b"ping"]
+    assert [r.value for r in await beyond.read()] == [b"ping"]
+
+
 def test_a_task_for_an_auto_delete_queue_is_refused(connection: Any) -> None:
     queue = declare(connection, "q", auto_delete=True)
     with pytest.raises(ChannelError, match="each of its workers would run this task"):
@@ -213,7 +284,25 @@ def test_a_task_for_an_auto_delete_queue_is_refused(connection: Any) -> None:
     queue.delete()
 
 
-def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
+@pytest.mark.parametrize("kind", ["direct", "topic"])
+def test_a_task_for_an_auto_delete_queue_on_a_named_exchange_is_refused(
+    connection: Any, kind: str
+) -> None:
+    exchange, task = Exchange("e", kind), {"headers": {"task": "t"}, "exchange": "e"}
+    refused = declare(connection, "q", exchange, "refused", auto_delete=True)
+    with pytest.raises(ChannelError, match="each of its workers would run this task"):
+        connection.Producer().publish("", routing_key="refused", **task)
+    broadcast = Broadcast(exchange=exchange, routing_key="allowed")(connection.default_channel)
+    broadcast.declare()
+    connection.Producer().publish("broadcast", routing_key="allowed", **task)
+    assert receive(connection, [broadcast], 1)[0].payload == "broadcast"
+    refused.delete()
+
+
+def test_queues_take_turns_within_one_prefetch_count(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pulsemq.kombu._work_queue._TURN_WAIT", WAIT)  # for slow machines
     queues = [declare(connection, name) for name in "ab"]
     for name in "aaabbb":
         connection.Producer().publish(name, routing_key=name)
@@ -225,7 +314,67 @@ def test_queues_take_turns_within_one_prefetch_count(connection: Any) -> None:
                 connection.drain_events(timeout=0.05)
             assert len(messages) == count
             messages[-1].ack()
-    assert sorted(m.payload for m in messages) == list("aaabbb")
+    assert "".join(m.payload for m in messages) in ("ababab", "bababa")
+
+
+def test_get_waits_for_a_ready_message_if_joining_is_slow(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    queue, start = declare(connection, "q"), Member.start
+    connection.Producer().publish("ready", routing_key="q")
+    monkeypatch.setattr(
+        Member, "start", lambda member: asyncio.get_running_loop().call_later(1.2, start, member)
+    )
+    message = queue.get()
+    assert message, "expected the ready message"
+    assert message.payload == "ready"
+
+
+def test_a_slow_delivery_returns_control_to_the_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    ran: list[None] = []
+    monkeypatch.setattr("pulsemq.kombu._inbox.monotonic", lambda: len(ran))  # a second per task
+
+    def run_task() -> bool:
+        ran.append(None)
+        return True
+
+    with contextlib.closing(Inbox()) as inbox:
+        for _ in range(3):
+            inbox.put(run_task)
+        for count in (1, 2, 3):
+            assert select.select([inbox], [], [], WAIT)[0], "expected the event loop to be woken"
+            inbox.run_waiting()
+            assert len(ran) == count
+
+
+def test_garbage_collection_closes_an_abandoned_connection(url: str, connection: Any) -> None:
+    queue = declare(connection, "q")
+    connection.Producer().publish("held", routing_key="q")
+    abandoned = Connection(url)
+    queues = [Queue("q"), Queue("replies", auto_delete=True), Queue("own", exclusive=True)]
+    abandoned.Consumer(queues, on_message=lambda _: None).consume()
+    abandoned.drain_events(timeout=WAIT)
+    inbox, session = abandoned.connection.inbox, abandoned.connection.session()
+    reference = weakref.ref(abandoned)
+    del abandoned
+
+    def collected() -> bool:
+        gc.collect()
+        return reference() is None
+
+    eventually(collected, "the connection to be collected")
+    eventually(lambda: session._users == 1, "the session to be released")
+    assert (inbox.fileno(), session._host.private) == (-1, {})
+    assert queue.get().payload == "held"
+
+
+def test_an_empty_queue_passes_its_turn(connection: Any) -> None:
+    queues = [declare(connection, name) for name in ("busy", "empty")]
+    for _ in range(3):
+        connection.Producer().publish("", routing_key="busy")
+    with connection.Consumer(queues, on_message=lambda m: m.ack(), prefetch_count=1):
+        for _ in range(3):
+            connection.drain_events(timeout=WAIT)
 
 
 def test_closing_uses_no_attempts(url: str, native: pulsemq.sync.Client) -> None:
@@ -311,6 +460,12 @@ def test_a_forked_child_publishes_on_an_inherited_producer(connection: Any) -> N
             connection.close()
             os._exit(0)
         os._exit(1)
-    assert os.waitpid(child, 0)[1] == 0
+    with ThreadPoolExecutor(1) as thread:
+        exited = thread.submit(os.waitpid, child, 0)
+        try:
+            assert exited.result(WAIT)[1] == 0
+        finally:
+            if not exited.done():
+                os.kill(child, signal.SIGKILL)
     producer.publish("after", routing_key="q")
     assert [m.payload for m in receive(connection, [queue], 3)] == ["before", "child", "after"]

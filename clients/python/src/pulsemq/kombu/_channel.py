@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import uuid
+import weakref
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -13,6 +15,7 @@ from amqp.protocol import queue_declare_ok_t
 from kombu.message import Message
 from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
 
+from pulsemq._tasks import log
 from pulsemq.errors import DeliveryTimeout, Error
 from pulsemq.kombu._dispatcher import Consumer, Delivery, Dispatcher
 from pulsemq.kombu._envelope import Envelope
@@ -27,6 +30,29 @@ T = TypeVar("T")
 Arguments = Mapping[str, Any] | None
 
 _NOTIFICATION_TIMEOUT = 5.0
+_UUID_SUFFIX = re.compile(r"\.[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")
+
+
+def _refuse_durable_celery_queue(name: str, arguments: Mapping[str, Any]) -> None:
+    """Refuse Celery's per-process queues, whose topics would never be deleted.
+
+    An event queue with a custom event_queue_prefix is recognized by its random ID and its expiry.
+    """
+    if name.endswith(".pidbox"):
+        setting = "control_queue_durable"
+    elif name.startswith("celeryev.") or ("x-expires" in arguments and _UUID_SUFFIX.search(name)):
+        setting = "event_queue_durable"
+    else:
+        return
+    raise ChannelError(
+        f"queue {name!r} cannot be durable, because each process would leave its own topics "
+        f"behind; remove the Celery setting {setting}"
+    )
+
+
+def _call_if_alive(method: weakref.WeakMethod[Any], *arguments: object) -> bool:
+    alive = method()
+    return bool(alive and alive(*arguments))
 
 
 class Channel(StdChannel):  # type: ignore[misc]
@@ -36,12 +62,16 @@ class Channel(StdChannel):  # type: ignore[misc]
         self.connection: Connection | None = connection  # None once the channel is closed
         self.channel_id = channel_id
         self.no_ack_consumers: set[str] = set()
-        self._inbox = connection.inbox
         self._consumers: dict[str, Consumer] = {}
+        self._callbacks: dict[str, Any] = {}  # by consumer tag
+        # The session refers to the dispatcher, which must not keep an abandoned channel alive.
+        inbox = connection.inbox
+        deliver, fail = weakref.WeakMethod(self._deliver), weakref.WeakMethod(self._raise)
         self._dispatcher = Dispatcher(
-            lambda delivery: self._inbox.put(partial(self._deliver, delivery)),
-            lambda consumer, error: self._inbox.put(partial(self._raise, consumer, error)),
+            lambda delivery: inbox.put(partial(_call_if_alive, deliver, delivery)),
+            lambda consumer, error: inbox.put(partial(_call_if_alive, fail, consumer, error)),
         )
+        connection.dispatchers.add(self._dispatcher)
 
     @property
     def closed(self) -> bool:
@@ -98,9 +128,10 @@ class Channel(StdChannel):  # type: ignore[misc]
         if passive:
             counts = self._run(lambda host: host.count(name))
         elif exclusive or auto_delete:
-            owner = self.connection if exclusive else None
+            owner = self._open().owner if exclusive else None
             counts = self._run(lambda host: host.declare_private_queue(name, given, owner))
         else:
+            _refuse_durable_celery_queue(name, given)
             counts = self._run(lambda host: host.declare_work_queue(name, given))
         return queue_declare_ok_t(name, *counts)
 
@@ -144,7 +175,10 @@ class Channel(StdChannel):  # type: ignore[misc]
         confirm_timeout: float | None = None,
         **_: object,
     ) -> None:
-        """Return when the message is stored in every queue that it is routed to."""
+        """Return when the message is stored in every queue that it is routed to.
+
+        During an outage, a notification is dropped unless it is mandatory.
+        """
         message.exchange, message.routing_key = exchange or "", routing_key or ""
         headers, seconds = message.record_headers(), confirm_timeout or timeout
         # A worker sends notifications from its event loop, which an outage must not block for long.
@@ -161,7 +195,14 @@ class Channel(StdChannel):  # type: ignore[misc]
                 text = f"the publish timed out after {seconds} s; the message may still be stored"
                 raise DeliveryTimeout(text) from None
 
-        self._run(publish if seconds else lambda host: host.publish(message, headers, mandatory))
+        try:
+            self._run(publish if seconds else lambda v: v.publish(message, headers, mandatory))
+        except RecoverableConnectionError as e:
+            # Celery would retry a heartbeat or a reply until the outage ends.
+            outage = isinstance(e.__cause__, Error) and e.__cause__.retriable
+            if not (urgent and outage) or mandatory:
+                raise
+            log.warning("dropped a transient message for exchange %r: %s", exchange, e)
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, *_: object) -> None:
         """Limit the unacked messages of all of the channel's consumers together."""
@@ -181,16 +222,17 @@ class Channel(StdChannel):  # type: ignore[misc]
         for name in arguments or ():
             warn_ignored("consumer argument", name)
         tag = consumer_tag or f"amq.ctag-{uuid.uuid4()}"
-        consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack), callback)
+        consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack))
         if no_ack:
             self.no_ack_consumers.add(tag)
         self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
-        self._consumers[tag] = consumer
+        self._consumers[tag], self._callbacks[tag] = consumer, callback
         return tag
 
     def basic_cancel(self, consumer_tag: str, **_: object) -> None:
         """Stop a consumer. The leases of the messages that it has received are still renewed."""
         consumer = self._consumers.pop(consumer_tag, None)
+        self._callbacks.pop(consumer_tag, None)
         self.no_ack_consumers.discard(consumer_tag)
         if consumer and self.connection and not self.connection.inherited:
             consumer.canceled = True
@@ -237,7 +279,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         consumer = delivery.consumer
         if not consumer or consumer.canceled:
             return False
-        consumer.callback(self._receive(delivery, consumer.no_ack))
+        self._callbacks[consumer.tag](self._receive(delivery, consumer.no_ack))
         return True
 
     def _raise(self, consumer: Consumer, error: Error) -> bool:
@@ -251,6 +293,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         if not connection:
             return
         connection.channels.discard(self)
+        connection.dispatchers.discard(self._dispatcher)
         for consumer in self._consumers.values():
             consumer.canceled = True
         if not connection.inherited:

@@ -7,17 +7,18 @@ import itertools
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from time import monotonic
 
 from pulsemq._tasks import Signal, spawn, within
 from pulsemq.errors import Error
 from pulsemq.kombu._source import Outcome, Source, Taken
 from pulsemq.kombu._virtual_host import VirtualHost
+from pulsemq.kombu._work_queue import WorkQueue
 
 # The limit on unacked messages if the channel has no prefetch count, and for a no_ack consumer.
 _UNACKED_MAX, _NO_ACK_MAX = 10_000, 256
 
-# How many seconds basic_get waits for a message that the broker has reported as ready.
+# How many seconds basic_get waits for a ready message before it checks that there still is one.
 _GET_WAIT = 1.0
 _CLOSE_WAIT = 10.0
 
@@ -27,11 +28,8 @@ class Consumer:
 
     source: Source
 
-    def __init__(
-        self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool, callback: Any
-    ) -> None:
+    def __init__(self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool) -> None:
         self._dispatcher, self.tag, self.queue, self.no_ack = dispatcher, tag, queue, no_ack
-        self.callback = callback
         self.unacked = 0
         self.canceled = False
 
@@ -65,8 +63,18 @@ class _Getter:
         self.error = error
         self.changed.notify()
 
-    async def get(self) -> Taken | None:
-        self.waiting = True
+    async def get(self, queue: WorkQueue, seconds: float) -> Taken | None:
+        """Wait for a message while the queue has ready ones, but no longer than seconds."""
+        self.waiting, deadline = True, monotonic() + seconds
+        try:
+            while not (taken := await self._wait()) and monotonic() < deadline:
+                if not await queue.ready():
+                    return await self._wait()  # the last message may be on its way here
+            return taken
+        finally:
+            self.waiting = False
+
+    async def _wait(self) -> Taken | None:
         try:
             async with asyncio.timeout(_GET_WAIT):
                 while not (taken := self.source.take()):
@@ -76,8 +84,6 @@ class _Getter:
                 return taken
         except TimeoutError:
             return None
-        finally:
-            self.waiting = False
 
 
 @dataclass
@@ -124,9 +130,19 @@ class Dispatcher:
                 self._prefetched += not consumer.no_ack
                 self._on_delivery(self._track(consumer.queue, taken, consumer))
                 passed = 0
+            elif self._keeps_turn(consumer):
+                return
             else:
                 passed += 1
             self._consumers.rotate(-1)
+
+    def _keeps_turn(self, consumer: Consumer) -> bool:
+        """Return whether the last free slot is reserved for a message that is on its way.
+
+        Otherwise the queue that freed the slot would always refill it first, and starve the others.
+        """
+        contested = len(self._consumers) > 1 and self.room() == 1 and not consumer.no_ack
+        return contested and consumer.source.expecting()
 
     def _track(self, queue: str, taken: Taken, consumer: Consumer | None) -> Delivery:
         delivery = Delivery(next(self._tags), queue, taken, consumer)
@@ -156,7 +172,7 @@ class Dispatcher:
         if consumer.queue not in host.private:
             await host.count(consumer.queue)  # which raises if there is no such queue
         consumer.source = host.subscribe(consumer.queue, consumer)
-        self._consumers.append(consumer)
+        self._consumers.appendleft(consumer)
         self.dispatch()
 
     async def cancel(self, host: VirtualHost, consumer: Consumer) -> None:
@@ -185,7 +201,9 @@ class Dispatcher:
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
             getter.source = host.subscribe(queue, getter)
-        return await getter.get()
+        return await getter.get(
+            host.work_queue(queue), host.client._cluster.settings.request_timeout
+        )
 
     async def close(self, host: VirtualHost) -> None:
         """Return the unacked messages to their queues, without counting an attempt."""

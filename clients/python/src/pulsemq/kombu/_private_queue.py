@@ -39,12 +39,14 @@ class Feed:
         self.keys: set[str] = set()
 
     def wants(self, record: Record) -> bool:
-        routing_key = (record.key or b"").decode(errors="replace")
+        return self.matches((record.key or b"").decode(errors="replace"))
+
+    def matches(self, routing_key: str) -> bool:
         return any(matches(self._type, key, routing_key) for key in self.keys)
 
 
 class PrivateQueue:
-    """A queue in this process's memory. owner is the connection of an exclusive queue."""
+    """A queue in this process's memory. owner identifies the connection of an exclusive queue."""
 
     def __init__(self, owner: object, arguments: Mapping[str, Any]) -> None:
         self.owner = owner
@@ -149,6 +151,9 @@ class PrivateSubscription:
 
     def take(self) -> Taken | None:
         return self._queue.take()
+
+    def expecting(self) -> bool:
+        return False  # a private queue reads ahead
 
     def stop(self) -> None:
         self._queue.subscriptions.remove(self)
