@@ -240,11 +240,11 @@ func FuzzRecords(f *testing.F) {
 				if problem != problemNone || fast.off != slow.off ||
 					r.timestampDelta != want.timestampDelta || r.offsetDelta != want.offsetDelta ||
 					!sameBytes(r.key, want.key) || !sameBytes(r.value, want.value) ||
-					want.headerCount != 0 {
+					r.headerCount != want.headerCount || !bytes.Equal(r.headers, want.headers) {
 					t.Fatalf("at %d: %+v and %+v, %s", before, r, want, problem)
 				}
-			} else if problem == problemNone && want.headerCount == 0 {
-				t.Fatalf("at %d: a plain record is not taken", before)
+			} else if problem == problemNone {
+				t.Fatalf("at %d: the fast path rejects a valid record", before)
 			}
 			if problem != problemNone {
 				break

@@ -90,10 +90,12 @@ func (c *recordCursor) nextOf(o *recordOrigin, raw *rawRecord, r *Record) record
 	if raw.headerCount == 0 {
 		return problemNone
 	}
-	headers := recordCursor{b: raw.headers}
-	for range raw.headerCount {
-		key, value, _ := headers.header() // already validated by next
-		r.Headers = append(r.Headers, Header{Key: key, Value: value})
+	off := 0
+	for range raw.headerCount { // already validated by next
+		var h Header
+		h.Key, off = nullableAt(raw.headers, off)
+		h.Value, off = nullableAt(raw.headers, off)
+		r.Headers = append(r.Headers, h)
 	}
 	return problemNone
 }
@@ -106,7 +108,7 @@ func (c *recordCursor) next(r *rawRecord) recordProblem {
 	return c.nextAny(r)
 }
 
-// nextAny is the general path of next, which handles any record.
+// nextAny is the slow path of next, which finds out what is wrong with a record.
 func (c *recordCursor) nextAny(r *rawRecord) recordProblem {
 	length, problem := c.varint32()
 	if problem != problemNone {
@@ -122,8 +124,7 @@ func (c *recordCursor) nextAny(r *rawRecord) recordProblem {
 	return problem
 }
 
-// nextPlain is the fast path for the common case of a valid record without headers. For any other
-// record, it returns false without advancing.
+// nextPlain is the fast path for a valid record. For any other, it returns false without advancing.
 func (c *recordCursor) nextPlain(r *rawRecord) bool {
 	b := c.b
 	length, off := uvarintAt(b, c.off)
@@ -147,15 +148,36 @@ func (c *recordCursor) nextPlain(r *rawRecord) bool {
 		return false
 	}
 	value, off := nullableAt(b, off)
-	if off != len(b)-1 || b[off] != 0 { // the number of headers
+	if off == len(b)-1 && off >= 0 && b[off] == 0 { // the number of headers
+		r.headerCount, r.headers = 0, nil
+	} else if off < 0 || !r.setHeaders(b, off) {
 		return false
 	}
 	r.timestampDelta = int64(timestampDelta>>1) ^ -int64(timestampDelta&1)
 	r.offsetDelta = int32(uint32(offsetDelta)>>1) ^ -int32(offsetDelta&1)
 	r.key, r.value = key, value
-	r.headerCount, r.headers = 0, nil
 	c.off = len(b)
 	return true
+}
+
+// setHeaders reports whether the rest of a record, from off, is a valid number of headers and those headers.
+func (r *rawRecord) setHeaders(b []byte, off int) bool {
+	count, first := uvarintAt(b, off)
+	if first < 0 || count&1 != 0 || count>>1 > uint64(len(b)-first)/2 {
+		return false
+	}
+	off = first
+	for range count >> 1 {
+		var key []byte
+		if key, off = nullableAt(b, off); key == nil {
+			return false
+		}
+		if _, off = nullableAt(b, off); off < 0 {
+			return false
+		}
+	}
+	r.headerCount, r.headers = int32(count>>1), b[first:]
+	return off == len(b)
 }
 
 // uvarintAt reads a varint and returns the offset of the next field, which is negative on failure.
