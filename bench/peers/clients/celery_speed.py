@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from celery import Celery
@@ -15,7 +16,8 @@ from celery import Celery
 WAIT = 120
 
 if __name__ == "__main__":
-    os.environ.update(zip(("SPEED_URL", "SPEED_QUEUE", "SPEED_COUNT", "SPEED_DIR"), sys.argv[1:]))
+    names = ("SPEED_URL", "SPEED_QUEUE", "SPEED_COUNT", "SPEED_DIR")
+    os.environ.update(zip(names, sys.argv[1:], strict=True))
 url, queue, count = (os.environ[f"SPEED_{name}"] for name in ("URL", "QUEUE", "COUNT"))
 runs = Path(os.environ["SPEED_DIR"], queue)
 runs_file = os.open(runs, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
@@ -29,17 +31,17 @@ else:
     app.conf.broker_transport = "pulsemq.kombu:Transport"
 
 
-@app.task(name="run")
-def run():
+@app.task(name="run")  # type: ignore[untyped-decorator]
+def run() -> None:
     os.write(runs_file, b".")
 
 
-def publish(tasks):
+def publish(tasks: int) -> None:
     for _ in range(tasks):
         run.delay()
 
 
-def await_runs(wanted):
+def await_runs(wanted: int) -> None:
     deadline = time.monotonic() + WAIT
     while (found := runs.stat().st_size) < wanted:
         if time.monotonic() > deadline:
@@ -47,14 +49,14 @@ def await_runs(wanted):
         time.sleep(0.005)
 
 
-def timed(phase, *steps):
+def timed(phase: str, *steps: Callable[[], None]) -> None:
     began = time.monotonic()
     for step in steps:
         step()
     print(phase, time.monotonic() - began)
 
 
-def main(tasks):
+def main(tasks: int) -> None:
     publish(1)  # which connects and declares the queue
     timed("publish", lambda: publish(tasks))
     command = [sys.executable, "-m", "celery", "-A", "celery_speed", "--quiet", "worker"]
