@@ -12,6 +12,7 @@ import signal
 import ssl
 import subprocess
 import sys
+import time
 import traceback
 import uuid
 import weakref
@@ -31,6 +32,7 @@ from kombu.exceptions import OperationalError
 from waiting import WAIT, assert_lease_is_renewed, eventually
 
 import pulsemq.sync
+from pulsemq._backoff import retry
 from pulsemq._member import Member
 from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import Envelope
@@ -199,6 +201,52 @@ def test_a_consumer_keeps_its_message_through_a_restart(broker: Broker) -> None:
             with pulsemq.sync.connect(broker.address) as native:
                 assert_lease_is_renewed(lambda: native.admin.describe_queue("q")["q", 0], 1)
         assert [m.payload for m in messages] == ["before", "after"]
+
+
+def test_leases_and_acks_outlast_a_long_outage(
+    broker: Broker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    heartbeats: list[object] = []
+
+    def impatient(attempt: Any, seconds: float | None = None) -> Any:
+        heartbeats.append(attempt)
+        return retry(attempt, seconds and 0.01)
+
+    with Connection(f"mq://{broker.address}") as connection:
+        queue = declare(connection, "q")
+        messages: list[Any] = []
+        with connection.Consumer([queue], on_message=messages.append):
+            for body in ("acked in the outage", "still running"):
+                connection.Producer().publish(body, routing_key="q")
+                connection.drain_events(timeout=WAIT)
+            with pulsemq.sync.connect(broker.address) as native:
+                member = native.admin.describe_group("q").members[0].member_id
+            monkeypatch.setattr("pulsemq._member.retry", impatient)
+            monkeypatch.setattr("pulsemq._settler.retry", impatient)
+            eventually(lambda: heartbeats, "a heartbeat under the shorter limit")
+            broker.kill()
+            messages[0].ack()
+            time.sleep(0.5)  # longer than any limit on retries
+            broker.start()
+            with pulsemq.sync.connect(broker.address) as native:
+
+                def jobs() -> list[tuple[int, int, str]]:
+                    found = native.admin.describe_queue("q")["q", 0].blockers
+                    assert all(job.attempt == 1 for job in found), "expected no second attempt"
+                    return [(job.offset, job.attempt, job.member_id) for job in found]
+
+                eventually(lambda: jobs() == [(1, 1, member)], "the ack, and the same lease")
+
+
+def test_a_reply_goes_to_the_newest_consumer_with_its_thread_id(url: str) -> None:
+    with Connection(url) as abandoned, Connection(url) as current:
+        queue = Queue("replies", auto_delete=True)
+        received: list[Any] = []
+        abandoned.Consumer([queue], on_message=lambda _: None, no_ack=True).consume()
+        current.Consumer([queue], on_message=received.append, no_ack=True).consume()
+        current.Producer().publish("result", routing_key="replies")
+        current.drain_events(timeout=WAIT)
+        assert received[0].payload == "result"
 
 
 def test_an_outage_drops_events_but_fails_commands(

@@ -45,6 +45,8 @@ class LeasedPartition:
         self._queue, self.place, self.owner_epoch = queue, place, owner_epoch
         self.member = queue._member.id
         self.settler = Settler(queue._cluster, queue._group, self.member, place, queue._idle)
+        if queue._member.outage_max is None:  # its leases outlast any outage, so its acks must too
+            self.settler.timeout = None
         self.held: dict[QueueMessage, None] = {}  # leased and not settled, in order
         self.subscription: Leasing | None = None  # the last one that it was added to
         self.attached = False  # it is there, and has taken up what an earlier connection left

@@ -60,6 +60,9 @@ class Member:
             raise ValueError("no topic or pattern was given")
         require_positive(session_timeout=session, rebalance_timeout=rebalance)
         self._cluster, self._owner, self._session = cluster, owner, session
+        # How long heartbeats may fail before the member gives up its ID. None leaves that to the
+        # coordinator, which is safe only for a queue group, because the broker checks each lease.
+        self.outage_max: float | None = session
         self.group, self._instance, self.id = group, instance, ""
         timeouts = round(session * 1000), round(rebalance * 1000)
         self._join = JoinGroupRequest(
@@ -129,7 +132,7 @@ class Member:
             return await self._ask(request, HeartbeatResponse, usual)
 
         # After a session without an answer others may have everything.
-        self._newest = (await retry(attempt, self._session)).assignment or self._newest
+        self._newest = (await retry(attempt, self.outage_max)).assignment or self._newest
         self._changed.notify()
 
     async def _apply_all(self) -> None:

@@ -33,6 +33,7 @@ class Settler:
         self._waiting: list[tuple[int, What, Done]] = []
         self.after: asyncio.Future[Any] | None = None  # what has to be answered first
         self.busy = False
+        self.timeout: float | None = cluster.settings.request_timeout
 
     def add(self, offset: int, what: What, done: Done) -> None:
         self._waiting.append((offset, what, done))
@@ -45,9 +46,8 @@ class Settler:
             if self.after:
                 await asyncio.wait([self.after])
             ranges, runs = self._take()
-            seconds = self._cluster.settings.request_timeout
             try:
-                errors = await retry(partial(self._send, ranges), seconds)
+                errors = await retry(partial(self._send, ranges), self.timeout)
             except Error as e:
                 errors = [e] * len(runs)
             for run, error in zip(runs, errors, strict=False):

@@ -80,9 +80,9 @@ class PrivateQueue:
     def _settle(self, record: Record, outcome: Outcome) -> None:
         if outcome in ("requeue", "release"):
             self._buffer.appendleft((record, True))
-            self._announce()
+            self.announce()
 
-    def _announce(self) -> None:
+    def announce(self) -> None:
         for subscription in self.subscriptions:
             asyncio.get_running_loop().call_soon(subscription.demand.on_ready)
 
@@ -116,7 +116,7 @@ class PrivateQueue:
             self._buffer += wanted
             if self._prioritized:
                 self._buffer = deque(sorted(self._buffer, key=lambda entry: -_level(entry[0])))
-            self._announce()
+            self.announce()
 
     def update_readers(self) -> None:
         """Follow each feed while the queue has a consumer."""
@@ -150,7 +150,10 @@ class PrivateSubscription:
         queue.update_readers()
 
     def take(self) -> Taken | None:
-        return self._queue.take()
+        # Celery names a reply queue after a thread's ID, which a later thread can reuse before the
+        # first one's consumer is garbage collected. Only the newest of those is still being read.
+        rivals = [s for s in self._queue.subscriptions if s.demand.thread == self.demand.thread]
+        return self._queue.take() if rivals[-1] is self else None
 
     def expecting(self) -> bool:
         return False  # a private queue reads ahead
@@ -158,6 +161,7 @@ class PrivateSubscription:
     def stop(self) -> None:
         self._queue.subscriptions.remove(self)
         self._queue.update_readers()
+        self._queue.announce()
 
     async def stopped(self) -> None:
         """The broker doesn't track a private queue's outcomes."""

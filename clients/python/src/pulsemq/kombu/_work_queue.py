@@ -149,6 +149,7 @@ class WorkSubscription(QueueConsumer):
         self._empty = False  # until the next job arrives
         self._turn: asyncio.TimerHandle | None = None
         self._arrived = _Callback(self._on_arrival)
+        self._member.outage_max = None  # with a new member ID, the running tasks would run again
         self._member.start()
         self._ticker = spawn(self._tick())
 
