@@ -3,6 +3,7 @@ package tiering
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -27,8 +28,10 @@ func TestReplacedNodeCopiesOnlyTheLocalTail(t *testing.T) {
 		localBytes, tieredFlag))
 	processtest.Must(s.t, processtest.ProduceNumbered(processtest.Context(t), client, "events", 0, history))
 	s.ctl.Run("remote flush --wait")
+	topic, err := client.Admin().DescribeTopic(processtest.Context(t), "events")
+	processtest.Must(s.t, err)
 	for _, n := range c.Nodes {
-		n.AwaitMetric(90*localBytes, "pulsemq_remote_offloaded_bytes_total")
+		s.awaitLocalStart(n, topic.ID, history*9/10)
 	}
 
 	// The lost node is the one that uploaded the history.
@@ -56,7 +59,7 @@ func TestReplacedNodeCopiesOnlyTheLocalTail(t *testing.T) {
 		t.Fatalf("want a topic of %d bytes, of which the node has at most %d", 100*localBytes, tailBytesMax)
 	}
 
-	_, err := processtest.ReadNumbered(processtest.Context(t), client, "events", 0, end)
+	_, err = processtest.ReadNumbered(processtest.Context(t), client, "events", 0, end)
 	processtest.Must(s.t, err)
 	n.AwaitMetric(98*localBytes, "pulsemq_remote_transferred_bytes_total", `operation="get"`) // it served the history
 
@@ -75,6 +78,20 @@ func TestReplacedNodeCopiesOnlyTheLocalTail(t *testing.T) {
 			t.Errorf("pulsectl debug verify warns about node %d:\n%s", n.ID, out)
 		}
 	}
+}
+
+// awaitLocalStart waits until a node's oldest segment of partition 0 starts at or after an offset. The metric
+// of offloaded bytes can't show that: a follower that falls behind gets a copy, which skips what is in the bucket.
+func (s *fixture) awaitLocalStart(n *processtest.Node, topic pulsemq.TopicID, offset int) {
+	s.t.Helper()
+	processtest.Eventually(s.t, func() error {
+		segments, err := filepath.Glob(filepath.Join(n.Data, "topics", topic.String(), "0", "*.log"))
+		if err != nil {
+			return err
+		}
+		return processtest.Want(len(segments) > 0 && filepath.Base(segments[0]) >= fmt.Sprintf("%020d", offset),
+			"node %d has the segments %q, want only segments from offset %d", n.ID, segments, offset)
+	})
 }
 
 // onlyPartition describes a topic's only partition.
