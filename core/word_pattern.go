@@ -19,6 +19,9 @@ type WordPattern struct {
 	words     []string
 	one, many uint64 // the positions of * and #
 	end       uint64
+
+	// The literal words before the first wildcard and after the last. They rule out most texts cheaply.
+	prefix, suffix []byte
 }
 
 // ParseWordPattern rejects a wildcard that is only part of a word, because it would match only itself.
@@ -41,11 +44,18 @@ func ParseWordPattern(text string) (*WordPattern, error) {
 		}
 		p.words, p.end = append(p.words, word), p.end<<1
 	}
+	if first := strings.IndexAny(text, "*#"); first >= 0 {
+		p.prefix = []byte(strings.TrimSuffix(text[:first], "."))
+		p.suffix = []byte(strings.TrimPrefix(text[strings.LastIndexAny(text, "*#")+1:], "."))
+	}
 	return p, nil
 }
 
 // Matches reports whether the pattern matches all of text.
 func (p *WordPattern) Matches(text []byte) bool {
+	if !bytes.HasSuffix(text, p.suffix) || !bytes.HasPrefix(text, p.prefix) {
+		return false
+	}
 	state := 1 | (p.many&1)<<1
 	for more := len(text) > 0; more && state != 0; {
 		word, dot := text, bytes.IndexByte(text, '.')

@@ -10,6 +10,10 @@ import (
 // consumers see gaps and producer sequences stay intact. The zero value is ready to use, and
 // buffers are reused between calls.
 type BatchFilter struct {
+	// PositionsOnly skips each record's key, value and headers without checking them. The record passed
+	// to keep then has only its offset and timestamp.
+	PositionsOnly bool
+
 	raw    rawRecord
 	record Record
 	left   []byte // the records that are kept, which overwrite the decompressed ones
@@ -34,9 +38,11 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 	c := recordCursor{b: area}
 	for i := range int(b.Count()) {
 		from := c.off
-		if problem := c.nextOf(&origin, &f.raw, &f.record); problem != problemNone {
-			return dst, 0, &BatchError{Code: CodeCorruptBatch, Record: i, Offset: c.off,
-				Problem: problem.String()}
+		if !f.PositionsOnly || !c.nextPosition(&origin, &f.record) {
+			if problem := c.nextOf(&origin, &f.raw, &f.record); problem != problemNone {
+				return dst, 0, &BatchError{Code: CodeCorruptBatch, Record: i, Offset: c.off,
+					Problem: problem.String()}
+			}
 		}
 		if keep(&f.record) {
 			f.left = append(f.left, area[from:c.off]...)

@@ -45,6 +45,7 @@ func TestBatchFilter(t *testing.T) {
 				left = append(left, r)
 			}
 		}
+		f.PositionsOnly = rapid.Bool().Draw(t, "positions only")
 		out, count, err := f.Append([]byte("before"), batch, 1<<24, func(r *Record) bool {
 			return wanted[r.Offset-500]
 		})
@@ -123,15 +124,20 @@ func FuzzBatchFilter(f *testing.F) {
 		}
 		var filter BatchFilter
 		odd := false
-		out, count, err := filter.Append(nil, batch, 1<<20, func(*Record) bool {
+		keep := func(*Record) bool {
 			odd = !odd
 			return odd
-		})
+		}
+		out, count, err := filter.Append(nil, batch, 1<<20, keep)
 		if err != nil {
 			if len(out) != 0 {
 				t.Fatal("bytes beside an error")
 			}
 			return
+		}
+		filter.PositionsOnly, odd = true, false
+		if skimmed, _, err := filter.Append(nil, batch, 1<<20, keep); err != nil || !bytes.Equal(skimmed, out) {
+			t.Fatal("the result differs with PositionsOnly:", err)
 		}
 		got, err := ParseBatch(out)
 		if err != nil || int(got.Count()) != count {

@@ -100,6 +100,30 @@ func (c *recordCursor) nextOf(o *recordOrigin, raw *rawRecord, r *Record) record
 	return problemNone
 }
 
+// nextPosition is like nextOf, but reads only the record's offset and timestamp. If those or the record's
+// length are invalid, it returns false without advancing.
+func (c *recordCursor) nextPosition(o *recordOrigin, r *Record) bool {
+	length, off := uvarintAt(c.b, c.off)
+	if off < 0 || length == 0 || length&1 != 0 || length>>1 > uint64(len(c.b)-off) {
+		return false
+	}
+	b := c.b[:off+int(length>>1)]
+	timestampDelta, off := uvarintAt(b, off+1) // after the attributes
+	if off < 0 {
+		return false
+	}
+	offsetDelta, off := uvarintAt(b, off)
+	if off < 0 || offsetDelta&1 != 0 || int64(offsetDelta>>1) > int64(o.lastDelta) {
+		return false
+	}
+	r.Offset = o.baseOffset + int64(offsetDelta>>1)
+	if r.Timestamp = o.appendTime; r.Timestamp < 0 {
+		r.Timestamp = o.baseTimestamp + (int64(timestampDelta>>1) ^ -int64(timestampDelta&1))
+	}
+	c.off = len(b)
+	return true
+}
+
 // next reads one record and advances past it. On failure, off is near the invalid bytes.
 func (c *recordCursor) next(r *rawRecord) recordProblem {
 	if c.nextPlain(r) {

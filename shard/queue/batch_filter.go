@@ -26,6 +26,7 @@ type filterOwner interface{ filterDone() }
 // Run filters the batches on a worker goroutine. The shard leaves the delivery alone until Done.
 func (c *batchFilter) Run() {
 	leases := c.leases
+	c.filter.PositionsOnly = true
 	leased := func(r *proto.Record) bool {
 		for len(leases) > 0 && leases[0].NextOffset <= r.Offset {
 			leases = leases[1:]
