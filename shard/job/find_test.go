@@ -269,3 +269,23 @@ func TestMessageOutsideTheFilterIsNeitherReadyNorDone(t *testing.T) {
 	shardtest.ProduceN(n, id, 1, 1, 10)
 	wantJobs(n, "outcome_unknown 0 the message does not match the group's filter/")
 }
+
+// A worker goroutine that read the group's current filter would race with the shard.
+func TestLookupUsesTheFilterThatItStartedWith(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("jobs", 1).Partitions[0].ID
+	setFilter := func(filter string) {
+		n.Admin(&proto.AlterQueueRequest{Group: "g", Set: []proto.TopicConfig{{Key: "filter", Value: filter}}})
+	}
+	setFilter("header.type=refund")
+	newWorker(n, 0)
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	n.Workers[0].Held = true
+	n.Ask(mail.Request{Kind: mail.RequestFindJob, LeaderEpoch: -1, Partition: id, Body: &proto.FindJobRequest{Group: "g"}})
+	setFilter("key=#")
+	n.Workers[0].Held = false
+	n.RunUntilIdle()
+	if job := n.Responses()[0].Body.(*proto.FindJobResponse).Job; job.State != proto.JobStateOutcomeUnknown {
+		t.Fatalf("the skipped message is %v, want outcome_unknown", job.State)
+	}
+}

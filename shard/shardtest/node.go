@@ -192,8 +192,10 @@ func (n *Node) Turn() bool {
 		if !n.Held && n.Disks[i].Reap(m) {
 			moved = true
 		}
-		jobs := n.Workers[i].jobs
-		n.Workers[i].jobs = nil
+		var jobs []core.Job
+		if w := n.Workers[i]; !w.Held {
+			jobs, w.jobs = w.jobs, nil
+		}
 		for _, j := range jobs {
 			j.Run()
 			m.JobDone(j)

@@ -32,6 +32,7 @@ func NewClock() *Clock {
 type Workers struct {
 	jobs []core.Job
 	Full bool
+	Held bool // jobs are accepted, but don't run
 }
 
 func (w *Workers) Submit(j core.Job) bool {
