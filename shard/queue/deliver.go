@@ -188,6 +188,9 @@ func (p *Partition) LogAdvanced() {
 // the levels' counts, but uses the count of the level that lags the most.
 func (q *queueGroup) trim() {
 	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
+	if q.skipsDue != 0 && len(q.ops) > 0 && q.ops[0].Base < int64(start) {
+		q.writeSkips() // a restart would report the skipped records as lost jobs
+	}
 	for _, v := range q.levels {
 		if q.shard().Stopping || int64(start) <= v.window.Oldest() || start <= v.trimmed {
 			continue
@@ -217,6 +220,9 @@ func (q *queueGroup) Expire() {
 	if m.RefreshSettings(); q.partition.awaitsView {
 		q.stall()
 		return
+	}
+	if q.skipsDue <= m.Now {
+		q.writeSkips()
 	}
 	q.searching() // ends the search if it has timed out
 	for _, v := range q.levels {

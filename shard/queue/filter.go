@@ -2,17 +2,25 @@ package queue
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 // A group with a filter has a scanner, which settles the records that don't match (scan.go). It does so
 // even without workers, so that other groups' messages neither count as jobs nor hold back retention.
 // See docs/adr/0102-queue-filters.md.
 
-// sampleRecordsMax is about how many recent records a matchSample represents.
-const sampleRecordsMax = 1 << 16
+const (
+	// sampleRecordsMax is about how many recent records a matchSample represents.
+	sampleRecordsMax = 1 << 16
+
+	// skipDelay and skipOpsMax bound how long and how many skips wait for another op to be written with.
+	skipDelay  = 100 * time.Millisecond
+	skipOpsMax = 64
+)
 
 // selector decides which records are jobs for a group. It is immutable, so worker goroutines may use it.
 type selector struct {
@@ -27,6 +35,26 @@ func (q *queueGroup) setFilter(text string) {
 	q.selector, q.sample, q.gaps = nil, matchSample{}, nil
 	if filter != nil {
 		q.selector = &selector{group: q.name, filter: filter}
+	}
+	q.writeSkips()
+}
+
+// addSkip settles offsets that the window has already passed. With a filter, it delays the write, because
+// every produce would otherwise be followed by a second fsync. After a crash, they are just scanned again.
+func (v *level) addSkip(base, next int64) {
+	q, op := v.queue, window.Op{Kind: window.Settle, Level: v.number, Base: base, Next: next}
+	if q.ops = window.Add(q.ops, op); q.selector == nil || len(q.ops) >= skipOpsMax {
+		q.markDirty()
+	} else if q.skipsDue == 0 {
+		q.skipsDue = q.shard().Now + int64(skipDelay)
+		q.arm()
+	}
+}
+
+// writeSkips ends the delay of the skips that have not been written yet.
+func (q *queueGroup) writeSkips() {
+	if q.skipsDue = 0; len(q.ops) > 0 {
+		q.markDirty()
 	}
 }
 

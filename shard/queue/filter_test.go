@@ -13,6 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
+// skipDelay is how long the committed offset may take to pass skipped messages.
+const skipDelay = 100 * time.Millisecond
+
 // idleQueue returns a group that has started and has no worker.
 func idleQueue(t *testing.T, filter string, settings ...string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
 	n, id := shardtest.NewQueue(t, 0, settings...)
@@ -62,6 +65,7 @@ func TestFilterSelectsByKeyAndHeader(t *testing.T) {
 			got := w.Credit(100)
 			wantOffsets(t, filter, got, want...)
 			settleAll(w, proto.SettlementAck, got)
+			w.Wait(skipDelay)
 			w.WantState(7, 7, 0, 0, 0, 0)
 		}
 	}
@@ -70,10 +74,49 @@ func TestFilterSelectsByKeyAndHeader(t *testing.T) {
 func TestOtherMessagesAreNoBacklogWithoutWorkers(t *testing.T) {
 	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
 	produce(n, id, proto.CodecNone, strings.Repeat("b", 5000))
+	w.Wait(skipDelay)
 	w.WantState(5000, 5000, 0, 0, 0, 0)
 	produce(n, id, proto.CodecZstd, "bbabb")
 	if d := w.Describe(); d.Ready != 1 || d.LowOffset != 5002 {
 		t.Fatalf("want one job, at offset 5002: %+v", d)
+	}
+}
+
+func TestSkippingAddsNoFsyncToAProduce(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	w.Lease(-1)
+	w.Credit(10)
+	fsyncs := func() uint64 { return n.Owner(id).Snapshot().Store.JournalSyncs }
+	before := fsyncs()
+	for range 200 {
+		produce(n, id, proto.CodecNone, "b")
+	}
+	if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; g.Ready != 0 || lag != g.LagWithoutJobs {
+		t.Errorf("%d jobs are ready and the backlog is %d, want 0", g.Ready, lag-g.LagWithoutJobs)
+	}
+	w.Wait(skipDelay)
+	w.WantState(200, 200, 0, 0, 0, 0)
+	if got := fsyncs() - before; got > 202 { // a cluster also stores what is committed
+		t.Errorf("200 produces took %d fsyncs, want at most 202", got)
+	}
+}
+
+func TestMessagesThatWereJustSkippedStaySkippedAfterARestart(t *testing.T) {
+	for name, event := range map[string]func(*shardtest.Node, core.PartitionID){
+		"nothing":      func(*shardtest.Node, core.PartitionID) {},
+		"a new filter": func(n *shardtest.Node, _ core.PartitionID) { alter(n, "filter=key=b") },
+		"a trim": func(n *shardtest.Node, id core.PartitionID) {
+			n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 2})
+		},
+	} {
+		n, id, w := idleQueue(t, "key=a")
+		produce(n, id, proto.CodecNone, "bbb")
+		event(n, id)
+		shardtest.PowerLoss(n)
+		w.Lease(-1)
+		if got, lost := w.Credit(9), queueMetrics(n, id).Trimmed; len(got) > 0 || lost > 0 {
+			t.Errorf("after %s, %v were delivered and %d jobs reported as lost", name, got, lost)
+		}
 	}
 }
 

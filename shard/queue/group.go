@@ -65,6 +65,7 @@ type queueGroup struct {
 	settings      core.QueueGroupConfig
 	selector      *selector   // nil without a filter
 	sample        matchSample // of the records that were last compared with the filter
+	skipsDue      int64       // when to write the delayed skips; 0 if there are none
 	permits       *permits    // nil without group-wide limits
 	failing       bool        // it has a circuit breaker, and the latest outcome was a failure
 	breakerOpen   bool        // as last reported by the limiter
@@ -227,7 +228,7 @@ func (q *queueGroup) arm() {
 
 // nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
-	m, at := q.shard(), cmp.Or(q.searchUntil, math.MaxInt64)
+	m, at := q.shard(), min(cmp.Or(q.searchUntil, math.MaxInt64), cmp.Or(q.skipsDue, math.MaxInt64))
 	if q.drain.polls {
 		at = min(at, m.Now+int64(isolationCheckInterval))
 	}

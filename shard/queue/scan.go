@@ -127,7 +127,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 // advance is scan for one scanner.
 func (s *scanner) advance() (admitted, more bool) {
 	v, q := s.level, s.level.queue
-	before, high := v.window.Unread(), v.window.High()
+	before, size := v.window.Unread(), v.window.Size()
 	for !s.busy && s.mayRead() && !q.stalled && q.needsScan() && s.admit() {
 		if more = q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes); more {
 			break
@@ -137,7 +137,7 @@ func (s *scanner) advance() (admitted, more bool) {
 			break
 		}
 	}
-	if w := v.window; q.selector != nil && w.Sparse && w.High() > high {
+	if w := v.window; q.selector != nil && w.Sparse && w.Size() > size {
 		v.add(window.Op{Kind: window.Keep, Base: w.High() - 1, Next: w.High()})
 	}
 	return v.window.Unread() > before, more
@@ -166,7 +166,7 @@ func (s *scanner) admit() bool {
 		}
 		switch r := &s.pending[0]; {
 		case r.kind == runOther && w.Skip(min(r.next, limits.End)):
-			v.add(window.Op{Kind: window.Settle, Base: o, Next: w.High()})
+			v.addSkip(o, w.High())
 		case s.isAhead() && v.ahead.filter.MayHave(r.key):
 			w.PassUnread()
 		case r.kind == runOwn:
