@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -87,4 +88,42 @@ func TestAGroupsDeadLetterTopicIsProtectedWhileInUse(t *testing.T) {
 	if err := remove(m, "dead"); err != nil {
 		t.Errorf("cannot delete a topic that is no longer used: %v", err)
 	}
+}
+
+func TestAGroupsDeadLetterTopicIsTieredOnceAnyTopicIs(t *testing.T) {
+	m := newTieringMetadata(t, Options{Defaults: builtInDefaults()})
+	applyAll(t, m, &FeatureFinalize{core.LevelJobs})
+	for i, name := range []string{"orders", "early", "early.dead", "late", "local"} {
+		create(t, m, name, topicID(byte(i+1)), 1)
+	}
+	for name, setting := range map[string]proto.TopicConfig{
+		"early": deadLetter("early.dead"), "local": {Key: keyTiered, Value: "false"}} {
+		if err := alter(m, name, nil, setting); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The shards learn of the new setting from Change.Tiered.
+	wantTiered := func(c Command, want ...string) {
+		t.Helper()
+		change, err := m.Apply(c)
+		var got []string
+		for _, topic := range change.Tiered {
+			if m.View().TopicByName(topic.Name).Config.Remote.Enabled {
+				got = append(got, topic.Name)
+			}
+		}
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%+v tiered %v with the error %v, want %v", c, got, err, want)
+		}
+	}
+	use := func(group, topic string) Command { return &QueueAlter{group, []Setting{{"dead.letter.topic", topic}}} }
+	wantTiered(use("a", "early"))
+	wantTiered(&TopicAlter{Topic: topicID(1), Set: []Setting{{keyTiered, "true"}}}, "early", "early.dead")
+	wantTiered(use("b", "late"), "late")
+	wantTiered(use("c", "local"))
+
+	m = withTopics(t, core.LevelJobs)
+	wantTiered(use("a", "dead"))
+	wantTiered(&TopicCreate{Topic: topicID(9), Name: "orders", Partitions: 1, Leader: 1,
+		Overrides: []Setting{{keyTiered, "true"}}}, "dead")
 }

@@ -76,7 +76,7 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 	before := m.featureLevel
 	if m.featureLevel = max(before, level); before < core.LevelJobs {
 		m.byName.all(func(_ string, topic *core.Topic) bool {
-			m.tierDeadLetterTopic(topic, change)
+			m.tierDeadLetterTopics(topic, change)
 			return true
 		})
 	}

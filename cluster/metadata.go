@@ -198,7 +198,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *Guarded:
 		err = m.applyGuarded(c, change)
 	case *QueueAlter:
-		err = m.queueAlter(c, true)
+		err = m.queueAlter(c, change)
 	case *RemoteSet:
 		err = m.remoteSet(c)
 	case *NodeRegister:
@@ -265,7 +265,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	if topic.Replicas > core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
 		m.adjustCoordinatorTopics()
 	}
-	m.tierDeadLetterTopic(topic, change)
+	m.tierDeadLetterTopics(topic, change)
 	change.Topic = topic
 	return nil
 }
@@ -335,7 +335,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 		m.partitionsAdd(&topic, count-len(before.Partitions), c.Leader, c.Placement)
 	}
 	m.topicPut(&topic, before.Config.Queue.DeadLetterTopic)
-	m.tierDeadLetterTopic(&topic, change)
+	m.tierDeadLetterTopics(&topic, change)
 	change.Topic, change.PartitionsBefore = &topic, len(before.Partitions)
 	change.Configured = topic.Config != before.Config
 	return nil

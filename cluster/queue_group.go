@@ -83,9 +83,9 @@ func queueConfigError(group string, errs core.ConfigErrors) *proto.Error {
 	return proto.CodeInvalidConfig.Errorf("group %s: %s", core.Quote(group), errs.Error())
 }
 
-// queueAlter applies a change. A snapshot's settings were checked when they were set, so it passes false
-// for checkTarget.
-func (m *Metadata) queueAlter(c *QueueAlter, checkTarget bool) *proto.Error {
+// queueAlter applies a command. The change is nil for a snapshot's settings, whose dead-letter topic was
+// checked and tiered when it was set.
+func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 	given := map[string]string{}
 	before, known := m.queueGroups.get(c.Group)
 	if known {
@@ -96,7 +96,8 @@ func (m *Metadata) queueAlter(c *QueueAlter, checkTarget bool) *proto.Error {
 	}
 	after, errs := core.ParseQueueGroup(c.Group, given)
 	oldTarget, target := m.ownDeadLetterTopic(c.Group), after.Config.Retry.OwnDeadLetterTopic()
-	if checkTarget && target != "" && target != oldTarget {
+	newTarget := change != nil && target != "" && target != oldTarget
+	if newTarget {
 		if problem := m.targetProblem(target, true); problem != nil {
 			errs = append(errs, *problem)
 		}
@@ -115,6 +116,9 @@ func (m *Metadata) queueAlter(c *QueueAlter, checkTarget bool) *proto.Error {
 		m.queueGroups = m.queueGroups.with(c.Group, after)
 	}
 	m.deadLetterMoved(oldTarget, target)
+	if newTarget {
+		m.tierGroupDeadLetterTopic(target, change)
+	}
 	return nil
 }
 
@@ -132,7 +136,7 @@ func (m *Metadata) restoreQueueGroups(r *reader) error {
 	for range r.count(4 + 4) {
 		var c QueueAlter
 		c.decode(r)
-		if err := m.queueAlter(&c, false); err != nil {
+		if err := m.queueAlter(&c, nil); err != nil {
 			return err
 		}
 	}

@@ -17,13 +17,43 @@ func (m *Metadata) countTopic(topic *core.Topic, sign int) {
 	}
 }
 
-// tierDeadLetterTopic tiers a tiered topic's dead-letter topic, unless that has its own setting. A restore
-// would otherwise lose the failed jobs. It looks only at the topics' own settings, because a default
-// applies to both topics anyway, and may be different when a standalone broker replays its log.
-func (m *Metadata) tierDeadLetterTopic(source *core.Topic, change *Change) {
-	_, own := source.Overrides[keyTiered]
-	before, exists := m.byName.get(source.Config.Queue.DeadLetterTopic)
-	if m.featureLevel < core.LevelJobs || !own || !source.Config.Remote.Enabled || !exists {
+// tieredByOwnSetting reports whether a topic is tiered other than by a default. A default applies to
+// dead-letter topics anyway, and may be different when a standalone broker replays its log.
+func tieredByOwnSetting(topic *core.Topic) bool {
+	_, own := topic.Overrides[keyTiered]
+	return own && topic.Config.Remote.Enabled
+}
+
+// tierDeadLetterTopics tiers the topics that can receive a tiered topic's failed jobs, which a restore would
+// otherwise lose. They include every queue group's own dead-letter topic, because any group can start to
+// consume the topic without a change to the metadata.
+func (m *Metadata) tierDeadLetterTopics(source *core.Topic, change *Change) {
+	if m.featureLevel < core.LevelJobs || !tieredByOwnSetting(source) {
+		return
+	}
+	m.tierUnlessSet(source.Config.Queue.DeadLetterTopic, change)
+	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+		m.tierUnlessSet(g.Config.Retry.OwnDeadLetterTopic(), change)
+		return true
+	})
+}
+
+// tierGroupDeadLetterTopic tiers a queue group's new dead-letter topic if any topic is tiered.
+func (m *Metadata) tierGroupDeadLetterTopic(name string, change *Change) {
+	found := false
+	m.byName.all(func(_ string, topic *core.Topic) bool {
+		found = found || tieredByOwnSetting(topic)
+		return !found
+	})
+	if found {
+		m.tierUnlessSet(name, change)
+	}
+}
+
+// tierUnlessSet tiers a topic and its chain of dead-letter topics, up to the first that has its own setting.
+func (m *Metadata) tierUnlessSet(name string, change *Change) {
+	before, exists := m.byName.get(name)
+	if !exists {
 		return
 	}
 	if _, own := before.Overrides[keyTiered]; own {
@@ -35,7 +65,7 @@ func (m *Metadata) tierDeadLetterTopic(source *core.Topic, change *Change) {
 	after.Config = m.config(&after)
 	m.topicPut(&after, before.Config.Queue.DeadLetterTopic)
 	change.Tiered = append(change.Tiered, &after)
-	m.tierDeadLetterTopic(&after, change)
+	m.tierUnlessSet(after.Config.Queue.DeadLetterTopic, change)
 }
 
 // tieringProblem checks a planned change of a topic's settings against the rules for tiered topics.

@@ -76,9 +76,6 @@ func (a *Admin) configureGroup(ctx context.Context, group string, changes map[st
 	dead, created := changes[proto.TopicConfigDeadLetterTopic], false
 	if dead != "" && dead != followTopic {
 		config := map[string]string{proto.TopicConfigRetentionMs: QueueDefaultDeadLetterRetention}
-		if tiered := proto.TopicConfigRemoteStorageEnable; settingsOf(source)[tiered] == "true" {
-			config[tiered] = "true" // a restore from the bucket would otherwise lose the failed jobs
-		}
 		_, err := a.DescribeTopic(ctx, dead)
 		if errors.Is(err, ErrUnknownTopic) {
 			_, err = a.CreateTopic(ctx, TopicSpec{Name: dead, Partitions: 1, Replicas: source.Replicas, Config: config})
