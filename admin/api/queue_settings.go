@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -49,7 +50,7 @@ func alterQueue(ctx context.Context, c *caller, in *struct {
 	if err := checkQueue(ctx, c, in.Group); err != nil && !errors.Is(err, pulsemq.ErrUnknownGroup) {
 		return nil, err
 	}
-	return nil, c.Admin().AlterQueue(ctx, in.Group,
+	return nil, operate.AlterQueue(ctx, c.Admin(), in.Group,
 		pulsemq.QueueChange{Set: in.Body.Set, Unset: in.Body.Unset})
 }
 

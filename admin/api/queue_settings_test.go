@@ -34,6 +34,13 @@ func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
 	u.await("GET /health", healthy, `503 "alarm":"BreakerOpen"`)
 }
 
+func TestAGroupsOnlyTopicCannotBeItsDeadLetterTopic(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /queues {"name":"t","partitions":1,"group":"g"}`, "201")
+	u.expect(`PATCH /groups/g/settings {"set":{"dead.letter.topic":"t"}}`, "422 .*consumes no other topic")
+	u.expect(`PATCH /groups/g/settings {"set":{"dead.letter.topic":"t.dead"}}`, "204")
+}
+
 func TestHTTPWorkerAndDepthFollowTheFilter(t *testing.T) {
 	u := newUser(t)
 	u.expect(`PATCH /groups/g/settings {"set":{"filter":"key=1*"}}`, "422 .*a wildcard must be a whole word")

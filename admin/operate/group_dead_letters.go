@@ -31,6 +31,25 @@ func targetOf(ctx context.Context, a *pulsemq.Admin, group string) (groupTarget,
 	return groupTarget{}, err
 }
 
+// AlterQueue changes a queue group's settings. It rejects the group's only topic as its dead-letter topic,
+// because the setting doesn't apply to jobs that fail there. The broker can't check that.
+func AlterQueue(ctx context.Context, a *pulsemq.Admin, group string, change pulsemq.QueueChange) error {
+	if target := change.Set[proto.TopicConfigDeadLetterTopic]; target != "" && consumesOnly(ctx, a, group, target) {
+		return pulsemq.ErrInvalidConfig.Errorf(
+			"topic %s cannot be the dead-letter topic of group %q, which consumes no other topic; create a separate topic for its failed jobs",
+			target, group)
+	}
+	return a.AlterQueue(ctx, group, change)
+}
+
+// consumesOnly reports whether a queue group is known to consume the given topic and no other.
+func consumesOnly(ctx context.Context, a *pulsemq.Admin, group, topic string) bool {
+	partial := a.Partial() // a node that is down must not block a change
+	partitions, err := partial.DescribeQueue(ctx, group)
+	return err == nil && partial.Missing() == nil && len(partitions) > 0 &&
+		!slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic != topic })
+}
+
 // addGroupTargets adds the queue groups' own dead-letter topics to found, with the groups' topics as their
 // sources. It leaves out those that visible doesn't have.
 func addGroupTargets(ctx context.Context, a *pulsemq.Admin, found map[string]*DeadLetterTopic,

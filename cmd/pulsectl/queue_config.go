@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -47,7 +48,7 @@ permission on it, and consume or manage on all topics.
 			}
 			return s.changeQueue(cmd.Context(), args[0], result,
 				func(a *pulsemq.Admin, ctx context.Context, group string) error {
-					return a.AlterQueue(ctx, group, change)
+					return operate.AlterQueue(ctx, a, group, change)
 				})
 		},
 	}
