@@ -71,6 +71,11 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 	if len(changes) == 0 || !m.mayChange(ctx, group, commits, confirm) {
 		return nil
 	}
+	if m.mode == modePromote {
+		if m.skipMissingDeadLetterTopic(ctx, group, changes); len(changes) == 0 {
+			return nil
+		}
+	}
 	if err = m.alterQueue(ctx, group, changes); lasting(err) {
 		// One rejected setting must not hold back the others.
 		err = nil
@@ -84,6 +89,21 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 		return fmt.Errorf("cannot copy its settings: %w", err)
 	}
 	return nil
+}
+
+// skipMissingDeadLetterTopic removes a dead-letter topic that the destination doesn't have from a group's
+// changes, so that it doesn't stop a promotion.
+func (m *Mirror) skipMissingDeadLetterTopic(ctx context.Context, group string, changes map[string]string) {
+	target := changes[keyDeadLetter]
+	if target == "" || target == core.FollowTopic {
+		return
+	}
+	if _, err := m.admin.DescribeTopic(ctx, target); errors.Is(err, pulsemq.ErrUnknownTopic) {
+		delete(changes, keyDeadLetter)
+		m.warn("promoting a group without its own dead-letter topic", fmt.Errorf(
+			"the destination has no topic %s; create it, and then run pulsectl queue alter %s --config %s=%[1]s",
+			target, core.Quote(group), keyDeadLetter), "group", group)
+	}
 }
 
 // changedQueueSettings returns the source's settings that differ from the stored ones. A setting that an

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +37,34 @@ func TestAGroupsRetryPolicyIsCopiedEvenBeforeItsDeadLetterTopic(t *testing.T) {
 	must(t, copySettings("dead"))
 	must(t, source.admin.AlterQueue(source.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{keyDeadLetter: ""}}))
 	must(t, copySettings(""))
+}
+
+func TestAGroupsUnmirroredDeadLetterTopicDoesNotStopAPromotion(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.create("dead", 1)
+	_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: "t", Group: "workers",
+		GroupConfig: map[string]string{"queue.max.deliveries": "2", keyDeadLetter: "dead"}})
+	must(t, err)
+	m := newMirror(source, destination, Options{})
+	p, err := m.Promote(source.ctx, promptly(func(obstacles []Obstacle) {
+		for _, o := range obstacles {
+			if strings.Contains(o.Text, keyDeadLetter) {
+				t.Fatalf("the promotion waits: %s", o.Text)
+			}
+		}
+	}))
+	if must(t, err); !p.Executed || len(p.Groups) != 1 {
+		t.Fatalf("want the topic and its group to be promoted, got %+v", p)
+	}
+	entries, err := destination.admin.QueueConfig(destination.ctx, "workers")
+	must(t, err)
+	entries = slices.DeleteFunc(entries, func(e pulsemq.QueueConfigEntry) bool { return !e.Changed })
+	if len(entries) != 1 || entries[0].Key != "queue.max.deliveries" {
+		t.Errorf("want only the attempts to be copied, got %+v", entries)
+	}
+	if !strings.Contains(m.logged(), "dead.letter.topic=dead") {
+		t.Error("want a warning about the setting that was left out")
+	}
 }
 
 func TestOnlyOverridesAreSentToADestinationThatDoesNotKnowThem(t *testing.T) {
