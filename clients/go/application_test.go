@@ -8,6 +8,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // lockedLog collects log output from several goroutines.
@@ -84,6 +87,30 @@ func TestTypedHandlerFailsAnUndecodableJob(t *testing.T) {
 		err := handle(t.Context(), &QueueMessage{Record: Record{Value: value}})
 		if !errors.Is(err, ErrUndecodable) {
 			t.Errorf("%q: got %v; want ErrUndecodable", value, err)
+		}
+	}
+}
+
+// The group may have turned its topic's dead-letter topic off. Only an older broker is known not to allow that.
+func TestAnUndecodableJobIsSnoozedIfItsGroupsSettingsAreUnknown(t *testing.T) {
+	c := fake(t, 1)
+	client, ctx := connect(t, c), within(t)
+	if _, err := client.Admin().CreateTopic(ctx, TopicSpec{Name: "t", Partitions: 1,
+		Config: map[string]string{proto.TopicConfigDeadLetterTopic: "dead"}}); err != nil {
+		t.Fatal(err)
+	}
+	job := &QueueMessage{Record: Record{Topic: "t"}, Last: true, consumer: &QueueConsumer{group: "g"}}
+	job.consumer.client = client
+	for code, want := range map[proto.Code]bool{proto.CodeNotAllowed: true, proto.CodeUnknownCommand: false} {
+		c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+			if _, lookup := request.(*proto.DescribeQueueConfigRequest); lookup {
+				f.Reject = code.Errorf("injected")
+			}
+			return f
+		})
+		err := job.keepIfUndecodable(ctx, ErrUndecodable)
+		if _, snoozed := errors.AsType[snooze](err); snoozed != want {
+			t.Errorf("after %v, the job is snoozed: %t, want %t", code, snoozed, want)
 		}
 	}
 }

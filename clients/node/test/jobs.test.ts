@@ -2,8 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { connect, type ConsumerRecord } from 'pulsemq';
+import { connect, type ConsumerRecord, PulseError, QueueMessage } from 'pulsemq';
 
+import { Connection } from '../src/net/connection.js';
+import { Settlement } from '../src/protocol/settle.js';
+import { calls } from '../src/protocol/tables.js';
 import { Name } from '../src/transaction/names.js';
 import { startBroker } from './broker.js';
 
@@ -91,6 +94,37 @@ void test("a message is replayed from its group's own dead-letter topic", async 
   await admin.alterQueue('own', { 'dead.letter.topic': 'own.dead' });
   assert.equal(await admin.replayDeadLetter('own.dead', 0, 0), true);
 });
+
+// The group may have turned the topic's setting off, unless the broker is too old for that.
+for (const [code, outcome] of [
+  ['NOT_ALLOWED', Settlement.release],
+  ['UNKNOWN_COMMAND', Settlement.nack],
+] as const) {
+  void test(`an undecodable job is settled after ${code} for its group's settings`, async (t) => {
+    await admin.createQueue(code, { partitions: 1, config: { 'queue.max.deliveries': '1' } });
+    await client.producer().send(code, 'not JSON');
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with apply
+    const { ask } = Connection.prototype;
+    t.mock.method(
+      Connection.prototype,
+      'ask',
+      function (this: Connection, ...args: Parameters<typeof ask>) {
+        return args[0].command === calls.describeQueueConfig.command
+          ? Promise.reject(new PulseError(code, 'injected'))
+          : ask.apply(this, args);
+      },
+    );
+    const settle = t.mock.method(QueueMessage.prototype, 'settle');
+    await using worker = client.queueConsumer(code, code);
+    const done = new AbortController();
+    const decode = (job: QueueMessage): void => {
+      done.abort();
+      job.decode();
+    };
+    await worker.handle(decode, { signal: done.signal });
+    assert.equal(settle.mock.calls[0]?.arguments[0], outcome);
+  });
+}
 
 void test('a job is found by its position or ID', async () => {
   await failJobs('d');

@@ -11,7 +11,10 @@ import pytest
 
 import pulsemq
 from pulsemq import _dead_letters
+from pulsemq._connection import Connection
+from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest
 from pulsemq._transaction_names import Name
+from pulsemq.errors import Code
 
 
 @pytest.fixture
@@ -101,6 +104,23 @@ async def test_a_groups_own_dead_letter_topic(client: pulsemq.Client, queue: str
         await client.admin.alter_topic(queue, config={"dead.letter.topic": f"{queue}.dead"})
         await client.admin.alter_queue(queue, {"dead.letter.topic": ""})
         assert not await worker._has_dead_letter_topic(queue)
+
+
+@pytest.mark.parametrize("code", [Code.NOT_ALLOWED, Code.UNKNOWN_COMMAND])
+async def test_a_failed_lookup_of_the_groups_dead_letter_topic(
+    client: pulsemq.Client, queue: str, code: int
+) -> None:
+    """The group may have turned the topic's setting off, unless the broker is too old for that."""
+    ask = Connection.ask
+
+    def refuse(self: Connection, request: Any, *rest: Any, **options: Any) -> Any:
+        if isinstance(request, DescribeQueueConfigRequest):
+            raise pulsemq.Refused.of(code, "injected")
+        return ask(self, request, *rest, **options)
+
+    async with client.queue_consumer(queue, queue) as worker:
+        with patch.object(Connection, "ask", refuse):
+            assert await worker._has_dead_letter_topic(queue) == (code == Code.UNKNOWN_COMMAND)
 
 
 async def test_find_job(client: pulsemq.Client, queue: str) -> None:
