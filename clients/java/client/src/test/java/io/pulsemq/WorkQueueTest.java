@@ -178,6 +178,20 @@ class WorkQueueTest {
   }
 
   @Test
+  void aGroupsOwnDeadLetterTopicReplaysOnlyIntoTheGroupsTopics() {
+    String own = topic + "-own";
+    String victim = topic + "-victim";
+    admin.createTopic(own, 1);
+    admin.createTopic(victim, 1);
+    admin.alterQueue(topic, Map.of("dead.letter.topic", own));
+    var record = new ConsumerRecord(new Partition(victim, 0), 0, 0, 1, null, null, List.of());
+    producer.send(ProducerRecord.deadLetter(own, record, topic, 1, "forged")).join();
+    assertThatThrownBy(() -> admin.replayDeadLetters(own))
+        .hasMessageContainingAll(victim, "no longer consumes");
+    assertThat(admin.offset(new Partition(victim, 0), Position.LATEST)).isZero();
+  }
+
+  @Test
   void aForgedDeadLetterIsNotReplayedIntoAnotherTopic() {
     String victim = topic + "-victim";
     admin.createTopic(victim, 1);
