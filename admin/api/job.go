@@ -32,7 +32,7 @@ type Job struct {
 type Outcome struct {
 	Receipt string `json:"receipt"`
 	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"604800" doc:"For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"604800" doc:"For nack, the retry delay (default: the queue's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."`
 	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
 }
 

@@ -43,7 +43,7 @@ func ExampleQueueConsumer_Handle() {
 			return pulsemq.Rejected(errors.New("no such user")) // dead-letter it now
 		case string(m.Value) == "anna" && m.Attempt == 1:
 			fmt.Println("retrying the email to anna")
-			return errors.New("the server is busy") // retry after the topic's backoff
+			return errors.New("the server is busy") // retry after the queue's backoff
 		}
 		fmt.Printf("sent to %s\n", m.Value)
 		if string(m.Value) == "bert" { // a real worker keeps running

@@ -138,7 +138,7 @@ func (r *rejection) Error() string { return r.err.Error() }
 func (r *rejection) Unwrap() error { return r.err }
 
 // RetryAfter wraps err so that [QueueConsumer.Handle] retries the job after the given delay. A
-// delay of 0 or less uses the topic's queue.backoff.ms. Delays are capped at 7 days.
+// delay of 0 or less uses the configured queue.backoff.ms. Delays are capped at 7 days.
 func RetryAfter(delay time.Duration, err error) error { return &retry{delay, err} }
 
 type retry struct {

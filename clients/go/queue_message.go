@@ -51,12 +51,12 @@ var ErrSettled = errors.New("pulsemq: the message was already settled with a dif
 // Wait on the result to block until the ack is durable.
 func (m *QueueMessage) Ack() *QueueOutcome { return m.settle(proto.SettlementAck, 0, "") }
 
-// Nack fails this attempt and schedules a retry after delay. A delay of 0 uses the topic's
+// Nack fails this attempt and schedules a retry after delay. A delay of 0 uses the queue's
 // queue.backoff.ms. After the final attempt, the job is dead-lettered with the given reason.
 //
 // If delay is negative or more than 7 days, the job is not settled, and Wait and [QueueOnError]
 // report [ErrInvalidTimeout]. Unless you then settle the job another way, Handle and Messages nack
-// it with the topic's backoff instead of acking it.
+// it with the queue's backoff instead of acking it.
 func (m *QueueMessage) Nack(delay time.Duration, reason string) *QueueOutcome {
 	return m.settle(proto.SettlementNack, delay, reason)
 }

@@ -1964,7 +1964,7 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."
+          description: "For nack, the retry delay (default: the queue's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one, or the first one on another node). Ignored for ack, and not allowed for reject."
           format: int64
           maximum: 604800
           minimum: 0

@@ -19,7 +19,7 @@ public final class Worker {
       System.out.printf("attempt %d: sent to %s%n", job.attempt(), user); // Returning acks the job.
     } catch (IOException e) {
       System.out.printf("attempt %d: no mailbox for %s%n", job.attempt(), user);
-      job.nack(Duration.ZERO, "no mailbox for " + user); // A delay of 0 uses the topic's backoff.
+      job.nack(Duration.ZERO, "no mailbox for " + user); // A delay of 0 uses the queue's backoff.
     }
   }
 

@@ -13,7 +13,7 @@ async function handle(job: QueueMessage): Promise<void> {
     console.log(`attempt ${job.attempt}: sent to ${user}`); // Returning acks the job.
   } catch {
     console.log(`attempt ${job.attempt}: no mailbox for ${user}`);
-    await job.nack(0, `no mailbox for ${user}`); // A delay of 0 uses the topic's backoff.
+    await job.nack(0, `no mailbox for ${user}`); // A delay of 0 uses the queue's backoff.
   }
 }
 

@@ -78,7 +78,7 @@ public sealed class QueueMessage
 
     /// <summary>
     /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
-    /// zero delay selects the topic's backoff.
+    /// zero delay selects the queue's backoff.
     /// </summary>
     public Task NackAsync(TimeSpan delay = default, string reason = "")
     {

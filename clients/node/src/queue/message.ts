@@ -67,7 +67,7 @@ export class QueueMessage {
     return this.awaited(Settlement.ack);
   }
 
-  /** Retries the job after `delay` milliseconds, up to 7 days. 0 uses the topic's backoff. */
+  /** Retries the job after `delay` milliseconds, up to 7 days. 0 uses the queue's backoff. */
   nack(delay = 0, reason = ''): Promise<void> {
     return this.awaited(Settlement.nack, Math.min(Math.max(delay, 0), 7 * day), reason);
   }

@@ -67,7 +67,7 @@ class QueueMessage:
         return self._awaited(Settlement.ACK)
 
     def nack(self, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
-        """Retry the job after delay seconds, up to 7 days. 0 uses the topic's backoff."""
+        """Retry the job after delay seconds, up to 7 days. 0 uses the queue's backoff."""
         return self._awaited(Settlement.NACK, min(max(delay, 0), 7 * _DAY), reason)
 
     def reject(self, reason: str = "") -> asyncio.Future[None]:

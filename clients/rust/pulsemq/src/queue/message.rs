@@ -74,7 +74,7 @@ impl QueueMessage {
     }
 
     /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
-    /// zero delay selects the topic's backoff.
+    /// zero delay selects the queue's backoff.
     pub fn nack(self, delay: Duration, reason: &str) -> Settling {
         self.settle(Settlement::NACK, delay.min(DAY * 7), reason)
     }

@@ -13,7 +13,7 @@ import io.pulsemq.wire.Writer;
  * @param attempt The attempt number from LEASED, or 0 for discard, retry and requeue.
  * @param outcome The outcome.
  * @param delayMs For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
- *     for the topic's backoff. For release, how long to snooze the record, with the same limit.
+ *     for the queue's backoff. For release, how long to snooze the record, with the same limit.
  *     A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease
  *     duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values
  *     return INVALID_TIMEOUT.

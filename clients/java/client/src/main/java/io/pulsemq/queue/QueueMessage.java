@@ -97,14 +97,14 @@ public class QueueMessage {
     return inbox.settle(this, Settlement.ACK, Duration.ZERO, "");
   }
 
-  /** Retries the job after the topic's backoff, or dead-letters it if no attempts are left. */
+  /** Retries the job after the queue's backoff, or dead-letters it if no attempts are left. */
   public CompletableFuture<Void> nack() {
     return nack(Duration.ZERO);
   }
 
   /**
    * Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
-   * zero delay selects the topic's backoff.
+   * zero delay selects the queue's backoff.
    */
   public CompletableFuture<Void> nack(Duration delay) {
     return nack(delay, "");

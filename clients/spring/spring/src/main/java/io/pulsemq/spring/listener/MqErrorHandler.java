@@ -15,7 +15,7 @@ public interface MqErrorHandler {
   sealed interface Outcome {}
 
   /**
-   * Retries the message after a delay. In a queue group, a zero delay selects the topic's backoff,
+   * Retries the message after a delay. In a queue group, a zero delay selects the queue's backoff,
    * and the topic's attempt limit still applies.
    */
   record Retry(Duration delay) implements Outcome {}
