@@ -74,9 +74,11 @@ func (m *Metadata) featureFinalize(level core.Level, change *Change) *proto.Erro
 		m.pinRetention()
 	}
 	before := m.featureLevel
-	if m.featureLevel = max(before, level); before < core.LevelJobs {
+	if m.featureLevel = max(before, level); before < core.LevelJobs && level >= core.LevelJobs {
 		m.byName.all(func(_ string, topic *core.Topic) bool {
-			m.tierDeadLetterTopics(topic, change)
+			if tieredByOwnSetting(topic) { // no group has its own dead-letter topic yet
+				m.tierUnlessSet(topic.Config.Queue.DeadLetterTopic, change)
+			}
 			return true
 		})
 	}
