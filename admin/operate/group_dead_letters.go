@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -34,9 +35,10 @@ func targetOf(ctx context.Context, a *pulsemq.Admin, group string) (groupTarget,
 // AlterQueue changes a queue group's settings. It rejects the group's only topic as its dead-letter topic,
 // because the setting doesn't apply to jobs that fail there. The broker can't check that.
 func AlterQueue(ctx context.Context, a *pulsemq.Admin, group string, change pulsemq.QueueChange) error {
-	if target := change.Set[proto.TopicConfigDeadLetterTopic]; target != "" && consumesOnly(ctx, a, group, target) {
+	target := change.Set[proto.TopicConfigDeadLetterTopic]
+	if target != "" && target != core.FollowTopic && consumesOnly(ctx, a, group, target) {
 		return pulsemq.ErrInvalidConfig.Errorf(
-			"topic %s cannot be the dead-letter topic of group %q, which consumes no other topic; create a separate topic for its failed jobs",
+			"topic %s cannot be the dead-letter topic of group %q, which consumes no other topic; create a separate topic for its failed jobs, or first start the group on its other topics",
 			target, group)
 	}
 	return a.AlterQueue(ctx, group, change)
