@@ -2,6 +2,7 @@ package queue
 
 import (
 	"math"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
@@ -188,7 +189,7 @@ func (p *Partition) LogAdvanced() {
 // the levels' counts, but uses the count of the level that lags the most.
 func (q *queueGroup) trim() {
 	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
-	if q.skipsDue != 0 && len(q.ops) > 0 && q.ops[0].Base < int64(start) {
+	if q.skipsDue != 0 && slices.ContainsFunc(q.ops, func(op window.Op) bool { return op.Base < int64(start) }) {
 		q.writeSkips() // a restart would report the skipped records as lost jobs
 	}
 	for _, v := range q.levels {

@@ -40,10 +40,14 @@ func (q *queueGroup) setFilter(text string) {
 }
 
 // addSkip settles offsets that the window has already passed. With a filter, it delays the write, because
-// every produce would otherwise be followed by a second fsync. After a crash, they are just scanned again.
+// every produce would otherwise be followed by a second fsync. After a restart, they are just scanned again.
 func (v *level) addSkip(base, next int64) {
 	q, op := v.queue, window.Op{Kind: window.Settle, Level: v.number, Base: base, Next: next}
-	if q.ops = window.Add(q.ops, op); q.selector == nil || len(q.ops) >= skipOpsMax {
+	q.ops = window.Add(q.ops, op)
+	if q.selector != nil && !q.dirty {
+		sortOps(q) // merges each priority level's skips
+	}
+	if q.selector == nil || len(q.ops) >= skipOpsMax {
 		q.markDirty()
 	} else if q.skipsDue == 0 {
 		q.skipsDue = q.shard().Now + int64(skipDelay)

@@ -83,36 +83,40 @@ func TestOtherMessagesAreNoBacklogWithoutWorkers(t *testing.T) {
 }
 
 func TestSkippingAddsNoFsyncToAProduce(t *testing.T) {
-	n, id, w := idleQueue(t, "key=a")
-	w.Lease(-1)
-	w.Credit(10)
-	fsyncs := func() uint64 { return n.Owner(id).Snapshot().Store.JournalSyncs }
-	before := fsyncs()
-	for range 200 {
-		produce(n, id, proto.CodecNone, "b")
-	}
-	if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; g.Ready != 0 || lag != g.LagWithoutJobs {
-		t.Errorf("%d jobs are ready and the backlog is %d, want 0", g.Ready, lag-g.LagWithoutJobs)
-	}
-	w.Wait(skipDelay)
-	w.WantState(200, 200, 0, 0, 0, 0)
-	if got := fsyncs() - before; got > 202 { // a cluster also stores what is committed
-		t.Errorf("200 produces took %d fsyncs, want at most 202", got)
+	for _, priorities := range []string{"1", "4"} {
+		n, id, w := idleQueue(t, "key=a", "queue.priorities", priorities)
+		w.Lease(-1)
+		w.Credit(10)
+		fsyncs := func() uint64 { return n.Owner(id).Snapshot().Store.JournalSyncs }
+		before := fsyncs()
+		for range 200 {
+			produce(n, id, proto.CodecNone, "b")
+		}
+		if g, lag := queueMetrics(n, id), n.Owner(id).Snapshot().Lags[0].Records; g.Ready != 0 || lag != g.LagWithoutJobs {
+			t.Errorf("%d jobs are ready and the backlog is %d, want 0", g.Ready, lag-g.LagWithoutJobs)
+		}
+		w.Wait(skipDelay)
+		w.WantState(200, 200, 0, 0, 0, 0)
+		if got := fsyncs() - before; got > 202 { // a cluster also stores what is committed
+			t.Errorf("with %s priorities, 200 produces took %d fsyncs, want at most 202", priorities, got)
+		}
 	}
 }
 
 func TestMessagesThatWereJustSkippedStaySkippedAfterARestart(t *testing.T) {
 	for name, event := range map[string]func(*shardtest.Node, core.PartitionID){
-		"nothing":      func(*shardtest.Node, core.PartitionID) {},
-		"a new filter": func(n *shardtest.Node, _ core.PartitionID) { alter(n, "filter=key=b") },
+		"nothing":       func(*shardtest.Node, core.PartitionID) {},
+		"a new filter":  func(n *shardtest.Node, _ core.PartitionID) { alter(n, "filter=key=b") },
+		"a long outage": func(n *shardtest.Node, _ core.PartitionID) { n.Clock.Advance(3 * time.Hour) },
 		"a trim": func(n *shardtest.Node, id core.PartitionID) {
 			n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 2})
 		},
 	} {
-		n, id, w := idleQueue(t, "key=a")
+		n, id, w := idleQueue(t, "key=a", "retention.ms", "1h", "retention.unfinished", "delete")
 		produce(n, id, proto.CodecNone, "bbb")
 		event(n, id)
 		shardtest.PowerLoss(n)
+		pass(n, 2*time.Minute)
 		w.Lease(-1)
 		if got, lost := w.Credit(9), queueMetrics(n, id).Trimmed; len(got) > 0 || lost > 0 {
 			t.Errorf("after %s, %v were delivered and %d jobs reported as lost", name, got, lost)
