@@ -403,6 +403,7 @@ def test_garbage_collection_closes_an_abandoned_connection(url: str, connection:
     abandoned.Consumer(queues, on_message=lambda _: None).consume()
     abandoned.drain_events(timeout=WAIT)
     inbox, session = abandoned.connection.inbox, abandoned.connection.session()
+    assert inbox.fileno() >= 0
     reference = weakref.ref(abandoned)
     del abandoned
 

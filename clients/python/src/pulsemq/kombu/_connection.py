@@ -116,7 +116,11 @@ def _close_abandoned(
 
 @atexit.register
 def _close_consumers() -> None:
-    """Send the last acks and release the unacked messages of a program that didn't close."""
+    """Send the last acks and release the unacked messages of a program that didn't close.
+
+    Other connections have nothing to send. Under gevent, Celery still drains one per finished
+    greenlet, and would log an error for each one that is closed.
+    """
     for connection in list(_open):
-        if not connection.inherited:
+        if not connection.inherited and any(d.used_work_queue for d in connection.dispatchers):
             connection.close()

@@ -116,6 +116,7 @@ class Dispatcher:
         self._unacked: dict[int, Delivery] = {}
         self._tags = itertools.count(1)
         self._prefetch, self._prefetched = _UNACKED_MAX, 0
+        self.used_work_queue = False
 
     def room(self) -> int:
         return max(self._prefetch - self._prefetched, 0)
@@ -174,6 +175,7 @@ class Dispatcher:
     async def consume(self, host: VirtualHost, consumer: Consumer) -> None:
         if consumer.queue not in host.private:
             await host.count(consumer.queue)  # which raises if there is no such queue
+            self.used_work_queue = True
         consumer.source = host.subscribe(consumer.queue, consumer)
         self._consumers.appendleft(consumer)
         self.dispatch()
@@ -203,6 +205,7 @@ class Dispatcher:
         self._requeued.discard(queue)
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
+            self.used_work_queue = True
             getter.source = host.subscribe(queue, getter)
         return await getter.get(
             host.work_queue(queue), host.client._cluster.settings.request_timeout
