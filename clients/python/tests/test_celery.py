@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import signal
 import socket
@@ -159,6 +160,20 @@ def test_a_rejected_task_can_be_replayed(site: Deployment) -> None:
     site.create_file("fixed")
     assert site.admin.replay_dead_letter("celery.dead", 0, 0)
     site.await_note("fixed")
+
+
+def test_finished_greenlets_keep_no_descriptors_fetches_or_results(site: Deployment) -> None:
+    program = subprocess.run(
+        [sys.executable, Path(__file__).with_name("gevent_requests.py"), "60"],
+        env=os.environ | {"TEST_BROKER_URL": site.app.conf.broker_url},
+        capture_output=True,
+        timeout=2 * WAIT,
+    )
+    assert program.stderr.decode() == ""
+    found = json.loads(program.stdout)
+    assert found["descriptors"] == 0
+    assert found["fetches"] <= 16, "expected at most one fetch per partition"
+    assert found["queues"] == 61, "expected each greenlet to have its own reply queue"
 
 
 def test_beat_sends_tasks(site: Deployment, tmp_path: Path) -> None:

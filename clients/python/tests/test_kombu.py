@@ -12,6 +12,7 @@ import signal
 import ssl
 import subprocess
 import sys
+import threading
 import time
 import traceback
 import uuid
@@ -21,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -34,12 +36,14 @@ from waiting import WAIT, assert_lease_is_renewed, eventually
 import pulsemq.sync
 from pulsemq._backoff import retry
 from pulsemq._member import Member
+from pulsemq.kombu._channel import Channel
 from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import Envelope
 from pulsemq.kombu._inbox import Inbox
 from pulsemq.kombu._names import Names
 from pulsemq.kombu._routing import matches
 from pulsemq.kombu._settings import Settings
+from pulsemq.kombu._shared_reader import SharedReader
 from pulsemq.testing import Broker
 
 
@@ -238,15 +242,75 @@ def test_leases_and_acks_outlast_a_long_outage(
                 eventually(lambda: jobs() == [(1, 1, member)], "the ack, and the same lease")
 
 
-def test_a_reply_goes_to_the_newest_consumer_with_its_thread_id(url: str) -> None:
-    with Connection(url) as abandoned, Connection(url) as current:
-        queue = Queue("replies", auto_delete=True)
-        received: list[Any] = []
-        abandoned.Consumer([queue], on_message=lambda _: None, no_ack=True).consume()
-        current.Consumer([queue], on_message=received.append, no_ack=True).consume()
-        current.Producer().publish("result", routing_key="replies")
-        current.drain_events(timeout=WAIT)
-        assert received[0].payload == "result"
+@pytest.mark.parametrize("collected", [False, True])
+def test_a_finished_thread_does_not_take_the_replies_of_one_with_its_id(
+    url: str, connection: Any, monkeypatch: pytest.MonkeyPatch, collected: bool
+) -> None:
+    same_id = SimpleNamespace(get_ident=lambda: 1, current_thread=threading.current_thread)
+    monkeypatch.setattr("pulsemq.kombu._caller.threading", same_id)
+    with Connection(url) as abandoned:
+        consumer = partial(abandoned.Consumer, on_message=lambda _: None, no_ack=True)
+        with ThreadPoolExecutor(1) as thread:
+            thread.submit(lambda: consumer([Queue("replies", auto_delete=True)]).consume()).result()
+        queue = declare(connection, "replies", auto_delete=True)
+        connection.Producer().publish("early", routing_key="replies")
+        abandoned.drain_events(timeout=WAIT)  # its thread may have passed a result on
+        if collected:
+            abandoned.close()
+        connection.Producer().publish("late", routing_key="replies")
+        assert [m.payload for m in receive(connection, [queue], 2)] == ["early", "late"]
+
+
+def test_a_message_can_be_drained_before_consume_returns(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    queue, run = declare(connection, "replies", auto_delete=True), Channel._run
+    connection.Producer().publish("result", routing_key="replies")
+    messages: list[Any] = []
+    consumer = connection.Consumer([queue], on_message=messages.append)
+
+    def run_and_drain(channel: Channel, work: Any, consuming: bool) -> None:
+        run(channel, work, consuming=consuming)
+        connection.drain_events(timeout=WAIT)  # as Celery's drainer greenlet does
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Channel, "_run", run_and_drain)
+        consumer.consume()
+    assert [m.payload for m in messages] == ["result"]
+
+
+async def test_followers_of_a_shared_reader_get_their_own_records_once(
+    client: pulsemq.Client, topic: str
+) -> None:
+    producer, reader = client.producer(), SharedReader()
+    cursors = {key: await Cursor.open(client._cluster, topic, "latest") for key in (b"a", b"b")}
+    received: dict[bytes, asyncio.Queue[bytes | None]] = {key: asyncio.Queue() for key in cursors}
+
+    def follow(key: bytes) -> asyncio.Task[None]:
+        def accept(records: list[pulsemq.Record]) -> bool:
+            for record in records:
+                received[key].put_nowait(record.value)
+            return all(record.value != b"full" for record in records)
+
+        return asyncio.create_task(reader.follow(cursors[key], key, accept))
+
+    async def send(key: bytes, value: bytes) -> None:
+        await producer.send(topic, value, key=key)
+        assert await received[key].get() == value
+
+    async with asyncio.timeout(WAIT):
+        first = follow(b"a")
+        for _ in range(2):  # "b" joins late, and again after its buffer was full
+            await producer.send(topic, "missed", key="b")
+            await send(b"a", b"passed it")
+            second = follow(b"b")
+            assert await received[b"b"].get() == b"missed"
+            await send(b"b", b"full")
+            await second
+        await client.admin.delete_topic(topic)
+        with pytest.raises(pulsemq.Refused, match="UNKNOWN_TOPIC"):
+            await first
+    assert all(queue.empty() for queue in received.values())
 
 
 def test_an_outage_drops_events_but_fails_commands(
@@ -315,7 +379,7 @@ async def test_a_cursor_outside_its_partition_moves_to_the_nearest_end(
 ) -> None:
     producer = client.producer()
     behind, beyond = [await Cursor.open(client._cluster, topic, "latest") for _ in range(2)]
-    beyond._position = 100  # as if the partition had lost its last records
+    beyond.position = 100  # as if the partition had lost its last records
     for command in ("deleted", "shutdown"):
         await producer.send(topic, command)
     await client.admin.delete_records(topic, 0, 1)

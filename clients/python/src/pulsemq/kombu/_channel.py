@@ -17,6 +17,7 @@ from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
 
 from pulsemq._tasks import log
 from pulsemq.errors import DeliveryTimeout, Error
+from pulsemq.kombu._caller import Caller
 from pulsemq.kombu._dispatcher import Consumer, Delivery, Dispatcher
 from pulsemq.kombu._envelope import Envelope
 from pulsemq.kombu._errors import translate
@@ -129,7 +130,8 @@ class Channel(StdChannel):  # type: ignore[misc]
             counts = self._run(lambda host: host.count(name))
         elif exclusive or auto_delete:
             owner = self._open().owner if exclusive else None
-            counts = self._run(lambda host: host.declare_private_queue(name, given, owner))
+            caller = Caller()
+            counts = self._run(lambda host: host.declare_private_queue(name, given, owner, caller))
         else:
             _refuse_durable_celery_queue(name, given)
             counts = self._run(lambda host: host.declare_work_queue(name, given))
@@ -225,8 +227,14 @@ class Channel(StdChannel):  # type: ignore[misc]
         consumer = Consumer(self._dispatcher, tag, queue, bool(no_ack))
         if no_ack:
             self.no_ack_consumers.add(tag)
-        self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
-        self._consumers[tag], self._callbacks[tag] = consumer, callback
+        # Under gevent, Celery's drainer can deliver a message before this call returns.
+        self._callbacks[tag] = callback
+        try:
+            self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
+        except BaseException:
+            del self._callbacks[tag]
+            raise
+        self._consumers[tag] = consumer
         return tag
 
     def basic_cancel(self, consumer_tag: str, **_: object) -> None:

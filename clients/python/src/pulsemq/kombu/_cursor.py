@@ -17,6 +17,7 @@ from pulsemq.errors import Code, Refused
 from pulsemq.options import Start
 from pulsemq.record import Record
 
+FETCH_WAIT = 5.0  # seconds, for a long poll
 _FETCH_BYTES = 256 << 10
 
 
@@ -24,7 +25,7 @@ class Cursor:
     """A position in a partition. Concurrent reads return each record once, in order."""
 
     def __init__(self, cluster: Cluster, place: Place, position: int, start: Start) -> None:
-        self._cluster, self._place, self._position = cluster, place, position
+        self._cluster, self.place, self.position = cluster, place, position
         self._start: Start = start
         self.at_end = False  # as of the last read
 
@@ -44,29 +45,29 @@ class Cursor:
         return await retry(partial(self._read, wait), self._cluster.settings.request_timeout)
 
     async def _read(self, wait: float) -> list[Record]:
-        topic, topic_id, number = self._place
+        topic, topic_id, number = self.place
         limits = (1 if wait else 0, round(wait * 1000), _FETCH_BYTES, 0)
-        request = FetchRequest(topic_id, number, -1, self._position, -1, *limits)
+        request = FetchRequest(topic_id, number, -1, self.position, -1, *limits)
         try:
-            async with self._cluster.leader("consume", self._place) as live:
+            async with self._cluster.leader("consume", self.place) as live:
                 answer = await live.ask(request, FetchResponse, wait)
         except Refused as e:
             if e.code != Code.OFFSET_OUT_OF_RANGE:
                 raise
-            earliest = await self._cluster.offset(self._place, "earliest")
-            if self._position < earliest:  # retention has passed this position
-                self._position = earliest
+            earliest = await self._cluster.offset(self.place, "earliest")
+            if self.position < earliest:  # retention has passed this position
+                self.position = earliest
             else:
                 # The partition has lost its last records. A private queue continues at the end, so
                 # that it repeats no old commands. The registry reads every entry again.
-                self._position = await self._cluster.offset(self._place, self._start)
+                self.position = await self._cluster.offset(self.place, self._start)
             self.at_end = False
             return []
         batches = _batch.split(answer.batches)
         records = [
-            r for b in batches for r in b.records(topic, number) if r.offset >= self._position
+            r for b in batches for r in b.records(topic, number) if r.offset >= self.position
         ]
         if records:
-            self._position = records[-1].offset + 1
-        self.at_end = not records or self._position >= answer.high_watermark
+            self.position = records[-1].offset + 1
+        self.at_end = not records or self.position >= answer.high_watermark
         return records

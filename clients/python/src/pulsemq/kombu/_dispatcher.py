@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import threading
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -31,7 +30,6 @@ class Consumer:
 
     def __init__(self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool) -> None:
         self._dispatcher, self.tag, self.queue, self.no_ack = dispatcher, tag, queue, no_ack
-        self.thread = threading.get_ident()
         self.unacked = 0
         self.canceled = False
 
@@ -51,7 +49,6 @@ class _Getter:
     source: Source
 
     def __init__(self) -> None:
-        self.thread = threading.get_ident()
         self.waiting = False
         self.changed = Signal()
         self.error: Error | None = None

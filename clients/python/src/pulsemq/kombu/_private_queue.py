@@ -17,14 +17,15 @@ from typing import Any
 from pulsemq._backoff import Backoff
 from pulsemq._tasks import Signal, spawn
 from pulsemq.errors import Error
-from pulsemq.kombu._cursor import Cursor
+from pulsemq.kombu._caller import Caller
+from pulsemq.kombu._cursor import FETCH_WAIT, Cursor
 from pulsemq.kombu._routing import matches
+from pulsemq.kombu._shared_reader import Receiver, SharedReader
 from pulsemq.kombu._source import Demand, Outcome, Taken
 from pulsemq.record import Record
 
 # Reading pauses while this many messages are buffered. The others wait in their topic.
 _BUFFERED_MAX = 1000
-_FETCH_WAIT = 5.0
 
 
 def _level(record: Record) -> int:
@@ -44,12 +45,27 @@ class Feed:
     def matches(self, routing_key: str) -> bool:
         return any(matches(self._type, key, routing_key) for key in self.keys)
 
+    async def poll(self, receive: Receiver) -> None:
+        """Wait for records and pass them on. The caller repeats this while it has room."""
+        receive(await self.cursor.read(FETCH_WAIT))
+
+
+class ReplyFeed(Feed):
+    """A feed from the default exchange, where the only routing key is the queue's name."""
+
+    def __init__(self, cursor: Cursor, name: str, reader: SharedReader) -> None:
+        super().__init__(cursor, "direct")
+        self._name, self._reader = name, reader
+
+    async def poll(self, receive: Receiver) -> None:
+        await self._reader.follow(self.cursor, self._name.encode(), receive)
+
 
 class PrivateQueue:
     """A queue in this process's memory. owner identifies the connection of an exclusive queue."""
 
-    def __init__(self, owner: object, arguments: Mapping[str, Any]) -> None:
-        self.owner = owner
+    def __init__(self, owner: object, creator: Caller, arguments: Mapping[str, Any]) -> None:
+        self.owner, self.creator = owner, creator
         self._expires_ms: float = arguments.get("x-expires") or math.inf
         self._ttl_ms: float = arguments.get("x-message-ttl") or math.inf
         self._prioritized = "x-max-priority" in arguments
@@ -96,7 +112,7 @@ class PrivateQueue:
         """Read until the buffer is full or has every stored message, and return its length."""
         for feed in list(self.feeds.values()):
             while len(self._buffer) < _BUFFERED_MAX:
-                await self._read(feed, 0)
+                self._receive(feed, await feed.cursor.read())
                 if feed.cursor.at_end:
                     break
         return len(self._buffer)
@@ -111,12 +127,13 @@ class PrivateQueue:
             if buffered < _BUFFERED_MAX:
                 return count
 
-    async def _read(self, feed: Feed, wait: float) -> None:
-        if wanted := [(r, False) for r in await feed.cursor.read(wait) if feed.wants(r)]:
+    def _receive(self, feed: Feed, records: list[Record]) -> bool:
+        if wanted := [(r, False) for r in records if feed.wants(r)]:
             self._buffer += wanted
             if self._prioritized:
                 self._buffer = deque(sorted(self._buffer, key=lambda entry: -_level(entry[0])))
             self.announce()
+        return len(self._buffer) < _BUFFERED_MAX
 
     def update_readers(self) -> None:
         """Follow each feed while the queue has a consumer."""
@@ -131,7 +148,7 @@ class PrivateQueue:
         while True:
             await self._drained.until(lambda: len(self._buffer) < _BUFFERED_MAX)
             try:
-                await self._read(feed, _FETCH_WAIT)
+                await feed.poll(partial(self._receive, feed))
                 backoff.reset()
             except Error as e:
                 if not e.retriable:
@@ -145,23 +162,22 @@ class PrivateSubscription:
     """A Source for a private queue."""
 
     def __init__(self, queue: PrivateQueue, demand: Demand) -> None:
-        self._queue, self.demand = queue, demand
+        self.queue, self.demand = queue, demand
+        # Celery drains a greenlet's consumer forever, so it would collect the results of every
+        # later greenlet with the same ID.
+        self._reserved_id = queue.creator.reserve_id()
         queue.subscriptions.append(self)
         queue.update_readers()
 
     def take(self) -> Taken | None:
-        # Celery names a reply queue after a thread's ID, which a later thread can reuse before the
-        # first one's consumer is garbage collected. Only the newest of those is still being read.
-        rivals = [s for s in self._queue.subscriptions if s.demand.thread == self.demand.thread]
-        return self._queue.take() if rivals[-1] is self else None
+        return self.queue.take()
 
     def expecting(self) -> bool:
         return False  # a private queue reads ahead
 
     def stop(self) -> None:
-        self._queue.subscriptions.remove(self)
-        self._queue.update_readers()
-        self._queue.announce()
+        self.queue.subscriptions.remove(self)
+        self.queue.update_readers()
 
     async def stopped(self) -> None:
         """The broker doesn't track a private queue's outcomes."""

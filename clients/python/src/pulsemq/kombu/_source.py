@@ -23,8 +23,6 @@ class Taken(NamedTuple):
 class Demand(Protocol):
     """The consumer for which a source receives messages."""
 
-    thread: int  # the ID of the thread that created it
-
     def room(self) -> int:
         """Return how many more messages the consumer would accept now."""
 

@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Mapping
 from time import monotonic
 from typing import Any
 
 from amqp.exceptions import ChannelError, NotFound, PreconditionFailed
 
+from pulsemq._cluster import Place
 from pulsemq._create_queue import topic_exists
 from pulsemq._tasks import log
 from pulsemq.client import Client
 from pulsemq.errors import Code, Refused
+from pulsemq.kombu._caller import Caller
 from pulsemq.kombu._cursor import Cursor
 from pulsemq.kombu._envelope import MAX_PRIORITY_DEFAULT, Envelope
 from pulsemq.kombu._names import Names
-from pulsemq.kombu._private_queue import Feed, PrivateQueue, PrivateSubscription
+from pulsemq.kombu._private_queue import Feed, PrivateQueue, PrivateSubscription, ReplyFeed
 from pulsemq.kombu._registry import Registry
 from pulsemq.kombu._routing import EXCHANGE_TYPES, matches
 from pulsemq.kombu._settings import Settings, warn_ignored
+from pulsemq.kombu._shared_reader import SharedReader
 from pulsemq.kombu._source import Demand, Source
 from pulsemq.kombu._work_queue import WorkQueue, WorkSubscription
 
@@ -56,6 +60,7 @@ class VirtualHost:
         self._registry = Registry(client, self._producer, self._names.registry)
         self._existing: set[str] = set()  # exchange topics
         self.private: dict[str, PrivateQueue] = {}
+        self._reply_readers: defaultdict[Place, SharedReader] = defaultdict(SharedReader)
         self._swept = monotonic()
 
     async def declare_exchange(self, name: str, kind: str, passive: bool) -> None:
@@ -117,13 +122,18 @@ class VirtualHost:
         return ready or 0, await queue.consumers()
 
     async def declare_private_queue(
-        self, name: str, arguments: Mapping[str, Any], owner: object
+        self, name: str, arguments: Mapping[str, Any], owner: object, caller: Caller
     ) -> tuple[int, int]:
+        if (queue := self.private.get(name)) and caller.reuses_id_of(queue.creator):
+            queue.creator = caller
+            if queue.subscriptions:
+                # The finished thread's consumer keeps the old queue, and the caller gets a new one.
+                del self.private[name]
         if name not in self.private:
             for argument in arguments.keys() - _PRIVATE_ARGUMENTS:
                 warn_ignored("queue argument", argument)
             self._delete_expired_queues()
-            queue = PrivateQueue(owner, arguments)
+            queue = PrivateQueue(owner, caller, arguments)
             await self._listen(queue, "", "direct", name)
             self.private.setdefault(name, queue)
         queue = self.private[name]
@@ -139,7 +149,11 @@ class VirtualHost:
         if exchange not in queue.feeds:
             topic = await self._exchange_topic(exchange)
             cursor = await Cursor.open(self.client._cluster, topic, "latest", key.encode())
-            queue.feeds.setdefault(exchange, Feed(cursor, kind))
+            if exchange:
+                feed = Feed(cursor, kind)
+            else:
+                feed = ReplyFeed(cursor, key, self._reply_readers[cursor.place])
+            queue.feeds.setdefault(exchange, feed)
             queue.update_readers()
         queue.feeds[exchange].keys.add(key)
 
@@ -212,8 +226,10 @@ class VirtualHost:
 
     def unsubscribe(self, name: str, source: Source) -> None:
         source.stop()
-        if (private := self.private.get(name)) and not private.subscriptions:
-            del self.private[name]
+        if isinstance(source, PrivateSubscription):
+            queue = source.queue
+            if not queue.subscriptions and self.private.get(name) is queue:
+                del self.private[name]
 
     async def delete_exclusive_queues(self, owner: object) -> None:
         for name in [name for name, queue in self.private.items() if queue.owner is owner]:
