@@ -6,7 +6,7 @@ import os
 import socket
 import subprocess
 import uuid
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -57,3 +57,18 @@ def nobody() -> Iterator[str]:
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         yield f"127.0.0.1:{bound.getsockname()[1]}"
+
+
+@pytest.fixture(scope="session")
+def pulsectl(_program: None, tmp_path_factory: pytest.TempPathFactory) -> Callable[..., str]:
+    """Give a function that runs pulsectl, which is built unless it is next to the broker."""
+    program = Path(os.environ["PULSEMQ_BIN"]).with_name("pulsectl")
+    if not program.exists():
+        program = tmp_path_factory.mktemp("bin") / "pulsectl"
+        subprocess.run(["go", "build", "-o", program, "./cmd/pulsectl"], cwd=ROOT, check=True)
+    home = {"HOME": str(tmp_path_factory.mktemp("home"))}  # without the developer's profiles
+
+    def run(*arguments: str | Path) -> str:
+        return subprocess.check_output([program, *arguments], env=home, text=True)
+
+    return run

@@ -17,7 +17,7 @@ import time
 import traceback
 import uuid
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -513,6 +513,25 @@ def test_a_requeued_message_is_marked_and_cannot_loop_forever(
         message.requeue()
     (letter,) = native.consumer(f"{topic_of(queue)}.dead").poll(timeout=WAIT)
     assert dict(letter.headers)["mq-reason"] == b"nacked: requeued by the worker"
+
+
+def test_dead_letters_can_be_replayed_by_task_name_and_id(
+    url: str, connection: Any, shared_broker: Broker, pulsectl: Callable[..., str]
+) -> None:
+    queue = declare(connection, "celery")
+    with Celery(broker=url, set_as_current=False) as app:
+        ids = [app.send_task(name).id for name in ("shop.email", "shop.bill") * 2]
+    for message in receive(connection, [queue], 4):
+        message.reject()
+    dead, brokers = f"{topic_of(queue)}.dead", f"--brokers={shared_broker.address}"
+    eventually(
+        lambda: len(pulsectl(brokers, "dlq", "peek", dead, "-o", "json").splitlines()) == 4,
+        "four dead letters",
+    )
+    for selected, expected in [("task=shop.bill", ids[1::2]), (f"task_id={ids[2]}", [ids[2]])]:
+        pulsectl(brokers, "dlq", "replay", dead, f"--filter=header.{selected}", "--execute")
+        replayed = iter(partial(queue.get, no_ack=True), None)
+        assert sorted(m.headers["id"] for m in replayed) == sorted(expected)
 
 
 def test_an_eta_is_scheduled_and_purge_drops_it(

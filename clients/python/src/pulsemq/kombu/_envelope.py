@@ -52,7 +52,12 @@ class Envelope:
             # Celery passes unknown options on as properties, and AMQP would leave those out.
             fields["properties"] = {n: v for n, v in self.properties.items() if _storable(n, v)}
             encoded = json.dumps(fields)
-        return {_HEADER: encoded.encode()}
+        headers = {_HEADER: encoded.encode()}
+        if self.is_task:
+            # These copies let an operator filter dead letters. The transport never reads them.
+            headers["task"] = str(self.headers["task"]).encode(errors="replace")
+            headers["task_id"] = str(self.headers.get("id", "")).encode(errors="replace")
+        return headers
 
     @property
     def is_task(self) -> bool:
