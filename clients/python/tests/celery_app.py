@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import time
 from pathlib import Path
@@ -34,6 +35,7 @@ def create(url: str) -> Any:
 
 
 app = create(os.environ.get("TEST_BROKER_URL", ""))
+app.conf.broker_use_ssl = json.loads(os.environ.get("TEST_USE_SSL", "false"))
 
 
 def note(text: str) -> str:

@@ -139,7 +139,19 @@ class Settings:
             )
         context = ssl.create_default_context(cafile=given.get("ca_certs"))
         if given.get("certfile"):
-            context.load_cert_chain(given["certfile"], given.get("keyfile"))
+            _use_certificate(context, given["certfile"], given.get("keyfile"))
         if given.get("cert_reqs") == ssl.CERT_NONE:
             context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         return context
+
+
+def _use_certificate(context: ssl.SSLContext, certfile: str, keyfile: str | None) -> None:
+    """Load a client certificate now and before each handshake, because a worker can outlive it."""
+    context.load_cert_chain(certfile, keyfile)
+    wrap_bio = context.wrap_bio  # which asyncio calls for each connection
+
+    def reload_and_wrap(*arguments: Any, **options: Any) -> ssl.SSLObject:
+        context.load_cert_chain(certfile, keyfile)
+        return wrap_bio(*arguments, **options)
+
+    context.wrap_bio = reload_and_wrap  # type: ignore[method-assign]

@@ -1,0 +1,172 @@
+"""Celery and Kombu against a broker that requires TLS and authentication."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from base64 import urlsafe_b64encode
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import celery_app
+import pytest
+from amqp.exceptions import ChannelError
+from kombu import Connection, Queue
+from kombu.exceptions import OperationalError
+from waiting import WAIT
+
+from pulsemq.testing import Broker
+
+ISSUER = "https://issuer.test"
+
+# The issuer's RSA key is made of two Mersenne primes, which saves a cryptography dependency.
+P, Q, EXPONENT = 2**1279 - 1, 2**2203 - 1, 65537
+KEY_BYTES = ((P * Q).bit_length() + 7) // 8
+SHA256_DIGEST_INFO = bytes.fromhex("3031300d060960864801650304020105000420")
+
+
+def base64url(data: bytes) -> str:
+    return urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def token(subject: str, seconds: int = 3600) -> str:
+    """Return a JWT that is signed with RS256."""
+    claims = {"iss": ISSUER, "aud": "mq", "sub": subject, "exp": int(time.time()) + seconds}
+    parts = ({"alg": "RS256", "kid": "test"}, claims)
+    signed = ".".join(base64url(json.dumps(part).encode()) for part in parts)
+    digest = b"\0" + SHA256_DIGEST_INFO + hashlib.sha256(signed.encode()).digest()
+    padded = int.from_bytes(b"\0\1" + digest.rjust(KEY_BYTES - 2, b"\xff"))
+    signature = pow(padded, pow(EXPONENT, -1, (P - 1) * (Q - 1)), P * Q)
+    return f"{signed}.{base64url(signature.to_bytes(KEY_BYTES))}"
+
+
+class SecureBroker(Broker):
+    """Gives cert:shop and token:shop the permissions that the manual lists."""
+
+    def __init__(self, directory: Path, pulsectl: Callable[..., str]) -> None:
+        self.directory, self.ca = directory, str(directory / "ca.pem")
+        pulsectl("tls", "issue", "127.0.0.1", "--dir", directory)
+        for name in ("shop", "guest"):
+            pulsectl("tls", "issue", name, "--client", "--dir", directory)
+        modulus = base64url((P * Q).to_bytes(KEY_BYTES))
+        key = {"kty": "RSA", "kid": "test", "n": modulus, "e": base64url(EXPONENT.to_bytes(3))}
+        (directory / "keys").write_text(json.dumps({"keys": [key]}))
+        password = os.urandom(24).hex()
+        for name, text in [("admin", f"ops:{password}"), ("password", password)]:
+            (directory / name).touch(0o600)
+            (directory / name).write_text(text)
+        super().__init__(
+            f"tls.cert-file={directory}/127.0.0.1.pem",
+            f"tls.key-file={directory}/127.0.0.1.key",
+            f"tls.client-ca-file={self.ca}",
+            f"security.admin-file={directory}/admin",
+            f"oidc.issuer={ISSUER}",
+            "oidc.audience=mq",
+            f"oidc.keys-file={directory}/keys",
+        )
+        self.url = f"mqs://{self.address}/shop"
+
+    def certificate(self, name: str) -> dict[str, str]:
+        stem = self.directory / name
+        return {"ca_certs": self.ca, "certfile": f"{stem}.pem", "keyfile": f"{stem}.key"}
+
+
+@pytest.fixture(scope="module")
+def secure(
+    tmp_path_factory: pytest.TempPathFactory, pulsectl: Callable[..., str]
+) -> Iterator[SecureBroker]:
+    with SecureBroker(tmp_path_factory.mktemp("tls"), pulsectl) as broker:
+        login = (f"--brokers=mqs://{broker.address}", f"--ca={broker.ca}", "--user=ops")
+        grant = (*login, f"--secret-file={broker.directory}/password", "grant")
+        for principal in ("cert:shop", "token:shop"):
+            for permission in (["produce"], ["consume", "--as=shop--*"], ["manage"]):
+                pulsectl(*grant, *permission, "shop--*", f"--to={principal}")
+        yield broker
+
+
+def connect(url: str, **options: object) -> Any:
+    return Connection(url, transport="pulsemq.kombu:Transport", **options)
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_a_worker_with_a_certificate_runs_tasks_from_a_client_with_a_token(
+    secure: SecureBroker, tmp_path: Path, pool: str
+) -> None:
+    (tmp_path / "token").write_text(f"{token('shop')}\n")
+    app = celery_app.create(secure.url)
+    app.conf.broker_use_ssl = {"ca_certs": secure.ca}
+    app.conf.broker_transport_options["token_file"] = str(tmp_path / "token")
+    variables = {
+        "TEST_BROKER_URL": secure.url,
+        "TEST_DIRECTORY": str(tmp_path),
+        "TEST_USE_SSL": json.dumps(secure.certificate("shop")),
+    }
+    options = ("-P", pool, "-c", "1", "-Q", pool, "--without-mingle")
+    command = [sys.executable, "-m", "celery", "-A", "celery_app", "worker", *options]
+    worker = subprocess.Popen(
+        command, cwd=Path(__file__).parent, env=os.environ | variables, start_new_session=True
+    )
+    with app, worker:
+        try:
+            assert app.send_task("note", ["secure"], queue=pool).get(WAIT) == "secure"
+        finally:
+            os.killpg(worker.pid, signal.SIGKILL)
+            with contextlib.suppress(AttributeError):  # if no result was awaited
+                app.backend.result_consumer.stop()
+
+
+def test_a_certificate_has_only_its_own_permissions(secure: SecureBroker) -> None:
+    with (
+        connect(secure.url, ssl=secure.certificate("guest")) as connection,
+        pytest.raises(ChannelError, match="cert:guest"),
+    ):
+        Queue("q")(connection.default_channel).declare()
+
+
+@pytest.mark.parametrize(
+    ("seconds", "error"), [(-3600, "rejected the token"), (None, "No such file.*token")]
+)
+def test_an_expired_or_missing_token_raises_an_error_that_celery_retries(
+    secure: SecureBroker, tmp_path: Path, seconds: int | None, error: str
+) -> None:
+    file = tmp_path / "token"
+    if seconds:
+        file.write_text(token("shop", seconds))
+    options = {"ssl": {"ca_certs": secure.ca}, "transport_options": {"token_file": file}}
+    with connect(secure.url, **options) as connection:
+        with pytest.raises(OperationalError, match=error):
+            connection.ensure_connection(max_retries=0)
+        file.write_text(token("shop"))
+        Queue("q")(connection.default_channel).declare()
+
+
+@pytest.mark.parametrize("method", ["certificate", "token"])
+def test_a_reconnect_uses_the_current_files(
+    secure: SecureBroker, tmp_path: Path, method: str
+) -> None:
+    def install(name: str) -> None:
+        (tmp_path / "token").write_text(token(name))
+        for suffix in ("pem", "key"):
+            (tmp_path / suffix).write_bytes((secure.directory / f"{name}.{suffix}").read_bytes())
+
+    tls, options = {"ca_certs": secure.ca}, {}
+    if method == "token":
+        options["token_file"] = str(tmp_path / "token")
+    else:
+        tls |= {"certfile": str(tmp_path / "pem"), "keyfile": str(tmp_path / "key")}
+    install("guest")
+    with connect(secure.url, ssl=tls, transport_options=options) as connection:
+        queue = Queue("q")(connection.default_channel)
+        with pytest.raises(ChannelError, match=":guest"):
+            queue.declare()
+        install("shop")
+        secure.kill()
+        secure.start()
+        queue.declare()
