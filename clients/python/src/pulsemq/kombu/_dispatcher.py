@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import threading
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -31,7 +30,6 @@ class Consumer:
 
     def __init__(self, dispatcher: Dispatcher, tag: str, queue: str, no_ack: bool) -> None:
         self._dispatcher, self.tag, self.queue, self.no_ack = dispatcher, tag, queue, no_ack
-        self.thread = threading.get_ident()
         self.unacked = 0
         self.canceled = False
 
@@ -51,7 +49,6 @@ class _Getter:
     source: Source
 
     def __init__(self) -> None:
-        self.thread = threading.get_ident()
         self.waiting = False
         self.changed = Signal()
         self.error: Error | None = None
@@ -116,6 +113,7 @@ class Dispatcher:
         self._unacked: dict[int, Delivery] = {}
         self._tags = itertools.count(1)
         self._prefetch, self._prefetched = _UNACKED_MAX, 0
+        self.used_work_queue = False
 
     def room(self) -> int:
         return max(self._prefetch - self._prefetched, 0)
@@ -174,6 +172,7 @@ class Dispatcher:
     async def consume(self, host: VirtualHost, consumer: Consumer) -> None:
         if consumer.queue not in host.private:
             await host.count(consumer.queue)  # which raises if there is no such queue
+            self.used_work_queue = True
         consumer.source = host.subscribe(consumer.queue, consumer)
         self._consumers.appendleft(consumer)
         self.dispatch()
@@ -203,6 +202,7 @@ class Dispatcher:
         self._requeued.discard(queue)
         if not (getter := self._getters.get(queue)):
             getter = self._getters[queue] = _Getter()
+            self.used_work_queue = True
             getter.source = host.subscribe(queue, getter)
         return await getter.get(
             host.work_queue(queue), host.client._cluster.settings.request_timeout
