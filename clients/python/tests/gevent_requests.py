@@ -21,6 +21,8 @@ read = Cursor.read
 
 
 async def counted_read(cursor: Cursor, wait: float = 0) -> Any:
+    if not wait:  # a short read that catches up
+        return await read(cursor, wait)
     fetching.append(cursor)
     try:
         return await read(cursor, wait)

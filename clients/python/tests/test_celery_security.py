@@ -147,6 +147,17 @@ def test_an_expired_or_missing_token_raises_an_error_that_celery_retries(
         Queue("q")(connection.default_channel).declare()
 
 
+def test_a_missing_certificate_raises_an_error_that_celery_retries(
+    secure: SecureBroker, tmp_path: Path
+) -> None:
+    tls = {"ca_certs": secure.ca, "certfile": str(tmp_path / "shop.pem")}
+    with (
+        connect(secure.url, ssl=tls) as connection,
+        pytest.raises(OperationalError, match=r"certificate .*shop\.pem"),
+    ):
+        connection.ensure_connection(max_retries=0)
+
+
 @pytest.mark.parametrize("method", ["certificate", "token"])
 def test_a_reconnect_uses_the_current_files(
     secure: SecureBroker, tmp_path: Path, method: str

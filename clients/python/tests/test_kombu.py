@@ -261,6 +261,22 @@ def test_a_finished_thread_does_not_take_the_replies_of_one_with_its_id(
         assert [m.payload for m in receive(connection, [queue], 2)] == ["early", "late"]
 
 
+def test_a_thread_gets_its_reply_after_it_has_waited_for_a_finished_threads_reply(
+    url: str, connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    same_id = SimpleNamespace(get_ident=lambda: 1, current_thread=threading.current_thread)
+    monkeypatch.setattr("pulsemq.kombu._caller.threading", same_id)
+    with Connection(url) as abandoned:
+        with ThreadPoolExecutor(1) as thread:
+            queue = thread.submit(declare, abandoned, "replies", auto_delete=True).result()
+        abandoned.Consumer([queue], on_message=lambda _: None, no_ack=True).consume()
+        received: list[Any] = []
+        connection.Consumer([queue], on_message=received.append, no_ack=True).consume()
+        connection.Producer().publish("result", routing_key="replies")
+        connection.drain_events(timeout=WAIT)
+        assert received[0].payload == "result"
+
+
 def test_a_message_can_be_drained_before_consume_returns(
     connection: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -66,6 +66,7 @@ class PrivateQueue:
 
     def __init__(self, owner: object, creator: Caller, arguments: Mapping[str, Any]) -> None:
         self.owner, self.creator = owner, creator
+        self.inherited = False  # from a finished thread with the same ID
         self._expires_ms: float = arguments.get("x-expires") or math.inf
         self._ttl_ms: float = arguments.get("x-message-ttl") or math.inf
         self._prioritized = "x-max-priority" in arguments
@@ -170,6 +171,9 @@ class PrivateSubscription:
         queue.update_readers()
 
     def take(self) -> Taken | None:
+        # A thread may wait for the finished thread's result first, on that thread's connection.
+        if self.queue.inherited and self is not self.queue.subscriptions[-1]:
+            return None
         return self.queue.take()
 
     def expecting(self) -> bool:
@@ -178,6 +182,7 @@ class PrivateSubscription:
     def stop(self) -> None:
         self.queue.subscriptions.remove(self)
         self.queue.update_readers()
+        self.queue.announce()
 
     async def stopped(self) -> None:
         """The broker doesn't track a private queue's outcomes."""

@@ -146,12 +146,14 @@ class Settings:
 
 
 def _use_certificate(context: ssl.SSLContext, certfile: str, keyfile: str | None) -> None:
-    """Load a client certificate now and before each handshake, because a worker can outlive it."""
-    context.load_cert_chain(certfile, keyfile)
+    """Load a client certificate before each handshake, because a worker can outlive it."""
     wrap_bio = context.wrap_bio  # which asyncio calls for each connection
 
     def reload_and_wrap(*arguments: Any, **options: Any) -> ssl.SSLObject:
-        context.load_cert_chain(certfile, keyfile)
+        try:
+            context.load_cert_chain(certfile, keyfile)
+        except OSError as e:
+            raise OSError(f"cannot load the client certificate {certfile} or its key: {e}") from e
         return wrap_bio(*arguments, **options)
 
     context.wrap_bio = reload_and_wrap  # type: ignore[method-assign]

@@ -124,8 +124,9 @@ class VirtualHost:
     async def declare_private_queue(
         self, name: str, arguments: Mapping[str, Any], owner: object, caller: Caller
     ) -> tuple[int, int]:
-        if (queue := self.private.get(name)) and caller.reuses_id_of(queue.creator):
-            queue.creator = caller
+        queue = self.private.get(name)
+        if queue and queue.feeds.keys() == {""} and caller.reuses_id_of(queue.creator):
+            queue.creator, queue.inherited = caller, True
             if queue.subscriptions:
                 # The finished thread's consumer keeps the old queue, and the caller gets a new one.
                 del self.private[name]
