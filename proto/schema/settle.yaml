@@ -10,8 +10,9 @@ doc: |-
   connection from the one that leased them.
 
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
-  the broker leases it again. Until then, `extend` also restores the lease, provided that the member has a LEASE
-  subscription to the partition. To keep the records that it is processing after a reconnect, a member subscribes with a
+  the broker leases it again. Until then, `extend` also restores the lease if the member has a LEASE subscription to the
+  partition. Without one, it keeps the record from being leased again for that long, or returns LEASE_LOST before release 0.4.
+  To keep the records that it is processing after a reconnect, a member subscribes with a
   credit of 0, extends their leases, and only then grants credit.
 
   In a transaction, the request holds all of its records or none. If any lease is lost, the whole request fails with

@@ -379,3 +379,30 @@ func TestQueueReadErrors(t *testing.T) {
 		t.Errorf("told %v, %d bytes are held", w.Errors, m.Memory.Responses)
 	}
 }
+
+// A client resends an unanswered extend to the new leader, where it can arrive before the LEASE.
+func TestExtendKeepsAJobBeforeItsWorkerHasSubscribedAgain(t *testing.T) {
+	for _, backoff := range []string{"0", "1s", "1h"} {
+		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", backoff, "queue.ack.timeout.ms", "10s")
+		shardtest.ProduceN(n, id, 1, 1, 10)
+		a, b := n.Worker(id, 1), n.Worker(id, 2)
+		a.Lease(0)
+		a.Credit(1)
+		shardtest.PowerLoss(n)
+		extend := shardtest.Outcome(proto.SettlementExtend, 1, 0, 1)
+		a.MustSettle(extend)
+		b.Lease(-1)
+		wantOffsets(t, "during the extension", append(b.Credit(1), b.Wait(9*time.Second)...))
+		a.Lease(-1)
+		a.MustSettle(extend)
+		a.WantState(0, 1, 0, 1, 0, 0)
+
+		a.Disconnect()
+		if backoff != "0" { // the other worker would already have the job
+			a.MustSettle(extend)
+		}
+		if got := len(b.NewDeliveries()) + len(b.Wait(11*time.Second)); (got == 0) != (backoff == "1h") {
+			t.Errorf("with a backoff of %s, %d jobs were delivered after the extension", backoff, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -154,6 +155,8 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 		take(window.NoHolder)
 	case live != nil:
 		records += live.resume(v, r)
+	case r.FencingToken == 0:
+		records += v.keepLost(r)
 	}
 	return records, records > 0 && (r.Outcome != proto.SettlementExtend || v.storeLease(member, r))
 }
@@ -211,6 +214,16 @@ func (s *consumer) resume(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
 	return s.noteLeases(r, deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
+}
+
+// keepLost handles an extend of lost leases from a member that has no subscription to restore them to.
+// After a failover, a client's resent extend can overtake its LEASE, and the client would give the jobs up.
+func (v *level) keepLost(r *proto.SettledRange) int64 {
+	q := v.queue
+	wait := cmp.Or(time.Duration(r.DelayMs)*time.Millisecond, q.config().AckTimeout)
+	records := v.window.Postpone(uint16(r.Attempt), r.BaseOffset, r.NextOffset, q.shard().Now, int64(wait))
+	q.arm()
+	return int64(records)
 }
 
 // deadline returns the deadline for renewed leases.

@@ -94,6 +94,21 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 	return records
 }
 
+// Postpone keeps the records that Resume could restore from being leased again for at least wait
+// nanoseconds, and returns their number.
+func (w *Window) Postpone(attempts uint16, base, next, now, wait int64) (records int) {
+	for i, to := w.slots(base, next); i < to; i++ {
+		if !w.isLeasedTo(i, NoHolder, attempts) {
+			continue
+		}
+		if r := w.at(i); r.mark != backingOff || r.at < now+wait {
+			w.backOff(i, r, now, wait)
+		}
+		records++
+	}
+	return records
+}
+
 // Extend renews leases and returns the number renewed.
 func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
