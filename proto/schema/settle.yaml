@@ -11,7 +11,8 @@ doc: |-
 
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
   the broker leases it again. Until then, `extend` also restores the lease if the member has a LEASE subscription to the
-  partition. Without one, it keeps the record from being leased again for that long, or returns LEASE_LOST before release 0.4.
+  partition. Without a subscription, it keeps other workers from leasing the record for the requested duration. It returns
+  LEASE_LOST instead if it has a fencing token, or if the broker is older than 0.4.
   To keep the records that it is processing after a reconnect, a member subscribes with a
   credit of 0, extends their leases, and only then grants credit.
 
