@@ -58,7 +58,7 @@ func (s *Store) dropStep(l *Log) bool {
 		return false
 	}
 	for _, g := range l.segments {
-		if g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening {
+		if g.inUse() {
 			return false
 		}
 		if g.file != 0 && !s.files.close(g) {

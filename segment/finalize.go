@@ -25,7 +25,8 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // every roll triggers a state file
 	s.logs.visitSoon(l)
 	j := s.newJob()
-	j.header, j.path, j.end = g.header, g.path, g.position
+	l.writing.finalizing++
+	j.log, j.header, j.path, j.end = l, g.header, g.path, g.position
 	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexMerged {
 		if !l.transactional() {
 			g.index.Markers.ForgetLoss()
@@ -39,6 +40,7 @@ func (s *finalizer) finalize(l *Log, g *segment) {
 // finalizeJob is the job that finalizes the files of an ended segment.
 type finalizeJob struct {
 	finalizer     *finalizer
+	log           *Log
 	header        format.FileHeader
 	path          string
 	end           int64
@@ -97,6 +99,7 @@ func (j *finalizeJob) Run() {
 
 // Done logs any error.
 func (j *finalizeJob) Done() {
+	j.log.writing.finalizing--
 	if j.err != nil {
 		j.finalizer.log.Warn("cannot finalize the files of a closed segment", "segment",
 			strings.TrimSuffix(j.path, format.LogExtension), "error", j.err)

@@ -54,15 +54,14 @@ func (s *indexLoader) load(g *segment, w indexWaiter) bool {
 	return true
 }
 
-// await loads a segment's index for a reader, queueing the job if the workers are busy. Under heavy
-// produce load, segment and state jobs take every free worker slot and a retrying reader would
-// starve, so this job goes ahead of them. The limit on reads bounds the number of such jobs.
+// await loads a segment's index for a reader, queueing the job if the workers are busy. The limit
+// on reads bounds the number of such jobs.
 func (s *indexLoader) await(g *segment, w indexWaiter) {
 	if s.load(g, w) {
 		return
 	}
 	g.indexJob = s.newJob(g, w)
-	s.jobs.submitFirst(g.indexJob)
+	s.jobs.submit(g.indexJob)
 }
 
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
@@ -108,7 +107,7 @@ func (j *indexJob) Done() {
 	if j.active && j.err == nil && g.indexStart() != j.upTo && !g.removing && g.log.state != logDropped {
 		// A failed write has discarded the rest of the index. The result alone would lack markers.
 		g.indexJob = s.newJob(g, j.waiters...)
-		s.jobs.submitFirst(g.indexJob)
+		s.jobs.submit(g.indexJob)
 		return
 	}
 	g.indexJob = nil

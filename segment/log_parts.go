@@ -25,6 +25,7 @@ type logWriting struct {
 	createFailed  bool       // the last attempt to create a segment file failed
 	minimalExtent bool       // preallocation would exceed the file size limit
 	rollWanted    bool
+	finalizing    int32 // finalize jobs in flight
 	retryAt       int64 // monotonic; the writer waits until then after a failure
 }
 

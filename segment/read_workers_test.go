@@ -56,7 +56,8 @@ func TestReadsHavePriorityOverProducerJobs(t *testing.T) {
 // countedJob stands in for any background job.
 type countedJob struct{}
 
-func (*countedJob) Run()  {}
-func (*countedJob) Done() {}
+func (*countedJob) Run()          {}
+func (*countedJob) Done()         {}
+func (*countedJob) Awaited() bool { return false }
 
 var _ core.Job = (*countedJob)(nil)

@@ -22,7 +22,7 @@ func (s *Store) stopStep() {
 	if s.journal.closed || s.journal.err != nil {
 		return
 	}
-	idle := len(s.logs.placing) == 0 && len(s.logs.failed) == 0 && len(s.jobs.waiting) == 0 &&
+	idle := len(s.logs.placing) == 0 && len(s.logs.failed) == 0 && s.jobs.queued() == 0 &&
 		len(s.dropping) == 0 && len(s.logs.checkpoints) == 0
 	// Only active logs hold data in memory. Iterating over the map instead would make the order of
 	// disk operations nondeterministic.

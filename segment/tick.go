@@ -97,7 +97,7 @@ func (s *Store) Quiet() bool {
 	c := &s.scrubber
 	scrubbing := c.running || c.current != nil || len(c.requested) > 0 || c.passStart != 0
 	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) + len(s.logs.soon) +
-		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.finished) +
+		s.jobs.queued() + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.finished) +
 		len(s.removals.retries) + len(s.dropping) + len(s.installing) + len(s.preallocator.queued)
 	return waiting == 0 && !scrubbing && !s.compactor.running && !s.compactor.waiting && !s.full &&
 		!s.stopping

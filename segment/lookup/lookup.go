@@ -62,6 +62,9 @@ type Job struct {
 	finder timeFinder
 }
 
+// Awaited tells the worker pool that a request waits for the job.
+func (*Job) Awaited() bool { return true }
+
 // Run searches the sources.
 func (l *Job) Run() {
 	l.finder.reset(l.Query)

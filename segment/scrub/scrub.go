@@ -55,6 +55,9 @@ func (j *Job) Reset() {
 	*j = Job{OnDone: j.OnDone, Anchors: j.Anchors[:0], scanner: j.scanner}
 }
 
+// Awaited tells the worker pool that no request waits for the job.
+func (*Job) Awaited() bool { return false }
+
 // Run reads the range.
 func (j *Job) Run() {
 	j.readFrames()

@@ -35,13 +35,13 @@ type bucketPort struct {
 // Submit starts the request, or returns false if the shard has too many in flight.
 func (b *bucketPort) Submit(op *core.BucketOp) bool {
 	w := b.workers
-	if w.requests >= bucketRequestsMax {
+	if w.byClass[classBucket] >= bucketRequestsMax {
 		return false
 	}
 	w.inFlight++
-	w.requests++
+	w.byClass[classBucket]++
 	op.BucketResult = core.BucketResult{}
-	b.driver.Start(op, func(op *core.BucketOp) { w.done(finishedRequest{op}) })
+	b.driver.Start(op, func(op *core.BucketOp) { w.done(shardJob{finishedRequest{op}, classBucket, w}) })
 	return true
 }
 

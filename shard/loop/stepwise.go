@@ -54,6 +54,8 @@ type Stepwise struct {
 	*Node
 	noPoison bool
 	inline   bool
+
+	lastClass jobClass // of the last job that RunJob ran
 }
 
 // StartStepwise recovers the data directory as Start does and starts serving. The node is Ready
@@ -88,13 +90,13 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		n.spacing = 0
 	}
 	shards := o.Config.Broker.Shards
-	s := &Stepwise{n, o.NoPoison, o.Inline}
+	s := &Stepwise{Node: n, noPoison: o.NoPoison, inline: o.Inline}
 	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
 	n.adjust, n.prepareArena = o.Adjust, s.poison
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}
-	n.pool = newPool(0, cmp.Or(o.JobsMax, jobsMax))
+	n.pool = newPool(cmp.Or(o.JobsMax, jobsMax))
 	err := n.wire()
 	if err == nil {
 		for _, a := range n.arenas {
@@ -204,23 +206,30 @@ func (s *Stepwise) CurrentHistory() *core.History {
 }
 
 // Jobs is how many jobs wait for RunJob.
-func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
+func (s *Stepwise) Jobs() (n int) {
+	for _, queue := range s.pool.queues {
+		n += len(queue)
+	}
+	return n
+}
 
 // JobsInFlight returns how many of a shard's jobs have not been handed back to it.
 func (s *Stepwise) JobsInFlight(shard int) int {
 	w := s.loops[shard].workers
-	return w.inFlight - w.requests
+	return w.inFlight - w.byClass[classBucket]
 }
 
-// RunJob runs the oldest submitted job, and reports whether there was one.
+// RunJob runs one job, and reports whether there was one. The classes take turns, so jobs overtake
+// each other as they do in a real pool.
 func (s *Stepwise) RunJob() bool {
-	select {
-	case j := <-s.pool.queue:
-		j.run()
-		return true
-	default:
-		return false
+	for range jobClasses {
+		s.lastClass = (s.lastClass + 1) % jobClasses
+		if queue := s.pool.queues[s.lastClass]; len(queue) > 0 {
+			(<-queue).run()
+			return true
+		}
 	}
+	return false
 }
 
 // BeginStop asks every shard to finish its in-flight work within limit. Call End once Turn has

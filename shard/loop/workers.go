@@ -7,47 +7,87 @@ import (
 )
 
 const (
-	// jobsPerShardMax limits a shard's jobs that are queued, running or not yet handed back.
+	// jobsPerShardMax limits a shard's jobs of one class that are queued, running or not yet handed
+	// back.
 	jobsPerShardMax = 64
 
-	// jobsMax limits the jobs waiting for a worker, across all shards.
+	// jobsMax limits the jobs of one class that wait for a worker, across all shards.
 	jobsMax = 1024
 )
 
-// Pool is the bounded worker pool of a node.
-type Pool struct {
-	queue   chan shardJob
-	long    chan shardJob // for long-running jobs
-	waiting sync.WaitGroup
+// jobClass selects the queue and the workers of a job. No job waits for a job of another class.
+type jobClass uint8
+
+const (
+	classCompute    jobClass = iota // work on memory, such as decompression
+	classAwaited                    // file work that a request may be waiting for
+	classBackground                 // other file work, which may sleep until the disk has time
+	classLong                       // work that can take minutes
+	jobClasses
+
+	// classBucket marks a finished request to the bucket, which needed no worker.
+	classBucket = jobClasses
+)
+
+// fileJob is a job that blocks on files.
+type fileJob interface {
+	// Awaited reports whether a request may be waiting for the job.
+	Awaited() bool
 }
 
-// longJob is a job that can run for minutes, such as a compaction pass. These jobs have their own
-// workers, a quarter as many as the others, so they never delay a state file or an index load.
+// longJob is a job that can run for minutes, such as a compaction pass.
 type longJob interface{ LongRunning() }
+
+func classOf(job core.Job) jobClass {
+	switch job := job.(type) {
+	case longJob:
+		return classLong
+	case fileJob:
+		if job.Awaited() {
+			return classAwaited
+		}
+		return classBackground
+	}
+	return classCompute
+}
+
+// Pool is the bounded worker pool of a node.
+type Pool struct {
+	queues  [jobClasses]chan shardJob
+	waiting sync.WaitGroup
+}
 
 // shardJob is a job and the shard to hand it back to.
 type shardJob struct {
 	job     core.Job
+	class   jobClass
 	workers *Workers
 }
 
 // WorkersFor returns the size of the worker pool for a number of CPUs.
 func WorkersFor(cpus int) int { return max(1, cpus/2) }
 
-// NewPool starts the workers.
-func NewPool(workers int) *Pool { return newPool(workers, jobsMax) }
+// NewPool starts the workers of each class.
+func NewPool(size int) *Pool {
+	p := newPool(jobsMax)
+	for class, workers := range [jobClasses]int{
+		classCompute:    size,
+		classAwaited:    max(size, 2), // rebuilding one index must not delay all other reads
+		classBackground: size,
+		classLong:       max(size/4, 1),
+	} {
+		for range workers {
+			p.waiting.Go(func() { work(p.queues[class]) })
+		}
+	}
+	return p
+}
 
-func newPool(workers, queueMax int) *Pool {
-	p := &Pool{queue: make(chan shardJob, queueMax)}
-	if workers == 0 { // a stepwise node runs all jobs itself
-		return p
-	}
-	for range workers {
-		p.waiting.Go(func() { work(p.queue) })
-	}
-	p.long = make(chan shardJob, queueMax)
-	for range max(workers/4, 1) {
-		p.waiting.Go(func() { work(p.long) })
+// newPool returns a pool without workers.
+func newPool(queueMax int) *Pool {
+	p := new(Pool)
+	for class := range p.queues {
+		p.queues[class] = make(chan shardJob, queueMax)
 	}
 	return p
 }
@@ -60,14 +100,13 @@ func work(queue chan shardJob) {
 
 func (j shardJob) run() {
 	j.job.Run()
-	j.workers.done(j.job)
+	j.workers.done(j)
 }
 
 // Close waits for the accepted jobs to finish. No shard may submit jobs afterward.
 func (p *Pool) Close() {
-	close(p.queue)
-	if p.long != nil {
-		close(p.long)
+	for _, queue := range p.queues {
+		close(queue)
 	}
 	p.waiting.Wait()
 }
@@ -78,12 +117,12 @@ type Workers struct {
 	pool  *Pool
 	waker core.Waker
 
-	inFlight int // shard's thread only: submitted and not handed back
-	requests int // how many of those are requests to the bucket
+	inFlight int                  // shard's thread only: submitted and not handed back
+	byClass  [classBucket + 1]int // the same, by class
 
 	mu       sync.Mutex
-	finished []core.Job
-	spare    []core.Job
+	finished []shardJob
+	spare    []shardJob
 }
 
 // Workers returns one shard's interface to the pool. The waker must be that shard's.
@@ -91,23 +130,21 @@ func (p *Pool) Workers(waker core.Waker) *Workers { return &Workers{pool: p, wak
 
 // Submit queues the job, or returns false if the queue or the shard's share of it is full.
 func (w *Workers) Submit(job core.Job) bool {
-	if w.inFlight-w.requests >= jobsPerShardMax {
+	class := classOf(job)
+	if w.byClass[class] >= jobsPerShardMax {
 		return false
 	}
-	queue := w.pool.queue
-	if _, long := job.(longJob); long && w.pool.long != nil {
-		queue = w.pool.long
-	}
 	select {
-	case queue <- shardJob{job, w}:
+	case w.pool.queues[class] <- shardJob{job, class, w}:
 		w.inFlight++
+		w.byClass[class]++
 		return true
 	default:
 		return false
 	}
 }
 
-func (w *Workers) done(job core.Job) {
+func (w *Workers) done(job shardJob) {
 	w.mu.Lock()
 	w.finished = append(w.finished, job)
 	w.mu.Unlock()
@@ -124,14 +161,12 @@ func (w *Workers) reap(each func(core.Job)) int {
 	w.finished = w.spare[:0]
 	w.mu.Unlock()
 	w.inFlight -= len(jobs)
-	for _, job := range jobs {
-		if _, ok := job.(finishedRequest); ok {
-			w.requests--
-		}
+	for _, j := range jobs {
+		w.byClass[j.class]--
 	}
-	for i, job := range jobs {
-		jobs[i] = nil
-		each(job)
+	for i, j := range jobs {
+		jobs[i] = shardJob{}
+		each(j.job)
 	}
 	w.spare = jobs
 	return len(jobs)

@@ -3,6 +3,8 @@ package loop
 import (
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 type funcJob func()
@@ -14,19 +16,39 @@ type longFuncJob struct{ funcJob }
 
 func (longFuncJob) LongRunning() {}
 
-func TestLongJobsLeaveWorkersForOtherJobs(t *testing.T) {
-	pool := NewPool(4)
-	workers := pool.Workers(&stepWaker{})
-	release, ran := make(chan struct{}), make(chan struct{})
-	defer pool.Close()
-	defer close(release)
-	for range 16 {
-		workers.Submit(longFuncJob{func() { <-release }})
+type fileFuncJob struct {
+	funcJob
+	awaited bool
+}
+
+func (j fileFuncJob) Awaited() bool { return j.awaited }
+
+func TestJobRunsWhileAllOtherClassesAreFull(t *testing.T) {
+	classes := map[string]func(funcJob) core.Job{
+		"compute":    func(j funcJob) core.Job { return j },
+		"awaited":    func(j funcJob) core.Job { return fileFuncJob{j, true} },
+		"background": func(j funcJob) core.Job { return fileFuncJob{j, false} },
+		"long":       func(j funcJob) core.Job { return longFuncJob{j} },
 	}
-	workers.Submit(funcJob(func() { close(ran) }))
-	select {
-	case <-ran:
-	case <-time.After(time.Minute):
-		t.Error("a short job waited for the long ones")
+	for name, newJob := range classes {
+		t.Run(name, func(t *testing.T) {
+			pool := NewPool(1)
+			workers := pool.Workers(&countingWaker{})
+			release, ran := make(chan struct{}), make(chan struct{})
+			defer pool.Close()
+			defer close(release)
+			for other, newOther := range classes {
+				for other != name && workers.Submit(newOther(func() { <-release })) {
+				}
+			}
+			if !workers.Submit(newJob(func() { close(ran) })) {
+				t.Fatal("the pool rejected the job")
+			}
+			select {
+			case <-ran:
+			case <-time.After(time.Minute):
+				t.Error("the job waited for jobs of other classes")
+			}
+		})
 	}
 }

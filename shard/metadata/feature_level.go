@@ -32,6 +32,9 @@ func (f *levelFile) reached(level core.Level) bool {
 	return f.written >= level
 }
 
+// Awaited tells the worker pool that metadata changes wait for the file.
+func (*levelFile) Awaited() bool { return true }
+
 // Run writes the file.
 func (f *levelFile) Run() {
 	if f.ports.RaiseLevel != nil {

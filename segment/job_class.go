@@ -1,0 +1,37 @@
+package segment
+
+import "github.com/pulsemq/pulsemq/core"
+
+// fileJob is a job that blocks on files. The worker pool has separate workers for the awaited ones.
+//
+// Background jobs start in the order in which they were submitted, and awaited jobs overtake them.
+// An awaited job must therefore not depend on a background job, and must never be throttled.
+type fileJob interface {
+	core.Job
+	// Awaited reports whether a request may be waiting for the job.
+	Awaited() bool
+}
+
+// Reads wait for indexes, and appends wait for the release of an extent and for free space.
+
+func (*indexJob) Awaited() bool     { return true }
+func (*preallocator) Awaited() bool { return true }
+func (*spaceJob) Awaited() bool     { return true }
+
+// Awaited is true unless the log has a segment to finalize, whose index file the job must remove
+// afterward.
+func (j *truncateJob) Awaited() bool { return j.log.writing.finalizing == 0 }
+
+func (*copyJob) Awaited() bool              { return false }
+func (*expiryScan) Awaited() bool           { return false }
+func (*exportJob) Awaited() bool            { return false }
+func (*finalizeJob) Awaited() bool          { return false }
+func (*holdJob) Awaited() bool              { return false }
+func (*pieceRead) Awaited() bool            { return false }
+func (*removeDirJob) Awaited() bool         { return false }
+func (*removeFilesJob) Awaited() bool       { return false }
+func (*saveClockJob) Awaited() bool         { return false }
+func (*saveCorruptionJob) Awaited() bool    { return false }
+func (*saveScrubPositionJob) Awaited() bool { return false }
+func (*stateJob) Awaited() bool             { return false }
+func (*swapJob) Awaited() bool              { return false }
