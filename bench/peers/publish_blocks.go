@@ -16,8 +16,6 @@ var blocks = []struct {
 	render     func(*results) string
 }{
 	{readme, "figures", "table peers", headlineBlock},
-	{readme, "languages", "sdks", sdkHeadlineBlock},
-	{readme, "rabbitmq", "rabbitmq", rabbitMQHeadlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
@@ -38,35 +36,14 @@ func headlineBlock(r *results) string {
 	env := r.table.Environment
 	return table(
 		row{"256-byte messages, fsync before every ack", "Result"},
-		row{"Go SDK, one producer", rate(r.rate("clients", "sync"))},
+		row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
 		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
 		row{"Prebuilt batches of 1,000 over raw sockets", rate(r.figure("batch-sync", "broker"))},
 		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
 			number(r.figure("one-sync", "p50").Median),
 			number(r.figure("one-sync", "p99").Median))},
-	) + fmt.Sprintf("\n\nThe figures are medians of %g-second runs on one broker, which shares %d cores (%s) with the client.",
-		r.table.Duration, env.Cores, env.CPUModel)
-}
-
-func sdkHeadlineBlock(r *results) string {
-	var rows []row
-	for _, l := range languages {
-		cells := row{l.title}
-		for _, phase := range phases {
-			cells = append(cells, number(r.figureOf(&r.sdks, l.name+", "+phase, namePulseMQ).Median))
-		}
-		rows = append(rows, cells)
-	}
-	return table(row{"SDK, on one partition", "Producer, messages/s", "Consumer, messages/s", "Worker, jobs/s"}, rows...)
-}
-
-func rabbitMQHeadlineBlock(r *results) string {
-	var rows []row
-	for _, workload := range []string{queueLive, queueDrain, queueP99} {
-		cell := func(broker string) string { return spread(r.figureOf(&r.rabbitMQ, queueRow(1, workload), broker)) }
-		rows = append(rows, row{workload, cell(namePulseMQ), cell(nameRabbitMQ)})
-	}
-	return table(row{"Work queues on one node", namePulseMQ, "RabbitMQ's quorum queues"}, rows...)
+	) + fmt.Sprintf("\n\nThe figures come from %d runs of %g seconds on one broker, which shares %d cores (%s) with the client.",
+		r.table.Runs, r.table.Duration, env.Cores, env.CPUModel)
 }
 
 func setupBlock(r *results) string {

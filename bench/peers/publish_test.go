@@ -63,7 +63,7 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	root, dir := copyDocuments(t), writeResults(t, "nothing")
 	check(t, publish(root, dir))
 	front, page := read(t, root, readme), read(t, root, performance)
-	wantIn(t, front, "| Go SDK, one producer | 1,230,000 messages/s |", "| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)")
+	wantIn(t, front, "| Go SDK, one producer, 4 partitions | 1,230,000 messages/s |", "| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)")
 	wantIn(t, page, "PulseMQ 1.0, Apache Kafka 4.0, NATS 2.0", "## Latency",
 		"| PulseMQ | yes | 1,230,000 (1,000,000 to 2,000,000) |",
 		"| JetStream, default settings | no | 128 streams | 500 (400 to 600) |")
@@ -96,9 +96,7 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 		check(t, publish(root, dir))
 	}
 	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |", "| 3 | "+queueDrain+" | 8 | 9 |")
-	front := read(t, root, readme)
-	wantIn(t, front, "| C# | 7 | 7 | 7 |", "| "+queueDrain+" | 8 | 9 |")
-	if headline, _, _ := strings.Cut(read(t, "../..", readme), "<!-- end of figures"); !strings.HasPrefix(front, headline) {
+	if read(t, root, readme) != read(t, "../..", readme) {
 		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}
 }
