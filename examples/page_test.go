@@ -4,6 +4,7 @@ package examples
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -60,5 +61,17 @@ func TestPagesShowThePrograms(t *testing.T) {
 		if !slices.ContainsFunc(blocks(read(t, page)), func(b block) bool { return b.text == source }) {
 			t.Errorf("%s has no code block that equals %s", filepath.Base(page), file)
 		}
+	}
+}
+
+// The Python SDK's tests run the programs in its README. The front page shows one of them,
+// without the lines that make it stop.
+func TestREADMEShowsATestedProgram(t *testing.T) {
+	stop := regexp.MustCompile(`(?m)^(import signal\n| +signal\.raise_signal.*)\n`)
+	tested := stop.ReplaceAllString(read(t, "../clients/python/README.md"), "")
+	if !slices.ContainsFunc(blocks(read(t, "../README.md")), func(b block) bool {
+		return b.kind == "python" && strings.Contains(tested, "```python\n"+b.text+"```")
+	}) {
+		t.Error("README.md shows no Python program from clients/python/README.md")
 	}
 }
