@@ -85,6 +85,10 @@ type DiskOp struct {
 	Offset  int64
 	Length  int64
 
+	// Sync makes a DiskWrite durable before it completes, with one disk command if the disk allows.
+	// Unlike DiskSync, it does nothing for earlier writes to the file.
+	Sync bool
+
 	// Next is started only after this operation has succeeded in full; when this
 	// one fails, everything after it in the chain gets ErrDiskCanceled.
 	Next *DiskOp

@@ -63,7 +63,7 @@ func (n *node) at(at int64, run func()) {
 }
 
 func (n *node) Submit(op *core.DiskOp) bool {
-	due := n.disk.Start(op.Kind, len(op.Buf), n.now)
+	due := n.disk.Start(mem.Request{Kind: op.Kind, Bytes: int64(len(op.Buf))}, n.now)
 	next, seen := op.Next, due
 	if n.turn > 0 {
 		seen += n.turn - due%n.turn
@@ -166,7 +166,7 @@ func (n *node) work(workers int, step func(in, out core.File)) {
 		next, stop := iter.Pull(func(yield func(int64) bool) {
 			running := true
 			files := n.device.Files(cachedFS{wait: func(kind core.DiskOpKind, bytes int) {
-				running = running && yield(n.disk.Start(kind, bytes, n.now))
+				running = running && yield(n.disk.Start(mem.Request{Kind: kind, Bytes: int64(bytes)}, n.now))
 			}}, n)
 			in, _ := files.Open("in")
 			out, _ := files.Open("out")

@@ -24,6 +24,7 @@ func Chain(op *core.DiskOp) int {
 
 func operation(op *core.DiskOp) {
 	core.Assert(op.Owner != nil, "a disk operation must have an owner to notify")
+	core.Assert(!op.Sync || op.Kind == core.DiskWrite, "only a write can be synchronous")
 	switch op.Kind {
 	case core.DiskRead, core.DiskWrite:
 		core.Assert(op.File > 0, "a disk operation must refer to an open file")

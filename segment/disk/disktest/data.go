@@ -38,6 +38,19 @@ func testRoundTrip(f *fixture) {
 	f.close(file)
 }
 
+func testSynchronousWrite(f *fixture) {
+	file := f.create("a")
+	middle := write(file, page, filled(page, 2))
+	middle.Sync = true
+	f.do(write(file, 0, filled(page, 1)), middle, write(file, 2*page, filled(page, 3)))
+	for i, op := range f.ended[len(f.ended)-3:] {
+		if op.Err != nil || op.N != page || !bytes.Equal(f.read(file, int64(i*page), page), filled(page, byte(i+1))) {
+			f.Errorf("write %d: N = %d, error %v; want its page to be stored", i, op.N, op.Err)
+		}
+	}
+	f.close(file)
+}
+
 func testReadPastEnd(f *fixture) {
 	file := f.create("a")
 	if got := f.read(file, 0, page); len(got) != 0 {

@@ -30,6 +30,7 @@ func Run(t *testing.T, open func(testing.TB) Disk) {
 		run  func(*fixture)
 	}{
 		{"round trip", testRoundTrip},
+		{"synchronous write", testSynchronousWrite},
 		{"read past the end", testReadPastEnd},
 		{"chain is in order", testChainOrder},
 		{"chain stops at a failure", testChainStops},

@@ -164,7 +164,9 @@ func (c *clonedFS) applyInFlight(s *FS, chooser *chooser, fate Fate) {
 				}
 				if usesFile(op.Kind) {
 					h := d.files[op.File-1]
-					if c.onFile(&op, c.nodes[h.node], h.path) != nil {
+					interrupted := op.Sync && !chooser.keep(fate) // such a write can be torn like any other
+					op.Sync = op.Sync && !interrupted
+					if c.onFile(&op, c.nodes[h.node], h.path) != nil || interrupted {
 						break
 					}
 					continue

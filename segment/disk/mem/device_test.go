@@ -30,3 +30,29 @@ func TestSmallWriteWaitsForAnotherDriversLargeWrite(t *testing.T) {
 		t.Errorf("counted %+v, want 2 writes of 101 pages in total and 1 sync", *device)
 	}
 }
+
+func TestCostOfACommitAfterOtherRequests(t *testing.T) {
+	const page = 1000 // bytes, and nanoseconds on the medium
+	large := Request{Kind: core.DiskWrite, Bytes: 100 * page}
+	for _, c := range []struct {
+		name                 string
+		device               Device
+		before               Request
+		beforeEnds, commitAt int64
+	}{
+		{"a sync drains the cache", Device{CacheBytes: 1000 * page}, large, 0, 101 * page},
+		{"the cache is bounded", Device{CacheBytes: 30 * page}, large, 70 * page, 101 * page},
+		{"FUA overtakes the cache", Device{CacheBytes: 1000 * page, FUA: true}, large, 0, page},
+		{"requests are limited", Device{IOPS: 1000}, large, 100 * page, 1e6},
+		{"metadata is written", Device{MetadataBytes: 8 * page}, Request{Kind: core.DiskSyncDir}, 8 * page, 9 * page},
+		{"discards occupy the disk", Device{DiscardBandwidth: 10e9, AllocateLatency: 5},
+			Request{Kind: core.DiskTruncate, Bytes: 100 * page}, 10*page + 5, 11 * page},
+	} {
+		c.device.Bandwidth = 1e9
+		before := c.device.Start(c.before, 0)
+		commit := c.device.Start(Request{Kind: core.DiskWrite, Bytes: page, Sync: true}, 0)
+		if before != c.beforeEnds || commit != c.commitAt {
+			t.Errorf("%s: the requests end at %d and %d ns, want %d and %d", c.name, before, commit, c.beforeEnds, c.commitAt)
+		}
+	}
+}

@@ -178,12 +178,32 @@ func (d *Driver) dueAt(chain *pendingChain, now int64) int64 {
 		if !chain.failed {
 			op := chain.ops[0].op
 			chain.due += d.fs.delay(op.Kind, d.pathOf(op))
+			if op.Sync {
+				chain.due += d.fs.delay(core.DiskSync, d.pathOf(op))
+			}
 			if device := d.options.Device; device != nil {
-				chain.due += device.Start(op.Kind, len(op.Buf), now) - now
+				chain.due += device.Start(d.request(op), now) - now
 			}
 		}
 	}
 	return chain.due
+}
+
+// request describes an operation for the device.
+func (d *Driver) request(op *core.DiskOp) Request {
+	r := Request{Kind: op.Kind, Bytes: int64(len(op.Buf)), Sync: op.Sync}
+	if !usesFile(op.Kind) {
+		return r
+	}
+	switch f := d.handle(op.File).node.file; op.Kind {
+	case core.DiskWrite:
+		r.Metadata = op.Offset+r.Bytes > f.writtenEnd
+	case core.DiskSync:
+		r.Metadata = f.writtenEnd != f.syncedEnd || f.size != f.sizeDurable
+	case core.DiskTruncate:
+		r.Bytes = max(f.size-op.Length, 0)
+	}
+	return r
 }
 
 // Due returns the earliest time at which a pending operation may complete, so that a simulator

@@ -29,7 +29,7 @@ const (
 
 // Fault is a rule that skips the first Skip matching operations and hits the next Count.
 type Fault struct {
-	// Kind is the kind that it hits; zero is every kind.
+	// Kind is the kind that it hits; zero is every kind. A synchronous write counts as a write and a sync.
 	Kind core.DiskOpKind
 	// Path is a pattern in which '*' stands for any text, '/' included. Empty
 	// matches every path. A file keeps the path that it was opened by.

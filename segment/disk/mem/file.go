@@ -25,6 +25,10 @@ type fileData struct {
 	size  int64
 	pages pageMap[byte]
 
+	// The first write to a block changes the file's metadata, even if the block was preallocated.
+	// These are the end of the blocks that were written, now and at the last sync.
+	writtenEnd, syncedEnd int64
+
 	sizeDurable  int64
 	durable      pageMap[byte]
 	unsynced     pageMap[page] // nil stands for onlyZeros
@@ -134,6 +138,7 @@ func (f *fileData) writeAt(p []byte, offset int64) {
 		f.setPage(at/pageBytes, content)
 		done += len(part)
 	}
+	f.writtenEnd = max(f.writtenEnd, offset+int64(len(p)))
 	f.setSize(max(f.size, offset+int64(len(p))))
 }
 
@@ -175,6 +180,7 @@ func (f *fileData) truncate(size int64) int64 {
 			}
 		}
 	}
+	f.writtenEnd = min(f.writtenEnd, size)
 	f.setSize(size)
 	return freed
 }
@@ -197,8 +203,20 @@ func (f *fileData) sync() {
 	if len(f.dropped) == 0 { // a map that once was large is slow to walk
 		f.unsynced = pageMap[page]{}
 	}
-	f.sizeDurable = f.size
+	f.sizeDurable, f.syncedEnd = f.size, f.writtenEnd
 	f.sizeUnsynced = nil
+}
+
+// syncRange makes the pages of one write durable, and the file long enough to read them.
+func (f *fileData) syncRange(from, to int64) {
+	for number := from / pageBytes; number*pageBytes < to; number++ {
+		f.unsynced.remove(number)
+		f.durable.set(number, f.pages.get(number))
+	}
+	f.sizeDurable = max(f.sizeDurable, to)
+	for i, size := range f.sizeUnsynced {
+		f.sizeUnsynced[i] = max(size, to)
+	}
 }
 
 // failSync simulates a sync that fails at the device.

@@ -244,7 +244,7 @@ func (f *openFile) WriteAt(p []byte, offset int64) (n int, err error) {
 }
 
 func (f *openFile) Sync() error {
-	return f.use(core.DiskSync, func() error { return f.fs.sync(f.node, f.path) })
+	return f.use(core.DiskSync, func() error { return f.fs.sync(f.node, f.path, f.node.file.sync) })
 }
 
 func (f *openFile) Truncate(size int64) error {

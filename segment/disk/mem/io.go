@@ -75,14 +75,15 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-func (s *FS) sync(n *node, path string) error {
+// sync calls persist, unless a fault for syncs applies.
+func (s *FS) sync(n *node, path string, persist func()) error {
 	fault := s.match(core.DiskSync, path)
 	if err := fault.failure(); err != nil {
 		n.file.failSync()
 		return err
 	}
 	if fault == nil || fault.Action != FaultSkipSync {
-		n.file.sync()
+		persist()
 	}
 	return nil
 }
@@ -142,9 +143,11 @@ func (s *FS) onFile(op *core.DiskOp, n *node, path string) (err error) {
 	case core.DiskRead:
 		op.N, err = s.read(n, path, op.Buf, op.Offset)
 	case core.DiskWrite:
-		op.N, err = s.write(n, path, op.Buf, op.Offset)
+		if op.N, err = s.write(n, path, op.Buf, op.Offset); err == nil && op.Sync {
+			err = s.sync(n, path, func() { n.file.syncRange(op.Offset, op.Offset+int64(op.N)) })
+		}
 	case core.DiskSync:
-		err = s.sync(n, path)
+		err = s.sync(n, path, n.file.sync)
 	case core.DiskAllocate:
 		err = s.allocate(n, path, op.Offset, op.Length)
 	case core.DiskTruncate:

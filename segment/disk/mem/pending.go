@@ -36,7 +36,7 @@ func (f *pendingOp) check() {
 	now, then := f.op, &f.copy
 	core.Assert(now.Kind == then.Kind && now.File == then.File && now.Path == then.Path &&
 		now.PathNew == then.PathNew && now.Offset == then.Offset && now.Length == then.Length &&
-		now.Next == then.Next && now.Owner == then.Owner && len(now.Buf) == len(then.Buf) &&
+		now.Sync == then.Sync && now.Next == then.Next && now.Owner == then.Owner && len(now.Buf) == len(then.Buf) &&
 		(len(now.Buf) == 0 || &now.Buf[0] == &then.Buf[0]), "a disk operation must not be modified while it is in flight")
 	if now.Kind == core.DiskWrite {
 		core.Assert(crc32.Checksum(now.Buf, castagnoli) == f.checksum,

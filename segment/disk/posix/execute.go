@@ -30,6 +30,9 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 		} else {
 			file, err = f.open(op.Path, flag, f.direct)
 		}
+		if err == nil {
+			file.syncsWrites = syncsWrites(file)
+		}
 		if err == nil && f.direct && op.Length > 0 {
 			uncache(file, op.Length) // io_uring hands a write over cached pages to a worker thread
 		}
@@ -38,7 +41,14 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 	case core.DiskRead:
 		op.N, err = read(unix.Pread, file.fd, op.Buf, op.Offset)
 	case core.DiskWrite:
-		op.N, err = write(unix.Pwrite, file.fd, op.Buf, op.Offset)
+		if op.Sync && file.SyncsWrites() {
+			op.N, err = write(pwriteSync, file.fd, op.Buf, op.Offset)
+			break
+		}
+		if op.N, err = write(unix.Pwrite, file.fd, op.Buf, op.Offset); err != nil || !op.Sync {
+			break
+		}
+		fallthrough
 	case core.DiskSync:
 		err = syncData(file)
 	case core.DiskAllocate:

@@ -21,12 +21,18 @@ type File struct {
 	path  string   // relative to the data directory, for errors
 	fd    int      // -1 once it is closed
 	owner *os.File // owns fd if os.Root opened it; nil if the File owns fd
+
+	syncsWrites bool
 }
 
 var _ core.File = (*File)(nil)
 
 // FD returns the descriptor, or -1 if the file is closed.
 func (f *File) FD() int { return f.fd }
+
+// SyncsWrites reports whether RWF_DSYNC makes a write to a driver's file durable. If not, the write
+// needs an fsync.
+func (f *File) SyncsWrites() bool { return f.syncsWrites }
 
 // ReadAt fills p. It returns io.EOF if the file ends first.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
@@ -99,7 +105,7 @@ func (f *File) close() error {
 		err = nil // the descriptor is closed, and written data is unaffected
 	}
 	err = f.wrapError("close", err)
-	f.fd, f.owner, f.path = -1, nil, ""
+	f.fd, f.owner, f.path, f.syncsWrites = -1, nil, "", false
 	f.dir.pool.put(f)
 	return err
 }

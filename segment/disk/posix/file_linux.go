@@ -51,6 +51,22 @@ func syncData(file *File) error {
 	}))
 }
 
+// syncsWrites reports whether a file is on ext4 or XFS, and the kernel has RWF_DSYNC. Other file
+// systems are not trusted with it: FUSE, for example, passes the flag to a server that may ignore it.
+func syncsWrites(file *File) bool {
+	var stat unix.Statfs_t
+	if unix.Fstatfs(file.fd, &stat) != nil || stat.Type != unix.EXT4_SUPER_MAGIC && stat.Type != unix.XFS_SUPER_MAGIC {
+		return false
+	}
+	_, err := pwriteSync(file.fd, nil, 0)
+	return err == nil
+}
+
+// pwriteSync is pwrite with RWF_DSYNC.
+func pwriteSync(fd int, buf []byte, offset int64) (int, error) {
+	return unix.Pwritev2(fd, [][]byte{buf}, offset, unix.RWF_DSYNC)
+}
+
 // allocate preallocates a range that reads as zeros. Space beyond the end of the file is zero
 // already. Inside the file it requires ZERO_RANGE, which not every file system supports.
 func allocate(file *File, offset, length int64) error {

@@ -26,6 +26,12 @@ func disableReadahead(*File) {}
 // that.
 func syncData(file *File) error { return file.owner.Sync() }
 
+// syncsWrites returns false: there is no RWF_DSYNC here.
+func syncsWrites(*File) bool { return false }
+
+// pwriteSync is never called here.
+func pwriteSync(int, []byte, int64) (int, error) { return 0, unix.ENOSYS }
+
 // allocate writes the zeros: there is no call that both reserves and zeroes.
 func allocate(file *File, offset, length int64) error {
 	return writeZeros(file, offset, length)

@@ -27,7 +27,7 @@
 // operations, which are not used for four reasons: the kernel hands them to its own worker threads
 // anyway; truncation is missing before Linux 6.9; a directory sync is three operations whose
 // descriptor can't be passed along a link; and the path rules stay in one place (posix.Dir).
-// These operations are rare: a handful in a segment's lifetime.
+// These operations are rare: the most frequent is an allocation for every 16 MiB of a segment.
 //
 // # Threads
 //

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	iouring "github.com/iceber/iouring-go/syscall"
+	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
@@ -15,27 +16,29 @@ import (
 // triesMax limits the retries after EAGAIN, EINTR or a zero-byte write before an operation fails.
 const triesMax = 1000
 
-// linkable reports whether operations of this kind can be linked into one run. A read gets its own
+// linkable reports whether the operation can be linked into a run with others. A read gets its own
 // run, because a short read would break the link.
-func linkable(kind core.DiskOpKind) bool { return kind == core.DiskWrite || kind == core.DiskSync }
+func (s *slot) linkable() bool {
+	return s.op.Kind == core.DiskWrite && !s.needsFsync() || s.op.Kind == core.DiskSync
+}
 
 // start starts the run at the beginning of a chain.
 func (d *Driver) start(number int32) {
 	c := &d.chains[number]
 	at := c.first
-	switch kind := d.slots[at].op.Kind; {
-	case kind == core.DiskRead:
+	switch s := &d.slots[at]; {
+	case s.op.Kind == core.DiskRead || s.needsFsync():
 		c.running = 1
 		d.prepare(at)
-	case linkable(kind):
+	case s.linkable():
 		c.vector = 0
-		for at != slotNone && linkable(d.slots[at].op.Kind) {
+		for at != slotNone && d.slots[at].linkable() {
 			entry := d.prepare(at)
 			c.running++
 			for coalesced := d.slots[at].coalesced; coalesced > 0; coalesced-- {
 				at = d.slots[at].next // waits until the entry completes
 			}
-			if at = d.slots[at].next; at != slotNone && linkable(d.slots[at].op.Kind) {
+			if at = d.slots[at].next; at != slotNone && d.slots[at].linkable() {
 				entry.SetFlags(iouring.IOSQE_FLAGS_IO_LINK)
 			}
 		}
@@ -53,7 +56,7 @@ func (d *Driver) prepare(at int32) *submission {
 	s.tries++
 	entry := d.kernel.prepare()
 	fd := int32(s.file.FD())
-	switch op := s.op; op.Kind {
+	switch op := s.op; s.kind() {
 	case core.DiskRead:
 		rest := op.Buf[s.done:]
 		entry.PrepOperation(iouring.IORING_OP_READ, fd, address(rest), uint32(len(rest)),
@@ -67,6 +70,9 @@ func (d *Driver) prepare(at int32) *submission {
 		}
 		entry.PrepOperation(iouring.IORING_OP_WRITE, fd, address(rest), uint32(len(rest)),
 			uint64(op.Offset)+uint64(s.done))
+		if op.Sync && !s.needsFsync() {
+			entry.SetOpFlags(unix.RWF_DSYNC)
+		}
 	case core.DiskSync:
 		entry.PrepOperation(iouring.IORING_OP_FSYNC, fd, 0, 0, 0)
 		entry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)
@@ -133,8 +139,10 @@ func (d *Driver) complete(at int32, result int32) {
 	case errno != 0:
 		s.state = slotFailed
 		op.Err = posix.WrapError(op, errno)
-	case op.Kind == core.DiskWrite:
-		d.distributeWritten(at, int(result))
+	case s.kind() == core.DiskWrite:
+		if d.distributeWritten(at, int(result)); s.state == slotSucceeded && s.needsFsync() {
+			s.state, s.done = slotRetry, len(op.Buf)
+		}
 	case op.Kind == core.DiskRead:
 		s.done += int(result)
 		op.N = s.done

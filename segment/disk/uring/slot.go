@@ -35,6 +35,18 @@ type slot struct {
 	tries     int32 // times that it was started
 }
 
+// needsFsync reports whether the operation is a synchronous write on a file system that isn't trusted
+// with RWF_DSYNC. Such a write is a run of its own, and is started again as an fsync.
+func (s *slot) needsFsync() bool { return s.op.Sync && !s.file.SyncsWrites() }
+
+// kind returns what the operation has to do next.
+func (s *slot) kind() core.DiskOpKind {
+	if s.op.Sync && s.done == len(s.op.Buf) {
+		return core.DiskSync
+	}
+	return s.op.Kind
+}
+
 // chain is a sequence of operations that were submitted together and execute in order.
 //
 // Invariants: the first field is the chain's oldest unfinished operation. The operations in

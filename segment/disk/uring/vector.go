@@ -33,7 +33,7 @@ func (d *Driver) coalesce(at int32) []iovec {
 	for each := at; each != slotNone && len(vector) < cap(vector); each = d.slots[each].next {
 		next := &d.slots[each]
 		rest := next.op.Buf[next.done:]
-		if next.op.Kind != core.DiskWrite || next.file != s.file ||
+		if next.op.Kind != core.DiskWrite || next.op.Sync || next.file != s.file ||
 			next.op.Offset+int64(next.done) != end ||
 			len(vector) > 0 && total+len(rest) > vectorBytesMax {
 			break
