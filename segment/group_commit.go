@@ -14,6 +14,16 @@ import (
 // that, so that the followers can commit them even if the leader's disk is slow.
 const holdNanosMax = 2e6
 
+// spacingCommits is the time between the starts of two shared groups, in commit times. A request thus
+// waits for the next group no longer than for the disk, however fast the disk is.
+const spacingCommits = 2
+
+// measureCommit records the duration of the group with an fsync that has just completed.
+func (j *journal) measureCommit() {
+	took := j.ports.Clock.Monotonic() - j.issuedAt
+	j.commitNanos += (min(took, j.options.SpacingNanos) - j.commitNanos) / 8
+}
+
 // closeFrames closes the open frames, which lets them be written and replicated. If the next group
 // can't start yet, it leaves them open for more batches, unless a lookup by time has to search them.
 func (s *Store) closeFrames() {

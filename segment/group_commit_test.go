@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -91,6 +92,49 @@ func TestFramesCloseOncePerGroup(t *testing.T) {
 	if r.finishIO(); r.log.DurableOffset() != r.log.EndOffset() || r.store.FlushDue() != math.MaxInt64 {
 		t.Errorf("durable up to %d of %d, next group due at %d", r.log.DurableOffset(), r.log.EndOffset(),
 			r.store.FlushDue())
+	}
+}
+
+func TestSpacingFollowsTheCommitTime(t *testing.T) {
+	r, _ := newSpacedLeader(t)
+	for _, c := range []struct{ commit, spacing int64 }{{20e3, 40e3}, {200e3, testSpacing}, {50e3, 100e3}} {
+		for range 100 {
+			r.clock.advance(1e6)
+			r.appendTurn(2)
+			r.clock.advance(c.commit)
+			r.finishIO()
+		}
+		r.appendTurn(2)
+		if got := r.store.FlushDue() - r.clock.mono + c.commit; got < c.spacing-1e3 || got > c.spacing+1e3 {
+			t.Errorf("with commits of %d ns, groups are %d ns apart, want %d", c.commit, got, c.spacing)
+		}
+	}
+}
+
+func TestCommitIsOneDiskOperation(t *testing.T) {
+	r, _ := newSpacedLeader(t)
+	if r.appendTurn(1); r.driver.Pending() != 1 {
+		t.Errorf("the commit has %d operations, want 1", r.driver.Pending())
+	}
+}
+
+// A synchronous write makes only itself durable, and replay stops at the first group that is missing.
+func TestCommitSurvivesPowerLoss(t *testing.T) {
+	for _, earlier := range []core.Durability{core.DurabilitySync, core.DurabilityBatch} {
+		r := newFixture(t, nil)
+		logs := r.serve(2, 3)
+		for _, level := range []core.Durability{core.DurabilitySync, earlier} {
+			if err := logs[0].tryAppendBatch(valueBatch([]byte("a")), 1, level); err != nil {
+				t.Fatal(err)
+			}
+			r.settle()
+		}
+		logs[1].append(1, 10)
+		r.settle()
+		r.crash(1, mem.CrashOptions{Data: mem.FateDrop})
+		if first, second := r.open(2).log.EndOffset(), r.open(3).log.EndOffset(); first != 2 || second != 1 {
+			t.Errorf("after a %v write, %d and %d records survived, want 2 and 1", earlier, first, second)
+		}
 	}
 }
 

@@ -98,6 +98,7 @@ type journal struct {
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
 	load        groupLoad
+	commitNanos int64 // the moving average of the time that a group with an fsync takes
 
 	spareGroups    []*journalGroup // idle groups, for reuse
 	inFlight       int
@@ -201,7 +202,7 @@ func (j *journal) spacedUntil() int64 {
 		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
 		return 0
 	}
-	return j.issuedAt + j.options.SpacingNanos
+	return j.issuedAt + min(spacingCommits*j.commitNanos, j.options.SpacingNanos)
 }
 
 // busy reports whether the next group has to wait for operations in flight.
@@ -491,7 +492,9 @@ func (j *journal) issue(g *journalGroup) {
 	g.write = core.DiskOp{Kind: core.DiskWrite, File: j.current.file, Buf: g.slab.Bytes[:end],
 		Offset: j.position, Owner: g}
 	g.waiting = 1
-	if g.sync {
+	if g.sync && j.written == j.synced { // a synchronous write covers no earlier group
+		g.write.Sync = true
+	} else if g.sync {
 		g.syncOp = core.DiskOp{Kind: core.DiskSync, File: j.current.file, Owner: g}
 		g.write.Next = &g.syncOp
 		g.waiting = 2
@@ -586,6 +589,7 @@ func (g *journalGroup) finish() {
 	j.written = g.sequence
 	if g.sync {
 		j.synced = max(j.synced, g.sequence)
+		j.measureCommit()
 		// Start the next write now, so that it overlaps with this group's acks.
 		j.gather()
 		j.issueDue()

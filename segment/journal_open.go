@@ -20,6 +20,7 @@ const restartSequences = 16
 // the groups discarded now are never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
+	j.commitNanos = s.options.SpacingNanos // until there are measurements
 	j.gather = func() {
 		s.closeFrames()
 		s.placeDirect()

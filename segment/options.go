@@ -66,8 +66,8 @@ type Options struct {
 	// LingerNanos is the minimum time between two journal groups that contain only frames with
 	// durability none. If it is set, the caller must call Flush that often after an append.
 	LingerNanos int64
-	// SpacingNanos is the minimum time between the starts of two journal groups while several
-	// requests share each group. If it is set, the caller must call Flush at Store.FlushDue.
+	// SpacingNanos limits the time for which the store spaces the starts of journal groups that several
+	// requests share. A fast disk gets less. The caller must call Flush at Store.FlushDue.
 	SpacingNanos int64
 	// BurstBytes is the extra memory, beyond CacheBytes, that topics with durability none may use
 	// when data arrives faster than the disk writes it. BurstNanos limits that backlog by the time

@@ -140,11 +140,15 @@ func newNode(o Options) *Node {
 	if o.Device == nil {
 		o.Device = bulk.NewDevice(o.Config.Storage.QueueDelayMax)
 	}
+	spacing := groupSpacing
+	if o.Config.Broker.OptimizeFor == core.OptimizeLatency {
+		spacing = 0
+	}
 	return &Node{
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
 		budget:   planBudget(o.Config), slots: planSlots(o.Config),
-		topicIDs: randomTopicID, spacing: groupSpacing,
+		topicIDs: randomTopicID, spacing: spacing,
 	}
 }
 

@@ -19,6 +19,20 @@ var acknowledgment = []mutant{
 		Tests: []string{"TestPrefixRuleWritten"},
 	},
 	{
+		Name:  "commit-is-synchronous",
+		Rule:  "A journal write without an fsync of its own is synchronous if a producer waits for it.",
+		Find:  "		g.write.Sync = true\n",
+		Put:   "",
+		Tests: []string{"TestCommitSurvivesPowerLoss"},
+	},
+	{
+		Name:  "commit-covers-earlier-writes",
+		Rule:  "A synchronous journal write replaces the fsync only if all earlier writes are durable.",
+		Find:  "	if g.sync && j.written == j.synced {",
+		Put:   "	if g.sync {",
+		Tests: []string{"TestCommitSurvivesPowerLoss"},
+	},
+	{
 		Name:  "ack-when-durable",
 		Rule:  "A produce is acked only when its batch has reached the topic's durability.",
 		Find:  "	reached := p.Replica.CommittedOffset(level)\n",
