@@ -288,8 +288,7 @@ type storeFixtureOwner struct {
 	history []fixtureBatch // batches replayed, or appended and not rolled back
 
 	advanced int
-	hear     func() // called on each advance; may be nil
-	reserve  bool   // for Entry.Reserve
+	reserve  bool // for Entry.Reserve
 	rolled   []core.Offset
 	rollErr  error
 	restored bool
@@ -305,9 +304,6 @@ type fixtureBatch struct {
 
 func (o *storeFixtureOwner) Advanced(l *Log) {
 	o.advanced++
-	if o.hear != nil {
-		o.hear()
-	}
 	t := o.fixture.t
 	if l.durable > l.written || l.written > l.end || l.durable > l.end {
 		t.Fatalf("durable %d, written %d, end %d are out of order", l.durable, l.written, l.end)

@@ -24,12 +24,9 @@ func (j *journal) measureCommit() {
 	j.commitNanos += (min(took, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
-// closeFrames closes the open frames, which lets them be written and replicated. If the next group
-// can't start yet, it leaves them open for more batches, unless a lookup by time has to search them.
+// closeFrames closes the open frames, which lets them be written and replicated.
 func (s *Store) closeFrames() {
-	j := s.journal
-	hold := j.load.shared() && !s.stopping && len(s.lookups.waiting) == 0 &&
-		s.mono-s.closedAt < holdNanosMax && (s.mono < j.spacedUntil() || j.busy())
+	hold := s.holdsFrames()
 	if !hold {
 		s.closedAt = s.mono
 	}
@@ -40,6 +37,24 @@ func (s *Store) closeFrames() {
 		}
 		s.tails.closeOpenFrame(l)
 	}
+}
+
+// holdsFrames reports whether frames stay open for more batches. They do if the next group can't start
+// yet, unless a lookup by time has to search them.
+func (s *Store) holdsFrames() bool {
+	j := s.journal
+	return j.load.shared() && !s.stopping && len(s.lookups.waiting) == 0 &&
+		s.mono-s.closedAt < holdNanosMax && (s.mono < j.spacedUntil() || j.busy())
+}
+
+// TryCloseFrame closes the log's open frame, unless Flush would hold it open for more batches. It reports
+// whether all frames are closed, so that the log can be read to its end.
+func (s *Store) TryCloseFrame(l *Log, now int64) bool {
+	if s.mono = now; !s.holdsFrames() {
+		s.tails.closeOpenFrame(l)
+	}
+	c := l.chunks.last()
+	return c == nil || !c.frameOpen
 }
 
 // FlushDue returns the monotonic time at which Flush must be called to start a group that is

@@ -84,8 +84,6 @@ type journal struct {
 	*environment
 	logs  *logLists
 	tails *tails
-	// gather closes the open frames, and takes out those that bypass the journal.
-	gather func()
 
 	live     []*journalFile // oldest first; the last one is written to
 	free     []*journalFile
@@ -588,11 +586,7 @@ func (g *journalGroup) finish() {
 	core.Assert(g.sequence > j.written, "journal writes must complete in order")
 	j.written = g.sequence
 	if g.sync {
-		j.synced = max(j.synced, g.sequence)
 		j.measureCommit()
-		// Start the next write now, so that it overlaps with this group's acks.
-		j.gather()
-		j.issueDue()
 		j.syncedTo(g.sequence)
 	}
 	for i := range g.parts {

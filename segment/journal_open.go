@@ -21,10 +21,6 @@ const restartSequences = 16
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
 	j.commitNanos = s.options.SpacingNanos // until there are measurements
-	j.gather = func() {
-		s.closeFrames()
-		s.placeDirect()
-	}
 	j.recycler.journal, j.preparer.journal = j, j
 	for _, f := range r.Files {
 		file := &journalFile{

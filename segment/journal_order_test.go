@@ -75,9 +75,9 @@ func TestNoWriteIsIssuedDuringAnFsync(t *testing.T) {
 	r.until("the writes", func() bool { return o.log.WrittenOffset() == o.log.EndOffset() })
 }
 
-// The next group is issued before the current group's acks are sent, so that the disk does not sit
-// idle. It follows the current group in the journal and records it as synced.
-func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
+// The next group is issued in the turn in which the current one completes, so that the disk does not sit
+// idle. It includes that turn's frames, and records the current group as synced.
+func TestNextGroupIsIssuedAtTheEndOfTheTurn(t *testing.T) {
 	r, owners := batchFixture(t, 16)
 	o, j := owners[0], r.store.journal
 	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "*.jnl", Action: mem.FaultDelay, Delay: 5})
@@ -85,19 +85,16 @@ func TestNextGroupIsIssuedBeforeTheAcks(t *testing.T) {
 	r.turn()
 	first, end := j.sequence, o.log.EndOffset()
 	o.appendAt(core.DurabilitySync, 1, 10)
-	heard := false
-	o.hear = func() {
-		if heard || o.log.DurableOffset() < end {
-			return
-		}
-		if heard = true; j.sequence != first+1 || j.inFlight != 1 || j.synced != first {
-			t.Errorf("group %d is durable, %d is the last one issued, %d in flight, up to %d synced",
-				first, j.sequence, j.inFlight, j.synced)
-		}
+	r.until("the first ack", func() bool { return o.log.DurableOffset() == end })
+	o.appendAt(core.DurabilitySync, 1, 10)
+	r.store.Flush(r.clock.mono)
+	if j.sequence != first+1 || j.inFlight != 1 || j.synced != first {
+		t.Errorf("group %d is durable, %d is the last one issued, %d in flight, up to %d synced",
+			first, j.sequence, j.inFlight, j.synced)
 	}
 	r.until("the acks", func() bool { return o.log.DurableOffset() == o.log.EndOffset() })
-	if !heard {
-		t.Error("the first ack was not heard of alone")
+	if j.sequence != first+1 {
+		t.Errorf("the last two batches took %d groups, want 1", j.sequence-first)
 	}
 }
 

@@ -15,6 +15,9 @@ func (r *Replica) Read(read *segment.Read) bool {
 	return r.store.Read(read)
 }
 
+// TryCloseFrame reports whether the log can be read to its end. See segment.Store.TryCloseFrame.
+func (r *Replica) TryCloseFrame(now int64) bool { return r.store.TryCloseFrame(r.log, now) }
+
 // ReadBlock serves a read from downloaded frames. See segment.Store.ReadBlock.
 func (r *Replica) ReadBlock(read *segment.Read, frames []byte, limit core.Offset) {
 	read.Log = r.log
