@@ -27,15 +27,15 @@ func (q *queueGroup) stats() progress.QueueStats {
 	q.countGaps()
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
-		w := v.window
-		unread = max(unread, int64(w.Unadmitted())+v.jobsAfterWindow())
-		g.Ready += int64(w.Ready() + w.KeyWaiting())
-		g.Records = max(g.Records, int64(w.Records()))
-		g.Leased += int64(w.Leased())
+		w, c := v.window, v.committedCounts()
+		unread = max(unread, int64(c.Unadmitted)+v.jobsAfterWindow())
+		g.Ready += int64(c.Ready + c.KeyWaiting)
+		g.Records = max(g.Records, int64(c.Records))
+		g.Leased += int64(c.Leased)
 		g.Delayed += int64(w.Delayed())
 		g.DeadLetteringNow += int64(w.DeadLettering())
 		g.DeadNow += int64(w.Dead())
-		g.KeyWaiting += int64(w.KeyWaiting())
+		g.KeyWaiting += int64(c.KeyWaiting)
 		if v.full() {
 			g.WindowsFull = 1
 		}

@@ -84,8 +84,10 @@ func (q *queueGroup) Serve() push.Next {
 		}
 		without = 0
 		q.partition.Read(&s.reserve(v, span).Read)
-		if m.Leasable.Len() > 0 {
-			return push.Requeue // leave the remaining credit to other waiting partitions
+		// A backlog leaves the remaining credit to other waiting partitions. Early leases can't wait for
+		// the next turn, because they would miss their jobs' commit.
+		if m.Leasable.Len() > 0 && span.Base < int64(p.StableOffset()) {
+			return push.Requeue
 		}
 	}
 }
@@ -138,7 +140,7 @@ func (v *level) claim(limits *window.ClaimLimits) (span window.Span, changed boo
 func (v *level) deliverySize(credit int64) int64 {
 	q, available := v.queue, int64(v.window.Ready())
 	if v.scanner == nil {
-		available += max(0, int64(q.partition.RecordsEnd())-v.window.High())
+		available += max(0, q.jobsEnd()-v.window.High())
 	} else if available >= readAheadRecords {
 		available += v.newRecords() // the scanner stopped only because it has admitted enough
 	}

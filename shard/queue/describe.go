@@ -83,14 +83,15 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	var ranges []window.DeadRange
 	var unread int64
 	for _, v := range q.levels {
-		w := v.window
+		w, c := v.window, v.committedCounts()
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
 		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
-		d.Available += uint64(w.Ready())
-		unread = max(unread, int64(w.Unadmitted())+min(v.newRecords(), v.jobsAfterWindow()))
+		d.Available += uint64(c.Ready)
+		unread = max(unread, int64(c.Unadmitted)+min(v.newRecords(), v.jobsAfterWindow()))
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)
+	d.LowOffset, d.HighOffset = p.reportable(d.LowOffset), p.reportable(d.HighOffset)
 	d.HighWatermark = int64(p.LagEnd(core.Offset(d.HighOffset)))
 	slices.SortFunc(ranges, func(a, b window.DeadRange) int { return cmp.Compare(a.Base, b.Base) })
 	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
@@ -123,7 +124,7 @@ func (q *queueGroup) oldest(which func(window.RecordInfo) bool, start int64,
 	for _, v := range q.levels {
 		for from, n := max(start, 0), 0; n < limit; n++ {
 			info, ok := v.window.Find(from, which)
-			if !ok {
+			if !ok || info.Offset >= q.partition.reportable(v.window.High()) {
 				break
 			}
 			list = append(list, q.blocker(&info))

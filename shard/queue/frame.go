@@ -65,16 +65,14 @@ func (q *queueGroup) header() window.Header {
 	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
-// Flush hands the turn's ops to the partitions' progress logs.
-//
-// The journal runs one fsync at a time. Ops that arrive while a partition's earlier ops are being
-// written are held back. They still make the next fsync, and share one frame instead of needing one
-// per turn.
+// Flush leases the turn's new jobs, and hands the turn's ops to the partitions' progress logs.
 func (m *Shard) Flush() {
+	m.leaseNewJobs()
 	m.dirty = slices.DeleteFunc(m.dirty, func(p *Partition) bool {
-		if p.writing > 0 && !p.Retired {
+		if !p.Retired && p.holdsOps() {
 			return false
 		}
+		p.leasedEarly = false
 		p.dirty = slices.DeleteFunc(p.dirty, func(q *queueGroup) bool {
 			if len(q.ops) > 0 && !p.Retired { // it has none if its window has been replaced
 				q.write()
@@ -84,6 +82,15 @@ func (m *Shard) Flush() {
 		})
 		return len(p.dirty) == 0
 	})
+}
+
+// holdsOps reports whether the partition's ops wait for a write in flight, so that they share one frame
+// instead of needing one per turn. A lease waits only for other leases, and an early lease never waits.
+func (p *Partition) holdsOps() bool {
+	if slices.ContainsFunc(p.dirty, func(q *queueGroup) bool { return len(q.grants) > 0 }) {
+		return p.leasing > 0 && !p.leasedEarly
+	}
+	return p.writing > 0
 }
 
 // write writes an entry with as many of the group's ops as fit in a frame.
@@ -106,13 +113,20 @@ func (q *queueGroup) write() {
 		t.Ops = append(t.Ops, q.ops[:n]...)
 		q.ops = slices.Delete(q.ops, 0, n)
 	}
-	p.writing++
+	if p.writing++; len(t.grants) > 0 {
+		p.leasing++
+	}
 	p.Offsets.Write(&t.Write)
 }
 
 // Written continues the requests and deliveries that waited for the ops, which have been applied.
 func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	q, stale := t.queue, outcome == offsetstate.Stale
+	for i := range t.Ops {
+		if op := &t.Ops[i]; op.Kind == window.NoteKeys && int(op.Level) < len(q.levels) {
+			q.levels[op.Level].notingKeys = false
+		}
+	}
 	if !stale {
 		q.countDead(t.Ops)
 		if slices.ContainsFunc(t.Ops, addsLevel) {
@@ -135,8 +149,11 @@ func (t *opBatch) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 
 // windowsChanged resumes the work that a stored change to the windows may have unblocked.
 func (q *queueGroup) windowsChanged() {
+	if p := q.partition; p.earlyEnd > p.HighWatermark() { // a scanner may have skipped uncommitted records
+		p.Offsets.Table.LimitOffset(q.name, p.reportable)
+	}
 	for _, v := range q.levels {
-		if v.shedding, v.notingKeys = false, false; int64(v.trimmed) <= v.window.Low() {
+		if v.shedding = false; int64(v.trimmed) <= v.window.Low() {
 			v.trimmed = 0
 		}
 	}
@@ -176,7 +193,9 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 }
 
 func (q *queueGroup) done(t *opBatch) {
-	q.partition.writing--
+	if q.partition.writing--; len(t.grants) > 0 {
+		q.partition.leasing--
+	}
 	t.release()
 	q.release()
 }

@@ -41,7 +41,7 @@ type gap struct{ base, next, offsets int64 }
 // jobsAfterWindow returns the jobs that the window has not reached. Without a filter, it is an upper bound.
 func (v *level) jobsAfterWindow() int64 {
 	from := v.window.High()
-	to := int64(v.queue.partition.LagEnd(core.Offset(from)))
+	to := max(from, int64(v.queue.partition.LagEnd(core.Offset(from))))
 	jobs := to - from
 	if c := v.queue.gaps; c != nil {
 		for _, g := range c.gaps {

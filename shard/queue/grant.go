@@ -36,6 +36,7 @@ func (s *consumer) reserve(v *level, span window.Span) *grant {
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.ReadRange{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
+	g.Read.Limit = s.queue.readLimit()
 	if v.scanner != nil {
 		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
 	}
@@ -56,9 +57,9 @@ func (g *grant) ReadDone(r *segment.Read) {
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
 		return
-	case r.Next > p.StableOffset():
-		// The topic's durability setting was raised during the read. Records that are not that
-		// durable yet must wait.
+	case r.Next > q.readLimit():
+		// A setting, such as the topic's durability, changed during the read. Records that are not
+		// durable enough yet must wait.
 		g.drop()
 		q.enqueue()
 		return
@@ -90,6 +91,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 		return
 	}
 	q.grants = append(q.grants, g)
+	p.leasedEarly = p.leasedEarly || g.span.Next > int64(p.StableOffset())
 	q.markDirty()
 }
 

@@ -152,7 +152,7 @@ func (v *level) quantum() int64 { return deliveryRecordsMin << (levelWeightBits 
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		Start: v.claimStart(), End: int64(p.RecordsEnd()), WindowMax: v.windowMax(), AttemptsMax: q.attemptsMax(),
+		Start: v.claimStart(), End: q.jobsEnd(), WindowMax: v.windowMax(), AttemptsMax: q.attemptsMax(),
 		LeasedMax: q.config().WindowMax, Now: p.shard.Now}
 }
 

@@ -25,10 +25,15 @@ type Partition struct {
 	list       []*queueGroup // the groups in byName
 	dirty      []*queueGroup // groups with ops for this turn's frame
 	writing    int           // entries of ops that the progress log has not stored yet
+	leasing    int           // those of them that deliveries wait for
 	settles    int           // ranges in pending SETTLE requests
 	registered bool          // in Shard.partitions
 	awaitsView bool          // Start is postponed until there is metadata
 	starter    groupStarter
+
+	appended    bool        // in Shard.appended
+	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
+	leasedEarly bool        // this turn's ops lease an uncommitted job
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.

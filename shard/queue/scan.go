@@ -75,7 +75,7 @@ func (q *queueGroup) rescan() {
 // has not been read yet.
 func (q *queueGroup) recoveringLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
-		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.RecordsEnd()))
+		return v.window.Unread() < min(v.scanner.locksUntil, q.jobsEnd())
 	})
 }
 
@@ -205,7 +205,7 @@ func (s *scanner) begin() {
 	p, r := s.level.queue.partition, &s.read
 	s.busy, s.download.returned = true, false
 	p.shard.Memory.Responses += queueGrantBytes
-	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.StableOffset()
+	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), s.level.queue.readLimit()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
 	p.Read(r)
 }

@@ -15,6 +15,7 @@ type Shard struct {
 	deadLetterWriters deadLetterWriters
 
 	dirty         []*Partition           // that have dirty groups
+	appended      []*Partition           // whose newest jobs have not been offered to their groups
 	partitions    []*Partition           // that have had a group, in order of first use
 	limiters      map[string]*limiter    // for the groups with limits that this shard coordinates
 	turns         map[string]grantedTurn // for the groups that this shard coordinates

@@ -255,6 +255,13 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 	return Done
 }
 
+// LimitOffset replaces a queue group's committed offset with the result of limit, until the group's next
+// ops are applied.
+func (t *Table) LimitOffset(group string, limit func(offset int64) int64) {
+	p := t.byGroup[group]
+	p.Offset = limit(p.Offset)
+}
+
 // beginQueue creates a group's window, unless it already exists.
 func (t *Table) beginQueue(group string, state State, head window.Header, op *window.Op) Outcome {
 	switch {
