@@ -3,6 +3,7 @@ package doctor
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,7 +31,7 @@ func testHost(t *testing.T, tree string) *host {
 		t.Fatal(faults)
 	}
 	return &host{config: &config, root: root,
-		disk: disk{dir: "/data/pulsemq", exists: true, free: 100 * core.GiB,
+		disk: disk{dir: "/data/pulsemq", exists: true, device: "259:0", free: 100 * core.GiB,
 			speed: &DiskSpeed{FsyncP50Millis: 0.05, FsyncMaxMillis: 1, WriteMegabytesPerSecond: 2000}},
 		connections: func(descriptors int) (int, error) {
 			if descriptors < 100 {
@@ -45,6 +46,12 @@ func withFile(name, text string) func(*host) {
 }
 
 func inDir(dir string) func(*host) { return func(h *host) { h.disk.dir = dir } }
+
+func onPartition(h *host) {
+	h.disk.device = "8:2"
+	h.root.(fstest.MapFS)["sys/dev/block/8:2"] = &fstest.MapFile{Mode: fs.ModeSymlink,
+		Data: []byte("../../devices/pci0/block/sda/sda2")}
+}
 
 func withJournal(d disk) func(*host) {
 	return func(h *host) { h.config.Storage.JournalDir, h.journal = d.dir, &d }
@@ -125,6 +132,17 @@ func TestAdvice(t *testing.T) {
 		{"server", func(h *host) { h.disk.speed.FsyncP50Millis = 8 }, "fsync", Warning, "p50 8.00 ms"},
 		{"server", func(h *host) { h.disk.speed.WriteMegabytesPerSecond = 125 }, "bandwidth", Warning,
 			"125 MB/s"},
+
+		{"server", nil, "write-cache", OK, "write-through"},
+		{"server", onPartition, "write-cache", OK, "write-back with FUA"},
+		{"server", func(h *host) {
+			onPartition(h)
+			withFile("sys/devices/pci0/block/sda/queue/fua", "0\n")(h)
+			withJournal(disk{dir: "/wal", exists: true, device: "259:0"})(h)
+		}, "write-cache", OK, "without FUA, so each commit flushes the whole cache; journal: write-through"},
+		{"server", withFile("sys/dev/block/259:0/queue/write_cache", "write back\n"), "write-cache", OK,
+			"doesn't report FUA"},
+		{"container", nil, "write-cache", Skipped, "unknown"},
 
 		{"server", nil, "cpus", OK, "4 CPUs on 2 cores and 1 NUMA node, for 2 shards and 2 reactors"},
 		{"container", nil, "cpus", OK, "64 CPUs on 64 cores"},

@@ -56,6 +56,7 @@ func (h *host) check() *Report {
 		{"huge-pages", h.checkHugePages},
 		{"open-files", h.checkOpenFiles},
 		{"locked-memory", h.checkLockedMemory},
+		{"write-cache", h.checkWriteCache},
 	} {
 		if c.name == "journal-dir" && h.journal == nil {
 			continue

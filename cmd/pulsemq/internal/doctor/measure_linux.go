@@ -38,6 +38,7 @@ const (
 type disk struct {
 	dir    string // the directory, or its closest existing parent, without symbolic links
 	exists bool
+	device string // major:minor of its file system
 	free   core.Size
 	err    error      // why the directory is unusable
 	direct error      // why O_DIRECT was rejected
@@ -84,6 +85,11 @@ func (d *disk) measure(minFree core.Size, direct bool) error {
 		return err
 	}
 	d.free = core.Size(stat.Bavail) * core.Size(stat.Bsize)
+	var dir unix.Stat_t
+	if err := unix.Stat(d.dir, &dir); err != nil {
+		return err
+	}
+	d.device = fmt.Sprintf("%d:%d", unix.Major(dir.Dev), unix.Minor(dir.Dev))
 	file, err := unnamedFile(d.dir)
 	if err != nil {
 		return err
