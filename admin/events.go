@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	eventsMax = 1000
+	eventsMax       = 1000
+	slowRequestsMax = 100
 
 	// eventBytesMax limits the total size of one event's field values.
 	eventBytesMax = 512
@@ -23,6 +24,7 @@ const (
 type Events struct {
 	mu     sync.Mutex
 	newest core.Queue[report.Event]
+	slow   core.Queue[report.Event] // kept apart, so that a slow machine cannot push out other events
 }
 
 // Handler returns the slog handler that records events in e.
@@ -31,19 +33,26 @@ func (e *Events) Handler() slog.Handler { return eventHandler{events: e} }
 func (e *Events) add(event report.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.newest.Len() == eventsMax {
-		e.newest.Pop()
+	queue, limit := &e.newest, eventsMax
+	if event.Message == report.SlowRequestMessage {
+		queue, limit = &e.slow, slowRequestsMax
 	}
-	e.newest.Push(event)
+	if queue.Len() == limit {
+		queue.Pop()
+	}
+	queue.Push(event)
 }
 
 func (e *Events) list() []report.Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	list := make([]report.Event, e.newest.Len())
-	for i := range list {
-		list[i] = *e.newest.At(i)
+	list := make([]report.Event, 0, e.newest.Len()+e.slow.Len())
+	for _, queue := range []*core.Queue[report.Event]{&e.newest, &e.slow} {
+		for i := range queue.Len() {
+			list = append(list, *queue.At(i))
+		}
 	}
+	slices.SortStableFunc(list, func(a, b report.Event) int { return a.Time.Compare(b.Time) })
 	return list
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/shard"
 )
 
 // latencyWindow is the minimum period that quantiles cover. With frequent scrapes, they cover the
@@ -38,12 +39,7 @@ type latencyStage struct {
 // write merges histogram snapshots and adds one stage's summary to a page.
 func (l *latencies) write(p *page, stage string, now time.Time,
 	pictures ...*hdrhistogram.Histogram) {
-	total := netio.NewLatency()
-	for _, h := range pictures {
-		if h != nil {
-			total.Merge(h)
-		}
-	}
+	total := merge(pictures)
 	picture := total.Export()
 	recent := l.recent(stage, now, total, picture)
 	f := p.family("pulsemq_latency_seconds", summary,
@@ -56,10 +52,47 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 		}
 		f.add("", seconds, at, label{"quantile", q.label})
 	}
-	sum := total.Mean() * float64(total.TotalCount()) / 1e9
+	sum := sumSeconds(total)
 	f.add("_sum", sum, at)
 	f.add("_count", float64(total.TotalCount()), at)
-	writeBuckets(p, at, picture.Counts, sum)
+	writeBuckets(p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in each stage."),
+		picture.Counts, sum, at)
+}
+
+// merge adds up histograms, of which some may be nil.
+func merge(parts []*hdrhistogram.Histogram) *hdrhistogram.Histogram {
+	total := netio.NewLatency()
+	for _, h := range parts {
+		if h != nil {
+			total.Merge(h)
+		}
+	}
+	return total
+}
+
+func sumSeconds(h *hdrhistogram.Histogram) float64 { return h.Mean() * float64(h.TotalCount()) / 1e9 }
+
+// causeHistograms collects the shards' histograms of the usual causes of slow requests.
+type causeHistograms struct{ journal, segment, gaps []*hdrhistogram.Histogram }
+
+func (h *causeHistograms) add(c *shard.Counts) {
+	h.journal = append(h.journal, c.JournalFsync.Histogram)
+	h.segment = append(h.segment, c.SegmentFsync.Histogram)
+	h.gaps = append(h.gaps, c.TurnGap.Histogram)
+}
+
+func (h *causeHistograms) write(p *page) {
+	write := func(f *family, parts []*hdrhistogram.Histogram, labels ...label) {
+		total := merge(parts)
+		writeBuckets(f, total.Export().Counts, sumSeconds(total), labels...)
+	}
+	fsyncs := p.family("pulsemq_fsync_seconds", histogram,
+		"Duration of fsyncs, by kind of file (journal or segment). A journal commit includes its write.")
+	write(fsyncs, h.journal, label{"file", "journal"})
+	write(fsyncs, h.segment, label{"file", "segment"})
+	write(p.family("pulsemq_shard_turn_gap_seconds", histogram,
+		"Time between two turns of a shard's event loop, excluding intended sleep. New requests can wait this long."),
+		h.gaps)
 }
 
 // bucketBounds are in seconds.
@@ -82,18 +115,19 @@ var bucketEnds = sync.OnceValue(func() (ends []int) {
 	return ends
 })
 
-// writeBuckets adds a stage's histogram. Unlike quantiles, it can be summed across brokers.
-func writeBuckets(p *page, at label, counts []int64, sum float64) {
-	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in each stage.")
+// writeBuckets adds a histogram. Unlike quantiles, it can be summed across brokers.
+func writeBuckets(f *family, counts []int64, sum float64, labels ...label) {
+	withBound := append(slices.Clone(labels), label{})
 	next, count := 0, int64(0)
 	for i, bound := range bucketBounds {
 		for end := bucketEnds()[i]; next < end; next++ {
 			count += counts[next]
 		}
-		f.add("_bucket", float64(count), at, label{"le", strconv.FormatFloat(bound, 'f', -1, 64)})
+		withBound[len(labels)] = label{"le", strconv.FormatFloat(bound, 'f', -1, 64)}
+		f.add("_bucket", float64(count), withBound...)
 	}
-	f.add("_sum", sum, at)
-	f.add("_count", float64(count), at)
+	f.add("_sum", sum, labels...)
+	f.add("_count", float64(count), labels...)
 }
 
 // recent returns the difference between total and the older snapshot.

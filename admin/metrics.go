@@ -150,6 +150,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	var partitions []shard.PartitionSnapshot
 	var remote []shard.RemoteStats
 	var groups groupSums
+	var causes causeHistograms
 	for _, source := range m.options.Shards {
 		s := source.ShardSample()
 		if s == nil {
@@ -167,6 +168,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		partitions = append(partitions, s.Partitions...)
 		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
+		causes.add(&s.Counts)
 		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {
 			for reader, lag := range s.Readers {
@@ -181,6 +183,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	m.latencies.write(p, "write", now, write...)
 	m.latencies.write(p, "sync", now, sync...)
 	m.latencies.write(p, "shard", now, total...)
+	causes.write(p)
 	p.gauge("pulsemq_partitions", "Partitions on this node.", float64(len(partitions)))
 	if m.options.PerTopic {
 		topics(p, partitions)

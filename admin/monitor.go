@@ -135,6 +135,12 @@ func keep(key history.Key) []history.Resolution {
 	case "messages_produced_total", "messages_consumed_total", "bytes_produced_total",
 		"bytes_consumed_total", "connections", "disk_free_bytes", "arena_in_use_bytes":
 		return history.Day
+	case "shard_turn_gap_seconds_bucket":
+		return history.Day
+	case "fsync_seconds_bucket":
+		if strings.HasPrefix(key.Subject, "journal/") {
+			return history.Day
+		}
 	case "stage_seconds_bucket":
 		if strings.HasPrefix(key.Subject, "produce/") || strings.HasPrefix(key.Subject, "sync/") {
 			return history.Day

@@ -19,6 +19,11 @@ type ack struct {
 	previous, next *ack
 	deadline       int64 // monotonic; set only if a response is due
 
+	// These fields are for the AckTrace.
+	storedAt int64
+	held     bool
+	traced   bool // a client still waits for the batch
+
 	acks       uint8
 	nextOffset core.Offset // offset after the batch
 	bytes      int64       // 0 for a duplicate
@@ -27,6 +32,7 @@ type ack struct {
 // ackQueue is in ascending order of nextOffset.
 type ackQueue struct {
 	first, last *ack
+	unstored    *ack // the first ack that markStored has not reached
 	count       int
 }
 
@@ -48,10 +54,25 @@ func (q *ackQueue) add(a *ack) {
 	} else {
 		a.next.previous = a
 	}
+	if a.next == q.unstored {
+		q.unstored = a
+	} else if a.next != nil && a.next.storedAt != 0 {
+		a.storedAt = a.Appended
+	}
 	q.count++
 }
 
+// markStored notes the time in the acks whose batches this node has newly stored.
+func (q *ackQueue) markStored(next core.Offset, now int64) {
+	for ; q.unstored != nil && q.unstored.nextOffset <= next; q.unstored = q.unstored.next {
+		q.unstored.storedAt = now
+	}
+}
+
 func (q *ackQueue) remove(a *ack) {
+	if q.unstored == a {
+		q.unstored = a.next
+	}
 	if a.previous == nil {
 		q.first = a.next
 	} else {
@@ -71,7 +92,8 @@ func (q *ackQueue) remove(a *ack) {
 // Invariant: acks are in ascending order of their next offsets.
 type acker struct {
 	*port.Partition
-	counts     *Counts // shared by the shard
+	counts     *Counts    // shared by the shard
+	traces     *ackTraces // shared by the shard
 	acks       ackQueue
 	ackTimeout ackTimeout // shared by all acks
 }
@@ -83,6 +105,8 @@ func (p *acker) wait(r *mail.Request, b *port.Batch) {
 	a := ackPool.Get(p.Shard)
 	a.Init(r, b, p.Shard.Now)
 	a.acks, a.nextOffset = r.Acks, b.Next()
+	a.traced, a.held = r.Acks != acksNone && r.Received != 0, !p.traces.receiving
+	p.traces.appendedAt = p.Shard.Now
 	if !b.Duplicate {
 		a.bytes = b.Bytes
 	}
@@ -111,7 +135,11 @@ func (p *acker) releaseAcks() {
 		if a.acks != acksNone && !a.Responded {
 			p.Acknowledge(&a.Ack, level)
 		}
+		p.traces.finish(p.Partition, a, false)
 		p.releaseAck(a)
+	}
+	if p.acks.unstored != nil {
+		p.acks.markStored(p.Replica.StoredOffset(level), p.Shard.Now)
 	}
 }
 
@@ -182,6 +210,7 @@ func (w *ackTimeout) Expire() {
 		case a.acks == acksNone || a.Responded:
 		case m.Wheel.Passed(a.deadline):
 			w.partition.FailAck(&a.Ack, errTimedOut)
+			w.partition.traces.finish(w.partition.Partition, a, true)
 		default:
 			w.schedule(a.deadline)
 		}

@@ -21,6 +21,9 @@ type Counts struct {
 	Write Histogram // time until a batch is written, for durability batch and none
 	Sync  Histogram // time until a batch is durable, for durability sync
 	Total Histogram // time from the reactor until a produce response leaves the shard
+
+	JournalFsync, SegmentFsync Histogram
+	TurnGap                    Histogram // from when a turn was due until it ended
 }
 
 // Histogram is an HdrHistogram of nanoseconds, up to one minute, with two significant digits.
@@ -47,10 +50,27 @@ func (h Histogram) clone() Histogram {
 	return c
 }
 
-func (c *Counts) init() {
-	c.Ring, c.Write, c.Sync, c.Total = newHistogram(), newHistogram(), newHistogram(),
-		newHistogram()
+func (c *Counts) histograms() []*Histogram {
+	return []*Histogram{&c.Ring, &c.Write, &c.Sync, &c.Total, &c.JournalFsync, &c.SegmentFsync, &c.TurnGap}
 }
+
+func (c *Counts) init() {
+	for _, h := range c.histograms() {
+		*h = newHistogram()
+	}
+}
+
+// RecordFsync counts a finished journal commit or segment fsync.
+func (m *Machine) RecordFsync(journal bool, nanos int64) {
+	if journal {
+		m.counts.JournalFsync.record(nanos)
+	} else {
+		m.counts.SegmentFsync.record(nanos)
+	}
+}
+
+// RecordTurnGap counts the time from when a turn was due until it ended.
+func (m *Machine) RecordTurnGap(nanos int64) { m.counts.TurnGap.record(nanos) }
 
 // stage returns the latency histogram for a durability level: Sync for sync, and otherwise Write.
 func (c *Counts) stage(level core.Durability) Histogram {

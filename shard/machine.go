@@ -36,6 +36,7 @@ type Machine struct {
 	registry registry
 
 	counts Counts
+	traces ackTraces
 	fatal  error
 }
 

@@ -35,7 +35,8 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p := &partition{}
 	p.init(m, id, topic, number)
 	of := &p.Partition
-	p.acker = acker{Partition: of, counts: &m.counts, ackTimeout: ackTimeout{partition: &p.acker}}
+	p.acker = acker{Partition: of, counts: &m.counts, traces: &m.traces,
+		ackTimeout: ackTimeout{partition: &p.acker}}
 	p.appender = appender{partitionState: &p.partitionState, acker: &p.acker, owner: p}
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
 	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker,

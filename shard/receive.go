@@ -16,7 +16,9 @@ func (m *Machine) Receive(r *mail.Request) {
 	switch r.Kind {
 	case mail.RequestProduce:
 		m.counts.Produces++
+		m.traces.receiving = true
 		m.receiveForPartition(r)
+		m.traces.receiving = false
 	case mail.RequestFetch:
 		m.counts.Fetches++
 		m.receiveForPartition(r)

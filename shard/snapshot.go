@@ -94,8 +94,9 @@ func (m *Machine) Snapshot() *Snapshot {
 	if since := s.Store.RiskSince; since != 0 {
 		s.UnsyncedNanos = m.Now - since
 	}
-	s.Ring, s.Write, s.Sync, s.Total = s.Ring.clone(), s.Write.clone(), s.Sync.clone(),
-		s.Total.clone()
+	for _, h := range s.histograms() {
+		*h = h.clone()
+	}
 	var coordinators []*group.Coordinator
 	m.replicas.snapshot(s)
 	serving := sortedByID(m.partitions)

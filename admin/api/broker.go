@@ -73,10 +73,11 @@ func getHistory(ctx context.Context, c *caller, in *struct {
 }
 
 func listEvents(ctx context.Context, c *caller, in *struct {
-	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+	Limit int  `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+	Slow  bool `query:"slow" doc:"List only slow requests. Otherwise, they take at most a tenth of the limit."`
 }) (List[report.Event], error) {
 	events, err := operate.ListEvents(ctx, c.Admin())
-	return listOf(events[:min(len(events), in.Limit)]), err
+	return listOf(operate.SelectEvents(events, uint(in.Limit), in.Slow)), err
 }
 
 func listBrokers(ctx context.Context, c *caller, _ *struct{}) (List[report.Broker], error) {

@@ -111,6 +111,25 @@ func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, e
 	return events, err
 }
 
+// SelectEvents returns at most limit events from a list that has the newest first. With slowOnly, it
+// returns only slow requests. Otherwise, it leaves out the older slow requests, so that they take at
+// most a tenth of the limit and cannot hide changes and errors.
+func SelectEvents(events []report.Event, limit uint, slowOnly bool) (selected []report.Event) {
+	slowLeft := limit / 10
+	for _, e := range events {
+		switch slow := e.Message == report.SlowRequestMessage; {
+		case uint(len(selected)) == limit:
+			return selected
+		case slow == slowOnly:
+			selected = append(selected, e)
+		case slow && slowLeft > 0:
+			selected = append(selected, e)
+			slowLeft--
+		}
+	}
+	return selected
+}
+
 // ListSettings returns the settings of the brokers that respond, by node.
 func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Setting, error) {
 	responses, err := askAll[[]report.Setting](ctx, a, report.OfSettings, nil)

@@ -150,6 +150,9 @@ type Setting struct {
 	Doc     string `json:"doc"`
 }
 
+// SlowRequestMessage is the Message of the events that explain slow requests.
+const SlowRequestMessage = "a produce request was slow"
+
 // Event is a log line.
 type Event struct {
 	Time    time.Time         `json:"time"`

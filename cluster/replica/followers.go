@@ -15,6 +15,8 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	acked  core.Index
 	offset core.Offset // after the last record it acked in this epoch, or 0
+	// These are earlier values of offset, for AwaitedFollowers.
+	notedOffset, offsetBeforeCommit core.Offset
 	// The stale field is set from the loss of a link until the follower reports its log end. The
 	// follower may have restarted without the entries that it had acked.
 	stale bool

@@ -286,7 +286,9 @@ func (r *Replicator) process(s Slot, p *partition) {
 		r.ports.Owner.LeadershipChanged(s, leading)
 	}
 	suspect := p.Suspect
-	if p.leading() && p.AdvanceCommit(p.log) {
+	advanced := p.leading() && p.AdvanceCommit(p.log)
+	p.noteFollowerOffsets(advanced)
+	if advanced {
 		if p.restarted = false; len(p.followers) > 0 {
 			r.queueCommitNotice(s, p)
 		}

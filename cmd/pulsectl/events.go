@@ -15,12 +15,16 @@ import (
 
 func newEvents(s *session) *cobra.Command {
 	var count uint
+	var slow bool
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Show recent changes and errors from the brokers' logs",
 		Long: `Shows the most recent log events of all brokers, oldest first. Each broker keeps its last
-1,000 events in memory and loses them when it restarts.`,
-		Example: "  pulsectl events\n  pulsectl events -n 500 -o json",
+1,000 events in memory and loses them when it restarts.
+
+Each broker also keeps its last 100 reports of slow produce requests, which name the cause.
+They take at most a tenth of --count, unless you use --slow.`,
+		Example: "  pulsectl events\n  pulsectl events --slow\n  pulsectl events -n 500 -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
@@ -28,7 +32,7 @@ func newEvents(s *session) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				events = events[:min(uint(len(events)), count)]
+				events = operate.SelectEvents(events, count, slow)
 				slices.Reverse(events)
 				if s.output == outputJSON {
 					return printJSON(s, events...)
@@ -47,5 +51,6 @@ func newEvents(s *session) *cobra.Command {
 		},
 	}
 	cmd.Flags().UintVarP(&count, "count", "n", 50, "maximum number of events to show")
+	cmd.Flags().BoolVar(&slow, "slow", false, "show only slow requests and their causes")
 	return cmd
 }

@@ -4320,6 +4320,13 @@ paths:
             maximum: 1000
             minimum: 1
             type: integer
+        - description: List only slow requests. Otherwise, they take at most a tenth of the limit.
+          explode: false
+          in: query
+          name: slow
+          schema:
+            description: List only slow requests. Otherwise, they take at most a tenth of the limit.
+            type: boolean
       responses:
         "200":
           content:

@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/loop/latency"
 )
 
 const (
@@ -61,6 +62,7 @@ type Loop struct {
 	clock   core.Clock
 	spin    Spin
 	spinner ring.Spinner
+	latency *latency.Tracker
 
 	// owner is held by the thread that runs turns: the shard's own, unless it is parked.
 	owner   sync.Mutex
@@ -126,6 +128,7 @@ const turnedAtStep = int64(10 * time.Millisecond)
 
 // turn does all pending work, up to its limits, and reports whether there was any.
 func (l *Loop) turn() (worked bool, err error) {
+	defer l.latency.EndTurn()
 	m := l.machine
 	if l.stopping.Load() && !l.stopped {
 		l.stopped = true
@@ -170,6 +173,7 @@ func (l *Loop) turn() (worked bool, err error) {
 	}
 	l.out.flushNodes() // first, so that the disks of all replicas work at the same time
 	l.out.flush()      // before the disk, so that no response waits for a system call
+	l.latency.Responded()
 	l.publishSnapshot()
 	if l.disk.inline {
 		return worked, nil
@@ -299,7 +303,7 @@ func (l *Loop) reclaim() {
 	l.disk.drain()
 }
 
-// parkTimeout returns how long an idle loop may sleep.
+// parkTimeout returns how long an idle loop may sleep. Any longer sleep counts as a stall.
 func (l *Loop) parkTimeout() int64 {
 	limit, now := parkMax, l.clock.Monotonic()
 	switch rested := now - l.workedAt; {
@@ -309,7 +313,9 @@ func (l *Loop) parkTimeout() int64 {
 		limit = parkQuietMax
 	}
 	l.trim(now)
-	return l.machine.ParkTimeout(limit)
+	timeout := l.machine.ParkTimeout(limit)
+	l.latency.IdleUntil(now + timeout)
+	return timeout
 }
 
 // trim releases memory left over from a burst, and all free memory once the shard is idle.

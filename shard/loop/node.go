@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/loop/latency"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -53,6 +54,9 @@ type Node struct {
 	// them.
 	loops  []*Loop
 	arenas []memory
+
+	pauses   *latency.PauseDetector
+	slowAcks *latency.Reporter
 
 	connected bool // with other nodes
 

@@ -16,6 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/loop/latency"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -128,6 +129,7 @@ func start(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.renewing.Go(n.renewJournalToken)
+	go n.pauses.Run(n.finished)
 	return n, nil
 }
 
@@ -147,7 +149,8 @@ func newNode(o Options) *Node {
 	return &Node{
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
-		budget:   planBudget(o.Config), slots: planSlots(o.Config),
+		pauses:   latency.NewPauseDetector(o.Clock), slowAcks: latency.NewReporter(o.Log),
+		budget: planBudget(o.Config), slots: planSlots(o.Config),
 		topicIDs: randomTopicID, spacing: spacing,
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/thread"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/loop/latency"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -126,6 +127,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	n.connectBucket(loop, &ports, options.Remote.MemoryBytes)
 	m := shard.New(store, ports, options)
 	loop.machine = m
+	loop.latency = latency.NewTracker(m, n.pauses, n.slowAcks)
 	loop.owner.Lock()
 	if loop.spin = n.options.Spin; loop.spin != SpinNever {
 		loop.spinner.Limit = spinLong

@@ -220,7 +220,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.topic("t")
 	check(s.send(s.ops, "t", make([]byte, 900<<10)))
 
-	s.says(s.Said(), "set tls.ca-file")
+	s.says(s.Logged(), "set tls.ca-file")
 
 	// A node that was away learns of a user, and of its end.
 	away := c.Nodes[2]
@@ -252,9 +252,9 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	writeCRL(s.path("crl"), nodes, config.Certificates...)
 	s.reload()
 	processtest.Eventually(t, func() bool {
-		_, since, _ := strings.Cut(s.Said(), "were read anew")
+		_, since, _ := strings.Cut(s.Logged(), "were read anew")
 		return strings.Contains(since, `to another node","node":1`) ||
-			strings.Contains(s.Said(), "node 1 is no longer trusted")
+			strings.Contains(s.Logged(), "node 1 is no longer trusted")
 	})
 	revoked := must(tls.Dial("tcp", away.Peers, config))
 	defer revoked.Close()

@@ -136,7 +136,12 @@ export function lineChart(
 const heatColumnsMax = 150;
 
 /** Requests by time and duration. Buckets count all up to their bound, as Prometheus's do. */
-export function heatMap(name: string, buckets: Series[], bounds: number[]): TemplateResult {
+export function heatMap(
+  name: string,
+  buckets: Series[],
+  bounds: number[],
+  unit = "requests",
+): TemplateResult {
   const points = buckets[0]?.values.length ?? 0;
   const width = Math.ceil(points / heatColumnsMax);
   const upTo = (row: number, from: number): number => {
@@ -170,7 +175,7 @@ export function heatMap(name: string, buckets: Series[], bounds: number[]): Temp
       const all = rates.at(-1) ?? 0;
       const bound = bounds[rates.findIndex((rate) => rate >= all * 0.99)] ?? Infinity;
       const within = all > 0 && bound < Infinity ? `, p99 under ${seconds(bound)}` : "";
-      return `${count(all)} requests/s${within}`;
+      return `${count(all)} ${unit}/s${within}`;
     },
   });
 }

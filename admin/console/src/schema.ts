@@ -1215,7 +1215,7 @@ export interface Operations {
     output: Replay;
   };
   listEvents: {
-    input: { limit?: number };
+    input: { limit?: number; slow?: boolean };
     output: ListEvent;
   };
   listGroups: {

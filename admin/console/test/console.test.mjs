@@ -160,6 +160,39 @@ test("the Latency page does not blame the disk for a slow fsync stage", async (t
   await see("CPU is the likely bottleneck: shard 0 is 90% busy.");
 });
 
+test("the Latency page names the causes of slow requests", async (t) => {
+  const broker = await startBroker();
+  const { page, go, see, accessible } = await open(t, broker.url);
+  await go("latency");
+  await see("No slow requests.");
+  const traffic = start("traffic", broker.address);
+  t.after(() => traffic.kill());
+  for (const name of [/^Fsyncs/, /^Gaps/, /^Produce(?! \()/])
+    await page.getByRole("img", { name }).locator("rect.in").first().waitFor();
+  broker.child.kill("SIGSTOP");
+  await page.waitForTimeout(1500);
+  broker.child.kill("SIGCONT");
+  await page
+    .getByRole("row", { name: /\d\ss Pause: The whole process/ })
+    .first()
+    .waitFor();
+
+  const items = [
+    { cause: "disk", fsync_ms: "83", background: "writeback,compaction" },
+    { cause: "follower", followers: "2,3", timed_out: "true" },
+    { cause: "thread" },
+  ].map((fields) => ({
+    time: new Date().toISOString(),
+    node: 1,
+    fields: { took_ms: "84", topic: "orders", partition: "3", shard: "0", ...fields },
+  }));
+  await page.route(/api\/v1\/events/, (route) => route.fulfill({ json: { items } }));
+  await see("Disk: An fsync took 83 ms. Background work: writeback, compaction.");
+  await see("Follower: Waited for node 2 and node 3. The request timed out.");
+  await see("Thread: Shard 0 was busy");
+  await accessible();
+});
+
 test("hot keys are sampled on a click, and shown as text", async (t) => {
   const broker = await startBroker();
   broker.ctl("topic create visits --partitions 2");

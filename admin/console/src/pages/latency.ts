@@ -1,10 +1,11 @@
 import { html, svg, type TemplateResult } from "lit-html";
-import { past } from "../api";
+import { call, ifAllowed, past } from "../api";
 import { bar, heatMap, spanChoice } from "../chart";
 import { columns, heading, section, table } from "../parts";
 import type { Broker, Stage, Thread } from "../schema";
 import { overview, type Page, state } from "../state";
 import { descending, percent, seconds } from "../words";
+import { slowRequestSection } from "./slow-requests";
 
 /** The bucket bounds of pulsemq_stage_seconds. */
 const bounds = [
@@ -98,7 +99,7 @@ function diagnosis(stages: Stage[], threads: Thread[]): string {
       overview().brokers.length > 1
         ? ["fsync and replication", "A slow disk, a slow network or a busy CPU"]
         : ["fsync", "A slow disk or a busy CPU"];
-    return `Requests spend most of their time waiting for ${steps}. ${causes} can cause this, but the timings don't show which. Check the machine's CPU and disk usage.`;
+    return `Requests spend most of their time waiting for ${steps}. ${causes} can cause this. The slow requests, fsyncs and event loop gaps below show which.`;
   }
   return "No single stage accounts for most of the latency.";
 }
@@ -114,13 +115,16 @@ function status(stages: Stage[]): string[] {
 }
 
 export function latencyPage(): Page {
-  const buckets = (stage: string): string[] =>
-    bounds.map((b) => `stage_seconds_bucket:${stage}/${b === Infinity ? "+Inf" : b}`);
+  const buckets = (prefix: string): string[] =>
+    bounds.map((b) => `${prefix}${b === Infinity ? "+Inf" : b}`);
   return async () => {
     const { brokers } = overview();
-    const [produce, sync] = await Promise.all([
-      past(buckets("produce"), state.span),
-      past(buckets("sync"), state.span),
+    const [produce, sync, fsyncs, gaps, slow] = await Promise.all([
+      past(buckets("stage_seconds_bucket:produce/"), state.span),
+      past(buckets("stage_seconds_bucket:sync/"), state.span),
+      past(buckets("fsync_seconds_bucket:journal/"), state.span),
+      past(buckets("shard_turn_gap_seconds_bucket:"), state.span),
+      ifAllowed(call("listEvents", { slow: true, limit: 10 })),
     ]);
     const stages = slowestStages(brokers);
     const threads = brokers.flatMap((b) =>
@@ -137,6 +141,19 @@ export function latencyPage(): Page {
           heatMap("Produce", produce, bounds),
         ),
         section("Time until durable", spanChoice(), heatMap("Sync", sync, bounds)),
+      )}
+      ${slow ? slowRequestSection(slow.items) : ""}
+      ${columns(
+        section(
+          "Journal fsyncs",
+          "High when the disk is slow",
+          heatMap("Fsyncs", fsyncs, bounds, "fsyncs"),
+        ),
+        section(
+          "Event loop gaps",
+          "High when a shard is busy or paused",
+          heatMap("Gaps", gaps, bounds, "turns"),
+        ),
       )}
       ${columns(stageSection(stages), threadSection(threads))}`;
   };
