@@ -27,6 +27,7 @@ def test_readme(broker: Broker) -> None:
         "Order(item='chair', count=2)\n",
         "sent to b'anna' in attempt 2\n",
         "sent to anna\n",
+        "[b'home', b'cart', b'pay']\n",
         "b'invoice for two chairs'\n",
     ]
 

@@ -11,8 +11,9 @@ from pulsemq._codec import Compression
 from pulsemq.admin import Admin, GroupOffset
 from pulsemq.client import Client, connect
 from pulsemq.consumer import Consumer
-from pulsemq.delivery import Delivery
+from pulsemq.delivery import BatchDelivery, Delivery
 from pulsemq.errors import (
+    BatchFailed,
     BufferFull,
     Closed,
     Code,
@@ -30,6 +31,7 @@ from pulsemq.errors import (
 from pulsemq.group import GroupConsumer
 from pulsemq.interceptor import Interceptor
 from pulsemq.job_status import JobStatus
+from pulsemq.message import Message
 from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
@@ -42,6 +44,8 @@ from pulsemq.typed_producer import TypedProducer
 
 __all__ = [
     "Admin",
+    "BatchDelivery",
+    "BatchFailed",
     "BufferFull",
     "Client",
     "Closed",
@@ -58,6 +62,7 @@ __all__ = [
     "Interceptor",
     "JobStatus",
     "Json",
+    "Message",
     "OutcomeUnknown",
     "PartitionError",
     "Producer",

@@ -5,6 +5,8 @@ from __future__ import annotations
 import operator
 from typing import Any
 
+_BATCH_SIZE_MAX = 10_000
+
 
 def to_bytes(name: str, data: Any) -> bytes:
     """Encode a string, or copy any buffer, so that len() is its size and it cannot change."""
@@ -19,6 +21,11 @@ def to_bytes(name: str, data: Any) -> bytes:
             f"{name} has type {type(data).__name__}; it must be str or bytes-like, "
             "so serialize it first"
         ) from None
+
+
+def require_batch_size(size: Any) -> None:
+    if not 0 < to_int("batch_size", size, "the most jobs in a batch") <= _BATCH_SIZE_MAX:
+        raise ValueError(f"batch_size is {size}; it must be between 1 and {_BATCH_SIZE_MAX}")
 
 
 def require_position(partition: Any, offset: Any) -> None:

@@ -14,7 +14,7 @@ from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
 from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
-from pulsemq._settler import Settler
+from pulsemq._settler import Done, Settler
 from pulsemq._subscription import Subscription
 from pulsemq._tasks import spawn
 from pulsemq._wire import Malformed
@@ -36,6 +36,28 @@ def give_back(messages: Iterable[QueueMessage]) -> None:
     """Release those that the application has not been given."""
     for message in [m for m in messages if m._begun is None]:
         message._settle(Settlement.RELEASE, _ignore)
+
+
+def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
+    """Ack the jobs that have no outcome yet, and return the number of ranges.
+
+    done is called once for each range. A transaction decides the outcome of its own jobs.
+    """
+    runs: list[list[QueueMessage]] = []
+    source, attempt, end = None, 0, 0
+    for job in jobs:
+        if job.settled or job._transaction or job._uncommitted:
+            job._settle(Settlement.ACK, job._source._queue._report)
+            continue
+        job.settled, offset = True, job.record.offset
+        if offset != end or job._source is not source or job.attempt != attempt:
+            source, attempt = job._source, job.attempt
+            runs.append([])
+        runs[-1].append(job)
+        end = offset + 1
+    for run in runs:
+        run[0]._source.ack_run(run, done)
+    return len(runs)
 
 
 class LeasedPartition:
@@ -124,6 +146,16 @@ class LeasedPartition:
     def forget(self, message: QueueMessage) -> None:
         self.held.pop(message, None)
         self._queue._forget(message)
+
+    def ack_run(self, run: list[QueueMessage], done: Done) -> None:
+        """Ack jobs that have consecutive offsets and the same attempt, as one range."""
+        size, held = 0, self.held
+        for job in run:
+            held.pop(job, None)
+            size += len(job.value or b"")
+        self._queue._count_handled(len(run), size)
+        what = (run[0].attempt, Settlement.ACK, 0, "")
+        self.settler.add(run[0].record.offset, what, done, len(run))
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""

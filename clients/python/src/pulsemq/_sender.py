@@ -13,7 +13,7 @@ from pulsemq._cluster import Place, Topic
 from pulsemq._connection import Connection
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
-from pulsemq._tasks import Signal, fail, log, spawn, within
+from pulsemq._tasks import Signal, fail, spawn, within
 from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
 from pulsemq.record import Result
@@ -247,10 +247,7 @@ class Sender:
         if batch is self.open:
             self.open = None
         if isinstance(result, Exception):
-            log.warning(
-                "%d messages for topic %r failed: %s", batch.count, self.place.topic, result
-            )
-            self._producer._failed += batch.count
+            self._producer._count_failures(self.place.topic, batch.count, result)
         batch.outcome.set(range(batch.first, batch.first + batch.count), result)
         self._producer._held -= batch.size
         self._producer._changed.notify()

@@ -30,13 +30,13 @@ class Settler:
         self, cluster: Cluster, group: str, member: str, place: Place, idle: Signal
     ) -> None:
         self._cluster, self._who, self._place, self._idle = cluster, (group, member), place, idle
-        self._waiting: list[tuple[int, What, Done]] = []
+        self._waiting: list[tuple[int, int, What, Done]] = []  # starts with [base, next)
         self.after: asyncio.Future[Any] | None = None  # what has to be answered first
         self.busy = False
         self.timeout: float | None = cluster.settings.request_timeout
 
-    def add(self, offset: int, what: What, done: Done) -> None:
-        self._waiting.append((offset, what, done))
+    def add(self, offset: int, what: What, done: Done, count: int = 1) -> None:
+        self._waiting.append((offset, offset + count, what, done))
         if not self.busy:
             self.busy = True
             spawn(self._run())
@@ -62,14 +62,14 @@ class Settler:
         ranges: list[SettledRange] = []
         runs: list[list[Done]] = []
         end, last = -1, None
-        for offset, what, done in waiting:
+        for offset, after, what, done in waiting:
             if offset < end or len(ranges) == RANGES_MAX:
-                self._waiting.append((offset, what, done))
+                self._waiting.append((offset, after, what, done))
             elif offset == end and what == last:
-                ranges[-1].next_offset = end = offset + 1
+                ranges[-1].next_offset = end = after
                 runs[-1].append(done)
             else:
-                end, last = offset + 1, what
+                end, last = after, what
                 ranges.append(SettledRange(offset, end, *what))
                 runs.append([done])
         return ranges, runs

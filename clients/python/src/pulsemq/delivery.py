@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Generator
-from typing import Any
+from collections.abc import Callable, Generator, Iterable
+from itertools import repeat
+from typing import Any, cast
 
 from pulsemq._tasks import Signal
+from pulsemq.errors import BatchFailed
 from pulsemq.record import Result
 
 
@@ -39,6 +41,23 @@ class Outcome:
             return Result(first.topic, first.partition, offset, first.durability, first.duplicate)
         return None
 
+    async def wait(self, index: int) -> Result | Exception:
+        while (result := self.get(index)) is None:
+            await self.changed.wait()
+        return result
+
+    async def wait_all(self, indexes: range) -> Iterable[Result | Exception]:
+        """Wait for consecutive messages. Their results usually differ only in the offset."""
+        first = await self.wait(indexes.start)
+        if len(indexes) == 1:
+            return [first]
+        together = any(indexes.start in part and indexes[-1] in part for part, _ in self._parts)
+        if not together or self.duplicates or isinstance(first, Exception) or first.offset is None:
+            return [await self.wait(index) for index in indexes]
+        offsets = range(first.offset, first.offset + len(indexes))
+        rows = zip(repeat(first.topic), repeat(first.partition), offsets, *map(repeat, first[3:]))
+        return map(tuple.__new__, repeat(Result), rows)
+
 
 class Delivery:
     """A message that a producer has accepted.
@@ -65,3 +84,24 @@ class Delivery:
             callback(result)
         else:
             self._outcome.callbacks.append((self._index, callback))
+
+
+class BatchDelivery:
+    """The messages of one submit_batch call. They are sent whether or not you await this.
+
+    Awaiting it waits for every message, and returns their Results in order or raises BatchFailed.
+    """
+
+    def __init__(self, runs: list[tuple[Outcome, range]]) -> None:
+        self._runs = runs
+
+    def __await__(self) -> Generator[Any, None, list[Result]]:
+        return self._wait().__await__()
+
+    async def _wait(self) -> list[Result]:
+        results: list[Result | Exception] = []
+        for outcome, indexes in self._runs:
+            results += await outcome.wait_all(indexes)
+        if set(map(type, results)) - {Result}:
+            raise BatchFailed(results)
+        return cast(list[Result], results)

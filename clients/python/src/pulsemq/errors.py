@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.tables import CODES, Code
 from pulsemq._reason import text_of
 
+if TYPE_CHECKING:
+    from pulsemq.record import Result
+
 __all__ = [
+    "BatchFailed",
     "BufferFull",
     "Closed",
     "Code",
@@ -87,6 +93,22 @@ class BufferFull(Error):
     """The producer's buffer is full and when_full is "refuse"."""
 
     retriable = True
+
+
+class BatchFailed(Error):
+    """Some messages of a batch call failed. The first failure is the cause, and sets code.
+
+    retriable is false, because repeating the whole call would duplicate the stored messages.
+
+    Attributes:
+        results: The Result or the error of each message, in the order of the messages.
+    """
+
+    def __init__(self, results: list[Result | Exception]) -> None:
+        errors = [result for result in results if isinstance(result, Exception)]
+        super().__init__(f"{len(errors)} of {len(results)} messages failed: {text_of(errors[0])}")
+        self.results, self.__cause__ = results, errors[0]
+        self.code = errors[0].code if isinstance(errors[0], Error) else None
 
 
 class Closed(Error):

@@ -83,7 +83,7 @@ class Attributes(TypedDict, total=False):
 
 
 class SendOptions(Attributes, total=False):
-    """The keyword arguments of a typed producer's send."""
+    """The keyword arguments of a typed producer's send, and of a Message."""
 
     key: bytes | str | None
     """The message key. Messages with the same key go to the same partition."""
@@ -145,9 +145,12 @@ class QueueOptions(MemberOptions, total=False):
     start: Start
     """Where a new group starts. Default: "earliest"."""
     concurrency: int
-    """How many jobs the worker processes at a time. Default: 1."""
+    """How many jobs, or batches of jobs, the worker processes at a time. Default: 1."""
     prefetch: int
-    """How many jobs each broker leases at a time. Default: concurrency plus 100 ms of work."""
+    """How many jobs each broker leases at a time. Default: concurrency plus 100 ms of work.
+
+    With batch calls, the default also covers the running batches and the next one.
+    """
     ack_timeout: float
     """The lease duration. Default: the topic's queue.ack.timeout.ms."""
     handle_timeout: float

@@ -6,10 +6,12 @@ import asyncio
 import contextlib
 import inspect
 import random
+from bisect import bisect_right
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
+from itertools import accumulate
 from time import monotonic, time_ns
-from typing import Literal, Unpack
+from typing import Literal, Unpack, cast
 
 from pulsemq import _attributes, _codec, _headers
 from pulsemq._arguments import to_bytes, to_int
@@ -22,8 +24,9 @@ from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerRes
 from pulsemq._reply import Reply
 from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
-from pulsemq.delivery import Delivery, Outcome
+from pulsemq.delivery import BatchDelivery, Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
+from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import Attributes, require_one_of, require_positive
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
@@ -202,6 +205,79 @@ class Producer(Closing):
             for callback in filter(None, callbacks):
                 delivery.when_done(callback)
         return delivery
+
+    async def send_batch(self, topic: str, messages: Messages) -> list[Result]:
+        """Send many messages, wait for all of them, and return their results in order.
+
+        Each message is a value, or a Message if it needs options. The call is not atomic. If some
+        messages fail, it raises BatchFailed, which has each message's result or error.
+        """
+        return await (await self.submit_batch(topic, messages))
+
+    async def submit_batch(self, topic: str, messages: Messages) -> BatchDelivery:
+        """Buffer many messages for sending and return a BatchDelivery to await later.
+
+        If a value has the wrong type, or the producer can accept no message, this raises the same
+        error as submit and sends nothing. The BatchDelivery and flush report all other failures.
+        If the call is canceled, the messages that it has already buffered are still sent.
+        """
+        return await self._submit_encoded(topic, _encode(messages))
+
+    async def _submit_encoded(self, topic: str, messages: _Encoded) -> BatchDelivery:
+        # A message that is not plain counts as a full batch, so that _fill stops before it.
+        full = self._batch_bytes
+        sizes = [
+            size if type(m) is bytes and (size := len(m) + PLAIN_OVERHEAD) < PLAIN_MAX else full
+            for m in messages
+        ]
+        totals = list(accumulate(sizes, initial=0))
+        runs: list[tuple[Outcome, range]] = []
+        at = 0
+        while at < len(messages):
+            message, count = messages[at], 1
+            try:
+                if isinstance(message, Message):
+                    first = await self.submit(topic, message.value, **message.options)
+                else:
+                    first = await self.submit(topic, message)
+                    count += self._fill(topic, first, messages, totals, at + 1)
+                runs.append((first._outcome, range(first._index, first._index + count)))
+            except Exception as e:
+                # Unlike an invalid option, a full buffer or an outage affects the remainder too.
+                if isinstance(e, Error) and e.code != Code.INVALID_PARTITION:
+                    if at == 0:
+                        raise
+                    count = len(messages) - at
+                runs.append((Outcome(), range(count)))
+                runs[-1][0].set(range(count), e)
+                self._count_failures(topic, count, e)
+            at += count
+        return BatchDelivery(runs)
+
+    def _fill(
+        self, topic: str, after: Delivery, messages: _Encoded, totals: list[int], start: int
+    ) -> int:
+        """Add plain records to the batch that submit has just used, and return how many fit.
+
+        totals[i] is the size of the messages before index i.
+        """
+        sender = self._sticky.get(topic)
+        batch = sender.open if sender else None
+        if not (sender and batch and batch.outcome is after._outcome and batch.plain_until):
+            return 0
+        room = min(sender.bytes_max - HEADER_BYTES - batch.size, self._buffer_bytes - self._held)
+        fitting = bisect_right(totals, totals[start] + room) - 1 - start
+        count = max(min(fitting, self._plain_records - batch.count), 0)
+        size = totals[start + count] - totals[start]
+        batch.plain += cast(list[bytes], messages[start : start + count])
+        batch.count += count
+        batch.size += size
+        self._held += size
+        return count
+
+    def _count_failures(self, topic: str, count: int, error: Exception) -> None:
+        log.warning("%d messages for topic %r failed: %s", count, topic, error)
+        self._failed += count
 
     def _warn_dropped(self, attributes: Attributes, header: str) -> None:
         options = _attributes.OPTIONS[header]

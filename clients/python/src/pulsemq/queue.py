@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import inspect
 from collections import OrderedDict, deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable
+from itertools import islice
 from time import monotonic
+from typing import Any, TypeVar
 
+from pulsemq._arguments import require_batch_size
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
-from pulsemq._leasing import LeasedPartition, Leasing, give_back
+from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
 from pulsemq._protocol.describe_queue_config import (
     DescribeQueueConfigRequest,
@@ -20,11 +23,13 @@ from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopic
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
-from pulsemq._tasks import Closing, Signal, log, spawn, within
+from pulsemq._tasks import Closing, Signal, fail, log, spawn, within
 from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
+
+_Work = TypeVar("_Work", QueueMessage, list[QueueMessage])
 
 # As many messages are leased ahead as were handled in the last four ticks.
 _TICK = 0.025
@@ -43,7 +48,8 @@ _UNDECODABLE_SNOOZE = 60
 class QueueConsumer(Closing):
     """A worker in a queue group. Use handle, poll or `async for message in consumer`.
 
-    In a loop, a job that you have not settled is acked when you ask for the next one.
+    In a loop, a job that you have not settled is acked when you ask for the next one. For many
+    jobs at a time, use handle_batches, poll_batch or batches.
     """
 
     def __init__(
@@ -80,6 +86,7 @@ class QueueConsumer(Closing):
         self._arrived, self._idle = Signal(), Signal()
         self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
         self._message_bytes = 1.0  # a moving average
+        self._batch_size = 1  # of the latest poll
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -90,11 +97,45 @@ class QueueConsumer(Closing):
     async def poll(self) -> QueueMessage | None:
         """Wait for a job, which you must then settle. Return None if the consumer is closed."""
         if monotonic() >= self._turn_ends:
-            await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
-            self._turn_ends = monotonic() + _TURN_MAX
+            await self._end_turn()
         return await self._take()
 
-    async def _take(self) -> QueueMessage | None:
+    async def poll_batch(self, batch_size: int) -> list[QueueMessage]:
+        """Wait for a job, and return up to batch_size jobs, which you must then settle.
+
+        This doesn't wait for a batch to fill. A retry or a final attempt is returned alone, so that
+        a bad job cannot use up the attempts of others. The list is empty if the consumer is closed.
+        """
+        if monotonic() >= self._turn_ends:
+            await self._end_turn()
+        return await self._take_batch(batch_size)
+
+    async def _end_turn(self) -> None:
+        await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
+        self._turn_ends = monotonic() + _TURN_MAX
+
+    async def _take_batch(self, batch_size: int) -> list[QueueMessage]:
+        require_batch_size(batch_size)
+        first = await self._take(batch_size)
+        if first is None:
+            return []
+        if first.attempt > 1 or first.last:
+            return [first]
+        others, ready = [], self._ready
+        for job in islice(ready, batch_size - 1):
+            if job.attempt > 1 or job.last:
+                break
+            job._begun = first._begun
+            others.append(job)
+        for job in others:
+            del ready[job]
+        if interceptors := self._cluster.settings.interceptors:
+            for job in others:
+                notify_received(interceptors, job.record, self._group)
+        return [first, *others]
+
+    async def _take(self, batch_size: int = 1) -> QueueMessage | None:
+        self._batch_size = batch_size
         while not self._ending:
             self._cluster.check()
             if not self._ticker:
@@ -125,11 +166,59 @@ class QueueConsumer(Closing):
                 yield message
                 message._settle(Settlement.ACK, self._report)
             except BaseException:
-                if task and task.cancelling():
-                    message._settle(Settlement.RELEASE, self._report)
-                else:
-                    message._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
+                self._abandon([message], task)
                 raise
+
+    async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
+        """Iterate over the batches of poll_batch, and ack each one when the next is requested.
+
+        Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
+        redelivered. That counts as a failed attempt unless the loop's task was canceled.
+        """
+        task = asyncio.current_task()
+        while jobs := await self.poll_batch(batch_size):
+            try:
+                yield jobs.copy()  # the application may change its list
+                self._ack(jobs)
+            except BaseException:
+                self._abandon(jobs, task)
+                raise
+
+    def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
+        """Ack the jobs that you have not settled or passed to a transaction.
+
+        This takes effect without being awaited. Await it to wait for the broker's confirmation.
+        If that raises LEASE_LOST, the jobs that were still leased have been acked anyway.
+        """
+        answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        errors: list[Error | None] = []
+
+        def done(error: Error | None) -> None:
+            errors.append(error)
+            if len(errors) < ranges or answer.done():
+                return
+            if failures := [e for e in errors if e]:
+                # Any other error comes before LEASE_LOST, which implies that the other acks worked.
+                fail(answer, min(failures, key=lambda e: e.code == Code.LEASE_LOST))
+            else:
+                answer.set_result(None)
+
+        listed = list(jobs)
+        if not all(isinstance(job, QueueMessage) for job in listed):
+            raise TypeError("ack_batch takes the jobs that a queue consumer returned")
+        if not (ranges := ack_unsettled(listed, done)):
+            answer.set_result(None)
+        return answer
+
+    def _ack(self, jobs: list[QueueMessage]) -> None:
+        ack_unsettled(jobs, self._report)
+
+    def _abandon(self, jobs: list[QueueMessage], task: asyncio.Task[Any] | None) -> None:
+        for job in jobs:
+            if task and task.cancelling():
+                job._settle(Settlement.RELEASE, self._report)
+            else:
+                job._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
 
     async def handle(self, handler: Callable[[QueueMessage], object]) -> None:
         """Call a handler for each job, up to concurrency at a time, until the consumer is closed.
@@ -138,22 +227,37 @@ class QueueConsumer(Closing):
         retried when it raises. Canceling this call releases the running jobs without counting an
         attempt. A handler that is not async runs on the event loop, so it must not block.
         """
+        await self._handle(self.__aiter__, handler)
 
+    async def handle_batches(
+        self, handler: Callable[[list[QueueMessage]], object], batch_size: int
+    ) -> None:
+        """Like handle, but call the handler with the batches of poll_batch.
+
+        The jobs that the handler has not settled are acked when it returns. If it raises, they are
+        retried one at a time. Up to concurrency batches run at the same time.
+        """
+        await self._handle(lambda: self.batches(batch_size), lambda jobs: handler(jobs.copy()))
+
+    async def _handle(
+        self, loop: Callable[[], AsyncIterator[_Work]], handler: Callable[[_Work], object]
+    ) -> None:
         async def work() -> None:
             task = asyncio.current_task()
-            async for message in self:
+            async for taken in loop():
                 try:
-                    if inspect.isawaitable(outcome := handler(message)):
+                    if inspect.isawaitable(outcome := handler(taken)):
                         await outcome
                 except (Exception, asyncio.CancelledError) as e:
+                    jobs = taken if isinstance(taken, list) else [taken]
                     # A CancelledError can also come from a subtask that the handler awaited.
                     if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
-                        message._settle(Settlement.RELEASE, self._report)
+                        self._abandon(jobs, task)
                         raise
                     log.warning(
                         "the handler of group %r raised an exception", self._group, exc_info=True
                     )
-                    await self._fail(message, e)
+                    await self._fail(jobs, e)
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
         try:
@@ -162,14 +266,16 @@ class QueueConsumer(Closing):
             for worker in workers:
                 worker.cancel()
 
-    async def _fail(self, message: QueueMessage, error: BaseException) -> None:
-        """Nack a job, unless the group would then skip a job that it cannot decode."""
-        undecodable = message.last and isinstance(error, Undecodable)
-        if undecodable and not await self._has_dead_letter_topic(message.record.topic):
-            log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)
-            message._settle(Settlement.RELEASE, self._report, _UNDECODABLE_SNOOZE)
-        else:
-            message._settle(Settlement.NACK, self._report, 0, reason_for(error))
+    async def _fail(self, jobs: list[QueueMessage], error: BaseException) -> None:
+        """Nack jobs, unless the group would then skip a job that it cannot decode."""
+        reason = reason_for(error)
+        for job in jobs:
+            undecodable = job.last and isinstance(error, Undecodable)
+            if undecodable and not await self._has_dead_letter_topic(job.record.topic):
+                log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)
+                job._settle(Settlement.RELEASE, self._report, _UNDECODABLE_SNOOZE)
+            else:
+                job._settle(Settlement.NACK, self._report, 0, reason)
 
     async def _has_dead_letter_topic(self, topic: str) -> bool:
         try:
@@ -222,10 +328,14 @@ class QueueConsumer(Closing):
     def _forget(self, message: QueueMessage) -> None:
         if message._begun is None:
             self._ready.pop(message, None)
-            return
-        self._handled += 1
-        self._recent[-1] += self._handled > _FIRST_ALONE
-        self._message_bytes += (len(message.value or b"") + 1 - self._message_bytes) / 8
+        else:
+            self._count_handled(1, len(message.value or b""))
+
+    def _count_handled(self, count: int, size: int) -> None:
+        self._handled += count
+        if self._handled > _FIRST_ALONE:
+            self._recent[-1] += count
+        self._message_bytes += (size + count - count * self._message_bytes) / (count + 7)
         self._grant_soon()
 
     def _grant_soon(self) -> None:
@@ -236,7 +346,9 @@ class QueueConsumer(Closing):
 
     def _wanted(self) -> int:
         ahead = min(sum(self._recent), _AHEAD_MAX, int(_AHEAD_BYTES_MAX / self._message_bytes))
-        return self._prefetch or self._concurrency + ahead
+        if self._batch_size > 1:  # the next batch fills while the handler runs
+            ahead = max(ahead, self._batch_size)
+        return self._prefetch or self._concurrency * self._batch_size + ahead
 
     def _grant(self) -> None:
         self._granting, self._refill_at = False, self._wanted() // 2

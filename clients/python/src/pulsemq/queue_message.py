@@ -39,20 +39,23 @@ class QueueMessage:
         lost: Whether the lease was lost, in which case another worker may have the job.
     """
 
+    # Most jobs never change these, and defaults in the class make a job cheaper to create.
+    lost = False
+    _extending = False
+    _transaction: Transaction | None = None  # the open one that acks it
+    _holding = False  # the broker may hold it for that transaction, so renewals can fail
+    _deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
+    _uncommitted = ""  # why its transaction failed; turns the automatic ack into a nack
+
     def __init__(
         self, source: LeasedPartition, record: Record, lease: LeasedRange, seconds: float
     ) -> None:
         self.record, self.key, self.value = record, record.key, record.value
         self.attempt, self.last = lease.attempt, lease.last
-        self.settled = self.lost = False
+        self.settled = False
         self._source, self._lease_seconds = source, seconds
         self._extend_at = monotonic() + seconds / 2
-        self._extending = False
         self._begun: float | None = None
-        self._transaction: Transaction | None = None  # the open one that acks it
-        self._holding = False  # the broker may hold it for that transaction, so renewals can fail
-        self._deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
-        self._uncommitted = ""  # why its transaction failed; turns the automatic ack into a nack
 
     def decode(self, kind: type[T] | Serializer[T]) -> T:
         """Deserialize the value with a serializer, or as JSON if kind is a type.

@@ -1,7 +1,7 @@
 """A blocking client for programs without an event loop.
 
 The connections run on a background thread, so a busy program does not lose them. Each call is
-handed to that thread, so use send_all and poll for high throughput. Clients, producers and queue
+handed to that thread, so use the batch calls for high throughput. Clients, producers and queue
 consumers are thread-safe. Other consumers belong to one thread, although any thread may close them.
 Buffered messages are flushed when the interpreter exits.
 """
@@ -14,6 +14,7 @@ import os
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
+from contextlib import contextmanager
 from functools import partial, wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
@@ -22,8 +23,10 @@ from pulsemq._loop import Loop
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
+from pulsemq._tasks import spawn
 from pulsemq._threads import relay
-from pulsemq.errors import Closed
+from pulsemq.errors import BatchFailed, Closed
+from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import (
     Callback,
     ConnectOptions,
@@ -82,7 +85,7 @@ async def _or_none(work: Awaitable[T], timeout: float | None) -> T | None:
         return None
 
 
-class _Result(Future[Result]):
+class _Result(Future[T]):
     """A future whose callbacks run on the client's callback thread."""
 
     def __init__(self, loop: Loop) -> None:
@@ -90,13 +93,13 @@ class _Result(Future[Result]):
         self._run_later = loop.callbacks.add
         self.set_running_or_notify_cancel()  # a buffered message cannot be canceled
 
-    def add_done_callback(self, fn: Callable[[Future[Result]], object]) -> None:
+    def add_done_callback(self, fn: Callable[[Future[T]], object]) -> None:
         if self.done():
             super().add_done_callback(fn)
         else:
             super().add_done_callback(lambda _: self._run_later(partial(fn, self)))
 
-    def _finish(self, result: Result | Exception) -> None:
+    def _finish(self, result: T | Exception) -> None:
         if isinstance(result, Exception):
             self.set_exception(result)
         else:
@@ -114,15 +117,49 @@ class Producer(_Closing):
         self, topic: str, value: bytes | str | None, **options: Unpack[SendOptions]
     ) -> Future[Result]:
         """Buffer a message for sending and return a Future for its result."""
-        self._loop.callbacks.wait_if_full()
-        future = _Result(self._loop)
-        finish = relay(future._finish)
 
-        async def submit() -> None:
+        async def submit(finish: Callable[[Result | Exception], None]) -> None:
             (await self._inner.submit(topic, value, **options)).when_done(finish)
 
+        return self._start(submit)
+
+    def send_batch(self, topic: str, messages: Messages) -> list[Result]:
+        """Send many messages and wait for all of them, as pulsemq.Producer.send_batch does."""
+        return self._send_encoded(topic, _encode(messages))
+
+    def submit_batch(self, topic: str, messages: Messages) -> Future[list[Result]]:
+        """Buffer many messages for sending and return one Future for all their results."""
+        return self._submit_encoded(topic, _encode(messages))
+
+    def _send_encoded(self, topic: str, messages: _Encoded) -> list[Result]:
+        async def send() -> list[Result]:
+            return await (await self._inner._submit_encoded(topic, messages))
+
+        return self._loop.wait(send)
+
+    def _submit_encoded(self, topic: str, messages: _Encoded) -> Future[list[Result]]:
+        async def submit(finish: Callable[[list[Result] | Exception], None]) -> None:
+            delivery = await self._inner._submit_encoded(topic, messages)
+
+            async def report() -> None:
+                try:
+                    finish(await delivery)
+                except BatchFailed as e:
+                    finish(e)
+
+            spawn(report())
+
+        return self._start(submit)
+
+    def _start(
+        self, submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]]
+    ) -> Future[T]:
+        """Run submit on the event loop, and pass it the function that completes the Future."""
+        self._loop.callbacks.wait_if_full()
+        future: _Result[T] = _Result(self._loop)
+        finish = relay(future._finish)
         try:
-            self._loop.wait(submit)
+            self._loop.wait(lambda: submit(finish))
         except Exception as e:
             finish(e)  # a relay keeps its resources until it is called
             raise
@@ -187,6 +224,16 @@ class TypedProducer(_Closing, Generic[T]):
     def submit(self, value: T, **options: Unpack[SendOptions]) -> Future[Result]:
         """Buffer an object for sending and return a Future for its result."""
         return self._producer.submit(self._topic, self._serializer.serialize(value), **options)
+
+    def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
+        """Send many objects and wait for all of them, as Producer.send_batch does."""
+        encoded = _encode(messages, self._serializer.serialize)
+        return self._producer._send_encoded(self._topic, encoded)
+
+    def submit_batch(self, messages: Iterable[T | Message[T]]) -> Future[list[Result]]:
+        """Buffer many objects for sending. If one cannot be serialized, none is sent."""
+        encoded = _encode(messages, self._serializer.serialize)
+        return self._producer._submit_encoded(self._topic, encoded)
 
     def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""
@@ -271,8 +318,8 @@ class QueueMessage(_Blocking):
     extend = _blocking(pulsemq.QueueMessage.extend)
 
     def __init__(self, loop: Loop, message: pulsemq.QueueMessage) -> None:
-        super().__init__(loop, message)
-        self._message = message
+        # This runs for every job of a batch, so it avoids a call to the base class.
+        self._loop, self._inner, self._message = loop, message, message
         self.record, self.key, self.value = message.record, message.key, message.value
         self.attempt, self.last = message.attempt, message.last
 
@@ -295,10 +342,37 @@ class QueueConsumer(_Closing):
         message = self._loop.wait(lambda: _or_none(self._consumer._take(), timeout))
         return QueueMessage(self._loop, message) if message else None
 
+    def poll_batch(self, batch_size: int, timeout: float | None = None) -> list[QueueMessage]:
+        """Wait for a job, and return up to batch_size, as pulsemq.QueueConsumer.poll_batch does.
+
+        The list is empty after the timeout or if the consumer is closed.
+        """
+        jobs = self._loop.wait(lambda: _or_none(self._consumer._take_batch(batch_size), timeout))
+        return [QueueMessage(self._loop, job) for job in jobs or ()]
+
+    def ack_batch(self, jobs: Iterable[QueueMessage]) -> None:
+        """Ack the jobs that you have not settled, and wait for the broker's confirmation."""
+        inner = [job._inner if isinstance(job, _Blocking) else job for job in jobs]
+        self._loop.wait(lambda: self._consumer.ack_batch(inner))
+
+    def batches(self, batch_size: int) -> Iterator[list[QueueMessage]]:
+        """Iterate over the batches of poll_batch, and ack each one when the next is requested.
+
+        Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
+        retried.
+        """
+        with self._in_loop():
+            while jobs := self.poll_batch(batch_size):
+                inner = [job._message for job in jobs]
+                try:
+                    yield jobs
+                except BaseException:
+                    self._loop.post(partial(self._consumer._abandon, inner, None))
+                    raise
+                self._loop.post(partial(self._consumer._ack, inner))
+
     def __iter__(self) -> Iterator[QueueMessage]:
-        thread = threading.get_ident()
-        self._looping.append(thread)
-        try:
+        with self._in_loop():
             while message := self.poll():
                 how = Settlement.NACK
                 try:
@@ -306,6 +380,14 @@ class QueueConsumer(_Closing):
                     how = Settlement.ACK
                 finally:
                     self._loop.post(partial(message._message._settle, how, self._consumer._report))
+
+    @contextmanager
+    def _in_loop(self) -> Iterator[None]:
+        """Let close see that this thread is in a loop, and finish that close when the loop ends."""
+        thread = threading.get_ident()
+        self._looping.append(thread)
+        try:
+            yield
         finally:
             self._looping.remove(thread)
         if thread in self._closers:
@@ -318,7 +400,7 @@ class QueueConsumer(_Closing):
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
         If this thread is in a loop over the consumer, as a signal handler may be, close returns
-        immediately. The loop then ends after its current job, once the consumer is closed.
+        immediately. The loop then ends after its current job or batch, once the consumer is closed.
         """
         if threading.get_ident() in self._looping:
             self._closers.add(threading.get_ident())

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Generic, TypeVar, Unpack
 
 from pulsemq._tasks import Closing
-from pulsemq.delivery import Delivery
+from pulsemq.delivery import BatchDelivery, Delivery
+from pulsemq.message import Message, _encode
 from pulsemq.options import SendOptions
 from pulsemq.producer import Producer
 from pulsemq.record import Result
@@ -28,6 +30,15 @@ class TypedProducer(Closing, Generic[T]):
         """Buffer an object for sending and return a Delivery to await later."""
         data = self._serializer.serialize(value)
         return await self._producer.submit(self._topic, data, **options)
+
+    async def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
+        """Send many objects and wait for all of them, as Producer.send_batch does."""
+        return await (await self.submit_batch(messages))
+
+    async def submit_batch(self, messages: Iterable[T | Message[T]]) -> BatchDelivery:
+        """Buffer many objects for sending. If one cannot be serialized, none is sent."""
+        encoded = _encode(messages, self._serializer.serialize)
+        return await self._producer._submit_encoded(self._topic, encoded)
 
     async def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""

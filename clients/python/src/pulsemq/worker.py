@@ -12,9 +12,9 @@ import threading
 from collections.abc import Callable
 from functools import partial
 from time import monotonic
-from typing import Self, Unpack
+from typing import Any, Self, Unpack, cast
 
-from pulsemq._protocol.settle import Settlement
+from pulsemq._arguments import require_batch_size
 from pulsemq._tasks import log
 from pulsemq.errors import Closed, PartitionError
 from pulsemq.options import QueueOptions
@@ -49,7 +49,8 @@ class Worker:
         if not grace >= 0:
             raise ValueError(f"grace is {grace}; it must be 0 or more seconds")
         self._jobs = client.queue_consumer(group, *topics, **options)
-        self._group, self._handler, self._grace = group, handler, grace
+        self._group, self._grace = group, grace
+        self._handler: Callable[[Any], object] = handler
         self._threads = [
             threading.Thread(target=self._work, name=f"pulsemq-{group}-{n}", daemon=True)
             for n in range(options.get("concurrency", 1))
@@ -115,28 +116,59 @@ class Worker:
     def _work(self) -> None:
         while True:
             try:
-                job = self._jobs.poll()
+                taken = self._poll()
             except PartitionError as e:
                 log.warning("group %r: %s", self._group, e)
                 continue
             except Closed:
-                job = None
+                taken = None
             except Exception as e:
                 log.error("the worker of group %r has stopped: %s", self._group, e)
-                self._failure, job = e, None
-            if job is None:
+                self._failure, taken = e, None
+            if not taken:
                 self.stop()
                 return
-            self._handle(job)
+            self._handle(taken)
 
-    def _handle(self, job: QueueMessage) -> None:
+    def _poll(self) -> QueueMessage | list[QueueMessage] | None:
+        return self._jobs.poll()
+
+    def _handle(self, taken: QueueMessage | list[QueueMessage]) -> None:
+        jobs = [job._message for job in taken] if isinstance(taken, list) else [taken._message]
         loop, consumer = self._jobs._loop, self._jobs._consumer
         try:
-            if inspect.isawaitable(self._handler(job)):
+            if inspect.isawaitable(self._handler(taken)):
                 raise TypeError("the handler returned an awaitable, which a Worker cannot run")
         except BaseException as e:  # SystemExit would end only this thread
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
             with contextlib.suppress(Closed):
-                loop.wait(partial(consumer._fail, job._message, e))
+                loop.wait(partial(consumer._fail, jobs, e))
         else:
-            loop.post(partial(job._message._settle, Settlement.ACK, consumer._report))
+            loop.post(partial(consumer._ack, jobs))
+
+
+class BatchWorker(Worker):
+    """A Worker that calls its function with a list of up to batch_size jobs.
+
+    The jobs that the function has not settled are acked when it returns. If it raises, they are
+    retried one at a time. A shutdown waits for the running batches, for up to grace seconds.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        group: str,
+        *topics: str,
+        handler: Callable[[list[QueueMessage]], object],
+        batch_size: int,
+        grace: float = 25.0,
+        **options: Unpack[QueueOptions],
+    ) -> None:
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is async; pass it to pulsemq.QueueConsumer.handle_batches")
+        require_batch_size(batch_size)
+        super().__init__(client, group, *topics, handler=cast(Any, handler), grace=grace, **options)
+        self._batch_size = batch_size
+
+    def _poll(self) -> list[QueueMessage]:
+        return self._jobs.poll_batch(self._batch_size)

@@ -1,0 +1,77 @@
+"""Run the phases of speed.py with the batch calls.
+
+python examples/speed_batches.py asyncio|blocking BROKERS TOPIC COUNT SIZE
+"""
+
+import asyncio
+import sys
+from collections.abc import Iterator
+from time import perf_counter
+
+import pulsemq
+import pulsemq.sync
+
+BATCH_SIZE = 1000
+
+
+def batches(count: int, value: bytes) -> Iterator[list[bytes]]:
+    for start in range(0, count, BATCH_SIZE):
+        yield [value for _ in range(min(BATCH_SIZE, count - start))]
+
+
+async def with_asyncio(brokers: str, topic: str, count: int, size: int) -> None:
+    async with await pulsemq.connect(brokers) as client:
+        producer, began = client.producer(), perf_counter()
+        for values in batches(count, bytes(size)):
+            await producer.submit_batch(topic, values)
+        if failed := await producer.flush():
+            sys.exit(f"{failed} messages were not stored")
+        print("produce", perf_counter() - began)
+
+        consumer, left, began = client.consumer(topic), count * size, perf_counter()
+        while left > 0:
+            left -= sum(len(record.value or b"") for record in await consumer.poll())
+        print("consume", perf_counter() - began)
+
+        worker = client.queue_consumer("workers", topic)
+        await worker.ack_batch(await worker.poll_batch(1))  # joining the group is not timed
+        left, began = count // 4 * size, perf_counter()
+        async for jobs in worker.batches(BATCH_SIZE):  # the loop acks each batch
+            left -= sum(len(job.value or b"") for job in jobs)
+            if left <= 0:
+                await worker.ack_batch(jobs)
+                break
+        print("work", perf_counter() - began)
+
+
+def blocking(brokers: str, topic: str, count: int, size: int) -> None:
+    with pulsemq.sync.connect(brokers) as client:
+        producer, began = client.producer(), perf_counter()
+        for values in batches(count, bytes(size)):
+            producer.submit_batch(topic, values)
+        if failed := producer.flush():
+            sys.exit(f"{failed} messages were not stored")
+        print("produce", perf_counter() - began)
+
+        consumer, left, began = client.consumer(topic), count * size, perf_counter()
+        while left > 0:
+            left -= sum(len(record.value or b"") for record in consumer.poll())
+        print("consume", perf_counter() - began)
+
+        worker = client.queue_consumer("workers", topic)
+        worker.ack_batch(worker.poll_batch(1))
+        left, began = count // 4 * size, perf_counter()
+        for jobs in worker.batches(BATCH_SIZE):
+            left -= sum(len(job.value or b"") for job in jobs)
+            if left <= 0:
+                worker.ack_batch(jobs)
+                break
+        print("work", perf_counter() - began)
+
+
+if __name__ == "__main__":
+    arguments = sys.argv[2], sys.argv[3], int(sys.argv[4]), int(sys.argv[5])
+    if sys.argv[1] == "blocking":
+        blocking(*arguments)
+    else:
+        asyncio.run(with_asyncio(*arguments))
