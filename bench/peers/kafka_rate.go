@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -21,13 +22,19 @@ func declareKafkaRate(flags *flag.FlagSet) func(context.Context, *fixture) error
 	duration := flags.Duration("duration", 6*time.Second, "duration of each run")
 	warmup := flags.Duration("warmup", 20*time.Second,
 		"Kafka's untimed warmup for each workload; PulseMQ warms up for a quarter of this time")
+	only := flags.Int("partitions", 0, "run only the workload with this many partitions: 100 or 1000")
 	return func(ctx context.Context, f *fixture) error {
+		workloads := slices.DeleteFunc(slices.Clone(rateWorkloads),
+			func(w fixedRate) bool { return *only != 0 && w.partitions != *only })
+		if len(workloads) == 0 {
+			return fmt.Errorf("-partitions %d: must be 100 or 1000", *only)
+		}
 		f.report.Duration = duration.Seconds()
 		ours, oursErr := f.startPulseMQ(ctx)
 		kafka, kafkaErr := f.startKafka(ctx, f.path("kafka"))
 		err := cmp.Or(oursErr, kafkaErr)
-		for i := 0; i < len(rateWorkloads) && err == nil; i++ {
-			err = rateWorkloads[i].compare(ctx, f, *duration,
+		for i := 0; i < len(workloads) && err == nil; i++ {
+			err = workloads[i].compare(ctx, f, *duration,
 				rateSide{namePulseMQ, ours, *warmup / 4}, rateSide{nameKafka, kafka, *warmup})
 		}
 		f.addRatios(namePulseMQ, nameKafka)

@@ -6,6 +6,7 @@
 //	contest.go       the default suite; contests.go has its workloads, and peer_*.go its brokers
 //	kafka_tools.go   both brokers under Kafka's own load generators
 //	kafka_rate.go    both brokers at fixed rates, through franz-go
+//	hops.go          the time from a send to its consumer, compared with Redis and NATS
 //	transactions.go  the latency of small transactions
 //	sdks.go          each SDK and a Kafka client in the same language
 //	celery.go        one Celery application on PulseMQ and on RabbitMQ
@@ -43,6 +44,7 @@ var suites = []suite{
 	{"peers", "Comparison with other brokers", declareContests},
 	{"kafka", "Kafka's own load generators", declareKafkaTools},
 	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
+	{"hops", "Time from a send to its consumer", declareHops},
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
 	{"rabbitmq", "Queues and RabbitMQ's quorum queues", declareQueues},
@@ -168,13 +170,13 @@ func findFigure(c *report.Comparison, row, figure string) *report.Figure {
 	return nil
 }
 
-// addRatios gives every row that has both figures their ratio within each run. A CPU time can
-// be zero in a short run, and then there is no ratio.
+// addRatios gives every row that has both figures for all runs their ratio within each run. A CPU
+// time can be zero in a short run, and then there is no ratio.
 func (d *driver) addRatios(ours, theirs string) {
 	for _, row := range d.report.Rows {
-		baselines := d.values(row.Name, theirs)
-		if ratios := report.Ratios(d.values(row.Name, ours), baselines); ratios != nil && !slices.Contains(baselines, 0) {
-			d.report.Row(row.Name).Add(ours+" / "+theirs, report.UnitShare, ratios)
+		values, baselines := d.values(row.Name, ours), d.values(row.Name, theirs)
+		if len(values) == d.runs && len(baselines) == d.runs && !slices.Contains(baselines, 0) {
+			d.report.Row(row.Name).Add(ours+" / "+theirs, report.UnitShare, report.Ratios(values, baselines))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -20,6 +21,7 @@ var blocks = []struct {
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
 	{performance, "latency", "table", latencyBlock},
+	{performance, "hops", "hops", hopsBlock},
 	{performance, "ladder", "ladder", ladderBlock},
 	{performance, "replication", "table", replicationBlock},
 	{performance, "kafka", "peers", kafkaBlock},
@@ -93,17 +95,45 @@ func latencyBlock(r *results) string {
 	)
 }
 
+func hopsBlock(r *results) string {
+	c, header := &r.hops, row{"Latency (ms)"}
+	if len(c.Rows) == 0 {
+		r.err = errors.New("hops.json has no results")
+		return ""
+	}
+	for _, path := range hopPaths {
+		header = append(header, path.name)
+	}
+	var rows []row
+	for _, measured := range c.Rows {
+		cells := row{measured.Name}
+		for _, path := range hopPaths {
+			switch f := measured.Figure(path.name); {
+			case f == nil:
+				cells = append(cells, "fell behind")
+			case len(f.Values) < c.Runs:
+				cells = append(cells, fmt.Sprintf("%s; fell behind in %d of %d runs", spread(*f), c.Runs-len(f.Values), c.Runs))
+			default:
+				cells = append(cells, spread(*f))
+			}
+		}
+		rows = append(rows, cells)
+	}
+	return table(header, rows...) + fmt.Sprintf("\n\nVersions: %s. Runs: %d, of %g s each.\n%s",
+		strings.Join(c.Rows[0].Notes, ", "), c.Runs, c.Duration, measuredOn(c.Environment))
+}
+
 // ladderBlock leaves out a step that wasn't sustained, because its latency only measures the backlog.
 func ladderBlock(r *results) string {
 	var rows []row
 	for _, s := range r.ladder.Steps {
 		if l := s.Broker.Latency; s.Sustained() {
-			rows = append(rows, row{number(s.Offered), number(s.Broker.Workload.BatchRecords), number(l.P50), number(l.P99),
-				number(l.P999), number(s.NoOp.Latency.P999), number(s.Disk.P999),
+			rows = append(rows, row{number(s.Offered), number(s.Broker.Workload.BatchRecords), number(l.P50), number(l.P95),
+				number(l.P99), number(l.P999), number(s.NoOp.Latency.P999), number(s.Disk.P999),
 				fmt.Sprintf("%.2f", s.Broker.BrokerCPUSeconds/s.Broker.Seconds)})
 		}
 	}
-	return table(row{"Messages/s", "Per request", "p50 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
+	return table(row{"Messages/s", "Per request", "p50 (ms)", "p95 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
 		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...) + "\n\n" + measuredOn(r.ladder.Environment)
 }
 
@@ -149,7 +179,7 @@ func languagesBlock(r *results) string {
 			cells := row{l.title, c.name}
 			for _, phase := range phases {
 				name, cell := l.name+", "+phase, ""
-				if c.name == namePulseMQ || phase != "work" || findFigure(&r.sdks, name, c.name) != nil {
+				if c.native() || phase != "work" || findFigure(&r.sdks, name, c.name) != nil {
 					cell = spread(r.figureOf(&r.sdks, name, c.name))
 				}
 				cells = append(cells, cell)

@@ -76,9 +76,11 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 func TestReportsArePublishedSeparately(t *testing.T) {
 	var c report.Comparison
 	for _, l := range languages {
-		for i, client := range l.clients {
-			for _, phase := range phases[:len(phases)-i] {
-				c.Row(l.name+", "+phase).Record(client.name, "", 7)
+		for _, client := range l.clients {
+			for _, phase := range phases {
+				if client.native() || phase != "work" {
+					c.Row(l.name+", "+phase).Record(client.name, "", 7)
+				}
 			}
 		}
 	}
@@ -104,7 +106,7 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 	ladder := report.Ladder{Environment: report.Environment{CPUModel: "Other CPU", Cores: 4}}
 	for _, offered := range []float64{1000, 7777} {
-		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: 2, P999: 3}}
+		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P95: 1.5, P99: 2, P999: 3}}
 		broker.Workload.BatchRecords, broker.BrokerCPUSeconds = 1, 3
 		ladder.Steps = append(ladder.Steps, report.LadderStep{Offered: offered, Seconds: 30, Broker: broker,
 			NoOp: &report.Result{Latency: &report.Latency{P999: 4}}, Disk: &report.Latency{P999: 5}})
@@ -112,7 +114,7 @@ func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 	root, dir := copyDocuments(t), t.TempDir()
 	check(t, report.WriteFile(filepath.Join(dir, "ladder.json"), ladder.WriteJSON))
 	check(t, publish(root, dir))
-	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 2 | 3 | 4 | 5 | 0.10 |\n\n", "4 cores (Other CPU)")
+	wantIn(t, read(t, root, performance), "|---|\n| 1,000 | 1 | 1 | 1.5 | 2 | 3 | 4 | 5 | 0.10 |\n\n", "4 cores (Other CPU)")
 }
 
 func TestMissingResultChangesNothing(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -20,7 +21,7 @@ type language struct {
 	name, title string
 	records     int // enough for a few seconds
 	build       string
-	clients     []client // the SDK first; the others speak Kafka's protocol
+	clients     []client
 }
 
 // phases are the parts of a client's run. In the last one, a worker of the group "workers" acks a
@@ -29,6 +30,9 @@ var phases = []string{"produce", "consume", "work"}
 
 // A client's command is given BROKERS TOPIC COUNT SIZE, and prints "PHASE SECONDS" for each phase.
 type client struct{ name, command string }
+
+// native reports whether the client is one of PulseMQ's SDKs. The others speak Kafka's protocol.
+func (c client) native() bool { return strings.HasPrefix(c.name, namePulseMQ) }
 
 // dotnet is the system's installation, or the one from `make sdks`.
 const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 dotnet `
@@ -41,7 +45,10 @@ var languages = []language{
 	{"python", "Python", 1e6, `python3 -m venv "$WORK" &&
 		"$WORK/bin/pip" install -q ./clients/python confluent-kafka==2.16.2`, []client{
 		{"PulseMQ", `"$WORK/bin/python" clients/python/examples/speed.py`},
-		{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py"`},
+		{"PulseMQ, batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py asyncio`},
+		{"PulseMQ, blocking batch calls", `"$WORK/bin/python" clients/python/examples/speed_batches.py blocking`},
+		{"confluent-kafka 2.16.2", `"$WORK/bin/python" "$KAFKA/speed.py" produce`},
+		{"confluent-kafka 2.16.2, produce_batch", `"$WORK/bin/python" "$KAFKA/speed.py" produce_batch`},
 	}},
 	{"node", "Node", 1e6, `(cd clients/node && npm install --no-audit && npx tsc) &&
 		npm install --no-audit --prefix "$WORK" @platformatic/kafka@1.35.0 &&
@@ -96,8 +103,12 @@ func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
 					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 10_000))
 				})
 			}
-			for _, peer := range l.clients[1:] {
-				f.addRatios(l.clients[0].name, peer.name)
+			for _, ours := range l.clients {
+				for _, peer := range l.clients {
+					if ours.native() && !peer.native() {
+						f.addRatios(ours.name, peer.name)
+					}
+				}
 			}
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", l.name, err))
@@ -137,7 +148,7 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 		return err
 	}
 	address := broker.Kafka
-	if c == l.clients[0] {
+	if c.native() {
 		address = broker.Address
 	}
 	out, err := l.shell(ctx, fmt.Sprintln(c.command, address, topic, count, recordBytes))

@@ -6,13 +6,17 @@ from time import perf_counter
 from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 
 
-def main(brokers: str, topic: str, count: int, size: int) -> None:
+def main(call: str, brokers: str, topic: str, count: int, size: int) -> None:
     producer = Producer({"bootstrap.servers": brokers, "enable.idempotence": True})
     producer.list_topics(topic)
     value = bytes(size)
     producer.produce(topic, value)  # its producer id comes by a timer, which is not measured
     producer.flush()
     left, began = count - 1, perf_counter()
+    while left and call == "produce_batch":
+        while len(producer) > 99_000:  # its queue holds 100,000 messages
+            producer.poll(0.001)
+        left -= producer.produce_batch(topic, [{"value": value} for _ in range(min(left, 1000))])
     while left:
         try:
             producer.produce(topic, value)
@@ -47,4 +51,4 @@ def main(brokers: str, topic: str, count: int, size: int) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4]))
+    main(sys.argv[1], sys.argv[2], sys.argv[3], int(sys.argv[4]), int(sys.argv[5]))

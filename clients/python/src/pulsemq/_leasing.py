@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_left
 from collections.abc import Iterable
+from itertools import chain
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from pulsemq import _batch
@@ -26,6 +29,8 @@ if TYPE_CHECKING:
 
 # After these the next assignment or heartbeat tells what has become of the partition.
 _WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP}
+
+_OFFSET = attrgetter("offset")
 
 
 def _ignore(_: Error | None) -> None:
@@ -123,21 +128,23 @@ class LeasedPartition:
 
     def receive(self, push: LeasedPush) -> None:
         topic, _, number = self.place
-        absent, reason, records = Settlement.ACK, "", {}  # compaction has taken it out
+        absent, reason, records = Settlement.ACK, "", []  # compaction has taken it out
         try:
             batches = _batch.split(push.batches)
-            records = {r.offset: r for batch in batches for r in batch.records(topic, number)}
+            records = list(chain.from_iterable(batch.records(topic, number) for batch in batches))
         except (Malformed, ImportError) as e:  # the attempts count, so that it ends as dead
             absent, reason = Settlement.NACK, f"the message could not be decoded: {e}"[:256]
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             self._storage_backoff.reset()
-            for offset in range(lease.base_offset, lease.next_offset):
-                if record := records.get(offset):
-                    message = QueueMessage(self, record, lease, push.timeout_ms / 1000)
-                    self.held[message] = None
-                    self._queue._ready[message] = None
-                else:
+            offsets = range(lease.base_offset, lease.next_offset)
+            start = bisect_left(records, offsets.start, key=_OFFSET)
+            leased = records[start : bisect_left(records, offsets.stop, key=_OFFSET)]
+            jobs = QueueMessage._for_lease(self, leased, lease, push.timeout_ms / 1000)
+            self.held.update(dict.fromkeys(jobs))
+            self._queue._ready.extend(jobs)
+            if len(leased) < len(offsets):
+                for offset in set(offsets).difference(map(_OFFSET, leased)):
                     self.settler.add(offset, (lease.attempt, absent, 0, reason), _ignore)
         if self.stopped:
             give_back(self.held)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Generator, Iterable
-from itertools import repeat
-from typing import Any, cast
+from itertools import chain, repeat, starmap
+from typing import Any
 
 from pulsemq._tasks import Signal
 from pulsemq.errors import BatchFailed
@@ -20,10 +20,12 @@ class Outcome:
         self._parts: list[tuple[range, Result | Exception]] = []
         self.callbacks: list[tuple[int, Callable[[Result | Exception], None]]] = []
         self.duplicates: dict[int, int] = {}  # by index: the offset of the first with its id
+        self.has_errors = False
         self.changed = Signal()
 
     def set(self, indexes: range, first: Result | Exception) -> None:
         self._parts.append((indexes, first))
+        self.has_errors |= isinstance(first, Exception)
         self.changed.notify()
         for index, callback in self.callbacks:
             if index in indexes and (result := self.get(index)):
@@ -41,19 +43,19 @@ class Outcome:
             return Result(first.topic, first.partition, offset, first.durability, first.duplicate)
         return None
 
-    async def wait(self, index: int) -> Result | Exception:
-        while (result := self.get(index)) is None:
-            await self.changed.wait()
-        return result
+    def has_all(self, indexes: range) -> bool:
+        """Return whether all of these messages have a result or an error."""
+        left = len(indexes)
+        for part, _ in self._parts:
+            left -= max(min(part.stop, indexes.stop) - max(part.start, indexes.start), 0)
+        return left == 0
 
-    async def wait_all(self, indexes: range) -> Iterable[Result | Exception]:
-        """Wait for consecutive messages. Their results usually differ only in the offset."""
-        first = await self.wait(indexes.start)
-        if len(indexes) == 1:
-            return [first]
-        together = any(indexes.start in part and indexes[-1] in part for part, _ in self._parts)
-        if not together or self.duplicates or isinstance(first, Exception) or first.offset is None:
-            return [await self.wait(index) for index in indexes]
+    def get_all(self, indexes: range) -> Iterable[Result | Exception | None]:
+        """Return the results of finished messages. They usually differ only in the offset."""
+        alike = len(indexes) > 1 and not self.duplicates and len(self._parts) == 1
+        first = self.get(indexes.start) if alike else None
+        if not isinstance(first, Result) or first.offset is None:
+            return map(self.get, indexes)
         offsets = range(first.offset, first.offset + len(indexes))
         rows = zip(repeat(first.topic), repeat(first.partition), offsets, *map(repeat, first[3:]))
         return map(tuple.__new__, repeat(Result), rows)
@@ -92,16 +94,28 @@ class BatchDelivery:
     Awaiting it waits for every message, and returns their Results in order or raises BatchFailed.
     """
 
-    def __init__(self, runs: list[tuple[Outcome, range]]) -> None:
-        self._runs = runs
+    def __init__(self) -> None:
+        self._runs: list[tuple[Outcome, range]] = []
+
+    def _add(self, outcome: Outcome, start: int, count: int) -> None:
+        stop = start + count
+        if self._runs and self._runs[-1][0] is outcome and self._runs[-1][1].stop == start:
+            start = self._runs.pop()[1].start
+        self._runs.append((outcome, range(start, stop)))
 
     def __await__(self) -> Generator[Any, None, list[Result]]:
-        return self._wait().__await__()
+        if failure := (yield from self._wait().__await__()):
+            raise failure
+        return self._results()
 
-    async def _wait(self) -> list[Result]:
-        results: list[Result | Exception] = []
+    async def _wait(self) -> BatchFailed | None:
+        failed = False
         for outcome, indexes in self._runs:
-            results += await outcome.wait_all(indexes)
-        if set(map(type, results)) - {Result}:
-            raise BatchFailed(results)
-        return cast(list[Result], results)
+            while not outcome.has_all(indexes):
+                await outcome.changed.wait()
+            if outcome.has_errors:  # they may belong to another call's messages
+                failed |= any(isinstance(r, Exception) for r in outcome.get_all(indexes))
+        return BatchFailed(self._results()) if failed else None
+
+    def _results(self) -> list[Any]:
+        return list(chain.from_iterable(starmap(Outcome.get_all, self._runs)))

@@ -231,8 +231,7 @@ class Producer(Closing):
             for m in messages
         ]
         totals = list(accumulate(sizes, initial=0))
-        runs: list[tuple[Outcome, range]] = []
-        at = 0
+        delivery, at = BatchDelivery(), 0
         while at < len(messages):
             message, count = messages[at], 1
             try:
@@ -241,18 +240,19 @@ class Producer(Closing):
                 else:
                     first = await self.submit(topic, message)
                     count += self._fill(topic, first, messages, totals, at + 1)
-                runs.append((first._outcome, range(first._index, first._index + count)))
+                delivery._add(first._outcome, first._index, count)
             except Exception as e:
                 # Unlike an invalid option, a full buffer or an outage affects the remainder too.
                 if isinstance(e, Error) and e.code != Code.INVALID_PARTITION:
                     if at == 0:
                         raise
                     count = len(messages) - at
-                runs.append((Outcome(), range(count)))
-                runs[-1][0].set(range(count), e)
+                refused = Outcome()
+                refused.set(range(count), e)
+                delivery._add(refused, 0, count)
                 self._count_failures(topic, count, e)
             at += count
-        return BatchDelivery(runs)
+        return delivery
 
     def _fill(
         self, topic: str, after: Delivery, messages: _Encoded, totals: list[int], start: int

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections import OrderedDict, deque
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable
-from itertools import islice
 from time import monotonic
 from typing import Any, TypeVar
 
@@ -80,7 +79,8 @@ class QueueConsumer(Closing):
         self._ack_timeout_ms, self._handle_timeout = round(ack_timeout * 1000), handle_timeout
         self._partitions: list[LeasedPartition] = []
         self._subscriptions: dict[tuple[int, str], Leasing] = {}  # by node and member id
-        self._ready: OrderedDict[QueueMessage, None] = OrderedDict()
+        self._prefetched: deque[QueueMessage] = deque()
+        self._stale = False  # some prefetched jobs have been released or lost
         self._errors: deque[Error] = deque()  # to be raised once each
         self._failure: Error | None = None  # to be raised from now on
         self._arrived, self._idle = Signal(), Signal()
@@ -93,6 +93,14 @@ class QueueConsumer(Closing):
         self._ticker: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
         cluster.users.add(self)
+
+    @property
+    def _ready(self) -> deque[QueueMessage]:
+        """The jobs that wait for the application."""
+        if self._stale:
+            self._prefetched = deque(m for m in self._prefetched if not (m.settled or m.lost))
+            self._stale = False
+        return self._prefetched
 
     async def poll(self) -> QueueMessage | None:
         """Wait for a job, which you must then settle. Return None if the consumer is closed."""
@@ -121,18 +129,18 @@ class QueueConsumer(Closing):
             return []
         if first.attempt > 1 or first.last:
             return [first]
-        others, ready = [], self._ready
-        for job in islice(ready, batch_size - 1):
+        jobs, ready, now = [first], self._ready, first._begun
+        for _ in range(min(batch_size - 1, len(ready))):
+            job = ready.popleft()
             if job.attempt > 1 or job.last:
+                ready.appendleft(job)
                 break
-            job._begun = first._begun
-            others.append(job)
-        for job in others:
-            del ready[job]
+            job._begun = now
+            jobs.append(job)
         if interceptors := self._cluster.settings.interceptors:
-            for job in others:
+            for job in jobs[1:]:
                 notify_received(interceptors, job.record, self._group)
-        return [first, *others]
+        return jobs
 
     async def _take(self, batch_size: int = 1) -> QueueMessage | None:
         self._batch_size = batch_size
@@ -145,8 +153,8 @@ class QueueConsumer(Closing):
                 raise self._errors.popleft()
             if self._failure:
                 raise self._failure
-            if self._ready:
-                message, _ = self._ready.popitem(last=False)
+            if ready := self._ready:
+                message = ready.popleft()
                 message._begun = monotonic()
                 if interceptors := self._cluster.settings.interceptors:
                     notify_received(interceptors, message.record, self._group)
@@ -327,7 +335,7 @@ class QueueConsumer(Closing):
 
     def _forget(self, message: QueueMessage) -> None:
         if message._begun is None:
-            self._ready.pop(message, None)
+            self._stale = True
         else:
             self._count_handled(1, len(message.value or b""))
 

@@ -39,6 +39,17 @@ class QueueMessage:
         lost: Whether the lease was lost, in which case another worker may have the job.
     """
 
+    record: Record
+    key: bytes | None
+    value: bytes | None
+    attempt: int
+    last: bool
+    settled: bool
+    _source: LeasedPartition
+    _begun: float | None  # when the application received it
+    _lease_seconds: float
+    _extend_at: float
+
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
@@ -47,15 +58,20 @@ class QueueMessage:
     _deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
     _uncommitted = ""  # why its transaction failed; turns the automatic ack into a nack
 
-    def __init__(
-        self, source: LeasedPartition, record: Record, lease: LeasedRange, seconds: float
-    ) -> None:
-        self.record, self.key, self.value = record, record.key, record.value
-        self.attempt, self.last = lease.attempt, lease.last
-        self.settled = False
-        self._source, self._lease_seconds = source, seconds
-        self._extend_at = monotonic() + seconds / 2
-        self._begun: float | None = None
+    @classmethod
+    def _for_lease(
+        cls, source: LeasedPartition, records: list[Record], lease: LeasedRange, seconds: float
+    ) -> list[QueueMessage]:
+        """Create a job for each record. An __init__ would be one more call for each job."""
+        jobs, extend_at = [], monotonic() + seconds / 2
+        for record in records:
+            job = cls()
+            job.record, job.key, job.value = record, record.key, record.value
+            job.attempt, job.last, job.settled = lease.attempt, lease.last, False
+            job._source, job._begun = source, None
+            job._lease_seconds, job._extend_at = seconds, extend_at
+            jobs.append(job)
+        return jobs
 
     def decode(self, kind: type[T] | Serializer[T]) -> T:
         """Deserialize the value with a serializer, or as JSON if kind is a type.

@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from functools import partial, wraps
+from itertools import repeat
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 import pulsemq
@@ -25,7 +26,7 @@ from pulsemq._reading import Reading
 from pulsemq._reply import Reply
 from pulsemq._tasks import spawn
 from pulsemq._threads import relay
-from pulsemq.errors import BatchFailed, Closed
+from pulsemq.errors import Closed
 from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import (
     Callback,
@@ -106,6 +107,18 @@ class _Result(Future[T]):
             self.set_result(result)
 
 
+class _BatchResult(_Result[list[Result]]):
+    """A future that builds its results on demand, because that costs as much as sending."""
+
+    _delivery: pulsemq.BatchDelivery
+
+    def result(self, timeout: float | None = None) -> list[Result]:
+        results = super().result(timeout)
+        if not results:
+            results[:] = self._delivery._results()
+        return results
+
+
 class Producer(_Closing):
     """The blocking version of pulsemq.Producer."""
 
@@ -121,7 +134,7 @@ class Producer(_Closing):
         async def submit(finish: Callable[[Result | Exception], None]) -> None:
             (await self._inner.submit(topic, value, **options)).when_done(finish)
 
-        return self._start(submit)
+        return self._start(_Result(self._loop), submit)
 
     def send_batch(self, topic: str, messages: Messages) -> list[Result]:
         """Send many messages and wait for all of them, as pulsemq.Producer.send_batch does."""
@@ -138,25 +151,22 @@ class Producer(_Closing):
         return self._loop.wait(send)
 
     def _submit_encoded(self, topic: str, messages: _Encoded) -> Future[list[Result]]:
+        future = _BatchResult(self._loop)
+
         async def submit(finish: Callable[[list[Result] | Exception], None]) -> None:
-            delivery = await self._inner._submit_encoded(topic, messages)
-
             async def report() -> None:
-                try:
-                    finish(await delivery)
-                except BatchFailed as e:
-                    finish(e)
+                finish(await future._delivery._wait() or [])
 
+            future._delivery = await self._inner._submit_encoded(topic, messages)
             spawn(report())
 
-        return self._start(submit)
+        return self._start(future, submit)
 
     def _start(
-        self, submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]]
+        self, future: _Result[T], submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]]
     ) -> Future[T]:
-        """Run submit on the event loop, and pass it the function that completes the Future."""
+        """Run submit on the event loop, and pass it the function that completes the future."""
         self._loop.callbacks.wait_if_full()
-        future: _Result[T] = _Result(self._loop)
         finish = relay(future._finish)
         try:
             self._loop.wait(lambda: submit(finish))
@@ -317,11 +327,22 @@ class QueueMessage(_Blocking):
     snooze = _blocking(pulsemq.QueueMessage.snooze)
     extend = _blocking(pulsemq.QueueMessage.extend)
 
-    def __init__(self, loop: Loop, message: pulsemq.QueueMessage) -> None:
-        # This runs for every job of a batch, so it avoids a call to the base class.
-        self._loop, self._inner, self._message = loop, message, message
-        self.record, self.key, self.value = message.record, message.key, message.value
-        self.attempt, self.last = message.attempt, message.last
+    record: Record
+    key: bytes | None
+    value: bytes | None
+    attempt: int
+    last: bool
+    _inner: pulsemq.QueueMessage
+
+    @classmethod
+    def _wrap(cls, loop: Loop, jobs: list[pulsemq.QueueMessage]) -> list[QueueMessage]:
+        """Wrap jobs without calling __init__, which would be one more call for each job."""
+        wrappers = list(map(object.__new__, repeat(cls, len(jobs))))
+        for wrapper, job in zip(wrappers, jobs, strict=True):
+            wrapper._loop, wrapper._inner = loop, job
+            wrapper.record, wrapper.key, wrapper.value = job.record, job.key, job.value
+            wrapper.attempt, wrapper.last = job.attempt, job.last
+        return wrappers
 
     def decode(self, kind: type[T] | Serializer[T]) -> T:
         """Deserialize the value with a serializer, or as JSON if kind is a type."""
@@ -340,7 +361,7 @@ class QueueConsumer(_Closing):
     def poll(self, timeout: float | None = None) -> QueueMessage | None:
         """Wait for a job, which you must then settle."""
         message = self._loop.wait(lambda: _or_none(self._consumer._take(), timeout))
-        return QueueMessage(self._loop, message) if message else None
+        return QueueMessage._wrap(self._loop, [message])[0] if message else None
 
     def poll_batch(self, batch_size: int, timeout: float | None = None) -> list[QueueMessage]:
         """Wait for a job, and return up to batch_size, as pulsemq.QueueConsumer.poll_batch does.
@@ -348,7 +369,7 @@ class QueueConsumer(_Closing):
         The list is empty after the timeout or if the consumer is closed.
         """
         jobs = self._loop.wait(lambda: _or_none(self._consumer._take_batch(batch_size), timeout))
-        return [QueueMessage(self._loop, job) for job in jobs or ()]
+        return QueueMessage._wrap(self._loop, jobs or [])
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> None:
         """Ack the jobs that you have not settled, and wait for the broker's confirmation."""
@@ -362,10 +383,9 @@ class QueueConsumer(_Closing):
         retried.
         """
         with self._in_loop():
-            while jobs := self.poll_batch(batch_size):
-                inner = [job._message for job in jobs]
+            while inner := self._loop.wait(partial(self._consumer._take_batch, batch_size)):
                 try:
-                    yield jobs
+                    yield QueueMessage._wrap(self._loop, inner)
                 except BaseException:
                     self._loop.post(partial(self._consumer._abandon, inner, None))
                     raise
@@ -379,7 +399,7 @@ class QueueConsumer(_Closing):
                     yield message
                     how = Settlement.ACK
                 finally:
-                    self._loop.post(partial(message._message._settle, how, self._consumer._report))
+                    self._loop.post(partial(message._inner._settle, how, self._consumer._report))
 
     @contextmanager
     def _in_loop(self) -> Iterator[None]:

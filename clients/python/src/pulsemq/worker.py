@@ -134,7 +134,7 @@ class Worker:
         return self._jobs.poll()
 
     def _handle(self, taken: QueueMessage | list[QueueMessage]) -> None:
-        jobs = [job._message for job in taken] if isinstance(taken, list) else [taken._message]
+        jobs = [job._inner for job in taken] if isinstance(taken, list) else [taken._inner]
         loop, consumer = self._jobs._loop, self._jobs._consumer
         try:
             if inspect.isawaitable(self._handler(taken)):

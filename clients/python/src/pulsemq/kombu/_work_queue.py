@@ -186,7 +186,7 @@ class WorkSubscription(QueueConsumer):
     def take(self) -> Taken | None:
         if not self._ready:
             return None
-        job, _ = self._ready.popitem(last=False)
+        job = self._ready.popleft()
         job._begun = monotonic()
         self._taken += 1
         return Taken(job.record, job.attempt > 1, partial(self._finish, job))
