@@ -140,7 +140,7 @@ def test_reading_by_column_matches_reading_by_record(
 ) -> None:
     records = [(i // 9, key, bytes([i]) * sizes[i % len(sizes)], ()) for i in range(130)]
     (batch,) = _batch.split(build(records, "none"))
-    with patch.object(_batch.Batch, "_to_records", wraps=batch._to_records) as by_column:
+    with patch.object(_batch.Batch, "_to_rows", wraps=batch._to_rows) as by_column:
         assert [record[3:] for record in batch.records("t", 0)] == records
     assert by_column.call_count == 2
 

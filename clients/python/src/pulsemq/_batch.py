@@ -8,9 +8,11 @@ from itertools import repeat, starmap
 from operator import itemgetter
 from struct import Struct
 from struct import error as struct_error
+from typing import cast
 
 from pulsemq import _attributes, _codec
 from pulsemq._layout import FIRST_BYTES, LAST_BYTES, Columns, read_columns
+from pulsemq._row import Row
 from pulsemq._wire import Data, Malformed
 from pulsemq.record import Header, Record
 
@@ -240,11 +242,15 @@ class Batch:
 
     def records(self, topic: str, partition: int) -> list[Record]:
         """Unpack the records, in the order of their offsets."""
+        return cast(list[Record], self.rows(topic, partition, named=True))
+
+    def rows(self, topic: str, partition: int, *, named: bool = False) -> list[Row]:
+        """Unpack the records as plain tuples, or with named as instances of Record."""
         area = _codec.decompress(self._attributes & 7, self._records)
         base, time, scale = self.base, self._base_time, 1
         if self._attributes & _APPEND_TIME:
             time, scale = self._times, 0
-        records: list[Record] = []
+        records: list[Row] = []
         new, short = tuple.__new__, _SHORT
         at, last_delta, stamp = 0, 0, time
         left, alike = self._count, True
@@ -274,7 +280,7 @@ class Batch:
                 if delta != last_delta:
                     last_delta, stamp = delta, time + delta * scale
                 fields = (topic, partition, base + offset, stamp, key, value, headers)
-                records.append(new(Record, fields))
+                records.append(new(Record, fields) if named else fields)
                 left -= 1
                 if alike and left >= _RUN_MIN and not headers:
                     # From 64, an offset delta takes two bytes, which changes the layout.
@@ -282,7 +288,7 @@ class Batch:
                     run = range(offset + 1, stop)
                     widths = length_width, time_width, offset_width, size_width
                     if run and (columns := read_columns(area, at, run, time, key, widths)):
-                        records += self._to_records(topic, partition, run, columns)
+                        records += self._to_rows(topic, partition, run, columns, named)
                         at, left = columns.end, left - len(run)
                     else:
                         alike = False
@@ -292,9 +298,9 @@ class Batch:
             raise Malformed(f"the batch at offset {base} has bytes after its last record")
         return records
 
-    def _to_records(
-        self, topic: str, partition: int, run: range, columns: Columns
-    ) -> Iterator[Record]:
+    def _to_rows(
+        self, topic: str, partition: int, run: range, columns: Columns, named: bool
+    ) -> Iterator[Row]:
         rows = zip(
             repeat(topic),
             repeat(partition),
@@ -304,6 +310,8 @@ class Batch:
             columns.values,
             repeat(()),
         )
+        if not named:
+            return rows
         # Unlike map, this reuses one tuple of arguments for all calls.
         return starmap(tuple.__new__, zip(repeat(Record), rows))  # noqa: RUF058
 

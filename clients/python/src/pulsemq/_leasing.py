@@ -6,7 +6,7 @@ import asyncio
 from bisect import bisect_left
 from collections.abc import Iterable
 from itertools import chain
-from operator import attrgetter
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from pulsemq import _batch
@@ -17,6 +17,7 @@ from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
 from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
+from pulsemq._row import OFFSET
 from pulsemq._settler import Done, Settler
 from pulsemq._subscription import Subscription
 from pulsemq._tasks import spawn
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 # After these the next assignment or heartbeat tells what has become of the partition.
 _WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP}
 
-_OFFSET = attrgetter("offset")
+_offset_of = itemgetter(OFFSET)
 
 
 def _ignore(_: Error | None) -> None:
@@ -54,7 +55,7 @@ def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
         if job.settled or job._transaction or job._uncommitted:
             job._settle(Settlement.ACK, job._source._queue._report)
             continue
-        job.settled, offset = True, job.record.offset
+        job.settled, offset = True, job._row[OFFSET]
         if offset != end or job._source is not source or job.attempt != attempt:
             source, attempt = job._source, job.attempt
             runs.append([])
@@ -131,20 +132,20 @@ class LeasedPartition:
         absent, reason, records = Settlement.ACK, "", []  # compaction has taken it out
         try:
             batches = _batch.split(push.batches)
-            records = list(chain.from_iterable(batch.records(topic, number) for batch in batches))
+            records = list(chain.from_iterable(batch.rows(topic, number) for batch in batches))
         except (Malformed, ImportError) as e:  # the attempts count, so that it ends as dead
             absent, reason = Settlement.NACK, f"the message could not be decoded: {e}"[:256]
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             self._storage_backoff.reset()
             offsets = range(lease.base_offset, lease.next_offset)
-            start = bisect_left(records, offsets.start, key=_OFFSET)
-            leased = records[start : bisect_left(records, offsets.stop, key=_OFFSET)]
+            start = bisect_left(records, offsets.start, key=_offset_of)
+            leased = records[start : bisect_left(records, offsets.stop, key=_offset_of)]
             jobs = QueueMessage._for_lease(self, leased, lease, push.timeout_ms / 1000)
             self.held.update(dict.fromkeys(jobs))
             self._queue._ready.extend(jobs)
             if len(leased) < len(offsets):
-                for offset in set(offsets).difference(map(_OFFSET, leased)):
+                for offset in set(offsets).difference(map(_offset_of, leased)):
                     self.settler.add(offset, (lease.attempt, absent, 0, reason), _ignore)
         if self.stopped:
             give_back(self.held)
@@ -162,7 +163,7 @@ class LeasedPartition:
             size += len(job.value or b"")
         self._queue._count_handled(len(run), size)
         what = (run[0].attempt, Settlement.ACK, 0, "")
-        self.settler.add(run[0].record.offset, what, done, len(run))
+        self.settler.add(run[0]._row[OFFSET], what, done, len(run))
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""

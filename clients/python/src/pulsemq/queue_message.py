@@ -13,9 +13,9 @@ from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import cut
+from pulsemq._row import KEY, OFFSET, VALUE, LazyRecord, Row
 from pulsemq._tasks import fail
 from pulsemq.errors import Code, Error
-from pulsemq.record import Record
 from pulsemq.serializer import Serializer
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ T = TypeVar("T")
 _DAY = 86400
 
 
-class QueueMessage:
+class QueueMessage(LazyRecord):
     """A job that is leased to this worker. The lease is renewed until you settle the job.
 
     ack, nack, reject, release and snooze take effect without being awaited. Await them to wait for
@@ -39,7 +39,6 @@ class QueueMessage:
         lost: Whether the lease was lost, in which case another worker may have the job.
     """
 
-    record: Record
     key: bytes | None
     value: bytes | None
     attempt: int
@@ -60,13 +59,13 @@ class QueueMessage:
 
     @classmethod
     def _for_lease(
-        cls, source: LeasedPartition, records: list[Record], lease: LeasedRange, seconds: float
+        cls, source: LeasedPartition, rows: list[Row], lease: LeasedRange, seconds: float
     ) -> list[QueueMessage]:
         """Create a job for each record. An __init__ would be one more call for each job."""
         jobs, extend_at = [], monotonic() + seconds / 2
-        for record in records:
+        for row in rows:
             job = cls()
-            job.record, job.key, job.value = record, record.key, record.value
+            job._row, job.key, job.value = row, row[KEY], row[VALUE]
             job.attempt, job.last, job.settled = lease.attempt, lease.last, False
             job._source, job._begun = source, None
             job._lease_seconds, job._extend_at = seconds, extend_at
@@ -159,7 +158,7 @@ class QueueMessage:
         if reason:
             reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
-        self._source.settler.add(self.record.offset, what, done)
+        self._source.settler.add(self._row[OFFSET], what, done)
 
     def _keep(self) -> None:
         """Extend the lease on the application's behalf."""

@@ -24,6 +24,7 @@ from pulsemq._loop import Loop
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
 from pulsemq._reply import Reply
+from pulsemq._row import LazyRecord
 from pulsemq._tasks import spawn
 from pulsemq._threads import relay
 from pulsemq.errors import Closed
@@ -163,7 +164,9 @@ class Producer(_Closing):
         return self._start(future, submit)
 
     def _start(
-        self, future: _Result[T], submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]]
+        self,
+        future: _Result[T],
+        submit: Callable[[Callable[[T | Exception], None]], Awaitable[None]],
     ) -> Future[T]:
         """Run submit on the event loop, and pass it the function that completes the future."""
         self._loop.callbacks.wait_if_full()
@@ -317,7 +320,7 @@ class GroupConsumer(Consumer):
             self._loop.wait(lambda: self._member._close(timeout))
 
 
-class QueueMessage(_Blocking):
+class QueueMessage(_Blocking, LazyRecord):
     """The blocking version of pulsemq.QueueMessage. Its methods wait for the broker's response."""
 
     ack = _blocking(pulsemq.QueueMessage.ack)
@@ -327,7 +330,6 @@ class QueueMessage(_Blocking):
     snooze = _blocking(pulsemq.QueueMessage.snooze)
     extend = _blocking(pulsemq.QueueMessage.extend)
 
-    record: Record
     key: bytes | None
     value: bytes | None
     attempt: int
@@ -340,7 +342,7 @@ class QueueMessage(_Blocking):
         wrappers = list(map(object.__new__, repeat(cls, len(jobs))))
         for wrapper, job in zip(wrappers, jobs, strict=True):
             wrapper._loop, wrapper._inner = loop, job
-            wrapper.record, wrapper.key, wrapper.value = job.record, job.key, job.value
+            wrapper._row, wrapper.key, wrapper.value = job._row, job.key, job.value
             wrapper.attempt, wrapper.last = job.attempt, job.last
         return wrappers
 
@@ -368,8 +370,18 @@ class QueueConsumer(_Closing):
 
         The list is empty after the timeout or if the consumer is closed.
         """
-        jobs = self._loop.wait(lambda: _or_none(self._consumer._take_batch(batch_size), timeout))
-        return QueueMessage._wrap(self._loop, jobs or [])
+        return self._loop.wait(lambda: _or_none(self._next_batch([], batch_size), timeout)) or []
+
+    async def _next_batch(
+        self, current: list[pulsemq.QueueMessage], batch_size: int
+    ) -> list[QueueMessage]:
+        """Ack the current jobs and replace them with the next batch.
+
+        Doing all of this in one call on the event loop saves a thread switch for each batch.
+        """
+        self._consumer._ack(current)
+        current[:] = await self._consumer._take_batch(batch_size)
+        return QueueMessage._wrap(self._loop, current)
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> None:
         """Ack the jobs that you have not settled, and wait for the broker's confirmation."""
@@ -382,14 +394,14 @@ class QueueConsumer(_Closing):
         Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
         retried.
         """
+        current: list[pulsemq.QueueMessage] = []
         with self._in_loop():
-            while inner := self._loop.wait(partial(self._consumer._take_batch, batch_size)):
-                try:
-                    yield QueueMessage._wrap(self._loop, inner)
-                except BaseException:
-                    self._loop.post(partial(self._consumer._abandon, inner, None))
-                    raise
-                self._loop.post(partial(self._consumer._ack, inner))
+            try:
+                while jobs := self._loop.wait(partial(self._next_batch, current, batch_size)):
+                    yield jobs
+            except BaseException:
+                self._loop.post(partial(self._consumer._abandon, current, None))
+                raise
 
     def __iter__(self) -> Iterator[QueueMessage]:
         with self._in_loop():
