@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"flag"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/load"
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+// hopWait limits the wait for a run's first and last messages together.
+const hopWait = 30 * time.Second
+
+var errFellBehind = errors.New("fell behind by a second's worth of messages")
+
+// A hopPath is a broker with one producer and one consumer or worker.
+type hopPath struct {
+	name  string
+	start func(context.Context, *fixture) (hopClients, error)
+}
+
+// hopClients are connected to a new broker. Their fixture closes them.
+type hopClients struct {
+	version string
+	// send returns when the broker has acknowledged the message. It is called concurrently.
+	send func(ctx context.Context, message []byte) error
+	// receive passes one message at a time to handle and then acks it, until ctx is done.
+	receive func(ctx context.Context, handle func(message []byte)) error
+}
+
+var (
+	ourHops  = []hopPath{{"PulseMQ stream", startStreamHop}, {"PulseMQ queue", startQueueHop}}
+	peerHops = []hopPath{{"Redis streams", startRedisHop}, {"NATS JetStream", startJetStreamHop}}
+	hopPaths = slices.Concat(ourHops, peerHops)
+)
+
+// hopLoad is the load of one run.
+type hopLoad struct {
+	rate             int // messages per second
+	warmup, duration time.Duration
+}
+
+// declareHops is the suite that measures the time from a send until a consumer has the message.
+func declareHops(flags *flag.FlagSet) func(context.Context, *fixture) error {
+	rates := flags.String("rates", "200,2500,10000", "`list` of rates in messages per second")
+	duration := flags.Duration("duration", 5*time.Second, "duration of each run")
+	warmup := flags.Duration("warmup", time.Second, "untimed load before each run")
+	return func(ctx context.Context, f *fixture) error {
+		var loads []hopLoad
+		for _, text := range list(*rates, ",") {
+			rate, err := strconv.Atoi(text)
+			if err != nil || rate < 10 || rate > 100_000 {
+				return fmt.Errorf("-rates %s: must be a whole number from 10 to 100000", text)
+			}
+			loads = append(loads, hopLoad{rate, *warmup, *duration})
+		}
+		if _, err := exec.LookPath(redisServer); err != nil {
+			return fmt.Errorf("%w; install Redis first", err)
+		}
+		f.report.Duration = duration.Seconds()
+		for _, l := range loads {
+			complete := len(f.report.Rows)
+			if err := l.compare(ctx, f, hopPaths); err != nil {
+				// Otherwise this rate's missing runs would be published as having fallen behind.
+				f.report.Rows = f.report.Rows[:complete]
+				return err
+			}
+		}
+		for _, ours := range ourHops {
+			for _, peer := range peerHops {
+				f.addRatios(ours.name, peer.name)
+			}
+		}
+		return nil
+	}
+}
+
+func (l hopLoad) row(percentile string) string {
+	return report.Grouped(int64(l.rate)) + "/s, " + percentile
+}
+
+// compare lets the paths take turns. A run that falls behind has no figures, because its latency
+// would only measure the backlog.
+func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error {
+	for _, path := range slices.Repeat(paths, f.runs) {
+		if err := f.nested(func(f *fixture) error {
+			clients, err := path.start(ctx, f)
+			if err != nil {
+				return err
+			}
+			if row := f.report.Row(l.row("p50")); clients.version != "" && !slices.Contains(row.Notes, clients.version) {
+				row.Notes = append(row.Notes, clients.version)
+			}
+			syscall.Sync() // so that the previous run's writes don't slow this one
+			latency, err := l.run(ctx, clients)
+			if errors.Is(err, errFellBehind) {
+				row := f.report.Row(l.row("p99"))
+				row.Notes = append(row.Notes, fmt.Sprint(path.name, " ", err))
+				return nil
+			} else if err == nil {
+				f.record(l.row("p50"), path.name, report.UnitMillis, latency.P50)
+				f.record(l.row("p99"), path.name, report.UnitMillis, latency.P99)
+			}
+			return err
+		}); err != nil {
+			return fmt.Errorf("%s at %d/s: %w", path.name, l.rate, err)
+		}
+	}
+	return nil
+}
+
+// run sends each message from its own goroutine, so a slow send doesn't delay the next one. It fails
+// unless every message is acknowledged and arrives once.
+func (l hopLoad) run(ctx context.Context, c hopClients) (*report.Latency, error) {
+	ctx, expire := context.WithTimeoutCause(ctx, l.warmup+l.duration+hopWait, errors.New("a message did not arrive"))
+	defer expire()
+	ctx, fail := context.WithCancelCause(ctx)
+	untimed := int(float64(l.rate) * l.warmup.Seconds())
+	count := untimed + max(int(float64(l.rate)*l.duration.Seconds()), 1)
+	clock, latencies, seen := load.NewClock(), load.NewLatency(), make([]bool, count+1)
+	arrived := make(chan struct{}, len(seen))
+	var receiving, sending sync.WaitGroup
+	receiving.Go(func() {
+		fail(c.receive(ctx, func(message []byte) {
+			number := int(binary.BigEndian.Uint64(message[jobNumberAt:]))
+			if seen[number] {
+				fail(fmt.Errorf("message %d arrived twice", number))
+				return
+			}
+			if seen[number] = true; number > untimed {
+				load.Record(latencies, clock()-int64(binary.BigEndian.Uint64(message[jobDueAt:])))
+			}
+			arrived <- struct{}{}
+		}))
+	})
+	send := func(number int) {
+		message := make([]byte, recordBytes)
+		binary.BigEndian.PutUint64(message[jobNumberAt:], uint64(number))
+		binary.BigEndian.PutUint64(message[jobDueAt:], uint64(clock()))
+		if err := c.send(ctx, message); err != nil {
+			fail(err)
+		}
+	}
+	await := func(messages int) {
+		for range messages {
+			select {
+			case <-arrived:
+			case <-ctx.Done():
+			}
+		}
+	}
+	send(0) // its arrival shows that the consumer is ready
+	await(1)
+	if err := load.Repeat(ctx, l.rate, count, func(sent int) {
+		if sent-len(arrived) > l.rate {
+			fail(errFellBehind)
+		}
+		sending.Go(func() { send(sent + 1) })
+	}); err != nil {
+		fail(err)
+	}
+	await(count)
+	sending.Wait()
+	err := context.Cause(ctx)
+	fail(nil)
+	receiving.Wait()
+	return report.LatencyOf(latencies), err
+}

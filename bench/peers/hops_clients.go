@@ -1,0 +1,173 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/pulsemq/pulsemq/bench/peers/nats"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	hopName     = "hops" // of the topic or stream, and of its group
+	redisServer = "redis-server"
+)
+
+// startPulseMQHop starts a broker and a producer, and returns a second client for the consumer.
+func startPulseMQHop(ctx context.Context, f *fixture) (c hopClients, receiver *pulsemq.Client, _ error) {
+	broker, err := f.startPulseMQ(ctx)
+	if err != nil {
+		return c, nil, err
+	}
+	var clients [2]*pulsemq.Client
+	for i := range clients {
+		if clients[i], err = pulsemq.Connect(ctx, broker.Address); err != nil {
+			return c, nil, err
+		}
+		f.stops = append(f.stops, clients[i].Close)
+	}
+	producer, err := clients[0].NewProducer()
+	c.send = func(ctx context.Context, message []byte) error {
+		_, err := producer.Send(ctx, &pulsemq.Message{Topic: hopName, Value: message})
+		return err
+	}
+	return c, clients[1], err
+}
+
+func startStreamHop(ctx context.Context, f *fixture) (hopClients, error) {
+	c, receiver, err := startPulseMQHop(ctx, f)
+	if err != nil {
+		return c, err
+	}
+	c.receive = func(ctx context.Context, handle func([]byte)) error {
+		consumer, err := receiver.NewGroupConsumer(hopName, pulsemq.GroupTopics(hopName))
+		if err != nil {
+			return err
+		}
+		for record, err := range consumer.Records(ctx) {
+			if err != nil {
+				return err
+			}
+			handle(record.Value)
+		}
+		return nil
+	}
+	_, err = receiver.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: hopName, Partitions: 1,
+		Config: map[string]string{"durability": "sync"}})
+	return c, err
+}
+
+func startQueueHop(ctx context.Context, f *fixture) (hopClients, error) {
+	c, receiver, err := startPulseMQHop(ctx, f)
+	if err != nil {
+		return c, err
+	}
+	c.receive = func(ctx context.Context, handle func([]byte)) error {
+		worker, err := receiver.NewQueueConsumer(hopName, pulsemq.QueueTopics(hopName))
+		if err != nil {
+			return err
+		}
+		return worker.Handle(ctx, func(_ context.Context, job *pulsemq.QueueMessage) error {
+			handle(job.Value)
+			return nil
+		})
+	}
+	_, err = receiver.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: hopName, Partitions: 1,
+		Config: map[string]string{"durability": "sync"}})
+	return c, err
+}
+
+func startRedisHop(ctx context.Context, f *fixture) (c hopClients, _ error) {
+	address, err := process.FreeAddress()
+	if err != nil {
+		return c, err
+	}
+	host, port, _ := strings.Cut(address, ":")
+	server, err := f.launch(redisServer, "--bind", host, "--port", port, "--dir", f.dir, "--save", "",
+		"--logfile", "/dev/stderr",
+		"--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0")
+	if err == nil {
+		err = awaitLog(ctx, server, "Ready to accept connections")
+	}
+	if err != nil {
+		return c, err
+	}
+	sender := redis.NewClient(&redis.Options{Addr: address})
+	f.stops = append(f.stops, sender.Close)
+	c.version = "Redis " + sender.InfoMap(ctx, "server").Item("Server", "redis_version")
+	c.send = func(ctx context.Context, message []byte) error {
+		return sender.XAdd(ctx, &redis.XAddArgs{Stream: hopName, Values: []any{"value", message}}).Err()
+	}
+	c.receive = func(ctx context.Context, handle func([]byte)) error {
+		receiver := redis.NewClient(&redis.Options{Addr: address})
+		acks, ctx := errgroup.WithContext(ctx)
+		context.AfterFunc(ctx, func() { _ = receiver.Close() }) // nothing else interrupts a blocked read
+		for {
+			streams, err := receiver.XReadGroup(ctx, &redis.XReadGroupArgs{Group: hopName, Consumer: hopName,
+				Streams: []string{hopName, ">"}, Count: 256}).Result()
+			if err != nil {
+				return cmp.Or(acks.Wait(), err)
+			}
+			var ids []string
+			for _, m := range streams[0].Messages {
+				handle([]byte(m.Values["value"].(string)))
+				ids = append(ids, m.ID)
+			}
+			acks.Go(func() error { return receiver.XAck(ctx, hopName, hopName, ids...).Err() })
+		}
+	}
+	return c, sender.XGroupCreateMkStream(ctx, hopName, hopName, "0").Err()
+}
+
+func startJetStreamHop(ctx context.Context, f *fixture) (c hopClients, _ error) {
+	addresses, err := (&turn{fixture: f, nodes: 1}).startNATS(nats.SyncAlways)
+	if err != nil {
+		return c, err
+	}
+	var clients [2]jetstream.JetStream
+	for i := range clients {
+		connection, err := natsgo.Connect(addresses[0])
+		if err != nil {
+			return c, err
+		}
+		f.stops = append(f.stops, func() error { connection.Close(); return nil })
+		if clients[i], err = jetstream.New(connection); err != nil {
+			return c, err
+		}
+	}
+	c.version = nats.Version
+	c.send = func(ctx context.Context, message []byte) error {
+		_, err := clients[0].Publish(ctx, hopName, message)
+		return err
+	}
+	c.receive = func(ctx context.Context, handle func([]byte)) error {
+		consumer, err := clients[1].CreateConsumer(ctx, hopName, jetstream.ConsumerConfig{Durable: hopName})
+		if err != nil {
+			return err
+		}
+		ctx, fail := context.WithCancelCause(ctx)
+		defer fail(nil)
+		consuming, err := consumer.Consume(func(m jetstream.Msg) {
+			handle(m.Data())
+			if err := m.Ack(); err != nil {
+				fail(err)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		closed := consuming.Closed()
+		context.AfterFunc(ctx, consuming.Stop)
+		<-closed
+		return context.Cause(ctx)
+	}
+	_, err = clients[0].CreateStream(ctx, jetstream.StreamConfig{Name: hopName})
+	return c, err
+}

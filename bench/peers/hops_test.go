@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+func TestEveryHopPathDelivers(t *testing.T) {
+	for _, path := range hopPaths {
+		t.Run(path.name, func(t *testing.T) {
+			if _, err := exec.LookPath(redisServer); err != nil && strings.HasPrefix(path.name, "Redis") {
+				t.Skip(err)
+			}
+			s := newSeries(t, 1)
+			s.programs = processtest.Programs(t)
+			check(t, hopLoad{rate: 200, duration: s.duration}.compare(t.Context(), s.fixture, []hopPath{path}))
+			if got := s.values("200/s, p99", path.name); len(got) != 1 || got[0] <= 0 {
+				t.Errorf("got %v, want one positive latency", got)
+			}
+		})
+	}
+}
+
+// copyingHop delivers the first message once, and every later one the given number of times.
+func copyingHop(copies int) hopClients {
+	messages := make(chan []byte, 10_000)
+	return hopClients{
+		send: func(_ context.Context, message []byte) error { messages <- message; return nil },
+		receive: func(ctx context.Context, handle func([]byte)) error {
+			for handle(<-messages); ; {
+				select {
+				case <-ctx.Done():
+					return nil
+				case message := <-messages:
+					for range copies {
+						handle(message)
+					}
+				}
+			}
+		}}
+}
+
+func TestHopWarmupIsNotMeasured(t *testing.T) {
+	latency, err := hopLoad{1000, 20 * time.Millisecond, 50 * time.Millisecond}.run(t.Context(), copyingHop(1))
+	if check(t, err); latency.Count != 50 {
+		t.Errorf("measured %d messages, want 50", latency.Count)
+	}
+}
+
+func TestHopRunReportsDuplicatesAndBacklogs(t *testing.T) {
+	for copies, want := range map[int]string{0: "fell behind", 2: "arrived twice"} {
+		_, err := hopLoad{rate: 100, duration: time.Minute}.run(t.Context(), copyingHop(copies))
+		wantIn(t, fmt.Sprint(err), want)
+	}
+}
+
+func TestPublishedHopsShowRunsThatFellBehind(t *testing.T) {
+	c := report.Comparison{Runs: 2}
+	c.Row("200/s, p50").Notes = []string{"Redis 7", "NATS 2"}
+	for i, values := range [][]float64{{1, 1}, {2, 2}, {3}} {
+		c.Row("200/s, p50").Add(hopPaths[i].name, report.UnitMillis, values)
+	}
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, performance), "<!-- hops: written by bench/publish --><!-- end of hops -->")
+	check(t, report.WriteFile(filepath.Join(dir, "hops.json"), c.WriteJSON))
+	check(t, publish(dir, dir))
+	wantIn(t, read(t, dir, performance), "Redis 7, NATS 2",
+		"| 200/s, p50 | 1 (1 to 1) | 2 (2 to 2) | 3; fell behind in 1 of 2 runs | fell behind |")
+}
