@@ -103,6 +103,7 @@ func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error
 			syscall.Sync() // so that the previous run's writes don't slow this one
 			latency, err := l.run(ctx, clients)
 			if errors.Is(err, errFellBehind) {
+				fmt.Fprintf(f.log, "%s at %d/s %v\n", path.name, l.rate, err)
 				row := f.report.Row(l.row("p99"))
 				row.Notes = append(row.Notes, fmt.Sprint(path.name, " ", err))
 				return nil
