@@ -21,6 +21,7 @@ type delivery struct {
 type receiver struct {
 	done     func(Result, error) // nil if nobody wants the result
 	callback bool                // done is the application's code, which may block
+	waits    bool                // the sender blocks until it has the result
 }
 
 func newDeliverer() *deliverer {

@@ -114,7 +114,7 @@ var sendWaits = sync.Pool{New: func() any {
 // ctx, and the message may still be stored.
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 	w := sendWaits.Get().(*sendWait)
-	if err := p.submit(ctx, m, receiver{done: w.report}); err != nil {
+	if err := p.submit(ctx, m, receiver{done: w.report, waits: true}); err != nil {
 		sendWaits.Put(w)
 		return Result{}, err
 	}
@@ -222,7 +222,11 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 		}
 		return err
 	}
-	if look {
+	switch {
+	case !look:
+	case to.waits && size <= conn.InlineBytesMax && p.outstanding() == 1:
+		p.scheduler.stepNow(q) // the caller would only wait for the scheduler to wake up
+	default:
 		p.look(q)
 	}
 	return nil

@@ -17,6 +17,10 @@ const (
 	// broker with the requested bytes reserved, so at full size a few idle partitions would take up
 	// the whole buffer.
 	fetchBytesIdle = 64 << 10
+
+	// fetchBytesSmall is the size below which a response goes to the application before the next fetch
+	// is sent. After a larger one, the consumer is probably behind, and prefetching matters more.
+	fetchBytesSmall = 16 << 10
 )
 
 // fetch requests records, or queues the partition if there is no buffer space. The caller must hold
@@ -83,6 +87,11 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 				p.fetching = false
 			}
 		}
+		// Go runs the goroutine that was woken last first, so waking the scheduler early runs it later.
+		early := over && len(payload) < fetchBytesSmall
+		if early {
+			k.scheduler.look(p)
+		}
 		if current {
 			if err != nil {
 				p.onRejected(err)
@@ -93,6 +102,8 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		first = false
 		if over {
 			k.feed()
+		}
+		if over && !early {
 			k.scheduler.look(p)
 		}
 		return !over

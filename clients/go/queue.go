@@ -334,7 +334,8 @@ func (q *queue) send(b *batch, live *conn.Conn, id [16]byte, epoch int32, now ti
 			Acks: proto.AcksDurable,
 			TimeoutMs: uint32(max(min(left, q.producer.client.config.requestTimeout).Milliseconds(),
 				1))},
-		Bulk: b.wire,
+		Bulk:  b.wire,
+		Alone: q.producer.outstanding() == 1,
 	}
 	request.Done = func(payload []byte, err error) bool {
 		q.onResponse(b, payload, err)

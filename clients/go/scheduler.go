@@ -15,12 +15,18 @@ type scheduler struct {
 	wake  chan struct{}
 	stop  chan struct{}
 	done  chan struct{}
+
+	// stepping is held while a task runs, and guards the fields below.
+	stepping sync.Mutex
+	later    taskHeap
+	timer    *time.Timer
+	timerAt  time.Time // when timer fires, or last fired
 }
 
 // task is a unit of work that a scheduler drives.
 type task interface {
 	// step does the work that is due and returns the time to run again, or zero to wait for an
-	// event. Only the scheduler calls it.
+	// event. The scheduler runs one step at a time.
 	step(now time.Time) time.Time
 
 	pos() *taskState
@@ -29,16 +35,16 @@ type task interface {
 // taskState is a task's scheduling state.
 type taskState struct {
 	dirty bool // in the list; guarded by the scheduler's lock
-	// Heap index plus 1, or 0 if not in the heap. Scheduler goroutine only.
+	// Heap index plus 1, or 0 if not in the heap. Guarded by scheduler.stepping.
 	heap int
-	at   time.Time // next run time; scheduler goroutine only
+	at   time.Time // next run time; guarded by scheduler.stepping
 }
 
 func (p *taskState) pos() *taskState { return p }
 
 func newScheduler() *scheduler {
 	s := &scheduler{wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{})}
+		done: make(chan struct{}), timer: time.NewTimer(time.Hour)}
 	go s.run()
 	return s
 }
@@ -62,18 +68,41 @@ func (s *scheduler) look(t task) {
 	}
 }
 
+// stepNow is like look, but runs the task on the calling goroutine if no other step is running.
+func (s *scheduler) stepNow(t task) {
+	if !s.stepping.TryLock() {
+		s.look(t)
+		return
+	}
+	defer s.stepping.Unlock()
+	now := time.Now()
+	s.later.set(t, t.step(now))
+	s.setTimer(now)
+}
+
+// setTimer makes the timer fire no later than the first task is due. It leaves a timer that will
+// fire too early, because setting one can wake another thread.
+func (s *scheduler) setTimer(now time.Time) {
+	if len(s.later) == 0 {
+		return
+	}
+	if at := s.later[0].pos().at; !now.Before(s.timerAt) || at.Before(s.timerAt) {
+		s.timerAt = at
+		s.timer.Reset(time.Until(at))
+	}
+}
+
 // end stops the scheduler and waits for a step that runs. It is called once.
 func (s *scheduler) end() {
 	close(s.stop)
 	<-s.done
+	s.stepping.Lock() // never unlocked, so that stepNow runs no more steps
+	s.timer.Stop()
 }
 
 func (s *scheduler) run() {
 	defer close(s.done)
 	var taken []task
-	var later taskHeap
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
 	for {
 		s.mu.Lock()
 		taken, s.dirty = s.dirty, taken[:0]
@@ -81,14 +110,17 @@ func (s *scheduler) run() {
 			t.pos().dirty = false
 		}
 		s.mu.Unlock()
+		s.stepping.Lock()
 		now := time.Now()
-		for len(later) > 0 && !now.Before(later[0].pos().at) {
-			taken = append(taken, heap.Pop(&later).(task))
+		for len(s.later) > 0 && !now.Before(s.later[0].pos().at) {
+			taken = append(taken, heap.Pop(&s.later).(task))
 		}
 		for i, t := range taken {
-			later.set(t, t.step(now))
+			s.later.set(t, t.step(now))
 			taken[i] = nil
 		}
+		s.setTimer(now)
+		s.stepping.Unlock()
 		if len(taken) > 0 {
 			select {
 			case <-s.stop:
@@ -97,14 +129,9 @@ func (s *scheduler) run() {
 				continue // more may have come meanwhile
 			}
 		}
-		wait := time.Hour
-		if len(later) > 0 {
-			wait = time.Until(later[0].pos().at)
-		}
-		timer.Reset(wait)
 		select {
 		case <-s.wake:
-		case <-timer.C:
+		case <-s.timer.C:
 		case <-s.stop:
 			return
 		}

@@ -33,7 +33,7 @@ func (p *Producer) sendTraced(ctx context.Context, m *Message, to receiver) erro
 	headers, end := p.client.config.tracer.Send(ctx, m)
 	traced := *m
 	traced.Headers = headers
-	err := p.enqueue(ctx, &traced, receiver{callback: to.callback, done: func(r Result, err error) {
+	err := p.enqueue(ctx, &traced, receiver{callback: to.callback, waits: to.waits, done: func(r Result, err error) {
 		if end(r, err); to.done != nil {
 			to.done(r, err)
 		} else if err != nil {

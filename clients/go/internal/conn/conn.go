@@ -32,6 +32,8 @@ type Conn struct {
 	pushes  map[uint64]func(payload []byte)
 	window  window
 	control []byte // frames outside the window, which go first
+	writing bool   // the writer is writing
+	inline  []byte // the frame that Start is writing, if any
 	nextID  uint64
 	pinged  bool  // a PING is in flight
 	err     error // why the connection ended; nil while it is open
@@ -99,6 +101,10 @@ func (c *Conn) Start(r *Request) error {
 	defer c.mu.Unlock()
 	if c.err != nil {
 		return c.err
+	}
+	if c.mayWriteInline(r) && c.window.admit(r.payloadBytes) {
+		c.writeInline(r)
+		return nil
 	}
 	c.waiting = append(c.waiting, r)
 	c.wakeWriter()

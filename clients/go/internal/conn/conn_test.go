@@ -29,6 +29,12 @@ func pairWith(t *testing.T, windowBytes uint64, windowRequests uint32, patience 
 	*peer) {
 	t.Helper()
 	near, far := net.Pipe()
+	return pairOver(t, near, far, windowBytes, windowRequests, patience)
+}
+
+func pairOver(t *testing.T, near, far net.Conn, windowBytes uint64, windowRequests uint32,
+	patience *Patience) (*Conn, *peer) {
+	t.Helper()
 	p := &peer{t, far}
 	go func() {
 		h, _ := p.frame()

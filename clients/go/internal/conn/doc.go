@@ -8,6 +8,8 @@
 //	writer  admits waiting requests into the window, in order, and writes them with one system call
 //	watch   looks for silence and for late answers
 //
+// Start writes a lone, small request itself if the connection is idle.
+//
 // A request's Done is called exactly once when the request completes. If the connection ends, Done
 // is called after the reader and writer have stopped, so the caller can safely reuse the request's
 // buffers.

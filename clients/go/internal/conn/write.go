@@ -98,7 +98,7 @@ func (c *Conn) writeAll(buffers net.Buffers, piece *net.Buffers) error {
 func (c *Conn) gather(heads []byte, pieces []piece) ([]byte, []piece) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil {
+	if c.err != nil || len(c.inline) > 0 {
 		return heads, pieces
 	}
 	heads = append(heads, c.control...)
@@ -110,13 +110,7 @@ func (c *Conn) gather(heads []byte, pieces []piece) ([]byte, []piece) {
 			break
 		}
 		taken++
-		r.id = c.nextID
-		c.nextID++
-		r.deadline = time.Now().Add(c.options.RequestTimeout + r.Wait)
-		c.pending[r.id] = r
-		if r.Push != nil {
-			c.pushes[r.id] = r.Push
-		}
+		c.register(r)
 		var bulk []byte
 		heads, bulk = r.appendHead(heads)
 		if bulk != nil {
@@ -127,5 +121,17 @@ func (c *Conn) gather(heads []byte, pieces []piece) ([]byte, []piece) {
 	n := copy(c.waiting, c.waiting[taken:])
 	clear(c.waiting[n:])
 	c.waiting = c.waiting[:n]
+	c.writing = len(heads) > 0
 	return heads, pieces
+}
+
+// register gives an admitted request its ID and deadline. The caller must hold the lock.
+func (c *Conn) register(r *Request) {
+	r.id = c.nextID
+	c.nextID++
+	r.deadline = time.Now().Add(c.options.RequestTimeout + r.Wait)
+	c.pending[r.id] = r
+	if r.Push != nil {
+		c.pushes[r.id] = r.Push
+	}
 }
