@@ -172,6 +172,18 @@ func (l *loop) turn() {
 	l.scheduleTurn(l.reactor.Turn())
 }
 
+// turnInline writes a shard's responses on another thread, while the loop sleeps. It declines if
+// connections are waiting to resume, because that work can take long.
+func (l *loop) turnInline() bool {
+	if len(l.reactor.blocked) > 0 || len(l.reactor.waiting) > 0 {
+		return false
+	}
+	began := l.reactor.clock.Monotonic()
+	l.scheduleTurn(l.reactor.Turn())
+	l.busySince(began)
+	return true
+}
+
 // suspendMin is how late a tick must be to conclude that the process or machine was suspended
 // rather than busy.
 const suspendMin = int64(time.Second)

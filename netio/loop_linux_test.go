@@ -159,3 +159,32 @@ func TestOptimizingForCPUSpacesOutReads(t *testing.T) {
 		return
 	}
 }
+
+// introducing is a session that reports its connection when it gets a request.
+type introducing struct {
+	echoSession
+	refs chan mail.ConnRef
+}
+
+func (s *introducing) Open(c *Conn) Session { s.conn = c; return s }
+func (s *introducing) Receive([]byte)       { s.refs <- s.conn.ref }
+
+func TestInlineTurnWritesResponses(t *testing.T) {
+	session := &introducing{refs: make(chan mail.ConnRef, 1)}
+	l, conn := connectToLoop(t, core.OptimizeBalanced, session)
+	request(t, conn, 0)
+	responses := l.reactor.links[0].Responses
+	responses.Stage(mail.Response{Conn: <-session.refs})
+	responses.Publish()
+	for start := time.Now(); !l.wake.TurnInline(); time.Sleep(time.Millisecond) {
+		if time.Since(start) > time.Minute {
+			t.Fatal("an idle loop never allows an inline turn")
+		}
+	}
+	if responses.Len() > 0 {
+		t.Error("the response is still in the ring after the inline turn")
+	}
+	if _, err := io.CopyN(io.Discard, conn, 1); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -118,6 +118,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		if i < len(o.CPUs) {
 			l.cpu = o.CPUs[i]
 		}
+		w.AllowInline(l.turnInline)
 		l.timer = time.AfterFunc(time.Hour, w.Kick)
 		l.timer.Stop()
 		s.loops = append(s.loops, l)

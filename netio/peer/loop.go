@@ -30,7 +30,7 @@ type Options struct {
 	// OnStart is called on the loop's thread before any other callback, and may be nil.
 	OnStart func()
 	// The loop's thread calls OnTick on each tick, OnKick after a call to Loop.Kick, and Flush at
-	// the end of every event. Each may be nil.
+	// the end of every event. Each may be nil. See also Loop.TurnInline.
 	OnTick, OnKick, Flush func()
 }
 
@@ -48,7 +48,6 @@ type Loop struct {
 	wake         *wake.Waker
 	tickDue      atomic.Bool
 	ticksMissed  atomic.Int64 // ticks since the last one that the loop handled
-	tasks        atomic.Int32 // submitted to gnet and not yet run
 	busy         atomic.Int64 // nanoseconds spent handling events
 	recentEvents int          // recent events, halved on each tick; loop thread only
 
@@ -83,6 +82,7 @@ func (l *Loop) startEventLoop() error {
 	}
 	l.client = client
 	if l.wake, err = wake.New(); err == nil {
+		l.wake.AllowInline(l.turnInline)
 		if err = l.wake.Enroll(client, l); err != nil {
 			l.wake.Close()
 		}
@@ -98,10 +98,10 @@ func (l *Loop) startEventLoop() error {
 func (l *Loop) Do(f func()) { _ = l.run(f) }
 
 func (l *Loop) run(f func()) error {
-	l.tasks.Add(1)
+	l.wake.BeginTask()
 	return l.events.Execute(l.stopping, gnet.RunnableFunc(func(context.Context) error {
 		defer l.busySince(l.options.Clock.Monotonic())
-		l.tasks.Add(-1)
+		l.wake.EndTask()
 		f()
 		l.flush()
 		return nil
@@ -110,6 +110,17 @@ func (l *Loop) run(f func()) error {
 
 // Kick makes the loop call OnKick. Any thread may call it. Unlike Do, it does not allocate.
 func (l *Loop) Kick() { l.wake.Kick() }
+
+// TurnInline calls OnKick and Flush on the calling thread, if the loop is asleep. Otherwise it
+// returns false.
+func (l *Loop) TurnInline() bool { return l.wake.TurnInline() }
+
+func (l *Loop) turnInline() bool {
+	defer l.busySince(l.options.Clock.Monotonic())
+	call(l.options.OnKick)
+	l.flush()
+	return true
+}
 
 // Busy returns the time that the loop has spent handling events. Any thread may call it.
 func (l *Loop) Busy() time.Duration { return time.Duration(l.busy.Load()) }
@@ -141,6 +152,7 @@ func (l *Loop) Stop() error {
 	l.stop()
 	l.goroutines.Wait()
 	defer l.wake.Close()
+	l.wake.BeginTask()
 	return l.client.Stop()
 }
 
@@ -185,11 +197,8 @@ const idleEventsMax = 32
 
 // wait blocks until the next event. A sleep lasts at most until the next tick.
 func (l *Loop) wait() {
-	if l.recentEvents++; l.recentEvents <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
-		l.wake.Sleep(l.events)
-	} else {
-		l.wake.Wait(l.events)
-	}
+	l.recentEvents++
+	l.wake.Wait(l.events, l.recentEvents <= idleEventsMax)
 }
 
 // dialTimeout limits one connection attempt. A slower node would be considered down anyway.
@@ -229,8 +238,8 @@ func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
 	socket.LocalAddr().(*net.TCPAddr).Zone = ""
 	socket.RemoteAddr().(*net.TCPAddr).Zone = ""
 	c.loop = l
-	l.tasks.Add(1)
-	defer l.tasks.Add(-1)
+	l.wake.BeginTask()
+	defer l.wake.EndTask()
 	_, err := l.client.EnrollContext(socket, c)
 	if err == nil && c.socket == nil { // registration failed, which gnet does not report
 		err = errors.New("the event loop could not accept the connection")
@@ -266,11 +275,13 @@ func (e *eventHandler) OnTraffic(socket gnet.Conn) gnet.Action {
 		e.loop.wait()
 		return gnet.None
 	}
-	action := e.dispatch(c, c.onTraffic)
-	if action == gnet.None {
+	if e.dispatch(c, c.onTraffic) == gnet.None {
 		e.loop.wait()
 	}
-	return action
+	if c.closed { // possibly by an inline turn during the wait
+		return gnet.Close
+	}
+	return gnet.None
 }
 
 // dispatch runs a connection's event, and tells gnet to close the connection if the event closed

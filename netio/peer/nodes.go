@@ -138,6 +138,6 @@ func (n *Nodes) Stop() (err error) {
 	for _, l := range n.loops {
 		err = errors.Join(err, l.Stop())
 	}
-	call(n.stopTicks) // last, because a sleeping loop may need a tick to notice a task
+	call(n.stopTicks)
 	return err
 }

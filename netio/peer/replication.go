@@ -12,7 +12,7 @@ const inlineBytesMax = 4 << 10
 
 // ReplicationRouter connects the shards to the replication links of one link thread. Those are the
 // links that core.LinkThreadOf assigns to the thread, whichever node dialed them. Like Router, it
-// has no socket, goroutine or clock, and all calls come from one thread.
+// has no socket, goroutine or clock, and only one thread calls it at a time.
 type ReplicationRouter struct {
 	endpoint
 	thread  int

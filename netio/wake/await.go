@@ -46,7 +46,9 @@ func (w *Waker) Await(loop gnet.EventLoop, spin time.Duration) (gotKick bool) {
 			w.yield.Idle(now.UnixNano())
 		}
 		if now.Sub(began) >= spin && w.state.CompareAndSwap(watched, 0) {
+			w.lend()
 			w.poll(loop, forever)
+			w.reclaim()
 			w.spin.Parked(time.Since(began))
 			return false
 		}
@@ -75,7 +77,9 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 	if w.state.CompareAndSwap(watched, 0) {
 		fd := w.readFD.Load()
 		fds := [1]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}
+		w.lend()
 		pollFor(fds[:], timeout)
+		w.reclaim()
 		if w.Watch() {
 			return false
 		}
@@ -92,8 +96,9 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 }
 
 // BeginTask must be called before work is given to gnet itself, such as a new connection or the
-// request to stop, and EndTask after that work is done. Await does not wait in between. gnet runs
-// tasks only after the current event's callback has returned, so a wait inside it would block them.
+// request to stop, and EndTask after that work is done. Await and Wait do not block in between.
+// gnet runs tasks only after the current event's callback has returned, so a wait inside it would
+// block them.
 func (w *Waker) BeginTask() {
 	w.tasks.Add(1)
 	// End a wait that has already begun. gnet does not signal a new task while it has yet to act on

@@ -62,6 +62,7 @@ func startLoop(t *testing.T, spin time.Duration, turn func(*testLoop)) *testLoop
 	must(t, err)
 	l := &testLoop{Waker: w, spin: spin}
 	l.turn = func() { turn(l) }
+	w.AllowInline(func() bool { l.turn(); return true })
 	client, err := gnet.NewClient(l)
 	must(t, err)
 	must(t, client.Start())

@@ -5,6 +5,7 @@ package wake
 import (
 	"errors"
 	"reflect"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -64,9 +65,24 @@ func pollFor(fds []unix.PollFd, timeout time.Duration) {
 	_, _ = unix.Ppoll(fds, &limit, nil)
 }
 
-// Sleep is like Wait, but for an idle loop, where it is cheaper than letting gnet wait. It has no
-// timeout, so a task that gnet has noticed but not yet run is delayed until the next event.
-func (w *Waker) Sleep(loop gnet.EventLoop) {
+// pollIdle is like poll without a limit, but releases the thread's P at once.
+func (w *Waker) pollIdle(loop gnet.EventLoop) {
 	w.pollFD = unix.PollFd{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}
 	_ = blocking.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.pollFD)), 1, 0, 0, 0, 0)
+}
+
+// These are FUTEX_WAIT_PRIVATE and FUTEX_WAKE_PRIVATE.
+const (
+	futexOpWait = 128
+	futexOpWake = 129
+)
+
+// futexWait blocks until futexWake is called, if word has the given value. It may return early.
+func futexWait(word *atomic.Uint32, value uint32) {
+	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(word)), futexOpWait, uintptr(value), 0, 0, 0)
+}
+
+// futexWake wakes the thread that waits for word to change.
+func futexWake(word *atomic.Uint32) {
+	_, _, _ = unix.Syscall(unix.SYS_FUTEX, uintptr(unsafe.Pointer(word)), futexOpWake, 1)
 }

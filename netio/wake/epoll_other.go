@@ -3,6 +3,7 @@
 package wake
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -23,5 +24,9 @@ func pollFor(fds []unix.PollFd, timeout time.Duration) {
 	_, _ = unix.Poll(fds, int((timeout + time.Millisecond - 1).Milliseconds()))
 }
 
-// Sleep leaves the waiting to gnet.
-func (w *Waker) Sleep(gnet.EventLoop) {}
+// pollIdle leaves the waiting to gnet.
+func (w *Waker) pollIdle(gnet.EventLoop) {}
+
+// This build never lends a loop, so it never waits for an inline turn.
+func futexWait(*atomic.Uint32, uint32) {}
+func futexWake(*atomic.Uint32)         {}

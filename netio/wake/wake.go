@@ -14,10 +14,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// waitMax limits Wait. Tasks that gnet noticed along with the wake-up, such as a new connection,
-// run only after Wait returns.
-const waitMax = 5 * time.Millisecond
-
 // forever is the timeout for a poll without a limit.
 const forever = -time.Millisecond
 
@@ -34,6 +30,8 @@ type Waker struct {
 	state  atomic.Uint32
 	tasks  atomic.Int32 // see BeginTask
 	writes atomic.Uint64
+	loan   atomic.Uint32
+	inline func() bool // see AllowInline
 	// file is the end of the socket pair that Kick writes to. An os.File makes that write safe
 	// against a concurrent Close. It is in blocking mode, because Go's poller would otherwise watch
 	// it and wake a thread for every byte that is read.
@@ -42,11 +40,10 @@ type Waker struct {
 	readFD atomic.Int32 // the loop's copy of peer
 
 	// These fields are used only by the loop's thread.
-	epoll    int
-	pollFD   unix.PollFd // used by Sleep
-	yield    ring.Yielder
-	lastWait time.Time
-	spin     ring.Spinner
+	epoll  int
+	pollFD unix.PollFd // used by pollIdle
+	yield  ring.Yielder
+	spin   ring.Spinner
 }
 
 // New creates the socket pair.
@@ -105,16 +102,21 @@ func (w *Waker) Consume(c gnet.Conn) {
 	w.state.Store(0)
 }
 
-// Wait is called at the end of an event. If the loop is busy, Wait blocks until the next event.
-// Without it, gnet would find no event and call runtime.Gosched, which wakes a second thread and
-// makes a loop that is pinned to its thread wait for that one.
-func (w *Waker) Wait(loop gnet.EventLoop) {
-	before := w.lastWait
-	if w.lastWait = time.Now(); w.lastWait.Sub(before) > waitMax || w.Pending() {
+// Wait is called at the end of an event, and blocks until the next one. Without it, gnet would find
+// no event and call runtime.Gosched, which wakes a second thread and makes a loop that is pinned to
+// its thread wait for that one. If idle is set, Wait uses a call that is cheaper for long sleeps.
+func (w *Waker) Wait(loop gnet.EventLoop, idle bool) {
+	if w.Pending() || w.tasks.Load() > 0 {
 		return
 	}
-	w.yield.Idle(w.lastWait.UnixNano())
-	w.poll(loop, waitMax)
+	w.lend()
+	if idle {
+		w.pollIdle(loop)
+	} else {
+		w.yield.Idle(time.Now().UnixNano())
+		w.poll(loop, forever)
+	}
+	w.reclaim()
 }
 
 // Pending reports whether a kick is pending.

@@ -21,28 +21,32 @@ type inlineKicker struct {
 
 // Kick runs a turn inline, or wakes the shard's thread to run one.
 func (k inlineKicker) Kick() {
-	if l := *k.loop; !l.parked.Load() || k.ring.Len() > inlineRequestsMax || !l.turnInline() {
+	l := *k.loop
+	if !l.parked.Load() || k.ring.Len() > inlineRequestsMax || !l.owner.TryLock() {
+		k.waker.Kick()
+		return
+	}
+	done := l.turnInline()
+	output := l.out.handoff
+	l.out.handoff = handoff{}
+	l.owner.Unlock() // not deferred: no turn may run after a failed assertion
+	if !done {
 		k.waker.Kick()
 	}
+	output.finish(true) // after the unlock, so that the shard's thread never waits for a socket write
 }
 
-// turnInline runs a turn if the loop is free, and reports whether the shard's thread can stay
-// parked.
+// turnInline runs a turn, and reports whether the shard's thread can stay parked. The caller must
+// hold l.owner.
 func (l *Loop) turnInline() bool {
-	if !l.owner.TryLock() {
+	if l.stopping.Load() || l.machine.Err() != nil {
 		return false
 	}
-	done := false
-	if !l.stopping.Load() && l.machine.Err() == nil {
-		l.disk.inline = true
-		_, err := l.turn() // the shard's next turn gets the same error
-		l.disk.inline = false
-		now := l.clock.Monotonic()
-		l.busy += now - l.machine.Now
-		rest := l.wakesAt - now - inlineSlack
-		done = err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.hasInput() &&
-			l.parkTimeout() >= rest
-	}
-	l.owner.Unlock() // not deferred: no turn may run after a failed assertion
-	return done
+	l.disk.inline = true
+	_, err := l.turn() // the shard's next turn gets the same error
+	l.disk.inline = false
+	now := l.clock.Monotonic()
+	l.busy += now - l.machine.Now
+	return err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.hasInput() &&
+		l.parkTimeout() >= l.wakesAt-now-inlineSlack
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
@@ -64,7 +65,8 @@ func TestInlineTurns(t *testing.T) {
 		settle()
 
 		before, shard := link.Responses.Len(), link.Shard
-		link.Shard = &countingWaker{}
+		thread := &sleepingThread{}
+		link.Shard, link.Reactor = &countingWaker{}, thread
 		for range c.requests {
 			r.produce(partition, "value")
 		}
@@ -77,6 +79,9 @@ func TestInlineTurns(t *testing.T) {
 		}
 		if settle(); link.Responses.Len() != before+c.requests {
 			t.Errorf("%+v: %d answers in the end", c, link.Responses.Len()-before)
+		}
+		if thread.kicks+thread.inline != 1 || (thread.inline == 1) != (c.requests == 1) {
+			t.Errorf("%+v: the reactor got %d kicks and %d inline turns", c, thread.kicks, thread.inline)
 		}
 	}
 }
@@ -108,4 +113,46 @@ func TestReactorsContendForTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// sleepingThread is a network thread that counts how it gets its turns.
+type sleepingThread struct {
+	awake         bool
+	kicks, inline int
+}
+
+func (s *sleepingThread) Kick() { s.kicks++ }
+
+func (s *sleepingThread) TurnInline() bool {
+	if !s.awake {
+		s.inline++
+	}
+	return !s.awake
+}
+
+func TestOnlyAnIdleShardWritesSmallOutputItself(t *testing.T) {
+	for _, c := range []struct {
+		count, bytes        int
+		busy, awake, inline bool
+	}{
+		{count: smallOutputCount, inline: true},
+		{count: 1, bytes: smallOutputBytes, inline: true},
+		{count: smallOutputCount + 1},
+		{count: 1, bytes: smallOutputBytes + 1},
+		{count: 1, busy: true},
+		{count: 1, awake: true},
+	} {
+		thread := &sleepingThread{awake: c.awake}
+		out := newOutlet([]*mail.Link{{Responses: ring.NewSPSC[mail.Response](16), Reactor: thread}}, nil, nil, nil)
+		for range 2 { // each turn is judged by its own output
+			for range c.count {
+				out.Respond(0, &mail.Response{Batches: &mail.Batches{Bytes: c.bytes}})
+			}
+			out.flush()
+			out.handoff.finish(!c.busy)
+		}
+		if thread.kicks+thread.inline != 2 || (thread.inline == 2) != c.inline {
+			t.Errorf("%+v: two turns caused %d kicks and %d inline turns", c, thread.kicks, thread.inline)
+		}
+	}
 }

@@ -35,6 +35,7 @@ type peerLinks struct {
 	self    link.Address
 	rings   *mail.NodesLink
 	threads []mail.Kicker // the link threads
+	handoff *handoff
 	log     *slog.Logger
 
 	dialed   map[core.NodeID]*connection
@@ -65,9 +66,9 @@ type sendBuffer struct {
 	body    []byte
 }
 
-func newPeerLinks(self link.Address, nodes *mail.Nodes, log *slog.Logger) *peerLinks {
+func newPeerLinks(self link.Address, nodes *mail.Nodes, h *handoff, log *slog.Logger) *peerLinks {
 	return &peerLinks{self: self, rings: &nodes.Shards[self.Shard], threads: nodes.LinkThreads,
-		log: log, unsent: make([]core.Queue[sendBuffer], len(nodes.LinkThreads)),
+		handoff: h, log: log, unsent: make([]core.Queue[sendBuffer], len(nodes.LinkThreads)),
 		dialed: make(map[core.NodeID]*connection), accepted: make(map[link.Address]*connection)}
 }
 
@@ -116,6 +117,7 @@ func (l *peerLinks) Ack(d *replica.Delivery) {
 
 // put queues a packet for the link thread that runs its connection, and returns its number.
 func (l *peerLinks) put(p mail.Packet) uint64 {
+	l.handoff.add(len(p.Body))
 	return l.rings.Sent[mail.ThreadOfConnection(p.Connection)].Put(p)
 }
 
@@ -214,7 +216,7 @@ func (l *peerLinks) flush() {
 	own := core.LinkThreadOf(l.self.Shard, len(l.threads))
 	for thread, sent := range l.rings.Sent {
 		if sent.Flush() || l.wake && thread == own {
-			l.threads[thread].Kick()
+			l.handoff.kick(l.threads[thread])
 		}
 	}
 	l.wake = false

@@ -124,7 +124,7 @@ func newLinkPair(t *testing.T) *linkPair {
 		e.nodes.Clock = &core.ClusterClock{Machine: systemClock{time.Now()}, SkewMax: time.Hour}
 		e.router = peer.NewRouter(peer.NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)},
 			Mail: &e.nodes, Log: log})
-		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes, log), e
+		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes, new(handoff), log), e
 	}
 	t.Cleanup(func() { // each asserts that all its slabs were released
 		_, _, _ = slabs.Close(), p.ends[0].memory.Close(), p.ends[1].memory.Close()

@@ -174,6 +174,9 @@ func (l *Loop) turn() (worked bool, err error) {
 	l.out.flushNodes() // first, so that the disks of all replicas work at the same time
 	l.out.flush()      // before the disk, so that no response waits for a system call
 	l.latency.Responded()
+	if h := &l.out.handoff; !l.disk.inline {
+		h.finish(h.heldCount > 0 && !l.hasInput() && !m.Busy())
+	}
 	l.publishSnapshot()
 	if l.disk.inline {
 		return worked, nil

@@ -14,6 +14,7 @@ type outlet struct {
 	messages  []*ring.SPSC[mail.Message]
 	wakers    []waker // of the shards
 	posted    []bool  // by shard
+	handoff   handoff
 	// intercept receives messages instead of the rings. It is nil outside simulations.
 	intercept func(mail.Message)
 
@@ -44,6 +45,11 @@ func (o *outlet) Respond(reactor int, a *mail.Response) bool {
 	*slot = *a
 	responses.StageSlot()
 	o.responded[reactor] = true
+	if a.Batches == nil {
+		o.handoff.add(0)
+	} else {
+		o.handoff.add(a.Batches.Bytes)
+	}
 	return true
 }
 
@@ -82,7 +88,7 @@ func (o *outlet) flushResponses() {
 		if staged {
 			o.responded[i] = false
 			o.links[i].Responses.Publish()
-			o.links[i].Reactor.Kick()
+			o.handoff.kick(o.links[i].Reactor)
 		}
 	}
 }

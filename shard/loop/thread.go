@@ -114,7 +114,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		RaiseLevel: n.dataDir.RaiseLevel, Lost: n.options.Lost,
 	}
 	if n.nodes != nil {
-		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, n.options.Log)
+		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
 	}
