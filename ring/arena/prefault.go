@@ -9,7 +9,11 @@ import (
 // can take milliseconds. A growing arena prefaults its next few blocks on another goroutine.
 
 const (
-	// prefaultFromBytes is the resident size below which an arena does not prefault.
+	// prefaultEarlyBlocks is the most free blocks that an arena with little resident memory keeps
+	// ready, at a rate of one for every two blocks in use.
+	prefaultEarlyBlocks = 2
+
+	// prefaultFromBytes is the resident memory that pays for each block beyond those.
 	prefaultFromBytes = 16 << 20
 
 	// prefaultBlocks is the most free blocks that are kept resident, at a rate of one for each
@@ -54,6 +58,7 @@ func (s *space) prefault() {
 		return
 	}
 	ahead := min(prefaultBlocks, int(s.resident.Load()/prefaultFromBytes))
+	ahead = max(ahead, min(prefaultEarlyBlocks, s.usedBlocks/2))
 	for len(s.freeResident) < ahead && len(s.freeNonresident) > 0 {
 		number := s.freeNonresident[len(s.freeNonresident)-1]
 		select {

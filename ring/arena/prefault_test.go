@@ -50,3 +50,17 @@ func TestLargeArenaWastesLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestArenaPrefaultsOnceItStartsToGrow(t *testing.T) {
+	a, err := New(largeArenaBlocks * blockBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	for used, want := range []int{0, 1, 1, 2, 2, 2} {
+		defer a.Get(blockBytes).Release()
+		if got := len(a.space.freeResident); got != want {
+			t.Errorf("with %d blocks in use, %d are prefaulted, want %d", used+1, got, want)
+		}
+	}
+}
