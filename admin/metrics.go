@@ -68,7 +68,8 @@ func (m *Metrics) Write(w io.Writer) error {
 	m.scrapes.Inc()
 	m.seconds.Add(time.Since(start).Seconds())
 	m.own.WritePrometheus(buffered)
-	metrics.WriteProcessMetrics(buffered)
+	writeRuntimeMetrics(buffered)
+	metrics.WriteProcMetrics(buffered)
 	return buffered.Flush()
 }
 
@@ -147,7 +148,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 func (m *Metrics) shards(p *page, now time.Time) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
 	var waiting []schedule.Stats
-	var partitions []shard.PartitionSnapshot
+	var partitions []*shard.PartitionSnapshot
 	var remote []shard.RemoteStats
 	var groups groupSums
 	var causes causeHistograms
@@ -165,7 +166,10 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		p.declared(&s.Cold, ofProcess, at)
 		ring, write, sync, total = append(ring, s.Ring.Histogram), append(write, s.Write.Histogram),
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
-		partitions = append(partitions, s.Partitions...)
+		partitions = slices.Grow(partitions, len(s.Partitions))
+		for i := range s.Partitions {
+			partitions = append(partitions, &s.Partitions[i])
+		}
 		remote = append(remote, s.RemotePartitions...)
 		groups.add(s.Snapshot)
 		causes.add(&s.Counts)

@@ -21,8 +21,8 @@ const (
 )
 
 // topics writes the series per topic and per partition, both bounded.
-func topics(p *page, partitions []shard.PartitionSnapshot) {
-	slices.SortFunc(partitions, func(a, b shard.PartitionSnapshot) int {
+func topics(p *page, partitions []*shard.PartitionSnapshot) {
+	slices.SortFunc(partitions, func(a, b *shard.PartitionSnapshot) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
 	var others topicSum
@@ -42,14 +42,14 @@ func topics(p *page, partitions []shard.PartitionSnapshot) {
 				if p.values != nil {
 					break // partitions have no history
 				}
-				p.declared(&own[i], ofPartition, label{"topic", own[i].Topic},
+				p.declared(own[i], ofPartition, label{"topic", own[i].Topic},
 					label{"partition", strconv.FormatUint(uint64(own[i].Number), 10)})
 			}
 		}
 		left += n
 		sum.partitions += n
 		for i := range own {
-			sum.samples.add(&own[i], ofTopic)
+			sum.samples.add(own[i], ofTopic)
 		}
 		if sum != &others {
 			sum.write(p, own[0].Topic)
