@@ -22,13 +22,17 @@ type Reactor struct {
 	views    *mail.Views
 	links    []*mail.Link // by shard
 
-	now       int64     // the monotonic clock at the current event
-	suspended int64     // total time that the process was suspended
-	uptime    int64     // now minus suspended
-	ticks     int64     // calls of Tick so far
-	view      core.View // the latest metadata at the current event
-	phase     Phase
-	auth      authState
+	now       int64 // the monotonic clock at the current event
+	suspended int64 // total time that the process was suspended
+	uptime    int64 // now minus suspended
+	ticks     int64 // calls of Tick so far
+
+	unticked   int // slots whose deadlines are still to be checked
+	nextTicked int // the first of them
+
+	view  core.View // the latest metadata at the current event
+	phase Phase
+	auth  authState
 
 	missing missingTopics
 

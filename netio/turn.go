@@ -18,6 +18,10 @@ const (
 	// Linux, the loop also runs a turn as soon as a blocked socket becomes writable.
 	blockedPollInterval = int64(1e6)
 	blockedPollShiftMax = 5
+
+	// tickSlice is the time that a turn spends on the deadlines of connections, in nanoseconds.
+	tickSlice         = int64(250e3)
+	ticksPerTimeCheck = 32
 )
 
 // Flush ends an event: it publishes requests to the shards and writes responses to the sockets. If
@@ -63,6 +67,9 @@ func (r *Reactor) Flush() (wait int64) {
 // Turn delivers responses from the rings, retries blocked work, and returns the result of Flush.
 func (r *Reactor) Turn() (wait int64) {
 	r.beginEvent()
+	if r.unticked > 0 {
+		r.tickConnections()
+	}
 	for shard, link := range r.links {
 		taken := 0
 		for ; taken < responsesPerTurn; taken++ {
@@ -97,15 +104,28 @@ func (r *Reactor) Turn() (wait int64) {
 func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
 	r.ticks++
-	for i := range r.slots {
-		if c := r.slots[i].conn; c != nil {
-			c.tick()
-		}
-	}
+	r.unticked = len(r.slots)
 	r.baseLoan.Use(int(r.Stats.Connections)*r.settings.ConnectionBytes + r.unreserved())
 	r.shedUnsent(r.unsentLimit()/2, unsentStallMax, nil)
 	r.trimmer.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()
+}
+
+// tickConnections checks the deadlines of connections for up to tickSlice, and requests another turn
+// if any are left. It continues where it stopped, even if the next Tick comes first.
+func (r *Reactor) tickConnections() {
+	for end := r.clock.Monotonic() + tickSlice; r.unticked > 0; {
+		r.unticked--
+		r.nextTicked %= len(r.slots)
+		if c := r.slots[r.nextTicked].conn; c != nil {
+			c.tick()
+		}
+		if r.nextTicked++; r.nextTicked%ticksPerTimeCheck == 0 && r.clock.Monotonic() >= end {
+			r.links[0].Reactor.Kick()
+			return
+		}
+	}
+	r.nextTicked = 0
 }
 
 // RecordSuspend records that the process was suspended for the given nanoseconds, as by SIGSTOP or
