@@ -20,6 +20,15 @@ type stateJob struct {
 	segment *segment // the segment that contains the state's point
 
 	offloadLimit core.Offset // Log.offloadLimit in the state
+
+	encodeOwner func([]byte) []byte // if not nil, the worker calls it to fill State.Owner
+}
+
+// StateFreezer is a LogOwner that can leave the encoding of a large state to a worker.
+type StateFreezer interface {
+	// FreezeState returns a function that appends what Snapshot would append now, and that any thread
+	// may call. It returns nil if the state is small.
+	FreezeState() func(b []byte) []byte
 }
 
 // stateJobs is the pool of state jobs.
@@ -58,7 +67,7 @@ func (s *stateJobs) free(j *stateJob) {
 		cap(j.Buf)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateJobPooledBytesMax {
 		return
 	}
-	j.log, j.segment = nil, nil
+	j.log, j.segment, j.encodeOwner = nil, nil, nil
 	j.StateWrite = format.StateWrite{Buf: j.Buf[:0],
 		State: format.State{Owner: j.State.Owner[:0],
 			Epochs: format.EpochTable{Starts: j.State.Epochs.Starts[:0]}}}
@@ -86,7 +95,21 @@ func (s *stateJobs) applied(l *Log) {
 
 // saveOwner takes the snapshot of the owner's state.
 func (j *stateJob) saveOwner() {
-	j.State.Owner, j.offloadLimit = j.log.owner.Snapshot(j.State.Owner[:0]), j.log.offloadLimit()
+	if freezer, ok := j.log.owner.(StateFreezer); ok {
+		j.encodeOwner = freezer.FreezeState()
+	}
+	if j.encodeOwner == nil {
+		j.State.Owner = j.log.owner.Snapshot(j.State.Owner[:0])
+	}
+	j.offloadLimit = j.log.offloadLimit()
+}
+
+// Run encodes a frozen state, and writes the file.
+func (j *stateJob) Run() {
+	if j.encodeOwner != nil {
+		j.State.Owner, j.encodeOwner = j.encodeOwner(j.State.Owner[:0]), nil
+	}
+	j.StateWrite.Run()
 }
 
 // cancel discards a log's pending snapshot, unless a worker has it, and schedules another.

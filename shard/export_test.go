@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/producer"
@@ -81,4 +82,9 @@ func RegisterCounter(t *testing.T) {
 			service:  port.Service{Turn: port.Turn{port.Appends: counters.Flush}, Idle: counters.Idle},
 		})
 	}
+}
+
+// FrozenState returns the function with which a worker would encode a partition's state, or nil.
+func (x *Machine) FrozenState(id core.PartitionID) func([]byte) []byte {
+	return x.replicas.byID[id].newLogOwner().(segment.StateFreezer).FreezeState()
 }

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +49,11 @@ type census struct {
 	visited                   int    // replicas, by the last count
 	round                     uint64 // the number of counts
 
+	// A count takes several turns if the shard has many replicas.
+	counting bool
+	next     core.PartitionID // the replica at which it continues
+	took     int64            // the total time of its slices
+
 	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
 	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
 	holders []core.PartitionID
@@ -62,6 +66,7 @@ type census struct {
 // replicaCount is what the census remembers of a replica.
 type replicaCount struct {
 	current   atomic.Bool // it hasn't changed since the last visit; concurrent recoveries clear this
+	phase     uint64      // selects the counts that visit it while it is idle
 	idleBytes int32       // its memory, or 0 if every count must visit it
 }
 
@@ -84,17 +89,24 @@ func (c *census) evictable() (bytes int) {
 // tickMemory counts the state if that is due. An idle shard counts only to evict for the others.
 func (m *Machine) tickMemory() {
 	c := &m.census
-	if m.Now < c.dueAt && (!m.Ledger.Urgent() || m.Now < c.allowedAt) {
+	if !c.counting {
+		if m.Now < c.dueAt && (!m.Ledger.Urgent() || m.Now < c.allowedAt) {
+			return
+		}
+		c.dueAt, c.took = m.Now+countInterval, 0
+		if !m.MemoryTracked.Load() && !m.Ledger.Urgent() && !m.Ledger.Short() {
+			m.announceMemory()
+			return
+		}
+	}
+	began := m.Ports.Clock.Monotonic()
+	m.settleMemory(m.BeginSlice(port.BackgroundSlice))
+	ended := m.Ports.Clock.Monotonic()
+	if c.took += ended - began; c.counting {
 		return
 	}
-	c.dueAt = m.Now + countInterval
-	if m.MemoryTracked.Load() || m.Ledger.Urgent() || m.Ledger.Short() {
-		began := m.Ports.Clock.Monotonic()
-		m.settleMemory()
-		ended := m.Ports.Clock.Monotonic()
-		c.allowedAt = ended + min(max(countGapMin, countGapFactor*(ended-began)), countGapMax)
-		c.dueAt = max(c.dueAt, c.allowedAt)
-	}
+	c.allowedAt = ended + min(max(countGapMin, countGapFactor*c.took), countGapMax)
+	c.dueAt = max(c.dueAt, c.allowedAt)
 	m.announceMemory()
 }
 
@@ -107,22 +119,26 @@ func (r *localReplica) stateChanged(bytes int, stamp int64) {
 	if c := &m.census; c.opening {
 		m.RecoveredStamp(stamp)
 		if c.recovered += bytes; c.recovered >= max(recoveredBytesMin, m.Ledger.Share()/64) {
-			m.settleMemory()
+			m.settleMemory(port.TimeSlice{})
 		}
 	}
 }
 
-// settleMemory brings the ledger up to date, and evicts state if memory is short.
-func (m *Machine) settleMemory() {
+// settleMemory brings the ledger up to date, and evicts state if memory is short. If the slice
+// ends first, the next call continues the count.
+func (m *Machine) settleMemory(slice port.TimeSlice) {
 	c := &m.census
-	if m.countMemory(); m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
+	if !m.countMemory(slice) {
+		return
+	}
+	if m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
 		c.evictAt = m.Now + max(countInterval, evictGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
 		if !c.opening {
 			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
 		}
 		for _, kind := range evictableKinds {
 			for m.evict(kind) {
-				m.countMemory()
+				m.countMemory(port.TimeSlice{})
 			}
 		}
 	}
@@ -130,24 +146,37 @@ func (m *Machine) settleMemory() {
 	m.Ledger.EndCount(m.Now)
 }
 
-// countMemory counts the state of all replicas.
-func (m *Machine) countMemory() {
-	m.MemoryTracked.Store(false)
-	for _, recount := range m.registry.recounts {
-		recount()
+// countMemory begins or continues a count of all replicas, and reports whether it is complete.
+func (m *Machine) countMemory(slice port.TimeSlice) bool {
+	c := &m.census
+	if !c.counting {
+		m.MemoryTracked.Store(false)
+		m.Ledger.BeginCount()
+		m.idUsage.BeginCount()
+		c.usage, c.ignored, c.holders = port.Usage{}, port.Usage{}, c.holders[:0]
+		c.visited, c.round, c.next = 0, c.round+1, 0
 	}
-	c, usage := &m.census, &m.census.usage
-	c.usage, c.ignored, c.holders = port.Usage{}, port.Usage{}, c.holders[:0]
-	c.visited, c.round = 0, c.round+1
 	rounds := uint64(1 + len(m.replicas.byID)/idleVisits)
-	for id, r := range m.replicas.byID {
-		if r.stillIdle() && (uint64(id)+c.round)%rounds != 0 {
-			usage[port.Partitions] += int(r.count.idleBytes)
-		} else {
+	c.counting = !m.replicas.walk(&c.next, slice, func(r *localReplica) bool {
+		switch {
+		case r.stillIdle() && (r.count.phase+c.round)%rounds != 0:
+			c.usage[port.Partitions] += int(r.count.idleBytes)
+		case r.applied.ids.Expire() || r.serving != nil && r.serving.ids.Expire():
+			return false
+		default:
 			c.visit(r)
 		}
+		return true
+	})
+	if c.counting {
+		return false
 	}
-	m.Ledger.Set(usage)
+	if m.Ledger.AddGrowth(&c.usage) {
+		m.TrackMemory() // some of the growth may have been counted twice
+	}
+	m.idUsage.EndCount()
+	m.Ledger.Set(&c.usage)
+	return true
 }
 
 // stillIdle reports whether a replica that had no state at its last count can't have any now. A leader's
@@ -161,6 +190,7 @@ func (c *census) visit(r *localReplica) {
 	m, s, usage := r.machine(), r.applied, &c.usage
 	evictable, partitions, total := c.evictable(), usage[port.Partitions], usage.Total()+c.ignored.Total()
 	c.visited++
+	r.count.phase = uint64(s.ID)
 	r.count.current.Store(true)
 	if r.serving != nil {
 		s.countMemory(&c.ignored) // so that it drops what has expired
@@ -197,10 +227,12 @@ func (m *Machine) evict(kind port.StateKind) bool {
 	if excess <= 0 {
 		return false
 	}
-	slices.Sort(m.census.holders)
 	for _, idle := range evictionAges {
 		for _, id := range m.census.holders {
 			r := m.replicas.byID[id]
+			if r == nil { // it was removed during the count
+				continue
+			}
 			bytes := r.applied.evict(kind, idle)
 			if r.serving != nil {
 				bytes = r.serving.evict(kind, idle)

@@ -107,9 +107,8 @@ func (m *Machine) partTypes() []partType {
 		handlers: handlers{mail.RequestProducers: describeProducers},
 	}, {
 		section: sectionIDs, kinds: kindData, frame: format.FrameData,
-		create:  func(s *partitionState) port.Part { return &s.ids },
-		eager:   true,
-		service: port.Service{Recount: m.idUsage.Reset},
+		create: func(s *partitionState) port.Part { return &s.ids },
+		eager:  true,
 	}, {
 		section: sectionTransactions, kinds: kindTransactions, frame: format.FrameState,
 		create:   func(s *partitionState) port.Part { return m.coordinators.NewCoordinator(&s.Partition) },
@@ -304,23 +303,25 @@ type PartStats struct {
 	RemotePartitions []RemoteStats // those that it leads and that use the bucket
 }
 
-func (m *Machine) partStats(serving []*partition) (s PartStats) {
+func (m *Machine) partStats() (s PartStats) {
 	s.Transactions, s.Intents, s.Cold = m.coordinators.Stats(), m.intents.Counts, m.cold.Stats
 	s.TransactionOverdueNanos, s.TransactionLoss = s.Transactions.OverdueNanos, m.RecentTransactionLoss()
-	for _, p := range serving {
-		if intents := existing[*intent.State](&p.partitionState); intents != nil {
-			count, oldest := intents.OpenIntents()
-			s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
-			s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, intents.OverdueNanos())
-		}
-		if part := existing[*remote.Part](&p.partitionState); part != nil && p.Log != nil {
-			if one, used := part.Stats(p.Log); used {
-				s.RemotePartitions = append(s.RemotePartitions, one)
-				s.Remote.Add(one)
-			}
+	return s
+}
+
+// add adds a partition that the shard serves.
+func (s *PartStats) add(p *partition) {
+	if intents := existing[*intent.State](&p.partitionState); intents != nil {
+		count, oldest := intents.OpenIntents()
+		s.OpenIntents, s.OldestIntentNanos = s.OpenIntents+count, max(s.OldestIntentNanos, oldest)
+		s.TransactionOverdueNanos = max(s.TransactionOverdueNanos, intents.OverdueNanos())
+	}
+	if part := existing[*remote.Part](&p.partitionState); part != nil && p.Log != nil {
+		if one, used := part.Stats(p.Log); used {
+			s.RemotePartitions = append(s.RemotePartitions, one)
+			s.Remote.Add(one)
 		}
 	}
-	return s
 }
 
 // Parts exposes a partition's components from other packages. Only their tests use it.

@@ -60,7 +60,6 @@ type registry struct {
 
 	phases     [port.PhaseCount][]func()
 	busy, idle []func() bool
-	recounts   []func()
 
 	partitionRequests [256]partitionHandler
 	requests          [256]func(*mail.Request)
@@ -122,9 +121,6 @@ func (r *registry) addService(s *port.Service) {
 	}
 	if s.Idle != nil {
 		r.idle = append(r.idle, s.Idle)
-	}
-	if s.Recount != nil {
-		r.recounts = append(r.recounts, s.Recount)
 	}
 }
 

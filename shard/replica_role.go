@@ -71,10 +71,10 @@ func (r *localReplica) stepDown() {
 // remove deletes the replica with its files.
 func (r *localReplica) remove() {
 	s := r.replicas
-	r.removed, s.sorted = true, nil
+	r.removed = true
 	r.stopFollowerReads()
 	r.endScrubs(func(*followerScrub) bool { return true })
-	delete(s.byID, r.applied.ID)
+	s.forget(r.applied.ID)
 	s.machine.TrackMemory()
 	if log := r.log; log != nil {
 		log.Remove()

@@ -18,52 +18,52 @@ type Replication struct {
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
 }
 
-// snapshot adds all replicas, including followers, since each uses disk space and may be corrupt.
-func (s *replicas) snapshot(to *Snapshot) {
-	if s.sorted == nil {
-		s.sorted = sortedByID(s.byID)
+// addReplica adds any replica, even a follower, since each uses disk space and may be corrupt.
+func (b *SnapshotBuilder) addReplica(r *localReplica) {
+	m, state := b.machine, r.applied
+	if r.serving != nil {
+		state = &r.serving.partitionState
+		b.addServing(r.serving)
 	}
-	to.Partitions = make([]PartitionSnapshot, len(s.sorted))
-	for i, r := range s.sorted {
-		state := r.applied
-		if r.serving != nil {
-			state = &r.serving.partitionState
-		}
-		to.Partitions[i] = state.stats(s.machine.Now)
-		if r.serving != nil && state.Log != nil {
-			_, to.Partitions[i].Blocked = state.Watermarks()
-		}
+	p := state.stats(m.Now)
+	if r.serving != nil && state.Log != nil {
+		_, p.Blocked = state.Watermarks()
 	}
-	if s.machine.clustered() {
-		s.addReplication(to)
+	if m.clustered() {
+		b.addReplication(r, &p)
 	}
+	b.snapshot.Partitions = append(b.snapshot.Partitions, p)
 }
 
-// addReplication adds the metrics that only a cluster has.
-func (s *replicas) addReplication(to *Snapshot) {
-	to.Replicas = len(s.byID)
-	to.ClockSkewNanos = s.machine.Ports.ClusterClock.Skew()
-	if m := s.machine.metadata; s.replicator.Stalled() || m != nil && m.Status().DiskStalled {
+// beginReplication adds the shard-wide metrics that only a cluster has.
+func (b *SnapshotBuilder) beginReplication() {
+	m, to := b.machine, b.snapshot
+	to.ClockSkewNanos = m.Ports.ClusterClock.Skew()
+	if m.replicas.replicator.Stalled() || m.metadata != nil && m.metadata.Status().DiskStalled {
 		to.StalledShards = 1
 	}
-	// An operator who lowers the default replication factor has chosen to do without failover.
-	nodes, byDefault := len(s.machine.Ports.Members.Load().Brokers()), s.machine.Options.Rules.ReplicasDefault
-	expectsFailover := nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
-	for i, r := range s.sorted {
-		if r.log != nil && r.log.State().Suspect {
-			to.Suspects++
-		}
-		if r.log != nil && r.log.SetAside() {
-			to.SetAside++
-		}
-		p := &to.Partitions[i]
-		if p.Follower = r.serving == nil; !p.Follower {
-			p.NoFailover = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
-				!core.TopicReserved(p.Topic)
-			to.Replication.addLeader(r.serving)
-		} else if r.isAssignedLeader() {
-			to.Leaderless++
-		}
+	b.nodes = len(m.Ports.Members.Load().Brokers())
+}
+
+// addReplication adds a replica's metrics that only a cluster has.
+func (b *SnapshotBuilder) addReplication(r *localReplica, p *PartitionSnapshot) {
+	to := &b.snapshot.Replication
+	to.Replicas++
+	if r.log != nil && r.log.State().Suspect {
+		to.Suspects++
+	}
+	if r.log != nil && r.log.SetAside() {
+		to.SetAside++
+	}
+	if p.Follower = r.serving == nil; !p.Follower {
+		// An operator who lowers the default replication factor has chosen to do without failover.
+		byDefault := b.machine.Options.Rules.ReplicasDefault
+		expectsFailover := b.nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
+		p.NoFailover = expectsFailover && r.serving.Topic.Factor(b.nodes) < core.FactorAuto &&
+			!core.TopicReserved(p.Topic)
+		to.addLeader(r.serving)
+	} else if r.isAssignedLeader() {
+		to.Leaderless++
 	}
 }
 

@@ -16,7 +16,7 @@ type replicas struct {
 	replicator *replica.Replicator // nil on a single broker
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
-	sorted     []*localReplica // by id, for snapshots; nil after a change
+	sorted     []*localReplica // by id, nil until the first walk
 
 	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
 	transferring []*localReplica           // waiting for their transferees' acks; checked every turn
@@ -47,7 +47,7 @@ func (s *replicas) add(at Placement) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
 	r := &localReplica{replicas: s, applied: new(partitionState)}
 	r.applied.init(s.machine, id, at.Topic, at.Number)
-	s.byID[id], s.sorted = r, nil
+	s.insert(r)
 	s.machine.Ledger.Add(port.Partitions, metadata.ReplicaMemory(s.machine.clustered(), at.Number == 0))
 	s.machine.TrackMemory()
 	return r

@@ -44,7 +44,7 @@ type Snapshot struct {
 	Scheduled  []schedule.Stats     // of the schedule topics that it leads
 	Queue      progress.QueueCounts // of all queue groups
 	Shard      core.ShardID
-	TakenAt    int64 // monotonic clock at that moment
+	TakenAt    int64 // monotonic, when the snapshot was begun
 	Store      segment.Stats
 	Partitions []PartitionSnapshot // in the order of ids
 
@@ -74,9 +74,21 @@ type Snapshot struct {
 	Waiters         int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
 }
 
-// Snapshot copies the counters. It allocates, so the loop calls it only on request, normally at
-// most once a second.
-func (m *Machine) Snapshot() *Snapshot {
+// SnapshotBuilder takes a Snapshot over several turns, because a shard may have many partitions.
+type SnapshotBuilder struct {
+	machine      *Machine
+	snapshot     *Snapshot
+	next         core.PartitionID
+	nodes        int // in the cluster
+	coordinators []*partition
+}
+
+// Snapshot takes a snapshot in a single step.
+func (m *Machine) Snapshot() *Snapshot { return m.BeginSnapshot().Continue(port.TimeSlice{}) }
+
+// BeginSnapshot copies the shard-wide counters. It allocates, so the loop calls it only on request,
+// normally at most once a second.
+func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 	s := &Snapshot{
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
 		CommitCounts: m.progress.Counts,
@@ -97,17 +109,24 @@ func (m *Machine) Snapshot() *Snapshot {
 	for _, h := range s.histograms() {
 		*h = h.clone()
 	}
+	s.PartStats, s.StateMemory = m.partStats(), m.stateMemory()
+	s.Partitions = make([]PartitionSnapshot, 0, len(m.replicas.byID))
+	b := &SnapshotBuilder{machine: m, snapshot: s}
+	if m.clustered() {
+		b.beginReplication()
+	}
+	return b
+}
+
+// Continue adds partitions until the slice is over. It returns nil until the snapshot is complete.
+func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
+	m, s := b.machine, b.snapshot
+	if !m.replicas.walk(&b.next, slice, func(r *localReplica) bool { b.addReplica(r); return true }) {
+		return nil
+	}
 	var coordinators []*group.Coordinator
-	m.replicas.snapshot(s)
-	serving := sortedByID(m.partitions)
-	for _, p := range serving {
-		if p.acker.ackTimeout.timer.Armed {
-			s.Waiters += p.acker.acks.count - 1 // all acks of a partition have one timer
-		}
-		if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
-			s.Scheduled = append(s.Scheduled, scheduler.Stats())
-		}
-		if c := p.coordinator(); c != nil {
+	for _, p := range b.coordinators {
+		if c := p.coordinator(); !p.Retired {
 			coordinators = append(coordinators, c)
 			s.Groups += len(c.ByName)
 			s.GroupMembers += c.Tally.Members
@@ -115,12 +134,26 @@ func (m *Machine) Snapshot() *Snapshot {
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
-	s.PartStats, s.StateMemory = m.partStats(serving), m.stateMemory()
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.progress.Lags()
 	s.Readers = m.progress.Lag.DoneReaders
 	s.Queues, s.QueueOthers = m.progress.Lag.DoneQueues, m.progress.Lag.DoneQueueOthers
 	return s
+}
+
+// addServing adds the metrics that only a partition's leader has.
+func (b *SnapshotBuilder) addServing(p *partition) {
+	s := b.snapshot
+	if p.acker.ackTimeout.timer.Armed {
+		s.Waiters += p.acker.acks.count - 1 // all acks of a partition have one timer
+	}
+	if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
+		s.Scheduled = append(s.Scheduled, scheduler.Stats())
+	}
+	if p.coordinator() != nil {
+		b.coordinators = append(b.coordinators, p)
+	}
+	s.PartStats.add(p)
 }
 
 func (p *partitionState) stats(now int64) PartitionSnapshot {

@@ -57,7 +57,9 @@ func (m *Machine) runReads() {
 		m.awaitingWorker.Pop().runParked()
 	}
 	m.ResumeReaders(m.MayReadMore)
+	m.RenewReadSlice()
 	m.reads.Run()
+	m.RenewReadSlice()
 	m.registry.run(port.Reads)
 }
 
@@ -69,7 +71,7 @@ func (m *Machine) Busy() bool {
 			return true
 		}
 	}
-	return m.reads.Busy() || m.CanResumeReader() ||
+	return m.census.counting || m.reads.Busy() || m.CanResumeReader() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }

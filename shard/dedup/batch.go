@@ -33,7 +33,7 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 	ok bool) {
 	room := max(0, min(a.Capacity, core.IDsPerPartitionMax-t.Len()))
 	eachID(it, a.Batch, func(k key, position int64) {
-		if first, known := t.offsets[k]; known {
+		if first, known := t.find(k); known {
 			found = append(found, proto.DuplicateRecord{Position: uint32(position), Offset: first})
 		} else if room--; room >= 0 {
 			t.add(entry{k, int64(a.Base) + position, a.Time})
@@ -51,7 +51,7 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 func (t *Table) Duplicates(it *proto.RecordIterator, b proto.Batch,
 	base core.Offset) (found []proto.DuplicateRecord) {
 	eachID(it, b, func(k key, position int64) {
-		if first, known := t.offsets[k]; known && first < int64(base)+position {
+		if first, known := t.find(k); known && first < int64(base)+position {
 			found = append(found, proto.DuplicateRecord{Position: uint32(position), Offset: first})
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -17,16 +16,23 @@ var errSnapshot = errors.New("the stored deduplication state is malformed")
 // the oldest IDs did not fit.
 func (t *Table) AppendSnapshot(b []byte, below core.Offset, bytesMax int) (_ []byte, missing int) {
 	end, newer := len(b)+bytesMax, entry{}
-	missing = sort.Search(t.Len(), func(i int) bool { return t.entries.At(i).offset >= int64(below) })
+	missing = t.entries.below(int64(below))
 	b = slices.Grow(b, missing*(keyBytes+4))
 	for ; missing > 0 && len(b)+entryBytesMax <= end; missing-- {
-		e := t.entries.At(missing - 1)
+		e := t.entries.at(missing - 1)
 		b = append(b, e.key[:]...)
 		b = binary.AppendVarint(b, e.offset-newer.offset)
 		b = binary.AppendVarint(b, e.time-newer.time)
 		newer = *e
 	}
 	return b, missing
+}
+
+// Freeze returns a table with the IDs below an offset, without copying them. The result supports only
+// AppendSnapshot, which any thread may call. Those IDs must never be truncated.
+func (t *Table) Freeze(below core.Offset) *Table {
+	t.entries.shared = t.entries.blocks.Len()
+	return &Table{entries: t.entries.prefix(t.entries.below(int64(below)))}
 }
 
 // Restore replaces the table by a snapshot.

@@ -34,17 +34,32 @@ type entry struct {
 // Invariants: entries is in offset order and has at most core.IDsPerPartitionMax items. offsets
 // maps a key to the offset of its newest entry, unless that entry was truncated.
 type Table struct {
-	entries core.Queue[entry]
+	entries entries
 	offsets map[key]int64
-	peak    int // most entries since the queue and map were allocated
+	peak    int // most entries since the map was allocated
+
+	// A map never shrinks, so Evict gradually replaces one that is mostly empty. Until it has
+	// finished, the keys of the first unmoved entries may be in oldOffsets instead of offsets.
+	oldOffsets map[key]int64
+	unmoved    int
+
+	// expired is set while the table has expired entries that Evict has not reached. Lookups ignore them.
+	expired func(time int64) bool
 }
 
 // Len is the number of IDs.
-func (t *Table) Len() int { return t.entries.Len() }
+func (t *Table) Len() int { return t.entries.count }
 
 // Find returns the offset of the message with an ID.
-func (t *Table) Find(id []byte) (offset int64, known bool) {
-	offset, known = t.offsets[keyOf(id)]
+func (t *Table) Find(id []byte) (offset int64, known bool) { return t.find(keyOf(id)) }
+
+func (t *Table) find(k key) (offset int64, known bool) {
+	if offset, known = t.offsets[k]; !known {
+		offset, known = t.oldOffsets[k]
+	}
+	if known && t.expired != nil && t.expired(t.entries.at(t.entries.below(offset)).time) {
+		return 0, false
+	}
 	return offset, known
 }
 
@@ -53,12 +68,13 @@ func (t *Table) Find(id []byte) (offset int64, known bool) {
 // evicted ID.
 func (t *Table) add(e entry) {
 	if t.Len() == core.IDsPerPartitionMax {
-		t.remove(t.entries.Pop())
+		t.removeOldest()
 	}
 	if t.offsets == nil {
 		t.offsets = make(map[key]int64)
 	}
-	t.entries.Push(e)
+	t.entries.push(e)
+	delete(t.oldOffsets, e.key)
 	t.offsets[e.key] = e.offset
 	t.peak = max(t.peak, t.Len())
 }
@@ -67,27 +83,56 @@ func (t *Table) remove(e entry) {
 	if t.offsets[e.key] == e.offset {
 		delete(t.offsets, e.key)
 	}
+	if t.oldOffsets[e.key] == e.offset {
+		delete(t.oldOffsets, e.key)
+	}
+}
+
+func (t *Table) removeOldest() {
+	t.remove(t.entries.pop())
+	t.unmoved = max(0, t.unmoved-1)
 }
 
 // shrinkMin is the smallest peak size at which a mostly empty table releases memory.
 const shrinkMin = 256
 
-// Evict drops the oldest IDs for as long as old returns true for their append times.
-func (t *Table) Evict(old func(time int64) bool) {
-	for t.Len() > 0 && old(t.entries.Front().time) {
-		t.remove(t.entries.Pop())
+// Evict forgets the oldest IDs for as long as expired returns true for their append times. It frees
+// the memory of at most limit IDs, and reports whether another call would free more.
+func (t *Table) Evict(expired func(time int64) bool, limit int) (more bool) {
+	for t.expired = nil; t.Len() > 0 && expired(t.entries.at(0).time); limit-- {
+		if limit == 0 {
+			t.expired = expired
+			return true
+		}
+		t.removeOldest()
 	}
-	if t.peak >= shrinkMin && t.Len() < t.peak/4 {
-		left := t.entries
-		for *t = (Table{}); left.Len() > 0; {
-			t.add(left.Pop())
+	return t.shrink(limit)
+}
+
+// shrink moves up to limit keys of a mostly empty table to a new map, and reports whether any are left.
+func (t *Table) shrink(limit int) (more bool) {
+	if t.unmoved == 0 && t.peak >= shrinkMin && t.Len() < t.peak/4 {
+		t.oldOffsets, t.offsets = t.offsets, make(map[key]int64)
+		t.entries, t.unmoved, t.peak = t.entries.prefix(t.Len()), t.Len(), t.Len()
+	}
+	for range min(limit, t.unmoved) {
+		t.unmoved--
+		k := t.entries.at(t.unmoved).key
+		if offset, known := t.oldOffsets[k]; known {
+			t.offsets[k] = offset
+			delete(t.oldOffsets, k)
 		}
 	}
+	if t.unmoved == 0 {
+		t.oldOffsets = nil
+	}
+	return t.unmoved > 0
 }
 
 // Truncate drops the IDs at or after an offset.
 func (t *Table) Truncate(next core.Offset) {
-	for t.Len() > 0 && t.entries.At(t.Len()-1).offset >= int64(next) {
-		t.remove(t.entries.PopBack())
+	for t.Len() > 0 && t.entries.at(t.Len()-1).offset >= int64(next) {
+		t.remove(t.entries.popBack())
 	}
+	t.unmoved = min(t.unmoved, t.Len())
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"strconv"
 	"testing"
 
@@ -47,7 +48,7 @@ func TestIDIsAcceptedOnceUntilItExpires(t *testing.T) {
 	admit(t, &table, 5, -1, "[{0 4}] true", "b")
 	admit(t, &table, 6, 9, "[] true", "c", "d")
 	table.Truncate(7)
-	table.Evict(func(at int64) bool { return at < 6 })
+	table.Evict(func(at int64) bool { return at < 6 }, math.MaxInt)
 	admit(t, &table, 7, 9, "[{1 6}] true", "a", "c", "d")
 	if got := fmt.Sprint(table.Duplicates(&records, batchOf("a", "c", "d"), 7)); got != "[{1 6}]" {
 		t.Errorf("a repetition is told %s", got)
@@ -76,15 +77,63 @@ func TestReplayRebuildsTheSameTable(t *testing.T) {
 func TestFullTableRejectsAndEmptyTableShrinks(t *testing.T) {
 	var table Table
 	for i := range int64(core.IDsPerPartitionMax - 1) {
-		table.entries.Push(entry{offset: i})
+		table.entries.push(entry{offset: i})
 	}
 	const base = core.IDsPerPartitionMax
 	admit(t, &table, base, 9, "[] true", "a")
 	admit(t, &table, base+1, 9, "[] false", "b")
-	table.Evict(func(at int64) bool { return at < base })
+	table.Evict(func(at int64) bool { return at < base }, math.MaxInt)
 	admit(t, &table, base+1, 9, fmt.Sprintf("[{0 %d}] true", base), "a", "b")
 	if table.peak != 2 {
 		t.Errorf("2 ids have the memory of %d", table.peak)
+	}
+}
+
+// A table that evicts and shrinks in small steps must find the same IDs as a map that does so at once.
+// None of that may change a frozen copy.
+func TestEvictionInStepsIsInvisible(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var table Table
+	model, cutoff := map[string]int64{}, int64(0)
+	frozen, want := new(Table), []byte(nil)
+	behind, shrinking := 0, 0
+	for now := range int64(50_000) {
+		if now%2000 == 0 {
+			if !bytes.Equal(snapshot(frozen), want) {
+				t.Fatalf("at %d, the frozen table has changed", now)
+			}
+			frozen, want, cutoff = table.Freeze(core.Offset(now)), snapshot(&table), now-random.Int64N(600)
+		}
+		before := table.Len()
+		if table.Evict(func(at int64) bool { return at < cutoff }, 8); before-table.Len() > 8 {
+			t.Fatalf("one step evicted %d IDs", before-table.Len())
+		}
+		if shrinking += table.unmoved; table.expired != nil {
+			behind++
+		}
+		id := strconv.Itoa(random.IntN(3000))
+		if first, known := model[id]; known && first >= cutoff {
+			admit(t, &table, now, 1, fmt.Sprintf("[{0 %d}] true", first), id)
+		} else if admit(t, &table, now, 1, "[] true", id); random.IntN(10) == 0 {
+			table.Truncate(core.Offset(now))
+		} else {
+			model[id] = now
+		}
+	}
+	if behind == 0 || shrinking == 0 {
+		t.Error("the table never evicted and shrank in several steps")
+	}
+}
+
+func TestACountKeepsTheOldUsageUntilItEnds(t *testing.T) {
+	var usage Usage
+	usage.Add(core.TopicID{}, 50)
+	usage.BeginCount()
+	usage.Count(core.TopicID{}, 20)
+	usage.Add(core.TopicID{}, 1)
+	during := usage.Total()
+	if usage.EndCount(); during != 51 || usage.Total() != 21 {
+		t.Errorf("got %d IDs during the count and %d after it, want 51 and 21", during, usage.Total())
 	}
 }
 

@@ -10,12 +10,22 @@ const freeFactor = 4
 // for topics that become busy later. A single topic gets four fifths, and busy topics converge to
 // equal shares as their IDs expire.
 type Usage struct {
+	tally
+	next tally // the count in progress
+}
+
+type tally struct {
 	total   int
 	byTopic map[core.TopicID]int
 }
 
-// Add counts IDs that a topic holds.
+// Add records new IDs of a topic. The count in progress may already have passed their partition.
 func (s *Usage) Add(topic core.TopicID, ids int) {
+	s.add(topic, ids)
+	s.next.add(topic, ids)
+}
+
+func (s *tally) add(topic core.TopicID, ids int) {
 	if s.byTopic == nil {
 		s.byTopic = make(map[core.TopicID]int)
 	}
@@ -31,8 +41,14 @@ func (s *Usage) Available(topic core.TopicID, capacity int) int {
 // Total returns the number of IDs in all topics.
 func (s *Usage) Total() int { return s.total }
 
-// Reset begins a new count.
-func (s *Usage) Reset() {
-	s.total = 0
-	clear(s.byTopic)
+// BeginCount begins a new count. The previous one applies until EndCount.
+func (s *Usage) BeginCount() {
+	s.next.total = 0
+	clear(s.next.byTopic)
 }
+
+// Count adds the IDs of one partition to the count in progress.
+func (s *Usage) Count(topic core.TopicID, ids int) { s.next.add(topic, ids) }
+
+// EndCount makes the new count apply.
+func (s *Usage) EndCount() { s.tally, s.next = s.next, s.tally }

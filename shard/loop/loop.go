@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/loop/latency"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -87,6 +88,7 @@ type Loop struct {
 
 	snapshotRequested atomic.Bool // a snapshot was requested
 	snapshot          atomic.Pointer[shard.Snapshot]
+	nextSnapshot      *shard.SnapshotBuilder // nil unless one is being taken
 	snapshotAt        int64
 	snapshotUrgent    atomic.Bool // the snapshot is needed now, regardless of snapshotInterval
 	busy              int64       // nanoseconds
@@ -147,11 +149,8 @@ func (l *Loop) turn() (worked bool, err error) {
 	requests, polls := l.receiveRequests()
 	asked, worked := requests > 0, requests > polls
 	for _, in := range l.messages {
-		if in == nil {
-			continue
-		}
-		for message, ok := in.Pop(); ok; message, ok = in.Pop() {
-			m.Message(&message)
+		if in != nil && in.Len() > 0 {
+			l.receiveMessages(in)
 			worked = true
 		}
 	}
@@ -222,6 +221,7 @@ func (l *Loop) receive(link *mail.Link, budget *turnBudget) (count, polls int) {
 		l.machine.Receive(r)
 		link.Requests.Advance()
 		budget.requests--
+		l.checkTime(budget)
 	}
 	link.Requests.Free()
 	if full { // the reactor probably has a backlog, and would otherwise wait for a timer
@@ -244,7 +244,7 @@ func (l *Loop) receiveNodes() bool {
 	return peers.receive(l.machine.Replicator()) || count > 0
 }
 
-// hasInput reports whether a turn would find work in a ring.
+// hasInput reports whether a turn would find work.
 func (l *Loop) hasInput() bool {
 	if p := l.out.peers; p != nil && (p.rings.In.Len() > 0 || p.hasWork()) {
 		return true
@@ -259,7 +259,7 @@ func (l *Loop) hasInput() bool {
 			return true
 		}
 	}
-	return l.workers.ready() || l.stopping.Load() && !l.stopped
+	return l.workers.ready() || l.nextSnapshot != nil || l.stopping.Load() && !l.stopped
 }
 
 // park spins for a while and then parks until there may be work.
@@ -361,17 +361,23 @@ func (l *Loop) close() error {
 // closeWait is how long a loop that has ended waits for operations in flight.
 const closeWait = time.Second
 
-// publishSnapshot copies the counters for other threads, if a snapshot was requested.
+// publishSnapshot copies the counters for other threads, if a snapshot was requested. With many
+// partitions, that takes several turns.
 func (l *Loop) publishSnapshot() {
 	if !l.snapshotRequested.Load() {
 		return
 	}
-	if now := l.clock.Monotonic(); now-l.snapshotAt >= snapshotInterval || l.snapshot.Load() == nil ||
-		l.snapshotUrgent.Load() {
-		l.snapshotAt = now
+	if l.nextSnapshot == nil {
+		now := l.clock.Monotonic()
+		if now-l.snapshotAt < snapshotInterval && l.snapshot.Load() != nil && !l.snapshotUrgent.Load() {
+			return
+		}
+		l.snapshotAt, l.nextSnapshot = now, l.machine.BeginSnapshot()
+	}
+	if snapshot := l.nextSnapshot.Continue(l.machine.BeginSlice(port.BackgroundSlice)); snapshot != nil {
+		l.nextSnapshot = nil
 		l.snapshotRequested.Store(false)
 		l.snapshotUrgent.Store(false)
-		snapshot := l.machine.Snapshot()
 		snapshot.BusyNanos = l.busy
 		l.snapshot.Store(snapshot)
 	}

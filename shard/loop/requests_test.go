@@ -45,3 +45,34 @@ func TestReactorsShareATurnsBudget(t *testing.T) {
 		}
 	}
 }
+
+// runningClock advances by a millisecond whenever its monotonic time is read.
+type runningClock struct{ handClock }
+
+func (c *runningClock) Monotonic() int64 {
+	c.now += 1e6
+	return c.now
+}
+
+func TestSlowRequestsAndMessagesEndATurnEarly(t *testing.T) {
+	const queued = 100
+	s, err := StartStepwise(StepOptions{Random: rand.Reader, Kicked: func(core.ShardID) {},
+		Options: Options{Disks: memDisks{mem.New()}, Clock: new(runningClock),
+			Log: slog.New(slog.DiscardHandler), Config: testConfig(2, 1)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Abandon()
+	link, messages := s.Links[0][0], s.loops[0].messages[1]
+	link.Reactor = link.Shard // the responses are not read
+	for range queued {
+		link.Requests.Push(mail.Request{Kind: mail.RequestFetch, Partition: 1000})
+		messages.Push(mail.Message{Kind: mail.MessageWrote})
+	}
+	if sleep, _, err := s.Turn(0); err != nil || sleep != 0 {
+		t.Fatalf("got a sleep of %d and the error %v, want another turn", sleep, err)
+	}
+	if r, m := queued-link.Requests.Len(), queued-messages.Len(); r != requestsPerTimeCheck || m != 1 {
+		t.Errorf("the turn took %d requests and %d messages, want %d and 1", r, m, requestsPerTimeCheck)
+	}
+}

@@ -109,6 +109,7 @@ func (c *change) sendDeletion() {
 // it. It returns false while work remains.
 func (c *change) advance() bool {
 	s := c.service
+	slice := s.shard.BeginSlice(port.BackgroundSlice)
 	for budget := commandsPerTurnMax; len(c.unsent) > 0; {
 		run := &c.unsent[0]
 		if run.next == run.end {
@@ -119,7 +120,9 @@ func (c *change) advance() bool {
 			return false
 		}
 		c.sendCommand(run.kind, run.topic, run.next)
-		budget--
+		if budget--; slice.Over() {
+			budget = 0
+		}
 		run.next++
 	}
 	if c.pending > 0 || !s.level.reached(s.state.FeatureLevel()) {

@@ -65,6 +65,7 @@ type Ledger struct {
 
 	allowances allowances
 	settled    Usage // what was charged at the last count
+	before     Usage // what was used when the current count began
 	subscribed int   // see ReserveSubscription
 
 	heap                    core.Loan
@@ -195,6 +196,18 @@ func (l *Ledger) Short() bool {
 func (l *Ledger) Excess(kind StateKind) int {
 	state := l.node.plan.State
 	return min(l.used[kind]-l.guaranteed(), max(2*state/shortShare, l.mostWanted())-max(0, l.node.Free()))
+}
+
+// BeginCount is called when the shard begins to count its state.
+func (l *Ledger) BeginCount() { l.before = l.used }
+
+// AddGrowth adds what was admitted during a count to its result, because the count may already have
+// passed those partitions. It reports whether anything was admitted.
+func (l *Ledger) AddGrowth(counted *Usage) bool {
+	for kind := range counted {
+		counted[kind] += max(0, l.used[kind]-l.before[kind])
+	}
+	return l.used != l.before
 }
 
 // Set replaces the usage of all kinds with a new count.

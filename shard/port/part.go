@@ -88,6 +88,15 @@ type Cloner interface {
 	CloneFrom(committed Part)
 }
 
+// Freezer is a part whose state can be too large to encode in a turn.
+type Freezer interface {
+	// StateMemory returns the approximate memory of the state.
+	StateMemory() int
+	// Freeze returns a function that appends what AppendState would append now. A worker calls that
+	// function while the part continues to change. Only a committed instance is frozen.
+	Freeze() func(b []byte) []byte
+}
+
 // RetentionHolder is a part that still needs some records, however old they are. Retention
 // asks the committed instance, and keeps everything from the lowest offset that any part returns.
 type RetentionHolder interface {

@@ -71,13 +71,16 @@ func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {
 }
 
 // BeginTurn resets the turn's read budget.
-func (s *Shard) BeginTurn() { s.reads = 0 }
+func (s *Shard) BeginTurn() { s.reads, s.readSlice = 0, TimeSlice{} }
 
 // BeginReads resets every partition's read budget.
 func (s *Shard) BeginReads() { s.turn++ }
 
 // MayReadMore reports whether any of the turn's read budget is left.
-func (s *Shard) MayReadMore() bool { return s.reads < readBytesPerTurn }
+func (s *Shard) MayReadMore() bool { return s.reads < readBytesPerTurn && !s.readSlice.Over() }
+
+// RenewReadSlice gives the next kind of readers its own time, so that no kind starves another.
+func (s *Shard) RenewReadSlice() { s.readSlice = TimeSlice{} }
 
 // ChargeRead charges bytes to the turn's and the partition's read budgets.
 func (p *Partition) ChargeRead(bytes int) {
@@ -85,7 +88,11 @@ func (p *Partition) ChargeRead(bytes int) {
 		p.readTurn, p.readBytes = p.Shard.turn, 0
 	}
 	p.readBytes += bytes
-	p.Shard.reads += bytes
+	s := p.Shard
+	if s.readSlice.clock == nil {
+		s.readSlice = s.BeginSlice(ForegroundSlice)
+	}
+	s.reads += bytes
 }
 
 // ReadBudgetExhausted reports whether the partition has used up its read budget for this turn.

@@ -34,8 +34,6 @@ type Service struct {
 	Busy func() bool
 	// Idle reports whether nothing waits to be appended, such as a write that the store rejected.
 	Idle func() bool
-	// Recount is called before the shard asks all parts for their memory. See MemoryUser.
-	Recount func()
 }
 
 // Turn holds a function, or nil, for each Phase.

@@ -50,8 +50,9 @@ type Shard struct {
 	freeLists  []any // free lists, indexed by Pool
 
 	connections map[connectionKey]*Connection
-	turn        int64 // counts calls of BeginReads
-	reads       int   // bytes read in this turn
+	turn        int64     // counts calls of BeginReads
+	reads       int       // bytes read in this turn
+	readSlice   TimeSlice // begins with the next read if it is zero
 
 	// Scratch space, used by one call at a time.
 	batch   Batch

@@ -3,6 +3,7 @@ package producer
 import (
 	"encoding/binary"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -19,6 +20,8 @@ const (
 	// idStateEnd limits the size of a state snapshot that includes IDs. It leaves room for the log
 	// entries that are sent to another replica along with the snapshot.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
+	// idsPerStep is how many expired IDs are removed at a time.
+	idsPerStep = 512
 )
 
 // IDs is the port.Part that appends batches with attributes, dropping duplicate IDs.
@@ -34,6 +37,7 @@ type IDs struct {
 	// AttributesEnd count as committed.
 	shared  bool
 	records *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
+	expired func(time int64) bool // hasExpired, bound once to avoid allocations
 }
 
 // NewIDs returns a partition's empty table of IDs.
@@ -54,17 +58,24 @@ func (d *IDs) Len() int { return d.table.Len() }
 
 // Find returns the offset of the message with an ID, if that is still within the window.
 func (d *IDs) Find(id []byte) (offset int64, known bool) {
-	d.evictExpired()
+	d.Expire()
 	return d.table.Find(id)
 }
 
-// evictExpired drops the IDs that have left the window, and returns how many remain.
-func (d *IDs) evictExpired() int {
-	if d.table.Len() > 0 {
-		m, window := d.partition.Shard, int64(DedupWindow(d.partition.Topic))
-		d.table.Evict(func(at int64) bool { return window == 0 || m.Age(at) >= window })
+// Expire forgets the IDs that have left the window, and frees the memory of some. It reports whether
+// another call would free more.
+func (d *IDs) Expire() (more bool) { return d.expire(idsPerStep) }
+
+func (d *IDs) expire(limit int) (more bool) {
+	if d.expired == nil && d.Len() > 0 {
+		d.expired = d.hasExpired
 	}
-	return d.table.Len()
+	return d.table.Evict(d.expired, limit)
+}
+
+func (d *IDs) hasExpired(time int64) bool {
+	window := int64(DedupWindow(d.partition.Topic))
+	return window == 0 || d.partition.Shard.Age(time) >= window
 }
 
 // ShareTable shares the committed state's table with the copy of the state that serves requests. It
@@ -75,11 +86,10 @@ func (d *IDs) ShareTable(with *IDs) {
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
 }
 
-// CountMemory drops the expired IDs, and adds the others to the shard's usage. A shared table is
-// counted once.
+// CountMemory adds the IDs to the shard's usage. A shared table is counted once.
 func (d *IDs) CountMemory(to *port.Usage) {
-	if n := d.evictExpired(); n > 0 && !d.shared {
-		d.usage.Add(d.partition.Topic.ID, n)
+	if n := d.Len(); n > 0 && !d.shared {
+		d.usage.Count(d.partition.Topic.ID, n)
 		to[port.MessageIDs] += n * d.copies() * idMemoryBytes
 		d.partition.Shard.TrackMemory() // they expire without a change to the log
 	}
@@ -104,7 +114,8 @@ func (d *IDs) Append(batch proto.Batch, e *segment.Entry, b *port.Batch) (err er
 		return err
 	}
 	b.Base = p.Replica.LogEndOffset()
-	before := d.evictExpired()
+	d.expire(idsPerStep + int(batch.Count())) // enough to make room for the batch
+	before := d.Len()
 	if b.Source == port.FromMirror {
 		err = d.appendMirrored(batch, e)
 	} else if b.Dropped, err = d.admit(batch, b.Base); err == nil {
@@ -219,7 +230,7 @@ func (d *IDs) Replay(h *format.FrameHeader, excerpt []byte) error {
 	return nil
 }
 
-// Start does nothing, because CountMemory expires the IDs.
+// Start does nothing, because the shard calls Expire.
 func (d *IDs) Start() {}
 
 // Stop does nothing, because no request waits for the table.
@@ -231,11 +242,40 @@ func (d *IDs) AppendState(b []byte) []byte {
 	if d.partition.AttributesEnd == 0 {
 		return b
 	}
-	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
-	b, missing := d.table.AppendSnapshot(b, d.partition.AttributesEnd, idStateEnd-len(b))
-	if p := d.partition; missing > 0 {
-		p.Shard.Ports.Log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
-			"topic", p.Topic.Name, "partition", p.Number, "ids", missing)
+	return d.state(d.table).append(b)
+}
+
+// StateMemory implements port.Freezer.
+func (d *IDs) StateMemory() int { return d.Len() * idMemoryBytes }
+
+// Freeze implements port.Freezer.
+func (d *IDs) Freeze() func([]byte) []byte {
+	if d.partition.AttributesEnd == 0 {
+		return func(b []byte) []byte { return b }
+	}
+	return d.state(d.table.Freeze(d.partition.AttributesEnd)).append
+}
+
+// idState has everything that is needed to encode the IDs, so that a worker never reads the partition.
+type idState struct {
+	table     *dedup.Table
+	end       core.Offset
+	topic     string
+	partition core.PartitionNumber
+	log       *slog.Logger
+}
+
+func (d *IDs) state(table *dedup.Table) idState {
+	p := d.partition
+	return idState{table, p.AttributesEnd, p.Topic.Name, p.Number, p.Shard.Ports.Log}
+}
+
+func (s idState) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(s.end))
+	b, missing := s.table.AppendSnapshot(b, s.end, idStateEnd-len(b))
+	if missing > 0 {
+		s.log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
+			"topic", s.topic, "partition", s.partition, "ids", missing)
 	}
 	return b
 }

@@ -24,6 +24,7 @@ func (m *Shard) Run() {
 	for n := m.runnable.Len(); n > 0 && m.MayReadMore(); n-- {
 		m.runnable.Pop().ReadNow()
 	}
+	m.RenewReadSlice()
 	m.pushable.Serve(m.MayReadMore)
 }
 

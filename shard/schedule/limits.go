@@ -42,10 +42,11 @@ const (
 
 // Pacing limits.
 const (
-	stepMessagesMax     = 4_096 // messages that one component handles per turn
-	stepBytesMax        = 256 << 10
-	uncommittedBytesMax = 1 << 20 // of blocks; a release has to wait for their commit
-	retryWait           = int64(10 * time.Millisecond)
+	stepMessagesMax      = 4_096 // messages that one component handles per turn
+	messagesPerTimeCheck = 256
+	stepBytesMax         = 256 << 10
+	uncommittedBytesMax  = 1 << 20 // of blocks; a release has to wait for their commit
+	retryWait            = int64(10 * time.Millisecond)
 	// recheckInterval bounds every wait, because the wall clock may be changed in the meantime.
 	recheckInterval = int64(time.Second)
 )

@@ -3,6 +3,7 @@ package schedule
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
@@ -36,7 +37,8 @@ type merge struct {
 // advance moves at most one block, and reports whether the merge is complete.
 func (m *merge) advance() (done bool) {
 	m.refresh(nil)
-	for range stepMessagesMax {
+	slice := m.Shard.BeginSlice(port.BackgroundSlice)
+	for n := 1; n <= stepMessagesMax && (n%messagesPerTimeCheck != 0 || !slice.Over()); n++ {
 		c, known := m.first(state.End)
 		if !known {
 			return false

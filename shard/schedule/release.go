@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
@@ -84,7 +85,12 @@ func (r *releaser) run(target *core.Topic) {
 func (r *releaser) take(until int64) (last state.Position) {
 	last = state.Start
 	memtable := &r.in.memtable
-	for n := 0; n < stepMessagesMax && !r.stage.full(); n++ {
+	slice := r.Shard.BeginSlice(port.ForegroundSlice)
+	for n := 1; n <= stepMessagesMax && !r.stage.full(); n++ {
+		if n%messagesPerTimeCheck == 0 && slice.Over() {
+			r.stage.outOfTime = len(r.stage.batches) > 0
+			break
+		}
 		var m message
 		c, known := r.first(memtable.first())
 		switch {

@@ -47,6 +47,7 @@ type stage struct {
 	partitions uint32 // the topic's partition count
 	batches    []stagedBatch
 	bytes      int
+	outOfTime  bool   // more messages were due, but the time slice ended
 	round      uint32 // selects the partition for messages without a partition, key or ID
 
 	due proto.ScheduledTransit // due time range of the newest stage
@@ -57,7 +58,9 @@ type stagedBatch struct {
 	builder proto.BatchBuilder
 }
 
-func (s *stage) full() bool { return s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax }
+func (s *stage) full() bool {
+	return s.outOfTime || s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax
+}
 
 // partitionOf chooses a message's partition in the same way as producers do.
 func (s *stage) partitionOf(c *content) uint32 {
@@ -126,7 +129,7 @@ func (s *stage) close() {
 		}})
 	}
 	s.change.ops.Sequence(sequence)
-	s.batches, s.bytes, s.change.stages = nil, 0, true
+	s.batches, s.bytes, s.outOfTime, s.change.stages = nil, 0, false, true
 	s.round++
 }
 

@@ -50,6 +50,7 @@ func TestQueueTableModel(t *testing.T) {
 		var table Table
 		var log []Entry
 		snapshot, windows, snapshotAt := table.AppendSnapshot(nil), table.AppendQueues(nil), 0
+		frozen := table.FreezeQueues()
 		t.Repeat(map[string]func(*rapid.T){
 			"store": func(t *rapid.T) {
 				group, owner := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "group"),
@@ -95,8 +96,12 @@ func TestQueueTableModel(t *testing.T) {
 			"snapshot": func(*rapid.T) {
 				snapshot, windows, snapshotAt = table.AppendSnapshot(nil), table.AppendQueues(nil),
 					len(log)
+				frozen = table.FreezeQueues()
 			},
 			"": func(t *rapid.T) {
+				if string(frozen(nil)) != string(windows) {
+					t.Fatal("the frozen windows differ from the snapshot of that time")
+				}
 				var again Table
 				if err := again.Restore(snapshot); err != nil {
 					t.Fatal(err)

@@ -1,0 +1,30 @@
+package port
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// ForegroundSlice is the time that a turn spends on requests, and again on each kind of read.
+	ForegroundSlice = 500 * time.Microsecond
+	// BackgroundSlice is the time that a turn spends on each other kind of long work. It is shorter,
+	// because a request waits for at least two turns.
+	BackgroundSlice = 250 * time.Microsecond
+)
+
+// TimeSlice limits the time that long work takes in one turn. The work must do one step before it
+// checks the slice, so that it finishes on the slowest CPU. The zero value never ends.
+type TimeSlice struct {
+	clock core.Clock
+	end   int64
+}
+
+// BeginSlice returns a slice that starts now.
+func (s *Shard) BeginSlice(length time.Duration) TimeSlice {
+	return TimeSlice{s.Ports.Clock, s.Ports.Clock.Monotonic() + int64(length)}
+}
+
+// Over reports whether the work should stop and continue in the next turn.
+func (t TimeSlice) Over() bool { return t.clock != nil && t.clock.Monotonic() >= t.end }
