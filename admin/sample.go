@@ -36,6 +36,8 @@ type NodeSample struct {
 	DiskTotalBytes     int64      `metric:"pulsemq_disk_total_bytes Size of the data directory's file system."`
 	DiskFreeBytes      int64      `metric:"pulsemq_disk_free_bytes Free space on the data directory's file system."`
 
+	LogDropped uint64 `metric:"pulsemq_log_dropped_total Log lines that were dropped because standard error was blocked, too slow or failing."`
+
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`

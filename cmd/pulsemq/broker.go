@@ -27,6 +27,7 @@ import (
 type broker struct {
 	config   *core.Config
 	log      *slog.Logger
+	logQueue *logQueue
 	clock    core.Clock
 	share    descriptors
 	memory   memory
@@ -50,7 +51,7 @@ type broker struct {
 // run recovers the data directory, serves until ctx is done, and shuts down cleanly. It returns an
 // error if the broker could not start or had to exit.
 func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
-	b := &broker{config: &cfg}
+	b := &broker{config: &cfg, logQueue: queueOf(log)}
 	log = b.keepEvents(log)
 	limit, err := descriptorLimit()
 	if err != nil {
@@ -143,7 +144,7 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	options := loop.Options{
 		Config: b.config, Disks: loop.NewDirDisks(b.dir, b.log), Clock: b.clock,
-		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, Spin: b.layout.spin,
+		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, SpareCPUs: b.layout.spare, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
@@ -191,6 +192,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.server = server
+	go b.layout.isolate(ctx, b.log) // not earlier, because recovery uses every CPU
 	if err := b.security.serve(ctx, server, node.Views); err != nil {
 		return err
 	}
@@ -207,6 +209,7 @@ func (b *broker) start(ctx context.Context) error {
 		text := newGreeting(b.config, addressOf(server.Addresses()), admin.Address().String(),
 			os.Args[0])
 		text.kafka = here(addressOf(server.AddressesOf(core.ListenerKafka)))
+		b.logQueue.flush(logFlushWait)
 		fmt.Fprint(os.Stderr, text)
 		return nil
 	}
@@ -266,7 +269,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
 		Losses: b.operators.losses,
-		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes},
+		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue},
 	})
 }
 

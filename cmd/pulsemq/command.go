@@ -163,14 +163,16 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 	} else {
 		logging.Format = core.LogJSON
 	}
-	log = newLogger(cmd.ErrOrStderr(), &loaded.Config)
+	log = newQueuedLogger(cmd.ErrOrStderr(), &loaded.Config)
 
 	ctx, release := untilStopped(cmd.Context(), log, hasTerminal())
 	defer release()
+	defer queueOf(log).flush(logFlushWait)
 	if err := run(ctx, loaded.Config, log); err != nil {
 		if errors.Is(err, syscall.EROFS) && newNotifier().socket != "" {
 			err = fmt.Errorf("%w; if systemd's sandbox protects this directory, add it to ReadWritePaths= with: systemctl edit pulsemq", err)
 		}
+		queueOf(log).flush(logFlushWait) // a full queue would drop the most important line
 		log.Error("failed", "error", err.Error())
 		return failure{code: exitFailure}
 	}

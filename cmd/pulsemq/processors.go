@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
@@ -14,6 +15,7 @@ import (
 type layout struct {
 	// These hold the CPU of each thread, or nil if the kernel decides.
 	shards, reactors, links []int
+	spare                   []int // the remaining CPUs, if threads are pinned
 	spin                    loop.Spin
 }
 
@@ -46,6 +48,11 @@ func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	}
 	cpus := topology.Place(b.Shards, links, b.Reactors)
 	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2]}
+	if free > 0 {
+		pinned := slices.Concat(cpus...)
+		l.spare = slices.DeleteFunc(slices.Concat(slices.Concat(topology...)...),
+			func(cpu int) bool { return slices.Contains(pinned, cpu) })
+	}
 	switch {
 	case free <= 0 || b.OptimizeFor == core.OptimizeCPU:
 		l.spin = loop.SpinNever

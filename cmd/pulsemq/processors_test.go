@@ -91,6 +91,9 @@ func TestThreadLayoutFitsEveryCPUCount(t *testing.T) {
 			}
 			pinned := slices.Concat(l.shards, l.reactors, l.links)
 			slices.Sort(pinned)
+			if all := slices.Sorted(slices.Values(slices.Concat(pinned, l.spare))); l.spin != loop.SpinNever && !slices.Equal(all, allowed) {
+				t.Errorf("%d CPUs, %+v: got the layout %+v, want all other CPUs to be spare", cpus, c, l)
+			}
 			if (len(pinned) > 0) != (b.Shards+b.Reactors <= cpus) || len(pinned) != len(slices.Compact(pinned)) {
 				t.Errorf("%d CPUs, %+v: got the layout %+v, want a CPU for each thread if they fit", cpus, c, l)
 			}

@@ -95,6 +95,7 @@ type nodeSamples struct {
 	node   *loop.Node
 	files  core.FS
 	nodes  *peer.Nodes // nil without a cluster
+	log    *logQueue
 }
 
 // NodeSample asks the file system, which may take a while on a stalled disk; the
@@ -105,6 +106,7 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 		MemoryLimitBytes:   int64(s.config.Memory.Limit),
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
 		ArenaTouchedBytes: gauges.ResidentBytes,
+		LogDropped:        s.log.dropped.Load(),
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level

@@ -2,7 +2,16 @@
 
 package thread
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // Pin fails where threads cannot be pinned.
-func Pin(int) error { return errors.New("this system does not support pinning threads to CPUs") }
+func Pin(int) error { return errors.ErrUnsupported }
+
+// PlaceUnpinned fails where threads cannot be pinned.
+func PlaceUnpinned([]int) error { return errors.ErrUnsupported }
+
+// UnpinnedTime returns 0 where threads cannot be pinned.
+func UnpinnedTime() time.Duration { return 0 }

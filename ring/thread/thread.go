@@ -19,9 +19,12 @@ const (
 // so the thread ends with the goroutine and no other goroutine runs under its name. New threads do
 // not inherit the name, because the Go runtime never clones a locked thread.
 //
+// The thread also asks the kernel to let it preempt background work as soon as it wakes up.
+//
 // The lock has a cost. Whenever the goroutine yields, the runtime wakes another thread to schedule
 // it again, and on a busy machine that takes most of a millisecond (ADR 72).
 func Own(kind string, number int) {
 	runtime.LockOSThread()
+	requestShortSlices()
 	setName(kind + "-" + strconv.Itoa(number))
 }

@@ -36,6 +36,8 @@ type Options struct {
 	Log    *slog.Logger
 	// CPUs lists the CPU for each shard. nil leaves scheduling to the kernel.
 	CPUs []int
+	// SpareCPUs are the CPUs that have no pinned thread. It is empty if nothing is pinned.
+	SpareCPUs []int
 	// Spin says how idle shards wait for work.
 	Spin Spin
 	// Progress receives startup progress, from several threads. It may be nil.

@@ -3,6 +3,7 @@ package loop
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -26,7 +27,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 	defer n.threads.Done()
 	thread.Own(thread.Shard, int(id))
 	if cpus := n.options.CPUs; int(id) < len(cpus) {
-		if err := pinThread(cpus[id]); err != nil {
+		if err := thread.Pin(cpus[id]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			n.options.Log.Warn("cannot pin a shard to a CPU", "shard", int(id), "error", err)
 		}
 	}
@@ -65,6 +66,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	if err != nil {
 		return nil, fmt.Errorf("shard %d: cannot open the disk driver: %w", id, err)
 	}
+	n.placeKernelWorkers(id, driver)
 	memory, err := arena.NewLocal(n.budget.local)
 	if err != nil {
 		_ = driver.Close()
@@ -140,6 +142,19 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		}
 	}
 	return loop, nil
+}
+
+// placeKernelWorkers moves the kernel threads that run a driver's blocking operations to the spare
+// CPUs. They would otherwise have to preempt the shard.
+func (n *Node) placeKernelWorkers(id core.ShardID, driver core.DiskDriver) {
+	d, ok := driver.(interface{ PlaceWorkers(cpus []int) error })
+	if !ok || len(n.options.SpareCPUs) == 0 {
+		return
+	}
+	if err := d.PlaceWorkers(n.options.SpareCPUs); err != nil {
+		n.options.Log.Warn("cannot move a shard's io_uring workers to the spare CPUs; that needs Linux 5.14",
+			"shard", int(id), "error", err)
+	}
 }
 
 func randomTopicID() (id core.TopicID) {

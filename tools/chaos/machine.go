@@ -60,7 +60,7 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 	if out, err := exec.Command("mkfs.ext4", "-q", m.image(), "2G").CombinedOutput(); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
-	if err := m.boot(ctx); err != nil {
+	if err := m.boot(); err != nil {
 		return err
 	}
 	w, err := newWorkload(ctx, m.address, allRoles)
@@ -100,7 +100,7 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	if err := m.crash(); err != nil {
 		return err
 	}
-	if err := m.boot(ctx); err != nil {
+	if err := m.boot(); err != nil {
 		return err
 	}
 	if !strings.Contains(m.Logged(), "recovered after an end that was not clean") {
@@ -110,6 +110,10 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	records, err := w.verify(ctx)
 	if err != nil {
 		return fmt.Errorf("with a %s cache: %w", cache, err)
+	}
+	// Under load, the broker may let its unpinned threads use every CPU.
+	if err := process.Poll(ctx, bootWait, func() error { return checkPlacement(m.Logged()) }); err != nil {
+		return err
 	}
 	sent, acked := w.counts()
 	m.say("round %d: %s cache; %d sent, %d acknowledged, %d read back, %d failed", number, cache,
@@ -141,8 +145,8 @@ func (m *virtualMachine) crash() error {
 	return m.disk.restore()
 }
 
-// boot returns when the broker serves. On 8 CPUs, it pins 4 shards and 3 reactors.
-func (m *virtualMachine) boot(ctx context.Context) error {
+// boot returns when the broker serves.
+func (m *virtualMachine) boot() error {
 	_, port, _ := net.SplitHostPort(m.address)
 	arguments := process.Set("storage.data-dir=/data/pulsemq", "network.host=0.0.0.0", "network.port="+port,
 		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk=uring",
@@ -160,11 +164,5 @@ func (m *virtualMachine) boot(ctx context.Context) error {
 		return err
 	}
 	m.Process = qemu
-	if err := m.Ready(bootWait); err != nil {
-		return err
-	}
-	return process.Poll(ctx, metricWait, func() error {
-		return process.Want(strings.Contains(m.Logged(), "threads are pinned to 7 CPUs"),
-			"the broker has not pinned its threads to 7 CPUs:\n%s", m.Said())
-	})
+	return m.Ready(bootWait)
 }
