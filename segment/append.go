@@ -23,7 +23,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		}
 	}
 	var err error
-	if s.lowOnMemory(l, e) {
+	if s.lowOnMemory(l, e) || !e.Reserve && s.overloads(l) {
 		err = ErrStoreBusy
 	} else if int(e.Bytes) >= core.DirectWriteBytesMin {
 		err = s.appendDirect(l, e)
@@ -177,6 +177,10 @@ func (s *environment) noteBatch(l *Log, level core.Durability, bytes int) {
 	if level == core.DurabilitySync && bytes < core.DirectWriteBytesMin &&
 		l.id.Partition != core.MetadataPartition {
 		s.smallWaiting = true
+		if s.mono >= l.writing.heavyUntil {
+			s.lightWaiting = true
+			s.quietWaiting = s.quietWaiting || l.unsynced < core.DiskAlignment
+		}
 	}
 }
 

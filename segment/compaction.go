@@ -191,7 +191,7 @@ func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool
 // submitPass submits a pass over a log to a worker.
 func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	l.compaction.at = c.mono + c.options.CompactNanos
-	job.Files, job.Clock, job.Dir, job.Salt = c.bulkFiles, c.steady.Clock(c.ports.Clock), l.id.dir(),
+	job.Files, job.Clock, job.Dir, job.Salt = c.workerFS.compaction, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
 	job.Stopped, job.OnDone, job.Decompress = c.stop.Load, c.passDone, c.options.Decompress
@@ -302,7 +302,7 @@ type swapJob struct {
 
 // Run renames the file and fsyncs its directory.
 func (j *swapJob) Run() {
-	j.err = j.output.Swap(j.compactor.ports.FS)
+	j.err = j.output.Swap(j.compactor.workerFS.compaction)
 }
 
 // Done replaces the input segments with the output.

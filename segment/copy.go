@@ -48,7 +48,7 @@ func (s *Store) beginCopy(l *Log, freesSpace bool) (*Copy, error) {
 	case s.full && !freesSpace:
 		return nil, core.ErrDiskFull
 	}
-	r.copy = &Copy{store: s, log: l, freesSpace: freesSpace, dataDir: transfer.Writer{Files: s.bulkFiles,
+	r.copy = &Copy{store: s, log: l, freesSpace: freesSpace, dataDir: transfer.Writer{Files: s.workerFS.copies,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
 		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil

@@ -132,7 +132,7 @@ func (r *pieceRead) fromMemory() {
 // indexLoaded submits the read to a worker. Without an index it starts at the first frame.
 func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
-	r.job = transfer.Read{Files: s.bulkFiles, Path: g.path, Header: g.header, End: l.writtenEnd(g),
+	r.job = transfer.Read{Files: s.workerFS.copies, Path: g.path, Header: g.header, End: l.writtenEnd(g),
 		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, r.last()) + 1,
 		BytesMax: r.bytesMax}
 	if g.index != nil {

@@ -84,7 +84,7 @@ type removeDirJob struct {
 
 // Run durably removes the directory, and the topic's directory if this was its last partition.
 func (j *removeDirJob) Run() {
-	files, dir := j.store.ports.FS, j.log.id.dir()
+	files, dir := j.store.workerFS.deletion, j.log.id.dir()
 	if j.err = removeDir(files, dir); j.err != nil {
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 )
 
@@ -20,10 +20,13 @@ type environment struct {
 	options Options
 	log     *slog.Logger
 
-	bulk      *bulk.Queue // for large reads and writes
-	bulkFiles core.FS     // for large reads and writes on workers
+	queue        *background.Queue // for all I/O but the journal's commits
+	workerFS     workerFS
+	syncObserver func(journal bool, began, ended int64) // may be nil
 	// smallWaiting is set when a small batch needs an fsync, until the next journal group has one.
-	smallWaiting bool
+	// lightWaiting is set with it if the batch's log has not bypassed the journal recently, and
+	// quietWaiting if that log also has less than a page in flight.
+	smallWaiting, lightWaiting, quietWaiting bool
 
 	wall   int64            // timestamp for stored data, as of the last Tick
 	mono   int64            // as passed to the last Flush or Tick
@@ -37,6 +40,18 @@ type environment struct {
 	stats             Stats
 
 	sawCorruption bool
+}
+
+// workerFS has the views of the file system through which background jobs wait for the disk scheduler.
+type workerFS struct{ states, deletion, compaction, scrubbing, copies core.FS }
+
+func newWorkerFS(p Ports) workerFS {
+	if files, ok := p.FS.(interface{ ScheduleDeletions(*background.Scheduler) }); ok {
+		files.ScheduleDeletions(p.Scheduler)
+	}
+	view := func(class background.Class) core.FS { return p.Scheduler.Files(p.FS, class) }
+	return workerFS{states: view(background.StateFiles), deletion: view(background.Deletion),
+		compaction: view(background.Compaction), scrubbing: view(background.Scrubbing), copies: view(background.Copy)}
 }
 
 // age returns the age of something stamped with a wall clock time.

@@ -68,7 +68,7 @@ func (j *exportJob) Run() {
 
 // scanFile adds the frames of a segment. A missing file or unreadable blocks leave a gap.
 func (j *exportJob) scanFile(f *exportFile) error {
-	file, err := j.store.bulkFiles.OpenRead(f.path)
+	file, err := j.store.workerFS.copies.OpenRead(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

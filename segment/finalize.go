@@ -78,7 +78,7 @@ func (s *finalizer) free(j *finalizeJob) {
 
 // Run saves the index and truncates the segment. A failure only costs space or an index rebuild.
 func (j *finalizeJob) Run() {
-	files := j.finalizer.ports.FS
+	files := j.finalizer.workerFS.states
 	if j.index != nil {
 		j.buf = format.AppendIndexFile(j.buf[:0], &j.header, j.index)
 		j.err = format.WriteIndexFile(files, j.indexTempPath, j.buf)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -132,7 +132,7 @@ func (r *fixture) tryStart() error {
 		Slabs: r.options.slabs,
 		Log:   r.options.said,
 
-		Device: bulk.NewDevice(r.options.delayMax),
+		Scheduler: background.NewScheduler(r.options.delayMax, r.clock, nil),
 	}, r.options.store)
 	return err
 }
@@ -182,7 +182,7 @@ func (r *fixture) serve(ids ...core.PartitionID) []*storeFixtureOwner {
 // turn is one round of the loop that drives a shard.
 func (r *fixture) turn() {
 	if r.options.limited {
-		r.store.ports.Device.Protect(r.clock.mono)
+		r.store.ports.Scheduler.Protect(r.clock.mono, true)
 	}
 	r.store.Flush(r.clock.mono)
 	r.reap()
@@ -196,7 +196,7 @@ func (r *fixture) reap() {
 	for _, op := range r.ops[:n] {
 		op.Owner.Complete(op)
 	}
-	r.store.bulk.Flush() // so that the driver has an operation pending until a chain has finished
+	r.store.queue.Flush() // so that the driver has an operation pending until a chain has finished
 	jobs := r.workers.jobs
 	r.workers.jobs = nil
 	for _, j := range jobs {

@@ -25,14 +25,10 @@ func (s *Store) Flush(now int64) {
 	if len(s.lookups.waiting) > 0 {
 		s.lookups.step()
 	}
-	s.writers.pacer.urgent = s.stopping || s.full ||
-		len(s.journal.free) == 0 && s.journal.recycler.file != nil ||
-		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
-	if s.writers.pacer.urgent {
-		s.bulk.ReleaseWrites() // older chains must not wait while new ones skip the queue
-	}
+	s.queue.Pressure = s.pressure()
+	s.rotateWriteback()
+	s.queue.Flush() // first, because the writers start only as much as the queue can take
 	s.writers.start()
-	s.bulk.Flush()
 	if s.stopping {
 		s.stopStep()
 	}

@@ -117,6 +117,10 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 	if s.full && s.unsyncedFrames(l) < pendingFramesMax {
 		return nil
 	}
+	if h.Kind == format.FrameData && s.overloads(l) {
+		s.stats.Busy++
+		return ErrStoreBusy
+	}
 	return s.checkCapacity(l)
 }
 

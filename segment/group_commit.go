@@ -1,8 +1,6 @@
 package segment
 
 import (
-	"math"
-
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -20,8 +18,9 @@ const spacingCommits = 2
 
 // measureCommit records the duration of the group with an fsync that has just completed.
 func (j *journal) measureCommit() {
-	took := j.ports.Clock.Monotonic() - j.issuedAt
-	j.commitNanos += (min(took, j.options.SpacingNanos) - j.commitNanos) / 8
+	now := j.observeSync(true, j.issuedAt)
+	j.queue.CommitEnded(j.issuedAt, now)
+	j.commitNanos += (min(now-j.issuedAt, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
 // closeFrames closes the open frames, which lets them be written and replicated.
@@ -58,11 +57,12 @@ func (s *Store) TryCloseFrame(l *Log, now int64) bool {
 }
 
 // FlushDue returns the monotonic time at which Flush must be called to start a group that is
-// waiting only for Options.SpacingNanos. It returns math.MaxInt64 if there is none.
+// waiting only for Options.SpacingNanos, or background work that waits for another thread's.
+// It returns math.MaxInt64 if there is none.
 func (s *Store) FlushDue() int64 {
 	j := s.journal
 	if at := j.spacedUntil(); s.mono < at && len(s.logs.placing) > 0 && !j.busy() && !j.shouldLinger() {
-		return at
+		return min(at, s.queue.Due())
 	}
-	return math.MaxInt64
+	return s.queue.Due()
 }

@@ -156,6 +156,7 @@ func TestOpenFrameDoesNotBlockAFlush(t *testing.T) {
 	index := r.log.LastIndex()
 	r.store.logs.requestFlush(r.log, index)
 	r.appendTurn(2)
+	r.clock.advance(testSpacing) // the frame goes to the journal first
 	r.until("the flush", func() bool { return r.log.sealed.Index >= index })
 }
 

@@ -96,6 +96,7 @@ type journal struct {
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
 	load        groupLoad
+	groupBytes  int   // the moving average of the groups' sizes
 	commitNanos int64 // the moving average of the time that a group with an fsync takes
 
 	spareGroups    []*journalGroup // idle groups, for reuse
@@ -411,6 +412,7 @@ func (j *journal) recordFrames(g *journalGroup, l *Log, first core.Index) {
 		}
 	}
 	j.recordUsage(l, l.placed, bytes)
+	j.logs.writeback.add(l)
 	l.journal.groups++
 	g.parts = append(g.parts, groupPart{log: l, first: first, last: l.placed})
 	g.sync = g.sync || l.placeSync
@@ -498,28 +500,28 @@ func (j *journal) issue(g *journalGroup) {
 		g.waiting = 2
 	}
 	j.position += int64(end)
-	j.current.replayBytes += journalGroupCost + int64(g.frames)*journalFrameCost
+	j.groupBytes += (end - j.groupBytes) / 32
+	replayBytes := journalGroupCost + int64(g.frames)*journalFrameCost
+	j.current.replayBytes += replayBytes
+	j.paceWriteback(g, int64(end), replayBytes)
 	j.protectSmall(g)
 	st := &j.stats
 	st.JournalGroups++
 	st.JournalBytes += uint64(end)
 }
 
-// smallGroupBytesMax is the size of the largest journal group that counts as latency-sensitive. A
-// journal with larger groups is a bulk writer itself, and needs its segment writes to keep up.
+// smallGroupBytesMax is the size of the largest journal group whose producers all count as light. A
+// journal with larger groups is a bulk writer itself, and needs its backlogs to bypass it.
 const smallGroupBytesMax = 128 << 10
 
-// protectSmall limits the node's bulk I/O if small producers are waiting for a group. A journal
-// directory is assumed to be on its own drive. Bulk I/O, including journal zeroing, is then never
-// limited.
+// protectSmall limits the node's background work if small producers are waiting for a group. A journal
+// directory is assumed to be on its own drive, so nothing is limited then.
 func (j *journal) protectSmall(g *journalGroup) {
 	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" {
 		return
 	}
-	j.smallWaiting = false
-	if g.used <= smallGroupBytesMax {
-		j.ports.Device.Protect(j.mono)
-	}
+	j.ports.Scheduler.Protect(j.mono, j.quietWaiting || j.lightWaiting && g.used <= smallGroupBytesMax)
+	j.smallWaiting, j.lightWaiting, j.quietWaiting = false, false, false
 }
 
 // submit passes an issued group to the disk, or holds it if the disk queue is full.
@@ -532,6 +534,7 @@ func (j *journal) submit(g *journalGroup) bool {
 	j.inFlight++
 	j.inFlightGroups = append(j.inFlightGroups, g)
 	if g.sync {
+		j.queue.CommitStarted()
 		j.syncing = true
 		j.logs.journalSync = false
 		j.stats.JournalSyncs++
@@ -620,11 +623,12 @@ type standaloneSync struct {
 	journal *journal
 	op      core.DiskOp
 	upTo    uint64
+	began   int64 // monotonic
 }
 
 func (j *journal) syncStandalone() {
 	b := &j.standalone
-	b.journal, b.upTo = j, j.written
+	b.journal, b.upTo, b.began = j, j.written, j.mono
 	b.op = core.DiskOp{Kind: core.DiskSync, File: j.current.file, Owner: b}
 	if !j.ports.Disk.Submit(&b.op) {
 		return
@@ -643,6 +647,7 @@ func (b *standaloneSync) Complete(op *core.DiskOp) {
 		}
 		return
 	}
+	j.observeSync(true, b.began)
 	j.syncedTo(b.upTo)
 }
 

@@ -5,7 +5,7 @@ import (
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
@@ -277,7 +277,9 @@ func (p *filePreparer) step() {
 		}
 		n++
 	}
+	class := background.Writeback
 	if f.zeroed < f.bytes {
+		class = background.Zeroing
 		if p.zeros == nil {
 			p.zeros = core.HeapSlabs{}.Get(datadir.ZeroBytes)
 		}
@@ -298,17 +300,9 @@ func (p *filePreparer) step() {
 		add(core.DiskOp{Kind: core.DiskSync})
 	}
 	p.waiting, p.failed, p.busy = n, nil, true
-	if !j.bulk.Submit(p.class(), &p.ops[0]) {
+	if !j.queue.Submit(class, j.spacePressure(), &p.ops[0]) {
 		p.busy = false
 	}
-}
-
-// class returns the priority of zeroing a file. The journal may soon need its first free file.
-func (p *filePreparer) class() bulk.Class {
-	if len(p.journal.free) == 0 {
-		return bulk.Write
-	}
-	return bulk.Maintenance
 }
 
 // Complete handles a finished operation.

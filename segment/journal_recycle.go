@@ -6,9 +6,12 @@ import (
 )
 
 const (
-	// recycleFlushesMax limits how many partitions flush their segments at a time to empty a
-	// journal file, which spreads out the fsyncs.
-	recycleFlushesMax = 8
+	// recycleFlushesMax limits the flushes that recycling waits for at a time, and checks in each turn.
+	recycleFlushesMax = 64
+
+	// recycleSliceBytes is about how much recycling adds to one group without pressure. Producers wait
+	// for the same group.
+	recycleSliceBytes = 32 << 10
 
 	// checkpointEntriesMax bounds the entries of one checkpoint frame.
 	checkpointEntriesMax = 512
@@ -108,6 +111,7 @@ func (j *journal) addRecycled(g *journalGroup) {
 	}
 	// Size of a checkpoint entry, including a frame header in case it needs its own frame.
 	entry := format.FrameHeaderBytes + format.CheckpointEntryBytes
+	slice := int(recycleSliceBytes * j.queue.Pressure.Scale())
 	g.sync = true
 	for k.emitted < len(k.file.usages) {
 		t := k.file.usages[k.emitted]
@@ -129,7 +133,7 @@ func (j *journal) addRecycled(g *journalGroup) {
 				return
 			}
 		}
-		if int64(g.used+len(k.scratch)+2*entry)+bytes > int64(g.limit) {
+		if int64(g.used+len(k.scratch)+2*entry)+bytes > int64(g.limit) || g.used+len(k.scratch) > slice {
 			flush()
 			return
 		}

@@ -42,7 +42,9 @@ func TestRecyclingWaitsForSegmentWritesInFlight(t *testing.T) {
 		if i > 20_000 {
 			t.Fatal("the first file is not recycled")
 		}
-		_ = busy.tryAppend(1, 50<<10, core.DurabilitySync)
+		if busy.log.unsynced < directBytesMin/2 { // a backlog would bypass the journal
+			_ = busy.tryAppend(1, 50<<10, core.DurabilitySync)
+		}
 		r.turn()
 	}
 	if o.log.DurableOffset() != 2 || o.log.sealed.Index == o.log.LastIndex() {

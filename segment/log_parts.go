@@ -21,7 +21,11 @@ type logWriting struct {
 	flushIndex    core.Index // write the chunks up to this index to the segment
 	syncIndex     core.Index // fsync the segment up to this index
 	bypassIndex   core.Index // last frame that bypasses the journal
-	queued, paced bool       // waiting for a pacer slot; holding one
+	heavyUntil    int64      // monotonic; the log counts as a heavy producer until then
+	rotating      bool       // listed in writeback.rotation
+	queued        bool       // listed in writeback.waiting
+	queuedAt      uint64     // Stats.JournalBytes when it was queued
+	writingBack   bool       // counted in writeback.running
 	createFailed  bool       // the last attempt to create a segment file failed
 	minimalExtent bool       // preallocation would exceed the file size limit
 	rollWanted    bool

@@ -29,6 +29,7 @@ type logLists struct {
 	// a log's flush deadline.
 	unsyncedCheckAt int64
 
+	writeback   writeback
 	checkpoints []checkpointWrite // not yet in a group
 	closed      []closedFrame
 }

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -17,16 +17,15 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	if ports.Log == nil {
 		ports.Log = slog.New(slog.DiscardHandler)
 	}
-	if ports.Device == nil {
-		ports.Device = new(bulk.Device)
+	if ports.Scheduler == nil {
+		ports.Scheduler = background.NewScheduler(core.DurationUnlimited, ports.Clock, nil)
 	}
 	s := newStore(&environment{
 		dataDir: dir, shard: shard, ports: ports, options: options.withDefaults(),
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
 
-		bulk:      bulk.NewQueue(ports.Device, ports.Disk, ports.Clock),
-		bulkFiles: ports.Device.Files(ports.FS, ports.Clock),
+		queue: ports.Scheduler.NewQueue(ports.Disk), workerFS: newWorkerFS(ports),
 	})
 	s.clock.start()
 	s.saltState = dir.Salt()

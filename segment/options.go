@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 )
 
 // Ports are a store's external dependencies.
@@ -16,9 +16,9 @@ type Ports struct {
 	Slabs   core.SlabSource // tail chunks, journal groups, read buffers: the shard's own
 	// ReadSlabs is an optional reserve for reads, used when Slabs is exhausted.
 	ReadSlabs core.SlabSource
-	Log       *slog.Logger // nil discards
-	Device    *bulk.Device // shared by all shards; nil never limits bulk I/O
-	Replicas  Replicas     // sets the terms and log starts
+	Log       *slog.Logger          // nil discards
+	Scheduler *background.Scheduler // shared by all shards; nil never limits background work
+	Replicas  Replicas              // sets the terms and log starts
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level
 }

@@ -1,5 +1,7 @@
 package segment
 
+import "github.com/pulsemq/pulsemq/segment/background"
+
 const (
 	// directFilesMax is how many partitions may write large batches directly to their segments in
 	// one iteration of the shard's event loop. With more partitions, the batches go to the journal
@@ -13,6 +15,10 @@ const (
 	// the fsyncs of different files run in parallel. More bytes wait when the disk is slow, so a
 	// saturated disk gets most data only once.
 	directBytesMin = 192 << 10
+
+	// heavyNanos is how long a log counts as a heavy producer after it has bypassed the journal. Its
+	// occasional small batches then don't slow other heavy producers, or itself.
+	heavyNanos = 1e9
 )
 
 // hasDirectBacklog reports whether so much of a log waits for the journal that it should go directly
@@ -23,11 +29,17 @@ func (s *Store) hasDirectBacklog(l *Log) bool {
 		l.writing.createFailed || l.writing.retryAt != 0 {
 		return false
 	}
-	bytes := 0
-	for i := l.placed + 1; l.pending.has(i) && bytes < directBytesMin; i++ {
+	// The acks would also wait for the writeback of all earlier data. Unless the journal is busy all the
+	// time, a backlog must therefore be most of what the log has to write.
+	bytes, least := 0, directBytesMin
+	if s.journal.groupBytes < directBytesMin && s.ports.Scheduler.Limited(background.Writeback, s.mono) {
+		unsealed, _ := l.unsealedBytes(l.index)
+		least = max(least, int(unsealed/4*3))
+	}
+	for i := l.placed + 1; l.pending.has(i) && bytes < least; i++ {
 		bytes += int(l.pending.at(i).bytes)
 	}
-	return bytes >= directBytesMin
+	return bytes >= least
 }
 
 // placeDirect decides whether pending batches go to the journal or directly to their segments. For
@@ -50,7 +62,8 @@ func (s *Store) placeDirect() {
 			continue
 		}
 		tooLarge := l.largeBytes > s.journal.frameBytesMax()
-		ready := l.segmentReady() || s.diskLagging(l)
+		// A backlog waits for its segment if it would otherwise fill the groups of light producers.
+		ready := l.segmentReady() || s.diskLagging(l) || backlog && s.ports.Scheduler.Limited(background.Produce, s.mono)
 		if !ready { // start creating the segment, and use the journal until it exists
 			l.writing.flushIndex = max(l.writing.flushIndex, l.index)
 			s.logs.kick(l)
@@ -71,7 +84,7 @@ func (s *Store) placeDirect() {
 		}
 		l.placed, l.largeBytes, l.placeSync = l.index, 0, false
 		l.writing.flushIndex = max(l.writing.flushIndex, l.index)
-		l.writing.bypassIndex = l.index
+		l.writing.bypassIndex, l.writing.heavyUntil = l.index, s.mono+heavyNanos
 		l.listed.placing = false
 		s.logs.kick(l)
 	}

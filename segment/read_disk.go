@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -217,7 +217,7 @@ func (d *diskRead) submit() {
 		d.ops[i] = core.DiskOp{Kind: core.DiskRead, File: d.segment.file,
 			Buf: d.slab.Bytes[at : at+n], Offset: d.start + int64(at), Owner: d}
 		d.waiting++
-		if !d.reads.bulk.Submit(bulk.Read, &d.ops[i]) {
+		if !d.reads.queue.Submit(background.Read, 0, &d.ops[i]) {
 			d.waiting--
 			if d.err == nil {
 				d.err = ErrStoreBusy

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -175,7 +175,7 @@ func (r *frameRead) fetch(n int) {
 	if r.slab = r.reads.slab(n); r.slab != nil {
 		r.op = core.DiskOp{Kind: core.DiskRead, File: r.segment.file, Buf: r.slab.Bytes[:n],
 			Offset: start, Owner: r}
-		if r.reads.bulk.Submit(bulk.Read, &r.op) {
+		if r.reads.queue.Submit(background.Read, 0, &r.op) {
 			return
 		}
 	}

@@ -80,7 +80,7 @@ func (j *removeFilesJob) Run() {
 		}
 	}
 	if j.dir != "" {
-		if err := j.environment.ports.FS.SyncDir(j.dir); err != nil &&
+		if err := j.environment.workerFS.deletion.SyncDir(j.dir); err != nil &&
 			!errors.Is(err, fs.ErrNotExist) {
 			j.err = errors.Join(j.err, err)
 		}

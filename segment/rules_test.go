@@ -376,7 +376,7 @@ func TestRecycling(t *testing.T) {
 	r.settle()
 	ids := []core.PartitionID{16, 17, 18, 19}
 	crashes := 0
-	for i := 0; r.store.stats.JournalRecycles < 6; i++ {
+	for i := 0; r.store.stats.JournalRecycles < 9; i++ {
 		if i > 20_000 {
 			t.Fatalf("%d recycles", r.store.stats.JournalRecycles)
 		}

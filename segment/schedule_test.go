@@ -6,14 +6,13 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
 // useDisk makes an idle store submit its operations to another disk.
 func (r *fixture) useDisk(disk core.Disk) {
 	r.store.ports.Disk = disk
-	r.store.bulk = bulk.NewQueue(r.store.ports.Device, disk, r.clock)
+	r.store.queue = r.store.ports.Scheduler.NewQueue(disk)
 }
 
 // slowFixture returns a store on a disk that moves 200 MB per second.
@@ -149,7 +148,7 @@ func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
 	write := bulkWriter(t, r.serve(2, 3, 4, 5))
 	r.runFor(50*time.Millisecond, write)
 	r.runFor(50*time.Millisecond, func() {})
-	r.store.ports.Device.Protect(r.clock.mono)
+	r.store.ports.Scheduler.Protect(r.clock.mono, true)
 	before := device.BytesWritten
 	write()
 	r.turn()

@@ -36,6 +36,7 @@ type scrubber struct {
 
 	pass          scrubCursor
 	passStart     int64 // wall clock
+	readsFrom     int64 // monotonic; staggered, so that the shards don't all read at the same moments
 	passBytesLeft int64 // estimated bytes left of those sealed when the pass began
 	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
@@ -110,7 +111,7 @@ func (c *scrubber) tick() {
 	}
 	c.budget.BytesPerSecond, c.budget.RangeBytes = c.options.ScrubBytesPerSecond,
 		scrubRangeBytes
-	if c.budget.Take(c.mono) == 0 {
+	if c.mono < c.readsFrom && len(c.requested) == 0 || c.budget.Take(c.mono) == 0 {
 		return
 	}
 	for range scrubLogsMax {
@@ -132,6 +133,8 @@ func (c *scrubber) maybeStartPass() bool {
 		return false
 	}
 	c.pass, c.passStart, c.passBytesLeft = scrubCursor{}, c.wall, 0
+	interval := scrubRangeBytes * 1e9 / c.options.ScrubBytesPerSecond
+	c.readsFrom = c.mono + interval/int64(c.dataDir.Shards())*int64(c.shard)
 	for _, l := range c.logs.byID {
 		c.passBytesLeft += l.sealedBytes()
 	}
@@ -218,7 +221,7 @@ func (c *scrubber) scrubNextRange() {
 	g := c.current
 	j := &c.job
 	j.Reset()
-	j.Files, j.Path, j.Header, j.From, j.End = c.ports.FS, g.path, g.header, c.from, c.end
+	j.Files, j.Path, j.Header, j.From, j.End = c.workerFS.scrubbing, g.path, g.header, c.from, c.end
 	j.Indexed, j.BytesMax = g != g.log.active(), scrubRangeBytes
 	if j.OnDone == nil {
 		j.OnDone = c.rangeDone

@@ -101,7 +101,7 @@ func (s *snapshots) writeIfSealed(l *Log) {
 // the log up to the snapshot's index, stateJobs.applied submits the job later instead.
 func (s *snapshots) write(l *Log, j *stateJob, g *segment, at format.SealedPoint) {
 	j.segment = g
-	j.Files, j.TempPath, j.Segment = s.ports.FS, g.stateTempPath(), g.header
+	j.Files, j.TempPath, j.Segment = s.workerFS.states, g.stateTempPath(), g.header
 	x := &j.State
 	x.Index, x.Segment, x.Position = at.Index, at.Segment, at.Position
 	x.NextOffset, x.LogStart = at.NextOffset, min(l.startAt(at.Index), at.NextOffset)

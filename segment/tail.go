@@ -35,7 +35,10 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 	if l.tail.slab == nil || l.tail.at+need > len(l.tail.slab.Bytes) {
 		if l.tail.slab != nil {
 			s.release(l)
-			l.tail.size = min(2*l.tail.size, tailBytesMax)
+			// A slab that takes several writebacks to fill would hold its memory mostly unused.
+			if l.dirtyBytes+int64(need) > int64(l.tail.size) || s.cache.tailBytes < s.options.CacheBytes/8 {
+				l.tail.size = min(2*l.tail.size, tailBytesMax)
+			}
 		}
 		slab := s.ports.Slabs.Get(max(l.tail.size, need))
 		if slab == nil {

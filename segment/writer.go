@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -35,7 +35,7 @@ type writers struct {
 	finalizer    *finalizer
 	snapshots    *snapshots
 	pool         []*writer
-	pacer        pacer
+	opening      int   // writers that wait for their file
 	writtenAt    int64 // monotonic time of the last successful chain
 	unsynced     int64 // bytes written with durability batch since the last fsync of any segment
 }
@@ -67,8 +67,9 @@ type writer struct {
 	header  *core.Slab
 	stalled bool // the chain did not fit in the disk queue
 
-	before    format.SealedPoint // where the segment ended before the chain
-	allocated int64              // end of the preallocated space after the chain completes
+	submittedAt int64              // monotonic
+	before      format.SealedPoint // where the segment ended before the chain
+	allocated   int64              // end of the preallocated space after the chain completes
 }
 
 // start runs startOne once for each log that logLists.kick has scheduled. If the disk queue is
@@ -76,9 +77,7 @@ type writer struct {
 // turn.
 func (s *writers) start() {
 	kicked := len(s.logs.kicked)
-	for l := s.pacer.next(); l != nil; l = s.pacer.next() {
-		s.startOne(l)
-	}
+	s.startWritebacks()
 	for i := range kicked {
 		l := s.logs.kicked[i]
 		l.listed.kicked = false
@@ -105,8 +104,12 @@ func (l *Log) writableChunks() int {
 func (s *writers) startOne(l *Log) {
 	if l.writing.writer != nil && l.writing.writer.step != writerIdle || l.state != logServing ||
 		l.writing.retryAt > s.mono {
-		if l.writing.writer != nil && l.writing.writer.stalled {
-			s.submitChain(l.writing.writer)
+		if w := l.writing.writer; w != nil && w.stalled {
+			s.submitChain(w)
+		} else if w != nil && l.writing.writingBack && l.writeClass() == background.Produce {
+			s.logs.writeback.done(l)
+			s.queue.Promote(w)
+			s.queue.Flush()
 		}
 		return
 	}
@@ -114,7 +117,7 @@ func (s *writers) startOne(l *Log) {
 		return // kicked again once the space is released
 	}
 	s.tails.closeOpenFrame(l) // or its chunk could not be written, and nothing would kick the log again
-	n := l.writableChunks()
+	n := s.journaledChunks(l, l.writableChunks())
 	wanted := false
 	if n > 0 {
 		first := l.chunks.at(l.issued)
@@ -128,7 +131,7 @@ func (s *writers) startOne(l *Log) {
 	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && l.issued > 0 && g != nil &&
 		!g.empty() &&
 		l.lastIssuedIndex() > l.sealed.Index
-	if !wanted && !syncOnly || l.canDelayWrite(s.options.FlushBytes) && !s.pacer.admit(l) {
+	if !wanted && !syncOnly || l.writeClass() == background.Writeback && !s.admitWriteback(l) {
 		return
 	}
 	w := s.acquire(l)
@@ -186,7 +189,7 @@ func (w *writer) release() {
 	l := w.log
 	w.step, w.segment = writerIdle, nil
 	l.writing.writer = nil
-	w.writers.pacer.done(l)
+	w.writers.logs.writeback.done(l)
 	w.log = nil
 	w.writers.pool = append(w.writers.pool, w)
 	w.writers.logs.kick(l)
@@ -243,13 +246,16 @@ func (s *writers) initSegment(w *writer) {
 // openSegment makes sure that the segment's file is open, then writes.
 func (s *writers) openSegment(w *writer) {
 	w.step = writerOpening
+	s.opening++
 	if s.files.acquire(w.segment, w) {
+		s.opening--
 		s.writeChunks(w)
 	}
 }
 
 func (w *writer) fileReady(_ *segment, err error) {
 	s := w.writers
+	s.opening--
 	if err != nil {
 		if errors.Is(err, ErrStoreBusy) {
 			w.postpone(err)
@@ -274,7 +280,7 @@ func (s *writers) writeChunks(w *writer) {
 		return
 	}
 	total, ranges := int64(0), 0
-	n := l.writableChunks()
+	n := s.journaledChunks(l, l.writableChunks())
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
 		if c.state == chunkOpen {
@@ -334,6 +340,8 @@ func (s *writers) writeChunks(w *writer) {
 	}
 	// Attach any requested fsync to this chain, because the writes may never pause.
 	asked := l.writing.syncIndex > l.sealed.Index && !s.defersSync(l)
+	// A limited chain gets an fsync from the scheduler anyway.
+	asked = asked || s.ports.Scheduler.Limited(l.writeClass(), s.mono)
 	if w.sync || asked || s.unsynced >= earlySyncBytes {
 		w.sync, s.unsynced = true, 0
 		w.add(core.DiskOp{Kind: core.DiskSync, File: g.file})
@@ -375,24 +383,11 @@ func (w *writer) add(op core.DiskOp) {
 }
 
 func (s *writers) submitChain(w *writer) {
-	w.waiting = w.n
-	w.stalled = !s.submitWrites(w.log, &w.ops[0])
+	w.waiting, w.submittedAt = w.n, s.mono
+	w.stalled = !s.queue.Submit(w.log.writeClass(), s.logPressure(w.log), &w.ops[0])
 	if w.stalled {
 		s.logs.kick(w.log)
 	}
-}
-
-// submitWrites submits a chain of a log's writer. The chain skips the bulk queue if the journal or
-// the memory for small batches is running out, because waiting would then stall small producers.
-//
-// A backlog of small batches skips the queue too, like the journal write that it replaces. If it had
-// to wait for the journal's traffic, a saturated disk would write more of its data twice.
-func (s *writers) submitWrites(l *Log, op *core.DiskOp) bool {
-	if s.pacer.urgent || l.writesBacklog() ||
-		l.dirtyBytes >= logDirtyBytesMax/2 && !l.chunks.last().direct {
-		return s.ports.Disk.Submit(op)
-	}
-	return s.bulk.Submit(bulk.Write, op)
 }
 
 // Complete handles a finished operation of the chain.
@@ -435,6 +430,7 @@ func (s *writers) chainWritten(w *writer) {
 	if w.sync {
 		flags |= frameDurable
 		s.stats.SegmentSyncs++
+		s.observeSync(false, w.submittedAt)
 	}
 	for _, c := range w.chunks {
 		c.state = chunkWritten

@@ -17,33 +17,33 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/bucket"
-	"github.com/pulsemq/pulsemq/segment/bulk"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
 // broker is the running process: the shards, the client listener and the admin port.
 type broker struct {
-	config   *core.Config
-	log      *slog.Logger
-	logQueue *logQueue
-	clock    core.Clock
-	share    descriptors
-	memory   memory
-	layout   layout
-	dir      *disk.Dir
-	bucket   *bucket.Driver // nil on a cluster node without remote.url
-	device   *bulk.Device   // nil without a bucket
-	progress *startProgress
-	node     *loop.Node
-	nodes    *peer.Nodes      // nil without a cluster
-	kafka    []netio.Listener // the default Kafka listener; empty if it is off
-	members  *mail.Views      // nil without a cluster
-	probes   mail.Probes
-	server   *netio.Server
-	security *security
-	admin    *admin.Port
+	config    *core.Config
+	log       *slog.Logger
+	logQueue  *logQueue
+	clock     core.Clock
+	share     descriptors
+	memory    memory
+	layout    layout
+	dir       *disk.Dir
+	bucket    *bucket.Driver        // nil on a cluster node without remote.url
+	scheduler *background.Scheduler // nil without a bucket
+	progress  *startProgress
+	node      *loop.Node
+	nodes     *peer.Nodes      // nil without a cluster
+	kafka     []netio.Listener // the default Kafka listener; empty if it is off
+	members   *mail.Views      // nil without a cluster
+	probes    mail.Probes
+	server    *netio.Server
+	security  *security
+	admin     *admin.Port
 
 	operators operators
 }
@@ -69,7 +69,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return fmt.Errorf("cannot open the data directory %s: %w", cfg.Storage.DataDir, err)
 	}
 	defer dir.Close()
-	b.dir = dir
+	b.dir, b.clock = dir, core.NewSystemClock()
 	if missing != nil {
 		log.Info("the data folder is new; its journal takes storage.journal-size for each shard at once",
 			"data_dir", cfg.Storage.DataDir, "journal_size", cfg.Storage.JournalSize.String(),
@@ -80,8 +80,8 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	}
 	defer b.security.close()
 	if store, err := bucket.Open(b.config); err == nil {
-		b.device = bulk.NewDevice(b.config.Storage.QueueDelayMax)
-		bucket.ShareDisk(store, b.config, func() bool { return b.device.Limited(b.clock.Monotonic()) })
+		b.scheduler = loop.NewScheduler(b.config, b.clock)
+		bucket.ShareDisk(store, b.config, b.scheduler.Upload)
 		b.bucket = bucket.NewDriver(store, &b.config.Remote)
 		defer b.bucket.Close()
 	} else if !errors.Is(err, bucket.ErrNotConfigured) {
@@ -117,7 +117,6 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 // listener last. Canceling ctx aborts a long startup.
 func (b *broker) start(ctx context.Context) error {
 	began := time.Now()
-	b.clock = core.NewSystemClock()
 	b.layout = layOutThreads(b.config, b.log)
 	health := admin.NewHealth(b.alive)
 	if b.config.Cluster.Enabled() {
@@ -150,7 +149,7 @@ func (b *broker) start(ctx context.Context) error {
 		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
 	}
 	if b.bucket != nil {
-		options.Bucket, options.Device = b.bucket, b.device
+		options.Bucket, options.Scheduler = b.bucket, b.scheduler
 	}
 	directory := b.checkOrigin()
 	options.MayBeImage = directory == origin.Rebooted

@@ -55,11 +55,11 @@ func Open(c *core.Config) (Store, error) {
 	return store, nil
 }
 
-// ShareDisk makes a store that is a directory on the broker's own disk give way to producers whenever
-// limited returns true. It has no effect on other stores.
-func ShareDisk(store Store, c *core.Config, limited func() bool) {
+// ShareDisk makes a store that is a directory on the broker's own disk pass its writes to the disk
+// scheduler. It has no effect on other stores.
+func ShareDisk(store Store, c *core.Config, write func(bytes int64, write func(fsync bool) error) error) {
 	if s, ok := store.(*dir.Store); ok {
-		s.Disk = &dir.SharedDisk{Dir: c.Storage.DataDir, Limited: limited}
+		s.Disk = &dir.SharedDisk{Dir: c.Storage.DataDir, Write: write}
 	}
 }
 

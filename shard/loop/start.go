@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/bulk"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/loop/latency"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -60,8 +60,8 @@ type Options struct {
 	// AdoptCopy and MayBeImage are passed to port.RemoteOptions.
 	AdoptCopy  func()
 	MayBeImage bool
-	// Device lets the bucket's driver share the disk with the shards. If it is nil, the node has its own.
-	Device *bulk.Device
+	// Scheduler lets the bucket's driver share the disk with the shards. If it is nil, the node has its own.
+	Scheduler *background.Scheduler
 	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
 }
@@ -141,8 +141,8 @@ func newNode(o Options) *Node {
 		clock = &core.ClusterClock{Machine: o.Clock, SkewMax: o.Config.Cluster.ClockSkewMax}
 		o.Clock = clock
 	}
-	if o.Device == nil {
-		o.Device = bulk.NewDevice(o.Config.Storage.QueueDelayMax)
+	if o.Scheduler == nil {
+		o.Scheduler = NewScheduler(o.Config, o.Clock)
 	}
 	spacing := groupSpacing
 	if o.Config.Broker.OptimizeFor == core.OptimizeLatency {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -61,6 +62,7 @@ type Stepwise struct {
 // StartStepwise recovers the data directory as Start does and starts serving. The node is Ready
 // after a few turns. On failure, the node is abandoned.
 func StartStepwise(o StepOptions) (*Stepwise, error) {
+	o.Scheduler = background.NewScheduler(o.Config.Storage.QueueDelayMax, o.Clock, nil) // jobs must not sleep
 	n := newNode(o.Options)
 	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
 		cmp.Or(o.ResponseSlots, n.slots.responses), cmp.Or(o.MessageSlots, n.slots.messages),

@@ -87,7 +87,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	store, err := segment.OpenStore(n.dataDir, id, segment.Ports{
 		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
 		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Standalone{},
-		Device: n.options.Device,
+		Scheduler: n.options.Scheduler,
 		Level: func() core.Level {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()

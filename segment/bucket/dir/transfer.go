@@ -16,13 +16,11 @@ const pieceBytes = 256 << 10
 // pieces holds the buffers between requests and files. Go aligns an allocation of this size to a page.
 var pieces = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
 
-// SharedDisk is the broker's own disk. If the bucket is on it too, all puts together write only one
-// piece at a time while producers need low latency (ADR 74).
+// SharedDisk is the broker's own disk. If the bucket is on it too, puts go through its scheduler.
 type SharedDisk struct {
-	Dir     string      // a directory on the disk
-	Limited func() bool // whether such producers are active
-
-	turn sync.Mutex
+	Dir string // a directory on the disk
+	// Write calls write when it may write some bytes. With fsync, they must not stay in the disk's cache.
+	Write func(bytes int64, write func(fsync bool) error) error
 }
 
 // transfer moves an object to or from its file, one piece at a time. It bypasses the page cache where
@@ -58,13 +56,17 @@ func (t *transfer) write(data io.Reader, disk *SharedDisk) error {
 		} else if err != nil && err != io.ErrUnexpectedEOF {
 			return err
 		}
-		limited := shared && disk.Limited()
-		if limited {
-			disk.turn.Lock()
+		write := func(fsync bool) error {
+			_, err := t.move(t.file.WriteAt, piece[:n], position)
+			if err == nil && fsync {
+				err = t.file.Sync()
+			}
+			return err
 		}
-		_, err = t.move(t.file.WriteAt, piece[:n], position)
-		if limited {
-			disk.turn.Unlock()
+		if shared {
+			err = disk.Write(int64(n), write)
+		} else {
+			err = write(false)
 		}
 		if err != nil {
 			return err

@@ -41,30 +41,28 @@ func TestPutsTakeTurnsOnTheBrokersDisk(t *testing.T) {
 		t.Skip("only Linux compares file systems")
 	}
 	root := t.TempDir()
-	s, limited := Open(root, false), make(chan bool)
-	s.Disk = &SharedDisk{Dir: root, Limited: func() bool { return <-limited }}
-	s.Disk.turn.Lock() // another put is writing
+	s, turn := Open(root, false), make(chan bool)
+	write := func(_ int64, write func(bool) error) error { return write(<-turn) }
+	s.Disk = &SharedDisk{Dir: root, Write: write}
 	done := make(chan error, 1)
 	put := func() { done <- do(s, core.BucketPut, "a") }
 
 	go put()
-	limited <- false
+	turn <- false
 	if err := <-done; err != nil {
 		t.Fatalf("a put without small producers: %v", err)
 	}
 
 	go put()
-	limited <- true
 	if err := do(s, core.BucketGet, "a"); err != nil || len(done) > 0 {
 		t.Fatalf("a get returns %v, and %d puts have finished out of turn", err, len(done))
 	}
-	s.Disk.turn.Unlock()
+	turn <- true
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
 
-	s.Disk = &SharedDisk{Dir: "/proc", Limited: func() bool { return true }}
-	s.Disk.turn.Lock()
+	s.Disk = &SharedDisk{Dir: "/proc", Write: write}
 	if err := do(s, core.BucketPut, "a"); err != nil {
 		t.Fatalf("a put on another file system: %v", err)
 	}

@@ -157,11 +157,6 @@ func (f *Dir) unlink(path string) error {
 	if err != nil {
 		return f.resolver.remove(path) // not a regular file, or it does not exist
 	}
-	size, err := file.size()
-	if err != nil || size <= reclaimStepBytes {
-		_ = file.close()
-		return f.resolver.remove(path)
-	}
 	err = f.resolver.remove(path)
 	f.reclaimer.reclaim(file)
 	return err
@@ -195,7 +190,20 @@ func (f *Dir) rename(path, pathNew string) error {
 	if pathNew, err = contract.FilePath(pathNew); err != nil {
 		return err
 	}
-	return f.resolver.rename(path, pathNew)
+	// The file that is replaced is freed like a removed one, unless somebody is still reading it.
+	if !f.resolver.exists(pathNew) {
+		return f.resolver.rename(path, pathNew)
+	}
+	replaced, openErr := f.open(pathNew, os.O_RDWR, false)
+	err = f.resolver.rename(path, pathNew)
+	switch {
+	case openErr != nil:
+	case err == nil && onlyDescriptor(replaced):
+		f.reclaimer.reclaim(replaced)
+	default:
+		_ = replaced.close()
+	}
+	return err
 }
 
 func (f *Dir) syncDir(path string) error {

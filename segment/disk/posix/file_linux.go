@@ -67,6 +67,15 @@ func pwriteSync(fd int, buf []byte, offset int64) (int, error) {
 	return unix.Pwritev2(fd, [][]byte{buf}, offset, unix.RWF_DSYNC)
 }
 
+// onlyDescriptor reports whether nobody else has a file open. Only then does the kernel grant a lease.
+func onlyDescriptor(file *File) bool {
+	_, err := unix.FcntlInt(uintptr(file.fd), unix.F_SETLEASE, unix.F_WRLCK)
+	if err == nil {
+		_, _ = unix.FcntlInt(uintptr(file.fd), unix.F_SETLEASE, unix.F_UNLCK)
+	}
+	return err == nil
+}
+
 // allocate preallocates a range that reads as zeros. Space beyond the end of the file is zero
 // already. Inside the file it requires ZERO_RANGE, which not every file system supports.
 func allocate(file *File, offset, length int64) error {

@@ -32,6 +32,9 @@ func syncsWrites(*File) bool { return false }
 // pwriteSync is never called here.
 func pwriteSync(int, []byte, int64) (int, error) { return 0, unix.ENOSYS }
 
+// onlyDescriptor returns false: there is no way to tell here.
+func onlyDescriptor(*File) bool { return false }
+
 // allocate writes the zeros: there is no call that both reserves and zeroes.
 func allocate(file *File, offset, length int64) error {
 	return writeZeros(file, offset, length)

@@ -1,77 +1,79 @@
 package posix
 
 import (
-	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 )
 
 const (
-	// reclaimStepBytes is how much of a removed file is freed at a time. Smaller files are freed at
-	// once.
-	reclaimStepBytes = 4 << 20
+	// reclaimBytesMin is the size above which a removed file is freed in steps.
+	reclaimBytesMin = 4 << 20
 
-	// reclaimStepsMax is how many steps may be combined when reclaiming falls behind.
-	reclaimStepsMax = 64
-
-	// reclaimRateMin is the number of bytes freed per second, unless the backlog would then take
-	// longer than reclaimTime.
-	reclaimRateMin = 256 << 20
-	reclaimTime    = 30 * time.Second
-
-	// reclaimFilesMax limits the removed files held open. Any more are freed immediately.
+	// reclaimFilesMax limits the removed files held open. Whoever removes another one frees it.
 	reclaimFilesMax = 256
+
+	// reclaimTime is how long a removed file may keep its space before the pressure rises.
+	reclaimTime = 30 * time.Second
+
+	// reclaimPressureMax still frees files in steps.
+	reclaimPressureMax = 0.95
 )
 
-// reclaimer frees the space of removed files gradually. A file system mounted with discard discards
-// all blocks of a removed file at once, which stalls writes and fsyncs: for more than a second when
-// eight gigabytes are deleted.
-//
-// The name is gone when Remove returns. The unlinked file is truncated step by step until its last
-// descriptor is closed here. After a crash, the file system removes it like any orphaned file.
+// reclaimer keeps removed files open while the disk scheduler frees their space. The name is gone when
+// Remove returns. After a crash, the file system frees the rest, as it does for any orphaned file.
 //
 // Its goroutine runs only while there is work. It is safe for concurrent use.
 type reclaimer struct {
+	scheduler atomic.Pointer[background.Scheduler] // without one, files are freed at once
+
 	lock    sync.Mutex
-	queue   core.Queue[*File]
-	bytes   int64 // total not yet freed
-	rate    int64 // bytes per second, while there is a backlog
+	queue   core.Queue[removedFile]
+	bytes   int64 // of the files that are not closed yet
 	running bool
 	closed  bool
+}
 
-	fixedStep bool // set by tests, whose results must not depend on the disk's speed
+type removedFile struct {
+	*File
+	bytes int64
+	at    time.Time
+}
+
+// ScheduleDeletions makes the directory free the space of removed files through a scheduler.
+func (s FS) ScheduleDeletions(scheduler *background.Scheduler) {
+	s.dir.reclaimer.scheduler.Store(scheduler)
 }
 
 // reclaim frees the space of a removed file and closes it.
 func (r *reclaimer) reclaim(file *File) {
-	if !r.enqueue(file) {
-		_ = file.close()
+	var stat unix.Stat_t
+	switch scheduler := r.scheduler.Load(); {
+	case scheduler == nil || file.stat(&stat) != nil || stat.Nlink > 0:
+		_ = file.close() // another hard link, such as a backup, must keep its data
+	case stat.Size <= reclaimBytesMin:
+		_ = scheduler.Discard(stat.Size, file.close)
+	default:
+		if removed := (removedFile{file, stat.Size, time.Now()}); !r.enqueue(removed) {
+			r.free(removed)
+		}
 	}
 }
 
-// enqueue queues a file if it should be freed in steps.
-func (r *reclaimer) enqueue(file *File) bool {
-	var stat unix.Stat_t
-	if file.stat(&stat) != nil || stat.Nlink > 0 {
-		return false // it has another hard link, such as a backup, so keep its data
-	}
-	_, free, err := file.dir.FS().Space()
-	if err != nil {
-		free = math.MaxInt64
-	}
+// enqueue counts a file, and queues it if there is room.
+func (r *reclaimer) enqueue(file removedFile) bool {
 	r.lock.Lock()
 	defer r.lock.Unlock()
+	r.bytes += file.bytes
 	if r.closed || r.queue.Len() >= reclaimFilesMax {
 		return false
 	}
 	r.queue.Push(file)
-	r.bytes += stat.Size
-	r.rate = max(r.rate, reclaimRateMin,
-		int64(float64(r.bytes)/reclaimTimeFor(r.bytes, free).Seconds()))
 	if !r.running {
 		r.running = true
 		go r.run()
@@ -79,76 +81,46 @@ func (r *reclaimer) enqueue(file *File) bool {
 	return true
 }
 
-// reclaimTimeFor returns the time allowed for freeing a backlog of removed files. That is
-// reclaimTime, or less if the backlog exceeds the free space. Retention removes data as fast as it
-// is written, so the backlog is as large as everything written during the allowed time. With the
-// full reclaimTime, that could fill a small disk.
-func reclaimTimeFor(bytes, free int64) time.Duration {
-	if free >= bytes {
-		return reclaimTime
-	}
-	return max(time.Duration(float64(reclaimTime)*float64(free)/float64(bytes)), time.Second)
-}
-
 func (r *reclaimer) run() {
-	step := int64(reclaimStepBytes)
-	for file := r.next(); file != nil; file = r.next() {
-		size, err := file.size()
-		for err == nil && size > step {
-			interval, closed := r.stepInterval()
-			if closed {
-				break
-			}
-			began := time.Now()
-			size -= step
-			if err = file.truncate(size); err == nil {
-				// Without an fsync after each truncation, the file system would batch the
-				// truncations and free all of the space at once.
-				err = file.Sync()
-			}
-			r.recordFreed(step)
-			took := time.Since(began)
-			if !r.fixedStep {
-				step = stepAfter(took, interval)
-			}
-			time.Sleep(interval - took)
-		}
-		r.recordFreed(size)
-		_ = file.close() // even after a failure; the rest is then freed at once
+	for file, ok := r.next(); ok; file, ok = r.next() {
+		r.free(file)
 	}
 }
 
-// stepAfter returns how many bytes the next step should free. A slow step is followed by a larger
-// one, to maintain the rate. On a saturated disk every step waits for other writes, but space must
-// still be freed as fast as those writes use it.
-func stepAfter(took, planned time.Duration) int64 {
-	return reclaimStepBytes * min(1+int64(took/planned), reclaimStepsMax)
-}
-
-// stepInterval returns the time allotted to a step, which leaves the disk to other work between
-// steps.
-func (r *reclaimer) stepInterval() (interval time.Duration, closed bool) {
+// next returns the file to work on. If there is none, the goroutine exits.
+func (r *reclaimer) next() (file removedFile, ok bool) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
-	return time.Duration(reclaimStepBytes * int64(time.Second) / r.rate), r.closed
-}
-
-// recordFreed records bytes that were freed.
-func (r *reclaimer) recordFreed(bytes int64) {
-	r.lock.Lock()
-	defer r.lock.Unlock()
-	r.bytes -= bytes
-}
-
-// next returns the file to work on, or nil if there is none, in which case the goroutine exits.
-func (r *reclaimer) next() *File {
-	r.lock.Lock()
-	defer r.lock.Unlock()
-	if r.queue.Len() == 0 {
-		r.running, r.rate = false, 0
-		return nil
+	if r.running = r.queue.Len() > 0; r.running {
+		file = r.queue.Pop()
 	}
-	return r.queue.Pop()
+	return file, r.running
+}
+
+func (r *reclaimer) free(file removedFile) {
+	r.scheduler.Load().Free(file.File, file.bytes, func() background.Pressure {
+		var stat unix.Statfs_t
+		_ = unix.Fstatfs(file.fd, &stat) // a failure counts as a full disk
+		return r.pressure(time.Since(file.at), int64(stat.Bavail)*blockUnit(&stat))
+	})
+	_ = file.close()
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	r.bytes -= file.bytes
+}
+
+// pressure returns how urgent it is to free a file that has waited for some time. Retention removes
+// data as fast as it is written, so removed files must not use up the free space or fill the queue.
+func (r *reclaimer) pressure(waited time.Duration, free int64) background.Pressure {
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	if r.closed {
+		return 1
+	}
+	return min(reclaimPressureMax, max(
+		background.Ramp(int64(waited), int64(reclaimTime), int64(4*reclaimTime)),
+		background.Ramp(r.bytes, free/8, free),
+		background.Ramp(int64(r.queue.Len()), reclaimFilesMax/4, reclaimFilesMax/2*3)))
 }
 
 // close makes the reclaimer free the remaining files at once, since there are no more writes to

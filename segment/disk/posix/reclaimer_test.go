@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 )
 
 // reclaimed returns a directory with a file that is several reclaim steps long, plus a separate
@@ -21,11 +23,19 @@ func reclaimed(t *testing.T, name string) (*Dir, *os.File) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = dir.Close() })
-	dir.reclaimer.fixedStep = true
+	schedule(dir)
 	if err := os.MkdirAll(filepath.Join(dir.dir, filepath.Dir(name)), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	return dir, sized(t, filepath.Join(dir.dir, name), 3*reclaimStepBytes+1)
+	return dir, sized(t, filepath.Join(dir.dir, name), 3*reclaimBytesMin+1)
+}
+
+type stoppedClock struct{ core.Clock }
+
+func (stoppedClock) Monotonic() int64 { return 1 }
+
+func schedule(dir *Dir) {
+	dir.FS().ScheduleDeletions(background.NewScheduler(time.Millisecond, stoppedClock{}, nil))
 }
 
 func sized(t *testing.T, path string, size int64) *os.File {
@@ -96,7 +106,7 @@ func TestHardLinksKeepTheirData(t *testing.T) {
 	if n := dir.reclaimer.queue.Len(); n > 0 || dir.reclaimer.running {
 		t.Errorf("%d files wait to be cut shorter", n)
 	}
-	until(t, file, 3*reclaimStepBytes+1)
+	until(t, file, 3*reclaimBytesMin+1)
 	if err := dir.FS().Remove("b"); err != nil {
 		t.Fatal(err)
 	}
@@ -109,11 +119,12 @@ func TestReclaimerIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	schedule(dir)
 	r := &dir.reclaimer
 	r.running = true // keep the queue from being drained
 	for i := range reclaimFilesMax + 10 {
 		name := fmt.Sprint(i)
-		file := sized(t, filepath.Join(dir.dir, name), reclaimStepBytes+1)
+		file := sized(t, filepath.Join(dir.dir, name), reclaimBytesMin+1)
 		if err := dir.FS().Remove(name); err != nil {
 			t.Fatal(err)
 		}
@@ -121,13 +132,13 @@ func TestReclaimerIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := r.queue.Len(); n != reclaimFilesMax || r.bytes != int64(n)*(reclaimStepBytes+1) {
+	if n := r.queue.Len(); n != reclaimFilesMax || r.bytes != int64(n)*(reclaimBytesMin+1) {
 		t.Errorf("%d files of %d bytes are held, %d of %d are allowed", n, r.bytes, reclaimFilesMax,
-			reclaimStepBytes+1)
+			reclaimBytesMin+1)
 	}
 	held := make([]*File, r.queue.Len())
 	for i := range held {
-		held[i] = *r.queue.At(i)
+		held[i] = r.queue.At(i).File
 	}
 	if err := dir.Close(); err != nil {
 		t.Fatal(err)
@@ -140,37 +151,6 @@ func TestReclaimerIsBounded(t *testing.T) {
 		if err := unix.Fstat(file.FD(), new(unix.Stat_t)); file.FD() >= 0 && err == nil {
 			t.Fatal("a file is still open")
 		}
-	}
-}
-
-// The reclaimer speeds up to clear its backlog by the deadline, and never drops below the minimum
-// rate.
-func TestReclaimerHurries(t *testing.T) {
-	for _, waiting := range []int64{4 * reclaimStepBytes, 1 << 30, 64 << 30, 1 << 40} {
-		dir, err := OpenDir(t.TempDir(), DirOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := &dir.reclaimer
-		r.running = true // keep the queue from being drained
-		sized(t, filepath.Join(dir.dir, "a"), waiting)
-		if err := dir.FS().Remove("a"); err != nil {
-			t.Fatal(err)
-		}
-		all, most := time.Duration(0), time.Duration(reclaimStepBytes*int64(time.Second)/reclaimRateMin)
-		for r.bytes >= reclaimStepBytes {
-			rest, _ := r.stepInterval()
-			r.recordFreed(reclaimStepBytes)
-			if all += rest; rest > most {
-				t.Fatalf("%d bytes wait: a step may take %v, and %v at most", waiting, rest, most)
-			}
-		}
-		_, free, _ := dir.FS().Space()
-		if allowed := reclaimTimeFor(waiting, 2*free); all > allowed+time.Second {
-			t.Errorf("%d bytes take %v, allowed are %v", waiting, all, allowed)
-		}
-		_ = dir.Close()
-		_ = r.next().close()
 	}
 }
 
@@ -189,29 +169,45 @@ func TestRemoveAllFollowsNoLink(t *testing.T) {
 	if _, err := os.Lstat(filepath.Join(dir.dir, "real/a")); err != nil {
 		t.Error(err)
 	}
-	until(t, file, 3*reclaimStepBytes+1)
+	until(t, file, 3*reclaimBytesMin+1)
 }
 
-func TestSlowStepsKeepTheRate(t *testing.T) {
-	const planned = 10 * time.Millisecond
-	for took, steps := range map[time.Duration]int64{
-		planned / 2: 1, 5*planned - 1: 5, time.Minute: reclaimStepsMax,
+// Under retention, data is deleted as fast as it is written. The backlog of files waiting to be
+// freed must leave space for those writes.
+func TestPressureOnDeletionsRisesWithTheirAgeAndSize(t *testing.T) {
+	const backlog = 1 << 30
+	r := reclaimer{bytes: backlog}
+	for _, c := range []struct {
+		waited time.Duration
+		free   int64
+		want   background.Pressure
+	}{
+		{reclaimTime, 100 * backlog, 0},
+		{reclaimTime * 5 / 2, 100 * backlog, 0.5},
+		{time.Hour, 100 * backlog, reclaimPressureMax},
+		{0, 2 * backlog, 3.0 / 7},
+		{0, backlog, reclaimPressureMax},
+		{0, 0, reclaimPressureMax},
 	} {
-		if got := stepAfter(took, planned); got != steps*reclaimStepBytes {
-			t.Errorf("after %v the step is %d bytes, want %d steps", took, got, steps)
+		if got := r.pressure(c.waited, c.free); got != c.want {
+			t.Errorf("after %v with %d bytes free, the pressure is %v, want %v", c.waited, c.free, got, c.want)
 		}
 	}
 }
 
-// Under retention, data is deleted as fast as it is written. The backlog of files waiting to be
-// reclaimed must leave space for those writes.
-func TestWaitingFilesDoNotFillASmallDisk(t *testing.T) {
-	const buf, each = 12 << 30, 1 << 30 // spare space; bytes removed per second
-	waiting := int64(0)
-	for second := range 300 {
-		if waiting += each; waiting >= buf {
-			t.Fatalf("after %d s removed files hold all of %d bytes", second, buf)
+func TestReplacedFileIsFreedInStepsUnlessItIsOpen(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux can tell whether a file is open")
+	}
+	for open, want := range map[bool]int{true: 0, false: 1} {
+		dir, file := reclaimed(t, "a")
+		dir.reclaimer.running = true // keep the queue from being drained
+		if sized(t, filepath.Join(dir.dir, "b"), 1); !open {
+			_ = file.Close()
 		}
-		waiting -= int64(float64(waiting) / reclaimTimeFor(waiting, buf-waiting).Seconds())
+		if err := dir.FS().Rename("b", "a"); err != nil || dir.reclaimer.queue.Len() != want {
+			t.Errorf("open %v: error %v and %d files to free, want %d", open, err, dir.reclaimer.queue.Len(), want)
+		}
+		dir.reclaimer.run()
 	}
 }

@@ -11,6 +11,7 @@ type resolver interface {
 	// open returns a file descriptor. If owner is not nil, the descriptor belongs to that os.File
 	// and not to the caller.
 	open(path string, flag int) (fd int, owner *os.File, err error)
+	exists(path string) bool
 	remove(path string) error
 	rename(path, pathNew string) error
 	syncDir(path string) error
@@ -27,6 +28,11 @@ func (r rootResolver) open(path string, flag int) (int, *os.File, error) {
 		return -1, nil, err
 	}
 	return int(file.Fd()), file, nil
+}
+
+func (r rootResolver) exists(path string) bool {
+	_, err := r.root.Lstat(path)
+	return err == nil
 }
 
 func (r rootResolver) remove(path string) error          { return r.root.Remove(path) }

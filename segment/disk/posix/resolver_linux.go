@@ -87,6 +87,15 @@ func (b *openat2Resolver) open(path string, flag int) (int, *os.File, error) {
 	return fd, nil, wrapPathError("openat", path, err)
 }
 
+// exists doesn't allocate an error for a missing file, as open does.
+func (b *openat2Resolver) exists(path string) bool {
+	fd, err := b.openat(path, unix.O_RDONLY, 0)
+	if err == nil {
+		_ = unix.Close(fd)
+	}
+	return err == nil
+}
+
 // remove unlinks a file or an empty directory. The kernel has a separate call for each.
 func (b *openat2Resolver) remove(path string) error {
 	dir, name, err := b.parent(path)

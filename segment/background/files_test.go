@@ -1,4 +1,4 @@
-package bulk
+package background
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 )
 
 func TestWorkerFileKeepsItsDataAndReportsAFailedFsync(t *testing.T) {
-	fs, device := mem.New(), NewDevice(delayDefault)
-	device.Protect(0)
-	f, err := device.Files(fs, &node{}).Create("a")
+	fs, scheduler := mem.New(), NewScheduler(delayDefault, &node{}, nil)
+	scheduler.Protect(0, true)
+	f, err := scheduler.Files(fs, Copy).Create("a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,8 +29,5 @@ func TestWorkerFileKeepsItsDataAndReportsAFailedFsync(t *testing.T) {
 	fs.Inject(&mem.Fault{Kind: core.DiskSync})
 	if _, err := f.WriteAt(want, 0); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a write returned %v after its fsync failed, want EIO", err)
-	}
-	if err := f.Close(); err != nil || device.workerFiles.Load() != 0 {
-		t.Errorf("Close returned %v and left %d files counted, want none", err, device.workerFiles.Load())
 	}
 }

@@ -1,4 +1,4 @@
-package bulk
+package background
 
 import (
 	"iter"
@@ -29,12 +29,14 @@ var (
 // node simulates the timing of a node's I/O, without any data. A small producer writes to the
 // journal once per millisecond.
 type node struct {
-	now    int64
-	events []event // by time
-	disk   mem.Device
-	device *Device
-	queues []*Queue
-	turn   int64 // if set, shards see completions only at multiples of this time
+	now        int64
+	events     []event // by time
+	disk       mem.Device
+	scheduler  *Scheduler
+	sleep      func(nanos int64) // of the worker that is running
+	committing bool
+	queues     []*Queue
+	turn       int64 // if set, shards see completions only at multiples of this time
 
 	latencies []int64 // of the journal writes
 	stops     []func()
@@ -46,9 +48,10 @@ type event struct {
 }
 
 func newNode(disk mem.Device, shards int, delayMax time.Duration) *node {
-	n := &node{now: 1e9, disk: disk, device: NewDevice(delayMax)}
+	n := &node{now: 1e9, disk: disk}
+	n.scheduler = NewScheduler(delayMax, n, func(nanos int64) { n.sleep(nanos) })
 	for range shards {
-		n.queues = append(n.queues, NewQueue(n.device, n, n))
+		n.queues = append(n.queues, n.scheduler.NewQueue(n))
 	}
 	n.produce()
 	return n
@@ -110,8 +113,18 @@ var (
 
 func (n *node) produce() {
 	start := n.now
-	n.device.Protect(start)
-	n.Submit(link(func() { n.latencies = append(n.latencies, n.now-start) }, write(4*kib), fsync))
+	n.scheduler.Protect(start, true)
+	measured := !n.committing // a journal has one commit in flight
+	if measured {
+		n.committing = true
+		n.queues[0].CommitStarted()
+	}
+	n.Submit(link(func() {
+		if n.latencies = append(n.latencies, n.now-start); measured {
+			n.committing = false
+			n.queues[0].CommitEnded(start, n.now)
+		}
+	}, write(4*kib), fsync))
 	n.at(start+1e6, n.produce)
 }
 
@@ -121,7 +134,7 @@ func (n *node) repeat(kind Class, chains int, ops ...core.DiskOp) []int {
 	finished := make([]int, len(n.queues))
 	for i, q := range n.queues {
 		var next func()
-		next = func() { q.Submit(kind, link(func() { finished[i]++; next() }, slices.Clone(ops)...)) }
+		next = func() { q.Submit(kind, 0, link(func() { finished[i]++; next() }, slices.Clone(ops)...)) }
 		for range chains {
 			next()
 		}
@@ -163,11 +176,14 @@ func (s cachedFS) Open(string) (core.File, error) { return &cachedFile{wait: s.w
 // work starts workers that repeat a step of blocking I/O on two files.
 func (n *node) work(workers int, step func(in, out core.File)) {
 	for range workers {
+		var sleep func(int64)
 		next, stop := iter.Pull(func(yield func(int64) bool) {
 			running := true
-			files := n.device.Files(cachedFS{wait: func(kind core.DiskOpKind, bytes int) {
+			sleep = func(nanos int64) { yield(n.now + nanos) }
+			n.sleep = sleep
+			files := n.scheduler.Files(cachedFS{wait: func(kind core.DiskOpKind, bytes int) {
 				running = running && yield(n.disk.Start(mem.Request{Kind: kind, Bytes: int64(bytes)}, n.now))
-			}}, n)
+			}}, Copy)
 			in, _ := files.Open("in")
 			out, _ := files.Open("out")
 			for running {
@@ -176,6 +192,7 @@ func (n *node) work(workers int, step func(in, out core.File)) {
 		})
 		var resume func()
 		resume = func() {
+			n.sleep = sleep
 			due, _ := next()
 			n.at(due, resume)
 		}
@@ -202,13 +219,14 @@ func (n *node) run(d time.Duration) (bytesPerSecond float64, p99 time.Duration) 
 func (n *node) measure(warmup time.Duration) (bytesPerSecond float64, p99 time.Duration) {
 	n.run(warmup)
 	bytesPerSecond, p99 = n.run(time.Second)
+	n.now += protectNanos // so that no worker waits
 	for _, stop := range n.stops {
 		stop()
 	}
 	return bytesPerSecond, p99
 }
 
-func segmentWrites(n *node) { n.repeat(Write, 8, write(mib), write(mib), fsync) }
+func segmentWrites(n *node) { n.repeat(Produce, 8, write(mib), write(mib), fsync) }
 
 func TestBulkLoadsAddAtMostAMillisecondAndKeepTheirThroughput(t *testing.T) {
 	loads := []struct {
@@ -218,7 +236,7 @@ func TestBulkLoadsAddAtMostAMillisecondAndKeepTheirThroughput(t *testing.T) {
 		{"segment writes", segmentWrites},
 		{"cold reads", func(n *node) { n.repeat(Read, 32, read(256*kib)) }},
 		{"catch-up reads", func(n *node) { n.repeat(Read, 8, read(mib)) }},
-		{"zeroing the journal", func(n *node) { n.repeat(Maintenance, 1, allocate, write(mib)) }},
+		{"zeroing the journal", func(n *node) { n.repeat(Zeroing, 1, allocate, write(mib)) }},
 		{"compaction", func(n *node) {
 			n.work(max(len(n.queues)/4, 1), func(in, out core.File) {
 				_, _ = in.ReadAt(buffer[:mib], 0)
@@ -291,9 +309,9 @@ func TestWindowFollowsTheSpeedOfTheDisk(t *testing.T) {
 
 func TestClassesAndShardsShareTheDisk(t *testing.T) {
 	n := newNode(nvme, 4, delayDefault)
-	writes := n.repeat(Write, 64, write(mib), fsync)
+	writes := n.repeat(Produce, 64, write(mib), fsync)
 	reads := n.repeat(Read, 4, read(mib))
-	maintenance := n.repeat(Maintenance, 1, allocate, write(mib))
+	maintenance := n.repeat(Zeroing, 1, allocate, write(mib))
 	n.run(time.Second)
 	for i := range n.queues {
 		if writes[i] < slices.Max(writes)/2 || reads[i] < writes[i]/3 || reads[i] > writes[i] ||

@@ -1,8 +1,9 @@
-package bulk
+package background
 
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"syscall"
 	"testing"
@@ -24,10 +25,10 @@ type fixture struct {
 
 func newFixture(options mem.DriverOptions, window int64) *fixture {
 	f := &fixture{fs: mem.New()}
-	f.now, f.device, f.driver = probeNanos, NewDevice(delayDefault), f.fs.Driver(options)
-	f.device.Protect(f.now)
-	f.queue = NewQueue(f.device, f.driver, f)
-	f.queue.window.bytes, f.queue.window.nextProbe = window, probePeriod
+	f.scheduler, f.driver = NewScheduler(delayDefault, f, nil), f.fs.Driver(options)
+	f.scheduler.Protect(f.now, true)
+	f.scheduler.window.Store(window)
+	f.queue = f.scheduler.NewQueue(f.driver)
 	f.file = f.run(core.DiskOp{Kind: core.DiskCreate, Path: "a"})[0].File
 	return f
 }
@@ -41,7 +42,7 @@ func (f *fixture) submit(ops []core.DiskOp) {
 			ops[i-1].Next = &ops[i]
 		}
 	}
-	f.queue.Submit(Write, &ops[0])
+	f.queue.Submit(Writeback, 0, &ops[0])
 }
 
 // run runs a chain, and anything submitted earlier, to the end.
@@ -65,7 +66,7 @@ func TestSplitChainsCompleteInOrderAndStopAtAFailure(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		f := newFixture(mem.DriverOptions{Reorder: true, Seed: seed}, windowMin+random.Int64N(mib))
-		f.turnNanos = int64(seed%2) * writeNanosMax / 3 // so that some chains are released halfway
+		f.turnNanos = int64(seed%2) * overdueNanos / 2 // so that some chains are released halfway
 		ops, want := []core.DiskOp{{Kind: core.DiskAllocate, Length: 4 * kib}}, []byte{}
 		for range 1 + random.IntN(10) {
 			buf := aligned((1 + random.IntN(40)) * 4 * kib)
@@ -92,9 +93,9 @@ func TestSplitChainsCompleteInOrderAndStopAtAFailure(t *testing.T) {
 					failures)
 			}
 		}
-		if failures != fault.Hits() || f.queue.inFlight != 0 || f.queue.waiting != 0 {
-			t.Fatalf("seed %d: %d of %d failures reported, %d bytes in flight, %d chains waiting", seed,
-				failures, fault.Hits(), f.queue.inFlight, f.queue.waiting)
+		if failures != fault.Hits() || !unpack(f.scheduler.line.Load()).empty() || f.queue.waiting != 0 {
+			t.Fatalf("seed %d: %d of %d failures reported, %d chains running, %d chains waiting", seed,
+				failures, fault.Hits(), len(f.queue.running), f.queue.waiting)
 		}
 		past := f.run(core.DiskOp{Kind: core.DiskRead, Buf: aligned(len(want) + 256*kib)})[0]
 		if failures == 0 && (past.Err != nil || !bytes.Equal(past.Buf[:past.N], want)) {
@@ -114,32 +115,63 @@ func TestChainsWaitWhileTheDriverIsFull(t *testing.T) {
 	}
 }
 
-func TestNothingIsHeldOnceSmallProducersStop(t *testing.T) {
-	f := newFixture(mem.DriverOptions{}, windowMin)
-	for range 4 {
+// submitWrites submits writes that each fill the smallest window.
+func (f *fixture) submitWrites(n int) {
+	for range n {
 		f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(windowMin)}})
 	}
-	if got := f.driver.Pending(); got != 1 {
-		t.Fatalf("%d writes are at the disk while it is limited, want 1", got)
+}
+
+func (f *fixture) expectRunning(t *testing.T, when string, want int) {
+	t.Helper()
+	if f.queue.Flush(); len(f.queue.running) != want {
+		t.Fatalf("%d writes are at the disk %s, want %d", len(f.queue.running), when, want)
 	}
-	f.now += protectNanos
-	if f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(mib)}}); f.driver.Pending() != 5 {
-		t.Errorf("%d writes are at the disk after the limit has expired, want 5", f.driver.Pending())
-	}
+}
+
+func TestNothingIsHeldOnceSmallProducersStop(t *testing.T) {
+	f := newFixture(mem.DriverOptions{}, windowMin)
+	f.now += protectNanos - 1
+	f.submitWrites(4)
+	f.expectRunning(t, "while it is limited", 1)
+	f.now++
+	f.expectRunning(t, "after the limit has expired", 4)
 }
 
 func TestWritesDoNotWaitLongForATransferThatHangs(t *testing.T) {
 	f := newFixture(mem.DriverOptions{}, windowMin)
-	for range 4 {
-		f.submit([]core.DiskOp{{Kind: core.DiskWrite, Buf: aligned(windowMin)}})
+	hung := f.scheduler.take(mib, f.now)
+	f.submitWrites(4)
+	f.now += waitNanosMax - 1
+	f.expectRunning(t, "before the time limit", 0)
+	f.now = f.queue.Due()
+	if f.run(fsync); len(f.completed) != 5 {
+		t.Fatalf("%d operations completed after the time limit, want all 5 without another wait", len(f.completed))
 	}
-	f.now += writeNanosMax - 1
-	if f.queue.Flush(); f.driver.Pending() != 1 {
-		t.Fatalf("%d writes are at the disk before the time limit, want 1", f.driver.Pending())
+	f.scheduler.finish(hung)
+	f.submitWrites(4)
+	f.expectRunning(t, "after the transfer has ended", 1)
+}
+
+func TestPressureWidensTheWindowGradually(t *testing.T) {
+	f := newFixture(mem.DriverOptions{}, windowMin)
+	f.submitWrites(120)
+	for i, want := range []int{1, 2, 8, 29, 120} {
+		f.queue.Pressure = Pressure(i) / 4
+		f.expectRunning(t, fmt.Sprint("at pressure ", f.queue.Pressure), want)
 	}
-	f.now++
-	if f.queue.Flush(); f.driver.Pending() != 4 {
-		t.Errorf("%d writes are at the disk after the time limit, want 4", f.driver.Pending())
+}
+
+func TestLineKeepsItsOrderWhenItsSumsWrap(t *testing.T) {
+	s := NewScheduler(delayDefault, &node{}, nil)
+	first := s.take(windowMax, 0)
+	for i := range 3 * sumMask / (windowMax / costUnit) {
+		second := s.take(windowMax, 0)
+		if s.wait(&first, windowMin, 0) > 0 || s.wait(&second, windowMin, 0) == 0 {
+			t.Fatalf("after %d pieces, want only the first in line to start", i)
+		}
+		s.finish(first)
+		first = second
 	}
 }
 
@@ -149,13 +181,13 @@ type instantDisk struct{ op *core.DiskOp }
 func (d *instantDisk) Submit(op *core.DiskOp) bool { d.op = op; return true }
 
 func TestQueueDoesNotAllocate(t *testing.T) {
-	clock, disk, device := &node{}, &instantDisk{}, NewDevice(delayDefault)
-	device.Protect(0)
-	q, op := NewQueue(device, disk, clock), link(func() {}, write(mib))
+	disk, scheduler := &instantDisk{}, NewScheduler(delayDefault, &node{}, nil)
+	scheduler.Protect(0, true)
+	q, op := scheduler.NewQueue(disk), link(func() {}, write(mib))
 	allocations := testing.AllocsPerRun(10, func() {
-		for q.Submit(Write, op); disk.op != nil; q.Flush() {
+		for q.Submit(Writeback, 0, op); disk.op != nil; q.Flush() {
 			part := disk.op
-			disk.op, part.N = nil, len(part.Buf)
+			disk.op, part.N = part.Next, len(part.Buf)
 			part.Owner.Complete(part)
 		}
 	})

@@ -1,0 +1,129 @@
+package background
+
+import (
+	"errors"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// dirtyBytesMax is how much of a file may be in the page cache and not on disk while nothing is
+// limited. A small producer that starts later may have to wait for that much.
+const dirtyBytesMax = 16 << 20
+
+// workerPieceBytesMax is large enough to use any disk well, because a worker also needs CPU time.
+const workerPieceBytesMax = 1 << 20
+
+// Files returns a view of the file system for workers. Its reads, fsyncs and truncations wait for the
+// window. It splits large requests, and fsyncs files as they are written. Otherwise the writes would
+// collect in the page cache and reach the disk all at once.
+func (s *Scheduler) Files(files core.FS, class Class) core.FS {
+	return &workerFS{FS: files, scheduler: s, class: class}
+}
+
+type workerFS struct {
+	core.FS
+	scheduler *Scheduler
+	class     Class
+}
+
+// Open opens an existing file.
+func (s *workerFS) Open(path string) (core.File, error) { return s.wrap(s.FS.Open(path)) }
+
+// OpenRead opens an existing file for reading.
+func (s *workerFS) OpenRead(path string) (core.File, error) { return s.wrap(s.FS.OpenRead(path)) }
+
+// Create makes a new file.
+func (s *workerFS) Create(path string) (core.File, error) { return s.wrap(s.FS.Create(path)) }
+
+// SyncDir makes the directory's entries durable.
+func (s *workerFS) SyncDir(path string) error {
+	return s.do(0, func() error { return s.FS.SyncDir(path) })
+}
+
+func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &workerFile{File: f, files: s}, nil
+}
+
+func (s *workerFS) do(bytes int, work func() error) error {
+	return s.scheduler.Do(s.class, int64(bytes), work)
+}
+
+// pieceBytes returns how many of some bytes may be read at once, or written between two fsyncs.
+func (s *workerFS) pieceBytes(bytes int) int {
+	window := s.scheduler.windowFor(s.class, 0, s.scheduler.clock.Monotonic())
+	if window == unlimited {
+		return min(bytes, dirtyBytesMax)
+	}
+	return int(s.scheduler.pieceBytes(int64(bytes), min(window, workerPieceBytesMax)))
+}
+
+type workerFile struct {
+	core.File
+	files *workerFS
+	dirty int // bytes written since the last fsync
+}
+
+// ReadAt fills p, one piece at a time.
+func (f *workerFile) ReadAt(p []byte, offset int64) (done int, err error) {
+	for done < len(p) && err == nil {
+		piece := p[done:][:f.files.pieceBytes(len(p)-done)]
+		err = f.files.do(len(piece), func() error {
+			n, err := f.File.ReadAt(piece, offset+int64(done))
+			done += n
+			return err
+		})
+	}
+	return done, err
+}
+
+// WriteAt stores all of p, with an fsync whenever enough has been written.
+func (f *workerFile) WriteAt(p []byte, offset int64) (done int, err error) {
+	for done < len(p) && err == nil {
+		if room := f.files.pieceBytes(f.dirty+len(p)-done) - f.dirty; room > 0 {
+			var n int
+			n, err = f.File.WriteAt(p[done:done+room], offset+int64(done))
+			done += n
+			f.dirty += n
+		}
+		if done < len(p) && err == nil {
+			err = f.Sync()
+		}
+	}
+	return done, err
+}
+
+// Sync is fdatasync.
+func (f *workerFile) Sync() error {
+	dirty := f.dirty
+	f.dirty = 0
+	return f.files.do(dirty, f.File.Sync)
+}
+
+// Truncate sets the file's length.
+func (f *workerFile) Truncate(size int64) error {
+	before, err := f.Size()
+	if err != nil {
+		return err
+	}
+	return f.files.do(int(max(before-size, 0)/discardRatio), func() error { return f.File.Truncate(size) })
+}
+
+// Uncache drops a range from the page cache, if the file has one. The scrubber depends on it.
+func (f *workerFile) Uncache(offset, length int64) {
+	if file, ok := f.File.(interface{ Uncache(offset, length int64) }); ok {
+		file.Uncache(offset, length)
+	}
+}
+
+// Extent returns the first range at or after a position that contains data, if the file can tell.
+func (f *workerFile) Extent(position int64) (start, end int64, err error) {
+	if file, ok := f.File.(interface {
+		Extent(position int64) (start, end int64, err error)
+	}); ok {
+		return file.Extent(position)
+	}
+	return 0, 0, errors.ErrUnsupported
+}
