@@ -25,6 +25,7 @@ type loop struct {
 	waited       bool        // the loop has waited for the next event, which is likely to come alone
 	cpu          int         // CPU to pin to, or -1 for any
 	optimizeFor  core.OptimizeFor
+	ampleCPU     bool      // see ServerOptions
 	gatherUntil  time.Time // see gatherTime
 	gathering    bool      // the last round was followed by a pause
 	bytesSent    uint64    // the reactor's total at the end of the last round
@@ -148,7 +149,7 @@ func (l *loop) pause(now time.Time) time.Duration {
 		l.bulkTicks = 2
 	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
 		return gatherTime
-	case wake.CanWait && l.steady.update(now, l.reactor.Stats.FramesReceived):
+	case wake.CanWait && !l.ampleCPU && l.steady.update(now, l.reactor.Stats.FramesReceived):
 		return l.steady.pause()
 	}
 	return 0

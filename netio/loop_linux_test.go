@@ -188,3 +188,26 @@ func TestInlineTurnWritesResponses(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestSteadyLoadPausesOnlyIfCPUIsScarce(t *testing.T) {
+	for _, c := range []struct {
+		mode          core.OptimizeFor
+		ample, pauses bool
+	}{
+		{core.OptimizeBalanced, false, true},
+		{core.OptimizeBalanced, true, false},
+		{core.OptimizeLatency, false, false},
+		{core.OptimizeCPU, true, true},
+	} {
+		r, _, _ := testReactor(1)
+		l := &loop{reactor: r, optimizeFor: c.mode, ampleCPU: c.ample, roundEvents: 1}
+		now, paused := time.Now(), false
+		for range 1000 { // 10,000 requests per second
+			now, r.Stats.FramesReceived = now.Add(time.Millisecond), r.Stats.FramesReceived+10
+			paused = l.gatherTimeLeft(now) > 0 || paused
+		}
+		if paused != c.pauses {
+			t.Errorf("%+v: the loop paused: %v", c, paused)
+		}
+	}
+}

@@ -68,6 +68,8 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// CPUs holds the CPU for each reactor. If nil, the kernel chooses.
 	CPUs []int
+	// AmpleCPU is set if the broker has CPU time to spare. Reactors then read a steady load at once.
+	AmpleCPU bool
 	// Security is nil for plaintext listeners without authentication.
 	Security *Security
 	// Memory is the pool that the reactors borrow from. It may be nil.
@@ -106,7 +108,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		l := &loop{
 			reactor: NewReactor(ReactorOptions{Index: i, Settings: settings, Clock: o.Clock,
 				Views: o.Views, Links: links, Security: o.Security, Memory: o.Memory}),
-			wake: w, cpu: -1, optimizeFor: o.Config.Broker.OptimizeFor,
+			wake: w, cpu: -1, optimizeFor: o.Config.Broker.OptimizeFor, ampleCPU: o.AmpleCPU,
 		}
 		byProtocol := make(map[string]SessionFactory)
 		for _, listener := range s.listeners {

@@ -17,6 +17,7 @@ type layout struct {
 	shards, reactors, links []int
 	spare                   []int // the remaining CPUs, if threads are pinned
 	spin                    loop.Spin
+	ample                   bool // there is no quota, and there are more CPUs than event loops
 }
 
 // layOutThreads plans the layout for this host, and raises GOMAXPROCS to fit it.
@@ -39,15 +40,16 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	b := &c.Broker
 	free := topology.CPUs() - b.Shards - b.Reactors
+	ample := !quota && free > c.LinkThreads()
 	if !b.PinThreads || quota || free < 0 {
-		return layout{}
+		return layout{ample: ample}
 	}
 	links := c.LinkThreads()
 	if free -= links; free < 0 {
 		links = 0
 	}
 	cpus := topology.Place(b.Shards, links, b.Reactors)
-	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2]}
+	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2], ample: ample}
 	if free > 0 {
 		pinned := slices.Concat(cpus...)
 		l.spare = slices.DeleteFunc(slices.Concat(slices.Concat(topology...)...),

@@ -100,3 +100,29 @@ func TestThreadLayoutFitsEveryCPUCount(t *testing.T) {
 		}
 	}
 }
+
+func TestCPUIsAmpleWithASpareCPUAndNoQuota(t *testing.T) {
+	for _, c := range []struct {
+		cpus         int
+		key, value   string
+		quota, ample bool
+	}{
+		{2, "broker.pin-threads", "true", false, false},
+		{8, "broker.pin-threads", "true", false, true},
+		{8, "broker.pin-threads", "false", false, true},
+		{8, "broker.pin-threads", "true", true, false},
+		{8, "broker.shards", "7", false, false},
+		{4, "cluster.listen", "127.0.0.1:9190", false, false},
+		{8, "cluster.listen", "127.0.0.1:9190", false, true},
+	} {
+		cfg, errs := core.ParseConfig([]core.Setting{{Key: c.key, Value: c.value}},
+			core.Machine{CPUs: c.cpus, MemoryBytes: 128 * core.GiB})
+		if errs != nil {
+			t.Fatalf("%+v: %v", c, errs)
+		}
+		topology := config.ReadTopology(fstest.MapFS{}, []int{0, 1, 2, 3, 4, 5, 6, 7}[:c.cpus])
+		if got := planLayout(&cfg, topology, c.quota).ample; got != c.ample {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
