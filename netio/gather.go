@@ -32,6 +32,11 @@ const (
 	// Detecting that early keeps the pauses out of its p99.
 	lonePauses = 3
 
+	// After stallMin without a request, the rate is not judged for stallGrace. If the host has paused the
+	// machine, the missing requests are about to arrive, and ending the pauses would cause more stalls.
+	stallMin   = 4 * time.Millisecond
+	stallGrace = 5 * time.Millisecond
+
 	// steadyRetryMin is the first backoff after the pauses have slowed clients down. It doubles up to
 	// steadyPeriod.
 	steadyRetryMin = 50 * time.Millisecond
@@ -48,6 +53,9 @@ type steadyLoad struct {
 	requests uint64        // the reactor's total at that time
 	pauses   int           // since that time
 	backoff  time.Duration // how much longer the current measurement lasts
+
+	updatedAt time.Time
+	graceEnd  time.Time // zero unless the rate has yet to be judged after a stall
 }
 
 // pause returns the time between two reads. It is valid after update has returned true.
@@ -61,6 +69,8 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	expected := s.rate * elapsed.Seconds()
 	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1
 	switch s.pauses++; {
+	case s.recovering(now):
+		return s.rate > 0
 	case s.rate == 0:
 		if count < baselineRequests || elapsed < baselineTime+s.backoff {
 			return false
@@ -79,4 +89,16 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	}
 	s.since, s.requests, s.pauses = now, total, 0
 	return s.rate > 0
+}
+
+// recovering reports whether requests may still be catching up after a stall. Another stall doesn't
+// extend that time, so a load that has become sparse is still noticed.
+func (s *steadyLoad) recovering(now time.Time) bool {
+	if s.graceEnd.IsZero() && now.Sub(s.updatedAt) >= stallMin {
+		s.graceEnd = now.Add(stallGrace)
+	} else if !now.Before(s.graceEnd) {
+		s.graceEnd = time.Time{}
+	}
+	s.updatedAt = now
+	return !s.graceEnd.IsZero()
 }

@@ -57,3 +57,28 @@ func TestPausesEndWhenAWaitingClientJoinsAndResumeWhenItLeaves(t *testing.T) {
 		t.Errorf("paused for %.3f of the time after it left, want most of it", got)
 	}
 }
+
+// A host that enforces a quota stops the machine at the end of each period. The requests that were due
+// meanwhile arrive shortly after it resumes.
+func TestPausesOutlastStallsOfTheHost(t *testing.T) {
+	const perMilli, period, stall, catchUp = 10, 100, 25, 3 // the times are in milliseconds
+	var s steadyLoad
+	var total uint64
+	reads, paused := 0, 0
+	for now := range 10_000 {
+		switch phase := now % period; {
+		case phase >= period-stall:
+			continue
+		case phase < catchUp:
+			total++
+		default:
+			total = uint64(now * perMilli)
+		}
+		if reads++; s.update(time.UnixMilli(int64(now)), total) {
+			paused++
+		}
+	}
+	if paused < reads*97/100 {
+		t.Errorf("paused after %d of %d reads, want nearly all", paused, reads)
+	}
+}

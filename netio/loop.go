@@ -29,6 +29,8 @@ type loop struct {
 	gatherUntil  time.Time // see gatherTime
 	gathering    bool      // the last round was followed by a pause
 	bytesSent    uint64    // the reactor's total at the end of the last round
+	frames       uint64    // the reactor's total of received frames after the last event
+	behind       bool      // a read in this round has filled the buffer, so more data is waiting
 	steady       steadyLoad
 	bulkTicks    int // ticks until the loop may gather again; see bulkEventBytes
 
@@ -71,7 +73,8 @@ const (
 
 	// A socket event of bulkEventBytes or more turns gathering off for at least one tick interval.
 	// One read per gatherTime would limit a connection to about 16 MB/s, which is too little work to
-	// raise the load to gatherLevelMax.
+	// raise the load to gatherLevelMax. The shorter pauses of a steady load end only for requests of
+	// this size, because smaller ones add up to it after every stall.
 	bulkEventBytes = readBufferBytes / 4
 
 	// So does sending bulkSentBytes in one round, because a consumer that is catching up sends only
@@ -99,9 +102,12 @@ func (l *loop) spin() time.Duration {
 // round leave that to the Reactor.Turn. So do all events after a pause, so that they share one fsync.
 func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
-	if bytes >= bulkEventBytes {
+	frames := int(l.reactor.Stats.FramesReceived - l.frames)
+	l.frames = l.reactor.Stats.FramesReceived
+	if bytes >= bulkEventBytes && (l.optimizeFor == core.OptimizeCPU || bytes >= frames*bulkEventBytes) {
 		l.bulkTicks = 2 // the first tick may come at once
 	}
+	l.behind = l.behind || bytes >= readBufferBytes
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
 	l.reactor.kickLater = l.gathering || l.roundEvents > 1 && bytes <= smallEventBytes
 	l.scheduleTurn(l.reactor.Flush())
@@ -144,12 +150,14 @@ func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
 func (l *loop) pause(now time.Time) time.Duration {
 	sent := l.reactor.Stats.BytesSent - l.bytesSent
 	l.bytesSent += sent
+	behind := l.behind
+	l.behind = false
 	switch {
 	case sent >= bulkSentBytes:
 		l.bulkTicks = 2
 	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
 		return gatherTime
-	case wake.CanWait && !l.ampleCPU && l.steady.update(now, l.reactor.Stats.FramesReceived):
+	case wake.CanWait && !l.ampleCPU && l.steady.update(now, l.reactor.Stats.FramesReceived) && !behind:
 		return l.steady.pause()
 	}
 	return 0

@@ -211,3 +211,25 @@ func TestSteadyLoadPausesOnlyIfCPUIsScarce(t *testing.T) {
 		}
 	}
 }
+
+func TestBacklogOfSmallRequestsSkipsOnlyOnePause(t *testing.T) {
+	r, _, _ := testReactor(1)
+	l, now := &loop{reactor: r}, time.Now()
+	pausesAfter := func(frames, bytes int) bool {
+		now, r.Stats.FramesReceived = now.Add(time.Millisecond), r.Stats.FramesReceived+uint64(frames)
+		l.received(1, bytes)
+		return l.gatherTimeLeft(now) > 0
+	}
+	for range 500 {
+		pausesAfter(3, 300)
+	}
+	if pausesAfter(8, readBufferBytes) {
+		t.Error("the loop pauses although a socket has more data")
+	}
+	if !pausesAfter(3, 3*16<<10) {
+		t.Error("the pauses have not resumed after the backlog")
+	}
+	if pausesAfter(1, bulkEventBytes) || pausesAfter(3, 300) {
+		t.Error("the loop pauses while it receives large requests")
+	}
+}
