@@ -12,7 +12,7 @@ import (
 
 // Reactor manages one network thread's connections and their links to the shards. Like the shard,
 // it is a state machine with no goroutine or socket of its own. It reads time from its Clock, and
-// all calls come from one thread.
+// only one thread calls it at a time.
 //
 // Each connection event ends with Flush, and each batch of shard responses is one Turn.
 type Reactor struct {
