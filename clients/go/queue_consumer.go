@@ -62,6 +62,7 @@ type QueueConsumer struct {
 	// Outcomes and extensions left over from closed connections.
 	adrift  map[proto.TopicPartition][]*QueueOutcome
 	some    chan struct{} // closed when there may be something for Poll
+	arrived chan struct{} // has an element when one Poll should look for a job
 	timeout time.Duration // the shortest lease seen; 0 none
 	// Signaled when timeout gets shorter.
 	beats chan struct{}
@@ -103,8 +104,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 		group:      group, config: config,
 		parts: map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
 		some: make(chan struct{}), beats: make(chan struct{}, 1),
-		reporter: make(chan struct{}, 1),
-		pace:     newPace(&config), ended: make(chan struct{}),
+		reporter: make(chan struct{}, 1), arrived: make(chan struct{}, 1),
+		pace: newPace(&config), ended: make(chan struct{}),
 	}
 	q.ctx, q.cancel = context.WithCancel(context.Background())
 	q.joining, q.giveUp = context.WithCancel(context.Background())
@@ -188,6 +189,7 @@ func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 	q.polls++
 	defer func() {
 		q.polls--
+		q.wakePoll()
 		if job != nil {
 			q.polled = job.begun // saves reading the clock again
 		} else {
@@ -218,6 +220,7 @@ func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 		q.mu.Unlock()
 		select {
 		case <-some:
+		case <-q.arrived:
 		case <-ctx.Done():
 		}
 		q.mu.Lock()
@@ -365,6 +368,18 @@ func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, r
 func (q *QueueConsumer) signal() {
 	close(q.some)
 	q.some = make(chan struct{})
+}
+
+// wakePoll wakes one Poll if a job is ready. That Poll wakes the next one when it returns, so a single job
+// doesn't wake every idle handler. The caller must hold the lock.
+func (q *QueueConsumer) wakePoll() {
+	if len(q.ready) == 0 || q.polls == 0 {
+		return
+	}
+	select {
+	case q.arrived <- struct{}{}:
+	default:
+	}
 }
 
 // report queues a call to QueueOnError. The caller must hold the lock.

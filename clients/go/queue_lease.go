@@ -262,7 +262,7 @@ func (l *leasing) push(payload []byte) {
 	q.demand(0)
 	q.ackAhead()
 	q.leaseLasts(timeout)
-	q.signal()
+	q.wakePoll()
 	l.change()
 }
 

@@ -114,6 +114,34 @@ func TestQueueWorkersShareMessages(t *testing.T) {
 	}
 }
 
+func TestOnePushWakesAPollForEachJob(t *testing.T) {
+	const polls = 8
+	c := fake(t, 1)
+	client := connect(t, c)
+	c.Create("jobs", 1)
+	q := queueConsumer(t, client, QueuePrefetch(polls))
+	var all sync.WaitGroup
+	for range polls {
+		all.Go(func() {
+			if _, err := q.Poll(within(t)); err != nil {
+				t.Errorf("a waiting Poll got no job: %v", err)
+			}
+		})
+	}
+	until(t, "every Poll waits", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.polls == polls
+	})
+	p := producer(t, client)
+	for range polls {
+		if err := p.SendAsync(within(t), &Message{Topic: "jobs"}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all.Wait()
+}
+
 // The outcomes: done, again, again later, never, and what an error of the handler makes of it.
 func TestQueueOutcomes(t *testing.T) {
 	c := fake(t, 1)
