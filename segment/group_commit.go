@@ -23,6 +23,11 @@ func (j *journal) measureCommit() {
 	j.commitNanos += (min(now-j.issuedAt, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
+func (j *journal) spacing() int64 { return min(spacingCommits*j.commitNanos, j.options.SpacingNanos) }
+
+// Spacing returns the current time between the starts of two shared groups, in nanoseconds.
+func (s *Store) Spacing() int64 { return s.journal.spacing() }
+
 // closeFrames closes the open frames, which lets them be written and replicated.
 func (s *Store) closeFrames() {
 	hold := s.holdsFrames()

@@ -201,7 +201,7 @@ func (j *journal) spacedUntil() int64 {
 		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
 		return 0
 	}
-	return j.issuedAt + min(spacingCommits*j.commitNanos, j.options.SpacingNanos)
+	return j.issuedAt + j.spacing()
 }
 
 // busy reports whether the next group has to wait for operations in flight.

@@ -18,6 +18,9 @@ func (r *Replica) Read(read *segment.Read) bool {
 // TryCloseFrame reports whether the log can be read to its end. See segment.Store.TryCloseFrame.
 func (r *Replica) TryCloseFrame(now int64) bool { return r.store.TryCloseFrame(r.log, now) }
 
+// JournalSpacing returns segment.Store.Spacing.
+func (r *Replica) JournalSpacing() int64 { return r.store.Spacing() }
+
 // ReadBlock serves a read from downloaded frames. See segment.Store.ReadBlock.
 func (r *Replica) ReadBlock(read *segment.Read, frames []byte, limit core.Offset) {
 	read.Log = r.log

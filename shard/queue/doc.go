@@ -12,7 +12,8 @@
 //	          checks the   stores the
 //	          leases       outcomes
 //
-// A new job is leased before it is committed, so that it needs only one commit (early_lease.go).
+// A new job is leased before it is committed, so that it needs only one commit (early_lease.go). Under
+// load, acks share that commit (ack_wait.go).
 //
 // A consumer is one worker's subscription to one partition. To settle a record is to ack, nack,
 // reject or release it.

@@ -12,6 +12,10 @@ import (
 // commit (docs/adr/0111-early-leases.md). The worker gets the job once the count is committed. The count
 // follows the job in the partition's log, so by then the job is committed too.
 
+// earlyWritesMax bounds a partition's early lease writes in flight. Later jobs wait for one of them, so a
+// partition that has lost its quorum doesn't take all of a subscription's deliveries.
+const earlyWritesMax = grantsPerSubscriptionMax / 2
+
 // BatchAppended implements port.BatchWatcher.
 func (p *Partition) BatchAppended(*port.Batch) {
 	if !p.appended && slices.ContainsFunc(p.list, (*queueGroup).leasesEarly) {
@@ -29,18 +33,21 @@ func (q *queueGroup) leasesEarly() bool {
 }
 
 // leaseNewJobs leases the jobs that the store is about to write and replicate. It leaves a frame that is
-// still collecting batches for a later turn, so that the jobs of one commit share one delivery.
-func (m *Shard) leaseNewJobs() {
+// still collecting batches for a later turn, so that the jobs of one commit share one delivery. It
+// reports whether there were new jobs.
+func (m *Shard) leaseNewJobs() bool {
 	waiting := len(m.appended)
 	m.appended = slices.DeleteFunc(m.appended, func(p *Partition) bool {
-		if !p.Retired && p.Replica.TryCloseFrame(m.Now) {
+		if !p.Retired && p.leasing < earlyWritesMax && p.Replica.TryCloseFrame(m.Now) {
 			p.offerNewJobs()
 		}
 		return p.Retired || !p.appended
 	})
-	if len(m.appended) < waiting {
-		m.Leasable.Serve(m.MayReadMore)
+	if len(m.appended) == waiting {
+		return false
 	}
+	m.Leasable.Serve(m.MayReadMore)
+	return true
 }
 
 // offerNewJobs lets the groups lease up to the end of the log, or up to the first open transaction.

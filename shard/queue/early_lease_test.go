@@ -128,6 +128,20 @@ func TestJobsThatArriveDuringACommitShareTheNextOne(t *testing.T) {
 	}
 }
 
+func TestEarlyLeasesAreBoundedWhileNothingCommits(t *testing.T) {
+	n, w := waitingWorker(t)
+	n.Held = true
+	for range 20 {
+		sendJobs(w, ".")
+		n.Clock.Advance(3 * time.Millisecond) // longer than a frame stays open
+		n.Turn()
+	}
+	wantClaims(w, 8)
+	n.Held = false
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "the jobs", w.NewDeliveries(), shardtest.Records(1, 0, 20))
+}
+
 // In a cluster, a frame that is appended later is also replicated later.
 func TestALeaseDoesNotWaitForAnAck(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)

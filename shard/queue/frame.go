@@ -67,9 +67,9 @@ func (q *queueGroup) header() window.Header {
 
 // Flush leases the turn's new jobs, and hands the turn's ops to the partitions' progress logs.
 func (m *Shard) Flush() {
-	m.leaseNewJobs()
+	acksDue := m.endAckWait(m.leaseNewJobs())
 	m.dirty = slices.DeleteFunc(m.dirty, func(p *Partition) bool {
-		if !p.Retired && p.holdsOps() {
+		if !p.Retired && (p.holdsOps() || !acksDue && p.awaitNextJob()) {
 			return false
 		}
 		p.leasedEarly = false
@@ -113,10 +113,19 @@ func (q *queueGroup) write() {
 		t.Ops = append(t.Ops, q.ops[:n]...)
 		q.ops = slices.Delete(q.ops, 0, n)
 	}
-	if p.writing++; len(t.grants) > 0 {
-		p.leasing++
-	}
+	t.countWriting(1)
 	p.Offsets.Write(&t.Write)
+}
+
+// countWriting adds n to the counts of entries in flight that include this one.
+func (t *opBatch) countWriting(n int) {
+	p := t.queue.partition
+	p.writing += n
+	if len(t.grants) > 0 {
+		p.leasing += n
+	} else if len(t.settles) > 0 {
+		p.shard.ackWait.writing += n
+	}
 }
 
 // Written continues the requests and deliveries that waited for the ops, which have been applied.
@@ -193,9 +202,7 @@ func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 }
 
 func (q *queueGroup) done(t *opBatch) {
-	if q.partition.writing--; len(t.grants) > 0 {
-		q.partition.leasing--
-	}
+	t.countWriting(-1)
 	t.release()
 	q.release()
 }

@@ -1,0 +1,63 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+const (
+	// ackWaitScoreMax and ackWaitPenalty make acks stop waiting after four useless waits in a row.
+	ackWaitScoreMax = 8
+	ackWaitPenalty  = 2
+)
+
+// ackWait lets a shard's acks wait briefly for the next job, and share its commit. A commit of their own
+// would occupy the journal just when that job arrives. Acks wait only after this has happened, so a
+// client that sends each job after the previous one's ack is never slowed down.
+type ackWait struct {
+	score   int   // acks wait while it is positive
+	until   int64 // monotonic; 0 unless acks are waiting
+	writing int   // entries in flight that have acks but no leases
+}
+
+// endAckWait updates the score, and reports whether this turn must write the acks.
+func (m *Shard) endAckWait(newJobs bool) bool {
+	a := &m.ackWait
+	switch expired := a.until != 0 && m.Now >= a.until; {
+	case newJobs:
+		if a.until != 0 || a.writing > 0 {
+			a.score = min(a.score+1, ackWaitScoreMax)
+		}
+	case !expired:
+		return m.Stopping
+	case len(m.appended) == 0:
+		a.score = max(0, a.score-ackWaitPenalty)
+	}
+	a.until = 0
+	return true
+}
+
+// awaitNextJob reports whether the partition's ops wait for the next job, and starts the wait if so. It
+// lasts no longer than the journal's spacing.
+func (p *Partition) awaitNextJob() bool {
+	a, limit := &p.shard.ackWait, p.Replica.JournalSpacing()
+	if a.score == 0 || limit == 0 || slices.ContainsFunc(p.dirty, (*queueGroup).hasUrgentOps) {
+		return false
+	}
+	a.until = cmp.Or(a.until, p.shard.Now+limit)
+	return true
+}
+
+// hasUrgentOps reports whether the group has ops other than acks, or jobs that may be waiting for an ack.
+func (q *queueGroup) hasUrgentOps() bool {
+	return q.permits != nil || slices.ContainsFunc(q.levels, func(v *level) bool {
+		return v.window.Ready()+v.window.KeyWaiting() > 0 || v.window.High() < q.jobsEnd()
+	}) || slices.ContainsFunc(q.ops, func(op window.Op) bool { return op.Kind != window.Settle })
+}
+
+// FlushDue returns the monotonic time at which Flush must write the waiting acks, or math.MaxInt64 if there
+// are none.
+func (m *Shard) FlushDue() int64 { return cmp.Or(m.ackWait.until, math.MaxInt64) }
