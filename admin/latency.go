@@ -87,7 +87,7 @@ func (h *causeHistograms) write(p *page) {
 		writeBuckets(f, total.Export().Counts, sumSeconds(total), labels...)
 	}
 	fsyncs := p.family("pulsemq_fsync_seconds", histogram,
-		"Duration of fsyncs, by kind of file (journal or segment). A journal commit includes its write.")
+		"Duration of fsyncs, by kind of file (journal or segment). Each includes the writes that were submitted with it.")
 	write(fsyncs, h.journal, label{"file", "journal"})
 	write(fsyncs, h.segment, label{"file", "segment"})
 	write(p.family("pulsemq_shard_turn_gap_seconds", histogram,

@@ -33,4 +33,5 @@ func TestEventsNameAPauseOfTheBroker(t *testing.T) {
 	b.Ctl.Await("events --slow", paused, `0 ^TIME +NODE`)
 	b.Ctl.Expect("events", `0 (?s)a topic was created.*a produce request was slow`)
 	b.AwaitMetric(1, "pulsemq_shard_turn_gap_seconds_sum")
+	b.AwaitMetric(200, "pulsemq_fsync_seconds_count", `file="journal"`)
 }

@@ -41,11 +41,13 @@ type Tracker struct {
 
 // NewTracker returns the tracker of a shard. The node's shards share the detector and the reporter.
 func NewTracker(m *shard.Machine, detector *PauseDetector, reporter *Reporter) *Tracker {
-	return &Tracker{machine: m, clock: m.Ports.Clock, detector: detector, reporter: reporter}
+	t := &Tracker{machine: m, clock: m.Ports.Clock, detector: detector, reporter: reporter}
+	m.Store.ObserveSyncs(t.synced)
+	return t
 }
 
-// Synced records a finished journal commit or segment fsync.
-func (t *Tracker) Synced(journal bool, began, ended int64) {
+// synced records a finished journal commit or segment fsync.
+func (t *Tracker) synced(journal bool, began, ended int64) {
 	t.machine.RecordFsync(journal, ended-began)
 	if ended-began >= fsyncMin {
 		t.fsyncs.add(span{began, ended})
@@ -149,7 +151,8 @@ func (t *Tracker) details(c cause, whole span) []any {
 	switch a := &t.slowest; c {
 	case causeDisk:
 		_, longest := t.fsyncs.during(whole)
-		return []any{"fsync_ms", millis(longest), "background", list([]string(nil))}
+		work := t.machine.Store.BackgroundWork(whole.from)
+		return []any{"fsync_ms", millis(longest), "background", list(work.Names())}
 	case causeFollower:
 		return []any{"followers", list(a.Partition.Replica.AwaitedFollowers(a.NextOffset))}
 	}

@@ -103,7 +103,30 @@ func TestSlowDiskIsNamed(t *testing.T) {
 	s.waitForDisk(func() { s.run(19 * ms) })
 	s.expect()
 	s.waitForDisk(func() { s.run(80 * ms) })
-	s.expect("cause=disk took_ms=80 .* disk_ms=80 topic=orders partition=0 shard=0")
+	s.expect("cause=disk took_ms=80 fsync_ms=80 background=none disk_ms=80 topic=orders partition=0 shard=0")
+	if d := time.Duration(s.Machines[0].Snapshot().JournalFsync.Max()); d.Truncate(ms) != 80*ms {
+		t.Errorf("the longest journal fsync is %v, want 80ms", d)
+	}
+}
+
+func TestSlowDiskIsReportedWithItsOtherWork(t *testing.T) {
+	s := newScene(t)
+	other := s.Create("images", 1).Partitions[0].ID
+	large := shardtest.BatchSpec{Records: 1, Value: 900 << 10, Producer: -1}
+	first := s.ProduceRequest(other, large) // creates the segment
+	s.Send(&first)
+	s.run(2 * time.Second)
+	s.log.Reset()
+	s.waitForDisk(func() {
+		s.run(ms)
+		r := s.ProduceRequest(other, large)
+		s.Send(&r)
+		s.run(80 * ms)
+	})
+	s.expect(`cause=disk .*background="large writes.* topic=orders`)
+	if s.run(10 * ms); s.Machines[0].Snapshot().SegmentFsync.TotalCount() == 0 {
+		t.Error("the large write's fsync was not counted")
+	}
 }
 
 func TestShortTurnsAreNotBlamedForASlowDisk(t *testing.T) {
@@ -248,7 +271,7 @@ func TestUnreportedAcksAllocateNothing(t *testing.T) {
 		trace.Received, trace.Appended = m.Now, m.Now
 		s.block(30 * ms)
 		m.ReadClock()
-		s.tracker.Synced(true, trace.Appended, m.Now)
+		s.tracker.synced(true, trace.Appended, m.Now)
 		s.tracker.slowest, s.tracker.respondedAt = trace, m.Now
 		s.tracker.EndTurn()
 	}); n != 0 {
