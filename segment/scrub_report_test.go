@@ -207,6 +207,31 @@ func TestScrubFindsAMissingFile(t *testing.T) {
 	}
 }
 
+func TestScrubFindsAFirstSegmentThatWasMissingAtStartup(t *testing.T) {
+	r, owners, _ := scrubFixture(t, nil)
+	g := owners[0].log.segments[0]
+	if err := r.store.Trim(owners[1].log, owners[1].log.segments[1].next); err != nil {
+		t.Fatal(err)
+	}
+	r.settle()
+	r.tick(1e9)
+	r.stop()
+	if err := r.fs.Remove(g.path); err != nil {
+		t.Fatal(err)
+	}
+	r.start()
+	corrupt, trimmed := r.open(16), r.open(17)
+	r.store.Start()
+	corrupt.verify()
+	if d := corrupt.log.CorruptRanges(); len(d) != 1 || d[0].Start != 0 || d[0].Next != g.next {
+		t.Errorf("the corrupt ranges are %+v, want [0, %d)", d, g.next)
+	}
+	trimmed.verify()
+	if d := trimmed.log.CorruptRanges(); len(d) != 0 || trimmed.log.firstStored() == 0 {
+		t.Errorf("a log that is trimmed to offset %d has the corrupt ranges %+v", trimmed.log.firstStored(), d)
+	}
+}
+
 // The synced part of the active segment is scrubbed too, since a small topic may have no other
 // segment for a week.
 func TestScrubReadsTheActiveSegment(t *testing.T) {

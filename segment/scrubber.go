@@ -208,11 +208,25 @@ func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 
 // finishLog records that a log's last segment has been read.
 func (c *scrubber) finishLog(l *Log, at *scrubCursor) {
+	c.checkFirstSegment(l)
 	if !at.failed {
 		l.scrub.at = max(l.scrub.at, at.began)
 		if at == &c.request { // a resumed pass may have skipped some segments
 			l.scrub.remembered = nil
 		}
+	}
+}
+
+// checkFirstSegment reports the records between the log start and the first segment as missing, unless
+// they may have been offloaded. Pending trims count, because a crash can make a replica forget that a
+// trim was committed.
+func (c *scrubber) checkFirstSegment(l *Log) {
+	if len(l.segments) == 0 || l.manifest() != nil {
+		return
+	}
+	gap := CorruptRange{Start: l.startAt(l.index), Next: l.firstStored(), Cause: fs.ErrNotExist}
+	if gap.Start < gap.Next && c.recordCorruption(l, gap, msgMissingRecords) {
+		c.stats.ScrubRecords++
 	}
 }
 
