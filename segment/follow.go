@@ -107,7 +107,12 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 			l.end)
 	}
 	if s.full && h.Kind == format.FrameData {
-		if h.Index != l.replica.backlogIndex || !s.space.fitsBacklog(l, format.FrameHeaderBytes+len(payload)) {
+		if h.Index != l.replica.backlogIndex {
+			return core.ErrDiskFull
+		}
+		if !s.space.fitsBacklog(l, format.FrameHeaderBytes+len(payload)) {
+			l.replica.backlogRejected = true
+			s.logs.visitSoon(l)
 			return core.ErrDiskFull
 		}
 		return s.checkCapacity(l)

@@ -40,9 +40,10 @@ type logReplica struct {
 	suspect bool
 	trustAt core.Index // the suspect flag stays on disk until this index is durable; 0 if none
 
-	backlogIndex core.Index // the entry that AllowBacklog has allowed
-	setAside     bool
-	pendingStart core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none
+	backlogIndex    core.Index // the entry that AllowBacklog has allowed
+	backlogRejected bool       // that entry did not fit, and Tick has yet to try resetTrimmed
+	setAside        bool
+	pendingStart    core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none
 
 	// queuedCheckpoints counts the checkpoints that are waiting for a journal write.
 	// unsyncedCheckpoints counts the checkpoints that are not durable yet.

@@ -9,13 +9,13 @@ import (
 // resetFreeBytesMin is the disk space for a segment with one empty entry, and for a small state file.
 const resetFreeBytesMin = 8 * format.FileHeaderBytes
 
-// resetTrimmed starts to free a follower whose records are all trimmed, but whose journal has more of
-// them than fit on the disk. Its segments can't be removed without a later state file, and that file
-// would have to wait for those records. The log is therefore replaced with a copy that has only its state.
+// resetTrimmed starts to free a follower whose records are all trimmed, but whose next entries don't fit
+// on the disk. They may be in its journal or in the leader's backlog. Its segments can't be removed without
+// a later state file, and that file would have to wait for those entries. The log is therefore replaced with
+// a copy that has only its state.
 func (s *Store) resetTrimmed(l *Log) (started bool) {
 	r := l.replica
 	if r == nil || !s.full || !l.following || l.start < l.end || r.applied < l.index || l.pending.count > 0 ||
-		l.dirtyBytes+resetFreeBytesMin <= s.space.free ||
 		!l.MostlyBefore(l.start) || !s.repairsSegments() {
 		return false
 	}

@@ -143,7 +143,12 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if l.writing.retryAt != 0 && l.writing.retryAt <= s.mono {
 		l.writing.retryAt = 0
 		s.logs.kick(l)
-		if s.resetTrimmed(l) {
+		if l.dirtyBytes+resetFreeBytesMin > s.space.free && s.resetTrimmed(l) {
+			return false
+		}
+	}
+	if r := l.replica; r != nil && r.backlogRejected {
+		if r.backlogRejected = false; s.resetTrimmed(l) {
 			return false
 		}
 	}
