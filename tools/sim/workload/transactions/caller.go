@@ -322,6 +322,14 @@ func kafkaCodeOf(m kmsg.Response) int16 {
 	return r.ErrorCode
 }
 
+// deletedTopicCode returns the error for a commit after one of the transaction's topics was deleted.
+func deletedTopicCode(end *kmsg.EndTxnRequest) int16 {
+	if end.Version < 4 {
+		return kafkaUnknownProducer
+	}
+	return client.KafkaTransactionAbortable
+}
+
 // kafkaVerdict fails the run on an error that a correct client must never get.
 func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 	if code == 0 {
@@ -329,6 +337,12 @@ func (k *caller) kafkaVerdict(request kmsg.Request, code int16) verdict {
 	}
 	k.lastError = kmsg.NameForKey(request.Key()) + ": " + client.NativeError(code).Text
 	k.Note(k.lastError)
+	if end, ok := request.(*kmsg.EndTxnRequest); ok && code == deletedTopicCode(end) {
+		if !end.Commit || k.scratch == nil || !k.scratch.Topic.Deleted {
+			k.Fail("a Kafka client gets %s, although it commits nothing to a deleted topic", k.lastError)
+		}
+		return rejected
+	}
 	switch code {
 	case client.KafkaConcurrentTransactions:
 		k.Count(eventChallenge)
