@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -23,7 +25,7 @@ func TestScheduledMessagesAreDeliveredFromFullDisks(t *testing.T) {
 
 // checkFullSchedule schedules a few small messages, and then more than the reserve can hold.
 func checkFullSchedule(s *repairScene, replicas, fullNodes int) {
-	const small, large, reserve = 5, 40, 1536 << 10 // one preallocation can take 1 MiB of it
+	const small, large, reserve = 5, 40, 768 << 10 // below storage.min-free
 	target := s.NewTopic()
 	target.Factor = replicas
 	target.Resize(10)
@@ -52,6 +54,10 @@ func checkFullSchedule(s *repairScene, replicas, fullNodes int) {
 	}
 	s.Sleep(70e9) // idle segments release their preallocated space
 	s.Plan.FullDisk = true
+	noticed := map[*world.Node]bool{}
+	s.OnLog = append(s.OnLog, func(n *world.Node, r slog.Record) {
+		noticed[n] = noticed[n] || strings.HasPrefix(r.Message, "the disk is full")
+	})
 	for _, n := range full {
 		s.must(format.WriteFile(n.Files, "other", make([]byte, 24<<20), true))
 		total, free, _ := n.Files.Space()
@@ -63,11 +69,12 @@ func checkFullSchedule(s *repairScene, replicas, fullNodes int) {
 			LastEpoch: -1, MaxBytes: 1}).(*proto.FetchResponse).HighWatermark
 	}
 	epoch := func() any { return s.NewestView().TopicByName(s.topic.Name).Partitions[0].LeaderEpoch }
-	// Idle nodes notice their full disks at the next write.
-	s.call(s.replicas()[0], &proto.CancelScheduledRequest{TopicID: s.topic.ID, Matches: []proto.ScheduledMatch{{Value: []byte("none")}}})
 	s.Sleep(11e9)
 	before, left := epoch(), map[*world.Node]int64{}
 	for _, n := range full {
+		if !noticed[n] {
+			s.t.Fatalf("%v has not noticed that its disk is full", n)
+		}
 		_, left[n], _ = n.Files.Space()
 	}
 	s.Sleep(10e9)

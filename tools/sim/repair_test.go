@@ -394,8 +394,9 @@ func TestAnElectionAfterAPowerCutSkipsAReplicaThatCannotBeOpened(t *testing.T) {
 
 func TestRestartsDoNotGrowTheSavedJournalData(t *testing.T) {
 	withRepairScene(t, 1, func(s *repairScene) {
+		s.produce(1) // large enough to create a segment
 		s.valueBytes = 100
-		s.produce(5)
+		s.produce(5) // these stay in the journal
 		n := s.replicas()[0]
 		s.stop(n)
 		undo := s.ruinHeaders(n)
