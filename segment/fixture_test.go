@@ -182,7 +182,7 @@ func (r *fixture) serve(ids ...core.PartitionID) []*storeFixtureOwner {
 // turn is one round of the loop that drives a shard.
 func (r *fixture) turn() {
 	if r.options.limited {
-		r.store.ports.Scheduler.Protect(r.clock.mono, true)
+		r.store.ports.Scheduler.Protect(r.clock.mono, background.Producers)
 	}
 	r.store.Flush(r.clock.mono)
 	r.reap()

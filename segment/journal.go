@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -511,7 +512,7 @@ func (j *journal) issue(g *journalGroup) {
 }
 
 // smallGroupBytesMax is the size of the largest journal group whose producers all count as light. A
-// journal with larger groups is a bulk writer itself, and needs its backlogs to bypass it.
+// journal with larger groups is a bulk writer itself.
 const smallGroupBytesMax = 128 << 10
 
 // protectSmall limits the node's background work if small producers are waiting for a group. A journal
@@ -520,7 +521,15 @@ func (j *journal) protectSmall(g *journalGroup) {
 	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" {
 		return
 	}
-	j.ports.Scheduler.Protect(j.mono, j.quietWaiting || j.lightWaiting && g.used <= smallGroupBytesMax)
+	// Under a heavy, even load, every log has backlogs now and then. If those had to wait for the
+	// others' commits, a saturated disk would write more of its data twice.
+	var heavy background.Classes
+	if j.quietWaiting {
+		heavy = background.Producers
+	} else if j.lightWaiting && g.used <= smallGroupBytesMax {
+		heavy = 1 << background.Produce
+	}
+	j.ports.Scheduler.Protect(j.mono, heavy)
 	j.smallWaiting, j.lightWaiting, j.quietWaiting = false, false, false
 }
 

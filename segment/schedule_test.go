@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
@@ -148,7 +149,7 @@ func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
 	write := bulkWriter(t, r.serve(2, 3, 4, 5))
 	r.runFor(50*time.Millisecond, write)
 	r.runFor(50*time.Millisecond, func() {})
-	r.store.ports.Scheduler.Protect(r.clock.mono, true)
+	r.store.ports.Scheduler.Protect(r.clock.mono, background.Producers)
 	before := device.BytesWritten
 	write()
 	r.turn()

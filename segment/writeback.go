@@ -73,8 +73,11 @@ func (s *Store) rotateWriteback() {
 	}
 }
 
-// writeClass returns Produce if a log has frames that depend on their segment write.
+// writeClass returns Writeback, unless a log has frames that depend on their segment write.
 func (l *Log) writeClass() background.Class {
+	if l.writesBacklog() {
+		return background.Backlog
+	}
 	if c := l.chunks.last(); l.writing.bypassIndex > l.sealed.Index || c != nil && c.direct && c.lastIndex > l.placed {
 		return background.Produce
 	}
@@ -131,7 +134,7 @@ func (w *writeback) done(l *Log) {
 // takes a chunk's remaining frames away from the journal, and their acks would then wait for the disk
 // scheduler. Such a chunk is left for a later turn, unless the journal may have no room for it.
 func (s *writers) journaledChunks(l *Log, n int) int {
-	if s.queue.Pressure >= 1 || l.writeClass() == background.Produce ||
+	if s.queue.Pressure >= 1 || l.writeClass() != background.Writeback ||
 		!s.ports.Scheduler.Limited(background.Writeback, s.mono) {
 		return n
 	}

@@ -34,7 +34,7 @@ func TestBackgroundWritesTakeTurns(t *testing.T) {
 	for _, late := range []int{2, 5} {
 		r, owners := dueForWriteback(t, 2, 3, 4, 5, 6, 7)
 		r.clock.advance(2e9)
-		r.store.ports.Scheduler.Protect(r.clock.mono, false)
+		r.store.ports.Scheduler.Protect(r.clock.mono, 0)
 		if r.store.Flush(r.clock.mono); owners[2].log.writing.writer == nil || owners[3].log.writing.writer != nil {
 			t.Fatal("want one log at the disk, one in line, one in the queue, and the others waiting")
 		}

@@ -106,9 +106,9 @@ func (s *writers) startOne(l *Log) {
 		l.writing.retryAt > s.mono {
 		if w := l.writing.writer; w != nil && w.stalled {
 			s.submitChain(w)
-		} else if w != nil && l.writing.writingBack && l.writeClass() == background.Produce {
+		} else if w != nil && l.writing.writingBack && l.writeClass() != background.Writeback {
 			s.logs.writeback.done(l)
-			s.queue.Promote(w)
+			s.queue.Promote(w, l.writeClass())
 			s.queue.Flush()
 		}
 		return

@@ -16,12 +16,13 @@ type chain struct {
 	op   *core.DiskOp // the caller's first unfinished operation
 	done int          // bytes of op that are transferred
 
-	ticket  ticket
-	bytes   int64 // that the piece transfers, at most
-	piece   [pieceOpsMax + 1]core.DiskOp
-	copies  int  // operations of the piece that are the caller's
-	drains  bool // they are followed by an fsync that the caller didn't ask for
-	pending int  // operations of the piece that have not completed
+	ticket    ticket
+	startedAs Class // the chain's class when the piece was submitted
+	bytes     int64 // that the piece transfers, at most
+	piece     [pieceOpsMax + 1]core.DiskOp
+	copies    int  // operations of the piece that are the caller's
+	drains    bool // they are followed by an fsync that the caller didn't ask for
+	pending   int  // operations of the piece that have not completed
 }
 
 // bytesLeft returns how much the chain has left to read or write.

@@ -5,8 +5,10 @@ type Class uint8
 
 // A Queue takes the classes up to Zeroing. The others run on workers.
 const (
-	// Produce is for large batches and backlogs that go directly to their segments.
+	// Produce is for large batches that go directly to their segments.
 	Produce Class = iota
+	// Backlog is for small batches that do so, because the journal has fallen behind.
+	Backlog
 	// Writeback is for segment writes of data that the journal has, and for the rolls that they cause.
 	Writeback
 	// Read is for consumers and replicas that read from disk.
@@ -25,15 +27,18 @@ const (
 	Copy
 )
 
-var classNames = [...]string{Produce: "large writes", Writeback: "writeback", Read: "cold reads",
+var classNames = [...]string{Produce: "large writes", Backlog: "backlogs", Writeback: "writeback", Read: "cold reads",
 	Zeroing: "journal zeroing", StateFiles: "state files", Deletion: "deletion", Compaction: "compaction",
 	Scrubbing: "scrubbing", Copy: "copies"}
 
 // Classes is a set of classes, with one bit for each.
 type Classes uint16
 
+// Producers are the classes whose writes a producer waits for.
+const Producers Classes = 1<<Produce | 1<<Backlog
+
 // bulkClasses are the classes that use as much of the disk as they get.
-const bulkClasses Classes = 1<<Produce | 1<<Read | 1<<Zeroing | 1<<Compaction | 1<<Copy
+const bulkClasses = Producers | 1<<Read | 1<<Zeroing | 1<<Compaction | 1<<Copy
 
 // Names describes the classes for people.
 func (c Classes) Names() (names []string) {

@@ -13,7 +13,7 @@ import (
 
 func TestWorkerFileKeepsItsDataAndReportsAFailedFsync(t *testing.T) {
 	fs, scheduler := mem.New(), NewScheduler(delayDefault, &node{}, nil)
-	scheduler.Protect(0, true)
+	scheduler.Protect(0, Producers)
 	f, err := scheduler.Files(fs, Copy).Create("a")
 	if err != nil {
 		t.Fatal(err)

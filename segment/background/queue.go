@@ -10,12 +10,12 @@ import (
 
 // prices is what a unit of cost counts for each class of a Queue. The classes that have work waiting
 // share the disk in the inverse ratio.
-var prices = [...]int64{Produce: 1, Writeback: 1, Read: 2, Zeroing: 4}
+var prices = [...]int64{Produce: 1, Backlog: 1, Writeback: 1, Read: 2, Zeroing: 4}
 
 // sharedPieceBytes is the usual size of a piece when chains share a large window.
 const sharedPieceBytes = 512 << 10
 
-// overdueNanos is the age at which a chain comes under pressure. It is not limited at eight times that age,
+// overdueNanos is the age at which a chain comes under pressure. It is not limited at four times that age,
 // so a long backlog never makes a cluster node report its disk as stalled.
 const overdueNanos = int64(250 * time.Millisecond)
 
@@ -92,12 +92,12 @@ func (q *Queue) push(c *chain, list *core.Queue[*chain]) {
 // Waiting returns the number of a class's chains that are not even next in line.
 func (q *Queue) Waiting(kind Class) int { return q.classes[kind].len() }
 
-// Promote turns an owner's Writeback chain into a Produce chain, because an ack now depends on it.
-func (q *Queue) Promote(owner core.DiskOwner) {
+// Promote turns an owner's Writeback chain into one of a producer, because an ack now depends on it.
+func (q *Queue) Promote(owner core.DiskOwner, to Class) {
 	promote := func(c *chain) bool {
 		found := c != nil && c.op.Owner == owner
 		if found {
-			c.class = Produce
+			c.class = to
 		}
 		return found
 	}
@@ -108,7 +108,7 @@ func (q *Queue) Promote(owner core.DiskOwner) {
 	for _, list := range [...]*core.Queue[*chain]{&k.started, &k.fresh} {
 		for range list.Len() {
 			if c := list.Pop(); promote(c) {
-				q.classes[Produce].started.Push(c)
+				q.classes[to].started.Push(c)
 			} else {
 				list.Push(c)
 			}
@@ -137,7 +137,8 @@ func (q *Queue) Flush() {
 		}
 		c := q.next
 		window := q.window(c, now)
-		if q.Pressure >= 1 || q.Waiting(Produce) > 0 && !s.Limited(Produce, now) {
+		if q.Pressure >= 1 || q.Waiting(Produce) > 0 && !s.Limited(Produce, now) ||
+			q.Waiting(Backlog) > 0 && !s.Limited(Backlog, now) {
 			window = unlimited // the chains behind this one must not wait
 		}
 		wait := s.wait(&c.ticket, window, now)
@@ -155,13 +156,14 @@ func (q *Queue) Flush() {
 			q.due = now + wait
 			return
 		}
-		s.active[c.class].renew(now, activeNanos)
+		c.startedAs = c.class
+		s.working[c.class].Add(1)
 		q.running, q.next = append(q.running, c), nil
 	}
 }
 
 func (q *Queue) window(c *chain, now int64) int64 {
-	p := max(c.pressure, Ramp(now-c.queuedAt, overdueNanos, 8*overdueNanos))
+	p := max(c.pressure, Ramp(now-c.queuedAt, overdueNanos, 4*overdueNanos))
 	if c.class != Read {
 		p = max(p, q.Pressure)
 	}
@@ -206,10 +208,11 @@ func (s *Scheduler) pieceBytes(left, window int64) int64 {
 // pieceDone frees the window of a chain's piece, and queues the chain again if it has more to do.
 func (q *Queue) pieceDone(c *chain) {
 	q.scheduler.finish(c.ticket)
+	now := q.scheduler.endWork(c.startedAs)
 	i := slices.Index(q.running, c)
 	q.running = slices.Delete(q.running, i, i+1)
 	if q.commits.inFlight && !q.commits.delayed && len(q.running) == 0 && bulkClasses&(1<<c.class) != 0 {
-		q.commits.delayed, q.pieceDoneAt = true, q.scheduler.clock.Monotonic()
+		q.commits.delayed, q.pieceDoneAt = true, now
 	}
 	if c.op == nil {
 		q.spare = append(q.spare, c)

@@ -26,7 +26,7 @@ type fixture struct {
 func newFixture(options mem.DriverOptions, window int64) *fixture {
 	f := &fixture{fs: mem.New()}
 	f.scheduler, f.driver = NewScheduler(delayDefault, f, nil), f.fs.Driver(options)
-	f.scheduler.Protect(f.now, true)
+	f.scheduler.Protect(f.now, Producers)
 	f.scheduler.window.Store(window)
 	f.queue = f.scheduler.NewQueue(f.driver)
 	f.file = f.run(core.DiskOp{Kind: core.DiskCreate, Path: "a"})[0].File
@@ -182,7 +182,7 @@ func (d *instantDisk) Submit(op *core.DiskOp) bool { d.op = op; return true }
 
 func TestQueueDoesNotAllocate(t *testing.T) {
 	disk, scheduler := &instantDisk{}, NewScheduler(delayDefault, &node{}, nil)
-	scheduler.Protect(0, true)
+	scheduler.Protect(0, Producers)
 	q, op := scheduler.NewQueue(disk), link(func() {}, write(mib))
 	allocations := testing.AllocsPerRun(10, func() {
 		for q.Submit(Writeback, 0, op); disk.op != nil; q.Flush() {

@@ -21,14 +21,15 @@ type Scheduler struct {
 	clock    core.Clock
 	sleep    func(nanos int64)
 
-	limited        lease // all classes but Produce are limited
-	produceLimited lease
-	pressed        lease // pressure has widened the window
-	active         [len(classNames)]lease
+	limited [Writeback + 1]lease // by class; the last is for all background work
+	pressed lease                // pressure has widened the window
+	active  [len(classNames)]lease
+	working [len(classNames)]atomic.Int32 // pieces at the disk
 
-	window atomic.Int64
-	filled atomic.Int64  // the window when it last held work back; it grows only while it does
-	line   atomic.Uint64 // see line
+	window  atomic.Int64
+	widened atomic.Int64  // the window of work under pressure, while pressed holds
+	filled  atomic.Int64  // the window when it last held work back; it grows only while it does
+	line    atomic.Uint64 // see line
 }
 
 // NewScheduler returns a scheduler whose bulk work should delay a commit by about delayMax. With
@@ -44,33 +45,36 @@ func NewScheduler(delayMax time.Duration, clock core.Clock, sleep func(nanos int
 }
 
 // Protect reports that a small batch is waiting for a commit, at a monotonic time. That limits
-// background work. If the batch is from a light producer, it also limits the writes of heavy ones.
-func (s *Scheduler) Protect(now int64, light bool) {
-	if s.delayMax == 0 {
-		return
-	}
-	s.limited.renew(now, protectNanos)
-	if light {
-		s.produceLimited.renew(now, protectNanos)
+// background work. It also limits the writes of heavier producers, if their class is in heavy.
+func (s *Scheduler) Protect(now int64, heavy Classes) {
+	for class := range Class(len(s.limited)) {
+		if s.delayMax > 0 && (class == Writeback || heavy&(1<<class) != 0) {
+			s.limited[class].renew(now, protectNanos)
+		}
 	}
 }
 
 // Limited reports whether a class has to wait for the window at a monotonic time.
 func (s *Scheduler) Limited(class Class, now int64) bool {
-	if class == Produce {
-		return s.produceLimited.holds(now)
-	}
-	return s.limited.holds(now)
+	return s.limited[min(class, Writeback)].holds(now)
 }
 
 // Active returns the classes that have used the disk since shortly before a monotonic time.
 func (s *Scheduler) Active(since int64) (classes Classes) {
 	for class := range s.active {
-		if s.active[class].holds(since) {
+		if s.active[class].holds(since) || s.working[class].Load() > 0 {
 			classes |= 1 << class
 		}
 	}
 	return classes
+}
+
+// endWork ends a piece that was counted in working, and returns the monotonic time.
+func (s *Scheduler) endWork(class Class) int64 {
+	now := s.clock.Monotonic()
+	s.active[class].renew(now, activeNanos)
+	s.working[class].Add(-1)
+	return now
 }
 
 // lease is a condition that holds until a monotonic time.

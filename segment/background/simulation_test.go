@@ -113,7 +113,7 @@ var (
 
 func (n *node) produce() {
 	start := n.now
-	n.scheduler.Protect(start, true)
+	n.scheduler.Protect(start, Producers)
 	measured := !n.committing // a journal has one commit in flight
 	if measured {
 		n.committing = true

@@ -51,6 +51,9 @@ func (s *Scheduler) windowFor(class Class, p Pressure, now int64) int64 {
 	window, least := s.window.Load(), int64(windowMin*p.Scale())
 	if least > 2*window {
 		s.pressed.renew(now, activeNanos)
+		s.widened.Store(least)
+	} else if p == 0 && class > Writeback && s.pressed.holds(now) {
+		return max(window, s.widened.Load()/2) // or work without pressure would lose its share of the disk
 	}
 	if class == Read && window == windowMin && p == 0 {
 		return windowMin / 2 // a read needs no fsync, and a smaller one distorts the base latency less
@@ -107,7 +110,7 @@ func (q *Queue) CommitEnded(began, now int64) {
 	// Steps start from the window that the commit met, so those of concurrent commits don't add up.
 	window := s.window.Load()
 	switch {
-	case c.baseAge >= baseCommitsMax && now-c.baseAt >= baseNanosMax:
+	case c.baseAge >= baseCommitsMax && now-c.baseAt >= baseNanosMax && !s.pressed.holds(began):
 		window = windowMin
 	case took > target+target/2+target/4:
 		window = min(window, c.window-c.window/4)

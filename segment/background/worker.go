@@ -30,7 +30,8 @@ func (s *Scheduler) do(class Class, p Pressure, bytes int64, work func() error) 
 			now = s.clock.Monotonic()
 		}
 	}
-	s.active[class].renew(now, activeNanos)
+	s.working[class].Add(1)
+	defer s.endWork(class)
 	return work()
 }
 

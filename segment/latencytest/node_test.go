@@ -21,6 +21,9 @@ const (
 	mib = 1 << 20
 
 	journalFiles = 8
+
+	// flowControlBytes stands for the windows of a load's connections. Batches beyond it wait in the client.
+	flowControlBytes = 64 * mib
 )
 
 // setup describes a node. The sizes that are not named here have their default ratios to the journal.
@@ -152,6 +155,7 @@ type load struct {
 	gap        float64 // mean nanoseconds between batches
 	due        int64
 	sent       int
+	appended   int
 	latencies  []int64
 }
 
@@ -212,6 +216,9 @@ type partition struct {
 // append reports whether the store has accepted all of the partition's batches.
 func (p *partition) append() bool {
 	for ; p.unsent > 0; p.unsent-- {
+		if (p.load.appended-len(p.load.latencies))*int(p.load.entry.Bytes) >= flowControlBytes {
+			return false
+		}
 		e := p.load.entry
 		e.BaseOffset, e.AppendTime = p.log.EndOffset(), p.load.node.Now()
 		batch := proto.Batch(e.Slab.Bytes[e.Start:])
@@ -224,6 +231,7 @@ func (p *partition) append() bool {
 			return false
 		}
 		p.load.node.check(err)
+		p.load.appended++
 	}
 	return true
 }

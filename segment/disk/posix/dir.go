@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
@@ -190,20 +191,36 @@ func (f *Dir) rename(path, pathNew string) error {
 	if pathNew, err = contract.FilePath(pathNew); err != nil {
 		return err
 	}
-	// The file that is replaced is freed like a removed one, unless somebody is still reading it.
-	if !f.resolver.exists(pathNew) {
-		return f.resolver.rename(path, pathNew)
+	replaced := f.openIfLarge(pathNew)
+	if err = f.resolver.rename(path, pathNew); replaced == nil {
+		return err
 	}
-	replaced, openErr := f.open(pathNew, os.O_RDWR, false)
-	err = f.resolver.rename(path, pathNew)
-	switch {
-	case openErr != nil:
-	case err == nil && onlyDescriptor(replaced):
-		f.reclaimer.reclaim(replaced)
-	default:
-		_ = replaced.close()
+	// The file that was replaced is freed like a removed one, unless somebody is still reading it. A
+	// power loss must not bring it back truncated.
+	if err == nil && onlyDescriptor(replaced) {
+		if err = f.syncDir(filepath.Dir(pathNew)); err == nil {
+			f.reclaimer.reclaim(replaced)
+			return nil
+		}
 	}
+	_ = replaced.close()
 	return err
+}
+
+// openIfLarge opens a file that would be freed in steps, or returns nil.
+func (f *Dir) openIfLarge(path string) *File {
+	if !f.resolver.exists(path) {
+		return nil
+	}
+	file, err := f.open(path, os.O_RDWR, false)
+	if err != nil {
+		return nil
+	}
+	if size, _ := file.size(); size <= reclaimBytesMin {
+		_ = file.close()
+		return nil
+	}
+	return file
 }
 
 func (f *Dir) syncDir(path string) error {

@@ -15,8 +15,10 @@ const (
 	// reclaimBytesMin is the size above which a removed file is freed in steps.
 	reclaimBytesMin = 4 << 20
 
-	// reclaimFilesMax limits the removed files held open. Whoever removes another one frees it.
-	reclaimFilesMax = 256
+	// reclaimFilesMax limits the removed files held open. Whoever removes another one frees it, at
+	// overflowPressure, because other jobs may be waiting for that worker.
+	reclaimFilesMax  = 256
+	overflowPressure = 0.85
 
 	// reclaimTime is how long a removed file may keep its space before the pressure rises.
 	reclaimTime = 30 * time.Second
@@ -60,7 +62,7 @@ func (r *reclaimer) reclaim(file *File) {
 		_ = scheduler.Discard(stat.Size, file.close)
 	default:
 		if removed := (removedFile{file, stat.Size, time.Now()}); !r.enqueue(removed) {
-			r.free(removed)
+			r.free(removed, overflowPressure)
 		}
 	}
 }
@@ -83,7 +85,7 @@ func (r *reclaimer) enqueue(file removedFile) bool {
 
 func (r *reclaimer) run() {
 	for file, ok := r.next(); ok; file, ok = r.next() {
-		r.free(file)
+		r.free(file, 0)
 	}
 }
 
@@ -97,11 +99,11 @@ func (r *reclaimer) next() (file removedFile, ok bool) {
 	return file, r.running
 }
 
-func (r *reclaimer) free(file removedFile) {
+func (r *reclaimer) free(file removedFile, least background.Pressure) {
 	r.scheduler.Load().Free(file.File, file.bytes, func() background.Pressure {
 		var stat unix.Statfs_t
 		_ = unix.Fstatfs(file.fd, &stat) // a failure counts as a full disk
-		return r.pressure(time.Since(file.at), int64(stat.Bavail)*blockUnit(&stat))
+		return max(least, r.pressure(time.Since(file.at), int64(stat.Bavail)*blockUnit(&stat)))
 	})
 	_ = file.close()
 	r.lock.Lock()
