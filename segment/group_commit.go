@@ -62,8 +62,8 @@ func (s *Store) TryCloseFrame(l *Log, now int64) bool {
 }
 
 // FlushDue returns the monotonic time at which Flush must be called to start a group that is
-// waiting only for Options.SpacingNanos, or background work that waits for another thread's.
-// It returns math.MaxInt64 if there is none.
+// waiting only for its spacing, or background work that waits for the disk scheduler. It
+// returns math.MaxInt64 if there is none.
 func (s *Store) FlushDue() int64 {
 	j := s.journal
 	if at := j.spacedUntil(); s.mono < at && len(s.logs.placing) > 0 && !j.busy() && !j.shouldLinger() {

@@ -16,8 +16,8 @@ import (
 // triesMax limits the retries after EAGAIN, EINTR or a zero-byte write before an operation fails.
 const triesMax = 1000
 
-// linkable reports whether the operation can be linked into a run with others. A read gets its own
-// run, because a short read would break the link.
+// linkable reports whether the operation can be linked into a run with others. A read gets its
+// own run, because a short read would break the link.
 func (s *slot) linkable() bool {
 	return s.op.Kind == core.DiskWrite && !s.needsFsync() || s.op.Kind == core.DiskSync
 }
