@@ -182,9 +182,9 @@ func (l *loop) turn() {
 }
 
 // turnInline writes a shard's responses on another thread, while the loop sleeps. It declines if
-// connections are waiting to resume, because that work can take long.
+// connections are waiting to resume or for their tick, because that work can take long.
 func (l *loop) turnInline() bool {
-	if len(l.reactor.blocked) > 0 || len(l.reactor.waiting) > 0 {
+	if len(l.reactor.blocked) > 0 || len(l.reactor.waiting) > 0 || l.reactor.unticked > 0 {
 		return false
 	}
 	began := l.reactor.clock.Monotonic()
