@@ -197,13 +197,15 @@ chaos: build ## Inject faults into a real broker: make chaos SCENARIO=full-disk,
 		bin/chaos -bin bin/pulsemq -forgetful bin/forgetful -rounds "$(ROUNDS)" -faults "$(FAULTS)" -scenario "$(SCENARIO)" -seed $(SEED)
 
 CRASHES ?= 20
+# Set ACCEL=tcg if the guest hangs under nested virtualization.
+ACCEL ?= kvm:tcg
 
 .PHONY: machine-crash
 machine-crash: ## Kill a QEMU machine under load, and verify every message; needs root: make machine-crash CRASHES=4
 	@"$(ROOT)/tools/chaos/guest/build" "$(ROOT)/bin/guest"
 	@cd "$(ROOT)/tools/chaos/forgetful" && go build -o "$(ROOT)/bin/forgetful" .
 	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && unshare --net sh -c 'ip link set lo up && \
-		exec bin/chaos -scenario machine -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
+		exec bin/chaos -scenario machine -accel $(ACCEL) -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
 
 # The packages whose threads share memory without locks. qemu-user ignores requests for huge pages.
 LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port

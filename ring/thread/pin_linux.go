@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,7 +30,7 @@ func Pin(cpu int) error {
 	return err
 }
 
-// PlaceUnpinned restricts all other threads of the process to some CPUs. New threads inherit that,
+// PlaceUnpinned restricts all other threads of the Go runtime to some CPUs. New threads inherit that,
 // because the Go runtime never clones a locked thread.
 func PlaceUnpinned(cpus []int) error {
 	pinned.Lock()
@@ -47,11 +48,11 @@ func PlaceUnpinned(cpus []int) error {
 		found = false
 		for _, task := range tasks {
 			id, _ := strconv.Atoi(task.Name())
-			if seen[id] || pinned.threads[id] {
+			if seen[id] || pinned.threads[id] || isKernelWorker(task.Name()) {
 				continue
 			}
 			seen[id], found = true, true
-			// The thread may have ended, and some kernels refuse to move their I/O workers.
+			// The thread may have ended, or the CPUs may have left the process's cpuset.
 			if err := unix.SchedSetaffinity(id, &set); err != nil &&
 				!errors.Is(err, unix.ESRCH) && !errors.Is(err, unix.EINVAL) {
 				return err
@@ -59,6 +60,12 @@ func PlaceUnpinned(cpus []int) error {
 		}
 	}
 	return nil
+}
+
+// isKernelWorker reports whether a thread belongs to io_uring, which places its own threads.
+func isKernelWorker(id string) bool {
+	name, _ := os.ReadFile("/proc/self/task/" + id + "/comm")
+	return strings.HasPrefix(string(name), "iou-")
 }
 
 // UnpinnedTime returns the CPU time that the process has used outside its pinned threads.

@@ -63,6 +63,13 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 	if err := m.boot(); err != nil {
 		return err
 	}
+	// Check this first, because a broker under load may let its unpinned threads use every CPU.
+	if err := process.Poll(ctx, bootWait, func() error {
+		err := checkPlacement(m.Logged())
+		return process.Want(err == nil, "%v", err)
+	}); err != nil {
+		return err
+	}
 	w, err := newWorkload(ctx, m.address, allRoles)
 	if err != nil {
 		return err
@@ -111,10 +118,6 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	if err != nil {
 		return fmt.Errorf("with a %s cache: %w", cache, err)
 	}
-	// Under load, the broker may let its unpinned threads use every CPU.
-	if err := process.Poll(ctx, bootWait, func() error { return checkPlacement(m.Logged()) }); err != nil {
-		return err
-	}
 	sent, acked := w.counts()
 	m.say("round %d: %s cache; %d sent, %d acknowledged, %d read back, %d failed", number, cache,
 		sent, acked, records, w.rejections())
@@ -153,7 +156,7 @@ func (m *virtualMachine) boot() error {
 		"storage.journal-size=16MiB", "storage.journal-file-size=4MiB", "storage.flush-bytes=64KiB",
 		"storage.min-free=16MiB", "storage.retention-interval=1s", "storage.compaction-interval=1s")
 	qemu, err := process.Launch("qemu-system-x86_64", filepath.Join(m.dir, "machine.log"),
-		"-accel", "kvm", "-accel", "tcg", "-cpu", "max", "-smp", "8", "-m", "2G",
+		"-machine", "accel="+m.accel, "-cpu", "max", "-smp", "8", "-m", "2G",
 		"-nodefaults", "-no-reboot", "-display", "none", "-serial", "file:/dev/stderr",
 		"-kernel", filepath.Join(m.guest, "vmlinuz"), "-initrd", filepath.Join(m.guest, "initramfs"),
 		"-append", "console=ttyS0 quiet panic=-1 cache="+m.cache()+" -- "+strings.Join(arguments, " "),

@@ -25,6 +25,7 @@ func main() {
 	flag.StringVar(&on.dir, "dir", "", "`folder` to work in; a temporary one by default")
 	flag.StringVar(&on.forgetful, "forgetful", "",
 		"the `program` of tools/chaos/forgetful, for scenarios on its disk; they need root and /dev/fuse")
+	flag.StringVar(&on.accel, "accel", "kvm:tcg", "QEMU's `accelerators`, in order of preference; use tcg if nested virtualization hangs")
 	flag.StringVar(&on.guest, "guest", "", "`directory` that tools/chaos/guest/build filled, for the scenario machine")
 	flag.StringVar(&names, "scenario", "", "`list` of scenarios; all by default: "+scenarioNames())
 	flag.StringVar(&faults, "faults", "",

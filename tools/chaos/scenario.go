@@ -29,6 +29,7 @@ var scenarios = slices.Concat(roundScenarios,
 type env struct {
 	program   string // the broker
 	forgetful string // the program of the disk that forgets; empty where there is none
+	accel     string // QEMU's accelerators, separated by colons
 	guest     string // the directory that guest/build filled; empty if there is none
 	dir       string // of this scenario alone
 	seed      uint64
