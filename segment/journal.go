@@ -23,6 +23,9 @@ const (
 	// lingerBytesMax is the amount of pending data at which a group is written without waiting for
 	// more frames.
 	lingerBytesMax = 256 << 10
+
+	// groupBytesNanos is the pause after which the sizes of earlier groups say nothing about the load.
+	groupBytesNanos = 250e6
 )
 
 // journalFile is one file of the shard's journal.
@@ -474,6 +477,9 @@ func (j *journal) issue(g *journalGroup) {
 	g.sync = g.sync || j.logs.journalSync
 	core.Assert(!g.sync || j.inFlight == 0, "a journal write with an fsync must wait for earlier writes to complete")
 	j.sequence++
+	if j.mono-j.issuedAt > groupBytesNanos {
+		j.groupBytes = 0
+	}
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
 	j.load = groupLoad{previous: j.load.waiting}
 	g.sequence = j.sequence
