@@ -83,6 +83,16 @@ const pages = {
   "topics/nothing": ["nothing", "UNKNOWN_TOPIC"],
 };
 
+async function assertFitsPhone(page) {
+  await page.setViewportSize({ width: 390, height: 800 });
+  const cutOff = await page.evaluate(() =>
+    [...document.querySelectorAll("html, .scroll")]
+      .filter((e) => e.scrollWidth > e.clientWidth)
+      .map((e) => e.textContent.slice(0, 200)),
+  );
+  assert.deepEqual(cutOff, [], `${page.url()} must not scroll sideways`);
+}
+
 test("every page has its title, is accessible in light and dark, and fits a phone", async (t) => {
   const { page, go, see, accessible } = await open(t, shop.url);
   for (const [hash, [title, ...texts]] of Object.entries(pages)) {
@@ -91,13 +101,7 @@ test("every page has its title, is accessible in light and dark, and fits a phon
     await page.getByRole("heading", { level: 1, name: title, exact: true }).waitFor();
     for (const text of texts) await see(text);
     await accessible();
-    await page.setViewportSize({ width: 390, height: 800 });
-    const cutOff = await page.evaluate(() =>
-      [...document.querySelectorAll("html, .scroll")]
-        .filter((e) => e.scrollWidth > e.clientWidth)
-        .map((e) => e.textContent.slice(0, 200)),
-    );
-    assert.deepEqual(cutOff, [], `#/${hash} must not scroll sideways`);
+    await assertFitsPhone(page);
     const { height } = await page.locator("header").boundingBox();
     assert.ok(height < 80, `the header of #/${hash} is ${height} px high, want less than 80`);
   }
@@ -191,6 +195,7 @@ test("the Latency page names the causes of slow requests", async (t) => {
   await see("Follower: Waited for node 2 and node 3. The request timed out.");
   await see("Thread: Shard 0 was busy");
   await accessible();
+  await assertFitsPhone(page);
 });
 
 test("hot keys are sampled on a click, and shown as text", async (t) => {
