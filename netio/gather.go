@@ -37,6 +37,10 @@ const (
 	stallMin   = 4 * time.Millisecond
 	stallGrace = 5 * time.Millisecond
 
+	// After idleMin without a request, the rate is measured from scratch. An average over the idle time
+	// could be so low that clients reach it even when the pauses slow them down.
+	idleMin = 100 * time.Millisecond
+
 	// steadyRetryMin is the first backoff after the pauses have slowed clients down. It doubles up to
 	// steadyPeriod.
 	steadyRetryMin = 50 * time.Millisecond
@@ -69,6 +73,8 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	expected := s.rate * elapsed.Seconds()
 	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1
 	switch s.pauses++; {
+	case now.Sub(s.updatedAt) >= idleMin:
+		s.rate, s.updatedAt = 0, now
 	case s.recovering(now):
 		return s.rate > 0
 	case s.rate == 0:

@@ -82,3 +82,19 @@ func TestPausesOutlastStallsOfTheHost(t *testing.T) {
 		t.Errorf("paused after %d of %d reads, want nearly all", paused, reads)
 	}
 }
+
+func TestIdleTimeIsNotPartOfTheMeasuredRate(t *testing.T) {
+	s, now, total := steadyLoad{backoff: steadyPeriod}, time.Unix(1, 0), uint64(0)
+	for _, idle := range []time.Duration{0, 2 * time.Second, 0, 0} {
+		now = now.Add(idle)
+		for range 1000 {
+			now, total = now.Add(time.Millisecond), total+8
+			if s.update(now, total) && s.rate < 7900 {
+				t.Fatalf("measured %.0f requests per second, want 8,000", s.rate)
+			}
+		}
+	}
+	if s.rate == 0 {
+		t.Error("the pauses have not begun after the idle time")
+	}
+}

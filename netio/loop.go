@@ -30,7 +30,8 @@ type loop struct {
 	gathering    bool      // the last round was followed by a pause
 	bytesSent    uint64    // the reactor's total at the end of the last round
 	frames       uint64    // the reactor's total of received frames after the last event
-	behind       bool      // a read in this round has filled the buffer, so more data is waiting
+	behind       bool      // more data is probably waiting; see behindBytes
+	roundBytes   int       // received since the last call of pause
 	steady       steadyLoad
 	bulkTicks    int // ticks until the loop may gather again; see bulkEventBytes
 
@@ -80,6 +81,10 @@ const (
 	// So does sending bulkSentBytes in one round, because a consumer that is catching up sends only
 	// small requests.
 	bulkSentBytes = readBufferBytes
+
+	// A steady load skips one pause after a round that has received behindBytes, or in which a read has
+	// filled the buffer.
+	behindBytes = 2 * readBufferBytes
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
@@ -107,7 +112,8 @@ func (l *loop) received(fd, bytes int) {
 	if bytes >= bulkEventBytes && (l.optimizeFor == core.OptimizeCPU || bytes >= frames*bulkEventBytes) {
 		l.bulkTicks = 2 // the first tick may come at once
 	}
-	l.behind = l.behind || bytes >= readBufferBytes
+	l.roundBytes += bytes
+	l.behind = l.behind || bytes >= readBufferBytes || l.roundBytes >= behindBytes
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
 	l.reactor.kickLater = l.gathering || l.roundEvents > 1 && bytes <= smallEventBytes
 	l.scheduleTurn(l.reactor.Flush())
@@ -151,7 +157,7 @@ func (l *loop) pause(now time.Time) time.Duration {
 	sent := l.reactor.Stats.BytesSent - l.bytesSent
 	l.bytesSent += sent
 	behind := l.behind
-	l.behind = false
+	l.behind, l.roundBytes = false, 0
 	switch {
 	case sent >= bulkSentBytes:
 		l.bulkTicks = 2

@@ -226,6 +226,12 @@ func TestBacklogOfSmallRequestsSkipsOnlyOnePause(t *testing.T) {
 	if pausesAfter(8, readBufferBytes) {
 		t.Error("the loop pauses although a socket has more data")
 	}
+	for range behindBytes >> 10 {
+		l.received(1, 1<<10)
+	}
+	if pausesAfter(3, 300) {
+		t.Error("the loop pauses after a large round")
+	}
 	if !pausesAfter(3, 3*16<<10) {
 		t.Error("the pauses have not resumed after the backlog")
 	}
