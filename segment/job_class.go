@@ -12,15 +12,12 @@ type fileJob interface {
 	Awaited() bool
 }
 
-// Reads wait for indexes, and appends wait for the release of an extent and for free space.
+// Reads wait for indexes, and appends wait for the release of an extent, free space and truncation.
 
 func (*indexJob) Awaited() bool     { return true }
 func (*preallocator) Awaited() bool { return true }
 func (*spaceJob) Awaited() bool     { return true }
-
-// Awaited is true unless the log has a segment to finalize, whose index file the job must remove
-// afterward.
-func (j *truncateJob) Awaited() bool { return j.log.writing.finalizing == 0 }
+func (*truncateJob) Awaited() bool  { return true }
 
 func (*copyJob) Awaited() bool              { return false }
 func (*expiryScan) Awaited() bool           { return false }

@@ -61,7 +61,7 @@ func (s *Store) quiesce(l *Log, next core.Index) bool {
 		s.logs.kick(l)
 		return false
 	}
-	if l.writing.writer != nil || l.journal.groups > 0 {
+	if l.writing.writer != nil || l.journal.groups > 0 || l.writing.finalizing > 0 {
 		return false
 	}
 	return !slices.ContainsFunc(l.segments, func(g *segment) bool {
