@@ -139,7 +139,7 @@ func TestAdvice(t *testing.T) {
 			onPartition(h)
 			withFile("sys/devices/pci0/block/sda/queue/fua", "0\n")(h)
 			withJournal(disk{dir: "/wal", exists: true, device: "259:0"})(h)
-		}, "write-cache", OK, "without FUA, so each commit flushes the whole cache; journal: write-through"},
+		}, "write-cache", OK, "without FUA, so each fsync flushes the whole cache; journal: write-through"},
 		{"server", withFile("sys/dev/block/259:0/queue/write_cache", "write back\n"), "write-cache", OK,
 			"doesn't report FUA"},
 		{"container", nil, "write-cache", Skipped, "unknown"},

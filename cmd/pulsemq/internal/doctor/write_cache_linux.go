@@ -30,7 +30,7 @@ func (h *host) describeCache(device string) (text string, known bool) {
 	case fua == "1":
 		return "write-back with FUA, so a commit can bypass the cache", true
 	case fua == "0":
-		return "write-back without FUA, so each commit flushes the whole cache", true
+		return "write-back without FUA, so each fsync flushes the whole cache", true
 	}
 	return "write-back, and the kernel doesn't report FUA", true
 }
