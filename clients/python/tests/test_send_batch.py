@@ -86,7 +86,7 @@ async def test_full_buffer_fails_the_remainder(client: pulsemq.Client, topic: st
 async def test_invalid_call_sends_nothing(client: pulsemq.Client, topic: str) -> None:
     producer = client.producer()
     wrong: Any
-    for wrong in "text", b"bytes", {"key": "value"}, ["a", 7], ["a", Message(7)]:
+    for wrong in None, "text", b"bytes", {"key": "value"}, ["a", 7], ["a", Message(7)]:
         with pytest.raises(TypeError, match="has type"):
             await producer.submit_batch(topic, wrong)
     with pytest.raises(pulsemq.Refused, match="UNKNOWN_TOPIC"):

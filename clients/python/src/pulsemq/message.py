@@ -32,7 +32,7 @@ def _encode(
     messages: Iterable[object], serialize: Callable[[Any], bytes] | None = None
 ) -> _Encoded:
     """Convert every value to bytes, so that an invalid one is found before anything is sent."""
-    if isinstance(messages, str | bytes | bytearray | memoryview | Mapping):
+    if isinstance(messages, str | bytes | bytearray | memoryview | Mapping | None):
         raise TypeError(
             f"messages has type {type(messages).__name__}; pass a list of messages, "
             "or use send for a single one"
