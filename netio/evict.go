@@ -24,6 +24,19 @@ func (r *Reactor) makeRoom() {
 	}
 }
 
+// scavenge finds a slab for a batch of n bytes that the arena has refused, or returns nil. Its last
+// resort is a slab of a larger size. A stream of large batches can keep every block of a small arena in
+// use, and would otherwise lock out all smaller batches.
+func (r *Reactor) scavenge(shard core.ShardID, n int, sender *Principal) *core.Slab {
+	slab, link := r.preempt(shard, n, sender), r.links[shard]
+	for size := 2 * core.SlabClassBytes(n); slab == nil && size <= core.SlabClassBytesMax; size *= 2 {
+		if slab = link.Arena.Get(size); slab != nil {
+			link.AskToEvict(evictAfterRejectBytes)
+		}
+	}
+	return slab
+}
+
 // noSlab rejects a batch that got no slab of n bytes, and asks the shards to free some memory.
 func (r *Reactor) noSlab(shard core.ShardID, n int) *proto.Error {
 	r.Stats.SlabsRejected++

@@ -106,7 +106,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	shard := r.Shard(to.Partition.ID)
 	slab := r.links[shard].Arena.Get(core.BatchRoomBytes + size)
 	if slab == nil {
-		if slab = r.preempt(shard, core.BatchRoomBytes+size, in.conn.Principal); slab == nil {
+		if slab = r.scavenge(shard, core.BatchRoomBytes+size, in.conn.Principal); slab == nil {
 			return r.noSlab(shard, core.BatchRoomBytes+size)
 		}
 	}
@@ -249,7 +249,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	}
 	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
-		if slab = r.preempt(shard, len(b), in.conn.Principal); slab == nil {
+		if slab = r.scavenge(shard, len(b), in.conn.Principal); slab == nil {
 			return r.noSlab(shard, len(b))
 		}
 	}

@@ -161,6 +161,18 @@ func TestPreemptionEmptiesOneBlock(t *testing.T) {
 	}
 }
 
+func TestLargeBatchesInEveryBlockLeaveRoomForASmallOne(t *testing.T) {
+	c := newCrowd(t)
+	c.slow[0].Drop() // its block stays in use
+	for _, bytes := range []int{8, 100_000} {
+		batch := testBatch(t, 1, bytes)
+		if _, e := c.begin(batch, len(batch)); e != nil {
+			t.Fatalf("a batch of %d bytes got %v, although a larger slab is free", bytes, e)
+		}
+		c.stored(batch).Release()
+	}
+}
+
 func TestYoungBatchesAreNeverDropped(t *testing.T) {
 	c := newCrowd(t)
 	for range partialGraceTicks {
