@@ -88,6 +88,24 @@ func TestUncleanRestartRaisesTheEpoch(t *testing.T) {
 	}
 }
 
+func TestTruncationIsReportedAfterRetentionHasRemovedTheEpoch(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	old := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Producer: -1}))
+	n.Crash(1, mem.CrashOptions{})
+	n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 3, Producer: -1}))
+	p := n.Owner(id).Partitions()[id]
+	p.Log.Epochs().Trim(2)
+	if err := p.CheckReadOffset(2, old.LeaderEpoch); err != nil {
+		t.Errorf("a reader at the end of its epoch gets %v", err)
+	}
+	for _, offset := range []core.Offset{3, 9} {
+		if err := p.CheckReadOffset(offset, old.LeaderEpoch); err == nil || err.Truncation == nil || err.Truncation.EndOffset != 2 {
+			t.Errorf("a reader at offset %d gets %v, want a truncation at 2", offset, err)
+		}
+	}
+}
+
 // When a direct write fails, waiting requests get an error, and offsets and producer state are
 // rolled back.
 func TestFailedWriteRollsBack(t *testing.T) {

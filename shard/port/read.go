@@ -44,7 +44,12 @@ func (p *Partition) Read(r *segment.Read) {
 // CheckReadOffset returns an error if a read cannot start at offset.
 func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpoch) *proto.Error {
 	if lastEpoch >= 0 {
-		at, end, ok := p.Replica.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
+		epochs := p.Replica.Epochs()
+		at, end, ok := epochs.End(core.Term(lastEpoch), p.Replica.LogEndOffset())
+		if !ok && lastEpoch > 0 && len(epochs.Starts) > 0 && epochs.Starts[0].Index > 1 {
+			// Retention has removed the reader's epoch, which ended no later than the oldest known one began.
+			at, end, ok = core.Term(lastEpoch), epochs.Starts[0].Offset, true
+		}
 		if ok && (core.LeaderEpoch(at) < lastEpoch || end < offset) {
 			err := proto.CodeLogTruncated.Errorf(
 				"the log was truncated: the consumer read up to offset %d in leader epoch %d, but epoch %d now ends at offset %d. The messages read past that offset no longer exist",
