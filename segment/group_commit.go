@@ -23,6 +23,19 @@ func (j *journal) measureCommit() {
 	j.commitNanos += (min(now-j.issuedAt, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
+// rareGroupNanos is the time between groups from which each one moves their average size further.
+const rareGroupNanos = 4e6
+
+// measureGroup records the size of the group that is being issued. A saturated disk commits few groups,
+// so each of them counts for more. Their size is capped, so that one stall doesn't look like saturation.
+func (j *journal) measureGroup(bytes int) {
+	step := (bytes - j.groupBytes) / 32
+	if j.mono-j.issuedAt >= rareGroupNanos {
+		step = max(step, (min(bytes, 2*directBytesMin)-j.groupBytes)/4)
+	}
+	j.groupBytes += step
+}
+
 func (j *journal) spacing() int64 { return min(spacingCommits*j.commitNanos, j.options.SpacingNanos) }
 
 // Spacing returns the current time between the starts of two shared groups, in nanoseconds.

@@ -480,6 +480,7 @@ func (j *journal) issue(g *journalGroup) {
 	if j.mono-j.issuedAt > groupBytesNanos {
 		j.groupBytes = 0
 	}
+	j.measureGroup(int(format.AlignUp(int64(g.used))))
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
 	j.load = groupLoad{previous: j.load.waiting}
 	g.sequence = j.sequence
@@ -507,7 +508,6 @@ func (j *journal) issue(g *journalGroup) {
 		g.waiting = 2
 	}
 	j.position += int64(end)
-	j.groupBytes += (end - j.groupBytes) / 32
 	replayBytes := journalGroupCost + int64(g.frames)*journalFrameCost
 	j.current.replayBytes += replayBytes
 	j.paceWriteback(g, int64(end), replayBytes)
