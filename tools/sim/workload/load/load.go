@@ -25,6 +25,7 @@ type load struct {
 	inFlight    int // requests per connection
 	records     int // per batch, of loadRecordBytes each
 	bandwidth   int64
+	syncDelay   int64 // nanoseconds, in addition to loadSyncLatency
 	duration    time.Duration
 }
 
@@ -63,7 +64,7 @@ func (l load) run(seed uint64) (loadCounts, error) {
 	w.Network.DelayMax = 50e3
 	for _, n := range w.Nodes {
 		n.Shards, n.Skew = l.threads, 0
-		n.Device = &mem.Device{Bandwidth: l.bandwidth, Latency: loadWriteLatency, SyncLatency: loadSyncLatency}
+		n.Device = &mem.Device{Bandwidth: l.bandwidth, Latency: loadWriteLatency, SyncLatency: loadSyncLatency + l.syncDelay}
 		n.Start()
 
 	}

@@ -21,24 +21,27 @@ func runLoad(t *testing.T, l load) loadCounts {
 	return c
 }
 
-// A disk that could fsync 10,000 times a second gets at most 4,000 groups from a loaded shard.
+// A loaded shard starts its groups two commit times apart, or 250 µs if that is less (ADR 73).
 //
-// Replication misses its goal of one write per group and link: the busiest link has 4,200 to 4,500
-// writes a second, not 4,000, so the test allows 20% more. The likely cause is that a frame is sent
-// early when its partition's buffer fills up, which happens often while the buffers are growing.
+// Replication misses its goal of one write per group and link, so the test allows 20% more. The likely
+// cause is that a frame is sent early when its partition's buffer fills up, which happens often while
+// the buffers are growing.
 func TestLoadedShardsLimitTheirFsyncRate(t *testing.T) {
 	threads := 16
 	if testing.Short() {
 		threads = 4
 	}
-	c := runLoad(t, load{Nodes: 3, threads: threads, partitions: 8 * threads, connections: 6 * threads,
-		inFlight: 16, records: 1, bandwidth: 3e9, duration: 20 * time.Millisecond})
-	limit := 4000 + c.perSecond(1) // a group may start at each end of the run
-	if groups := c.busiest(c.groups); groups > limit || groups < 3000 {
-		t.Errorf("the busiest shard wrote %.0f journal groups a second, want 3,000 to 4,000", groups)
-	}
-	if writes := c.busiest(c.linkWrites); writes > 1.2*limit {
-		t.Errorf("the busiest link had %.0f writes a second, want at most %.0f", writes, 1.2*limit)
+	for _, syncDelay := range []int64{0, 50e3} {
+		c := runLoad(t, load{Nodes: 3, threads: threads, partitions: 8 * threads, connections: 6 * threads,
+			inFlight: 16, records: 1, bandwidth: 3e9, syncDelay: syncDelay, duration: 20 * time.Millisecond})
+		rate := 1e9 / float64(min(2*(loadWriteLatency+loadSyncLatency+syncDelay), 250e3))
+		limit := rate + c.perSecond(1) // a group may start at each end of the run
+		if groups := c.busiest(c.groups); groups > limit || groups < 0.75*rate {
+			t.Errorf("the busiest shard wrote %.0f journal groups a second, want %.0f to %.0f", groups, 0.75*rate, rate)
+		}
+		if writes := c.busiest(c.linkWrites); writes > 1.2*limit {
+			t.Errorf("the busiest link had %.0f writes a second, want at most %.0f", writes, 1.2*limit)
+		}
 	}
 }
 
