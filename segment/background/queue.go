@@ -37,7 +37,7 @@ type Queue struct {
 	waiting int      // chains in the classes
 	served  int64    // the used field of the class that was served last, before it was charged
 	next    *chain   // has a piece and a ticket, and waits for the window
-	due     int64    // monotonic, when next has to check the window again
+	due     int64    // monotonic, when to check the window again
 	running []*chain // have a piece at the disk
 	spare   []*chain
 
@@ -119,7 +119,7 @@ func (q *Queue) Promote(owner core.DiskOwner, to Class) {
 // Due returns the monotonic time at which Flush must be called even if no operation completes, or
 // math.MaxInt64.
 func (q *Queue) Due() int64 {
-	if q.next == nil {
+	if q.next == nil && q.waiting == 0 {
 		return math.MaxInt64
 	}
 	return q.due
@@ -133,7 +133,9 @@ func (q *Queue) Flush() {
 	s, now := q.scheduler, q.scheduler.clock.Monotonic()
 	for q.next != nil || q.waiting > 0 {
 		if q.next == nil {
-			q.next = q.prepare(now)
+			if q.next = q.prepare(now); q.next == nil {
+				return
+			}
 		}
 		c := q.next
 		window := q.window(c, now)
@@ -170,13 +172,20 @@ func (q *Queue) window(c *chain, now int64) int64 {
 	return q.scheduler.windowFor(c.class, p, now)
 }
 
-// prepare takes the chain whose turn it is, and gets its next piece in line.
+// prepare takes the chain whose turn it is, and gets its next piece in line. It returns nil if all
+// waiting chains have to rest.
 func (q *Queue) prepare(now int64) *chain {
 	var k *class
 	for i := range q.classes {
-		if other := &q.classes[i]; other.len() > 0 && (k == nil || other.used < k.used) {
+		other := &q.classes[i]
+		if rest := q.scheduler.rest(Class(i), now); rest > 0 && q.Pressure < 1 {
+			q.due = now + rest
+		} else if other.len() > 0 && (k == nil || other.used < k.used) {
 			k = other
 		}
+	}
+	if k == nil {
+		return nil
 	}
 	s, c := q.scheduler, k.pop()
 	q.waiting--

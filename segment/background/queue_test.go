@@ -125,7 +125,7 @@ func (f *fixture) submitWrites(n int) {
 func (f *fixture) expectRunning(t *testing.T, when string, want int) {
 	t.Helper()
 	if f.queue.Flush(); len(f.queue.running) != want {
-		t.Fatalf("%d writes are at the disk %s, want %d", len(f.queue.running), when, want)
+		t.Fatalf("%d pieces are at the disk %s, want %d", len(f.queue.running), when, want)
 	}
 }
 
@@ -160,6 +160,24 @@ func TestPressureWidensTheWindowGradually(t *testing.T) {
 		f.queue.Pressure = Pressure(i) / 4
 		f.expectRunning(t, fmt.Sprint("at pressure ", f.queue.Pressure), want)
 	}
+}
+
+func TestReadsRestAfterAStallButWritesDoNot(t *testing.T) {
+	f := newFixture(mem.DriverOptions{}, mib)
+	f.queue.CommitStarted()
+	f.queue.CommitEnded(0, 200e3)
+	f.queue.CommitStarted()
+	f.run(fsync)
+	f.now = restPeriod
+	f.queue.CommitEnded(0, f.now)
+	f.queue.Submit(Read, 0, &core.DiskOp{Kind: core.DiskRead, File: f.file, Buf: aligned(4 * kib), Owner: f})
+	f.expectRunning(t, "during the rest", 0)
+	f.submitWrites(1)
+	f.expectRunning(t, "with a write", 1)
+	if f.now = f.queue.Due(); f.now != restPeriod+restNanos {
+		t.Fatalf("the queue is due at %d ns, want the end of the rest", f.now)
+	}
+	f.expectRunning(t, "after the rest", 2)
 }
 
 func TestLineKeepsItsOrderWhenItsSumsWrap(t *testing.T) {

@@ -22,6 +22,7 @@ type Scheduler struct {
 	sleep    func(nanos int64)
 
 	limited [Writeback + 1]lease // by class; the last is for all background work
+	stalled lease                // see rest
 	pressed lease                // pressure has widened the window
 	active  [len(classNames)]lease
 	working [len(classNames)]atomic.Int32 // pieces at the disk

@@ -107,6 +107,9 @@ func (q *Queue) CommitEnded(began, now int64) {
 	if s.Active(began)&bulkClasses != 0 {
 		target, growth = max(target, c.base+s.delayMax), c.window/32
 	}
+	if took > max(4*target, stallNanosMin) {
+		s.stalled.renew(now, restingNanos)
+	}
 	// Steps start from the window that the commit met, so those of concurrent commits don't add up.
 	window := s.window.Load()
 	switch {

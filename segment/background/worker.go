@@ -19,6 +19,10 @@ func (s *Scheduler) Do(class Class, bytes int64, work func() error) error {
 func (s *Scheduler) do(class Class, p Pressure, bytes int64, work func() error) error {
 	now := s.clock.Monotonic()
 	if s.sleep != nil && s.Limited(class, now) {
+		if rest := s.rest(class, now); rest > 0 {
+			s.sleep(rest)
+			now = s.clock.Monotonic()
+		}
 		t := s.take(bytes+syncCost, now)
 		defer s.finish(t)
 		for {
