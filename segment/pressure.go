@@ -26,7 +26,7 @@ func (s *Store) pressure() background.Pressure {
 	if w := &s.logs.writeback; w.waiting.Len() > 0 {
 		// A backlog alone stalls nobody. It raises the pressure early, so that little is needed.
 		lag := int64(s.stats.JournalBytes - (*w.waiting.Front()).writing.queuedAt)
-		p = max(p, overloadPressure*background.Ramp(lag, 0, j.current.bytes*int64(j.dataDir.JournalFiles)/4))
+		p = max(p, overloadPressure*background.Ramp(lag, 0, j.current.bytes*int64(j.dataDir.JournalFiles)/8))
 	}
 	if j.recycler.file != nil {
 		p = max(p, j.spacePressure(), background.Ramp(j.replayBytes(), j.replayBytesMax()/4*3, j.replayBytesMax()))

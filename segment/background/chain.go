@@ -38,10 +38,11 @@ func (c *chain) bytesLeft() int64 {
 // is set, the piece leaves no write in the disk's cache, where the next commit would have to flush it.
 func (c *chain) preparePiece(bytesMax int64, drain bool) (cost int64) {
 	c.pending, c.bytes = 0, bytesMax
+	metadata := int64(0) // these operations run one after another, so a commit waits for only one
 	for op, done := c.op, c.done; op != nil && c.pending < pieceOpsMax; op, done = op.Next, 0 {
 		if len(op.Buf) == 0 {
 			c.add(*op)
-			cost += syncCost
+			metadata = syncCost
 			continue
 		}
 		bytes := min(int64(len(op.Buf)-done), bytesMax)
@@ -58,9 +59,9 @@ func (c *chain) preparePiece(bytesMax int64, drain bool) (cost int64) {
 	last := &c.piece[c.pending-1]
 	if c.copies, c.drains = c.pending, drain && last.Kind == core.DiskWrite; c.drains {
 		c.add(core.DiskOp{Kind: core.DiskSync, File: last.File})
-		cost += syncCost
+		metadata = syncCost
 	}
-	return cost
+	return cost + metadata
 }
 
 func (c *chain) add(op core.DiskOp) *core.DiskOp {
