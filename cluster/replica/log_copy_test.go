@@ -72,6 +72,9 @@ func (n *storedNode) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []
 	return append(b, payload[:min(4, len(payload))]...)
 }
 
+// FreezeState hides the embedded replica's method, which would call this one.
+func (n *storedNode) FreezeState() func([]byte) []byte { return nil }
+
 func (n *storedNode) Snapshot(b []byte) []byte {
 	if b = binary.BigEndian.AppendUint32(b, n.sum); n.manifest != nil {
 		b = n.manifest.Append(b)
