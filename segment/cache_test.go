@@ -88,6 +88,7 @@ func TestPendingWritesDoNotBlockCacheEviction(t *testing.T) {
 	for range 2 * idleCacheBytes / batch {
 		owners[1].append(1, batch)
 		r.until("the ack", func() bool {
+			r.clock.advance(1e6) // the disk scheduler waits a while for the creation that hangs
 			return owners[1].log.DurableOffset() == owners[1].log.EndOffset()
 		})
 	}

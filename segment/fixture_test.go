@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -185,6 +186,9 @@ func (r *fixture) turn() {
 		r.store.ports.Scheduler.Protect(r.clock.mono, background.Producers)
 	}
 	r.store.Flush(r.clock.mono)
+	if due := r.store.queue.Due(); due != math.MaxInt64 && r.driver.Pending() == 0 && r.options.driver.Clock == nil {
+		r.clock.advance(due - r.clock.mono) // the loop would sleep until bulk work has rested
+	}
 	r.reap()
 }
 

@@ -2,6 +2,7 @@ package background
 
 import (
 	"errors"
+	"sync"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -24,6 +25,7 @@ type workerFS struct {
 	core.FS
 	scheduler *Scheduler
 	class     Class
+	closed    sync.Pool // of *workerFile; see Close
 }
 
 // Open opens an existing file.
@@ -44,7 +46,12 @@ func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &workerFile{File: f, files: s}, nil
+	file, _ := s.closed.Get().(*workerFile)
+	if file == nil {
+		file = new(workerFile)
+	}
+	*file = workerFile{File: f, files: s}
+	return file, nil
 }
 
 func (s *workerFS) do(bytes int, work func() error) error {
@@ -100,6 +107,17 @@ func (f *workerFile) Sync() error {
 	dirty := f.dirty
 	f.dirty = 0
 	return f.files.do(dirty, f.File.Sync)
+}
+
+// Close closes the file. State files are written all the time, so their workerFile is reused, and must
+// be closed only once.
+func (f *workerFile) Close() error {
+	err := f.File.Close()
+	if f.files.class == StateFiles {
+		f.File = nil
+		f.files.closed.Put(f)
+	}
+	return err
 }
 
 // Truncate sets the file's length.

@@ -162,14 +162,16 @@ func TestPressureWidensTheWindowGradually(t *testing.T) {
 	}
 }
 
-func TestReadsRestAfterAStallButWritesDoNot(t *testing.T) {
+func TestReadsRestAfterStallsButWritesDoNot(t *testing.T) {
 	f := newFixture(mem.DriverOptions{}, mib)
 	f.queue.CommitStarted()
 	f.queue.CommitEnded(0, 200e3)
-	f.queue.CommitStarted()
-	f.run(fsync)
-	f.now = restPeriod
-	f.queue.CommitEnded(0, f.now)
+	for range 2 {
+		f.queue.CommitStarted()
+		f.run(fsync)
+		f.now += restPeriod / 2
+		f.queue.CommitEnded(f.now-restPeriod/2, f.now)
+	}
 	f.queue.Submit(Read, 0, &core.DiskOp{Kind: core.DiskRead, File: f.file, Buf: aligned(4 * kib), Owner: f})
 	f.expectRunning(t, "during the rest", 0)
 	f.submitWrites(1)

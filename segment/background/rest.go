@@ -3,8 +3,8 @@ package background
 import "time"
 
 // A disk or a virtual machine with a quota runs at full speed until the quota is used up, and then
-// stalls. No window prevents that. After a stall, bulk work therefore leaves the disk idle for a part of
-// each period. All shards use the same clock, so they rest together.
+// stalls. No window prevents that. After repeated stalls, bulk work therefore leaves the disk idle for a
+// part of each period. All shards use the same clock, so they rest together.
 const (
 	stallNanosMin = int64(5 * time.Millisecond)
 	restingNanos  = int64(2 * time.Second)

@@ -72,10 +72,11 @@ func (s *Scheduler) noteFull() {
 type commits struct {
 	// base is about the median latency with no background work, or with the least. It includes every
 	// delay that a smaller window can't remove, such as a network, other journals or a busy shard.
-	base    int64
-	baseAt  int64 // monotonic, when base was last measured
-	baseAge int   // commits since then
-	endedAt int64 // monotonic, of the last commit
+	base         int64
+	baseAt       int64 // monotonic, when base was last measured
+	baseAge      int   // commits since then
+	stalledUntil int64 // monotonic; a stall before then is a repeated one
+	endedAt      int64 // monotonic, of the last commit
 
 	// The line and the window when the commit in flight started.
 	line   line
@@ -108,7 +109,10 @@ func (q *Queue) CommitEnded(began, now int64) {
 		target, growth = max(target, c.base+s.delayMax), c.window/32
 	}
 	if took > max(4*target, stallNanosMin) {
-		s.stalled.renew(now, restingNanos)
+		if now < c.stalledUntil {
+			s.stalled.renew(now, restingNanos)
+		}
+		c.stalledUntil = now + restingNanos
 	}
 	// Steps start from the window that the commit met, so those of concurrent commits don't add up.
 	window := s.window.Load()
