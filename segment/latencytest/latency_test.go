@@ -2,12 +2,19 @@ package latencytest
 
 import (
 	"fmt"
+	"runtime/debug"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
+
+// The largest cases keep gigabytes of files in memory, which a high GOGC would multiply.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(50)
+	m.Run()
+}
 
 var profiles = []struct {
 	name string
