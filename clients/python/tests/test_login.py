@@ -37,7 +37,8 @@ async def test_rejected_credentials_text() -> None:
 
 async def test_token_is_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
     """A token is renewed at 80% of its lifetime, and a failed callback is tried again."""
-    monkeypatch.setattr("asyncio.sleep", sleep := AsyncMock())
+    # Blocking clients have event loops on other threads, which must keep the real sleep.
+    monkeypatch.setattr("pulsemq._login.asyncio", Mock(sleep=(sleep := AsyncMock())))
     live = AsyncMock(failure=None)
     live.ask.side_effect = [Mock(lifetime_ms=100_000), Mock(lifetime_ms=0)]
     await with_token(live, Mock(side_effect=["first", OSError("issuer down"), "second"]))
