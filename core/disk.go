@@ -89,6 +89,10 @@ type DiskOp struct {
 	// Unlike DiskSync, it does nothing for earlier writes to the file.
 	Sync bool
 
+	// Drain lets a DiskSync skip the file's metadata. It then only moves earlier writes out of the
+	// caches, so that they don't delay another file's fsync. It makes nothing durable.
+	Drain bool
+
 	// Next is started only after this operation has succeeded in full; when this
 	// one fails, everything after it in the chain gets ErrDiskCanceled.
 	Next *DiskOp

@@ -340,7 +340,7 @@ func (s *writers) writeChunks(w *writer) {
 	}
 	// Attach any requested fsync to this chain, because the writes may never pause.
 	asked := l.writing.syncIndex > l.sealed.Index && !s.defersSync(l)
-	// A limited chain gets an fsync from the scheduler anyway.
+	// A limited chain has to flush the disk's cache anyway.
 	asked = asked || s.ports.Scheduler.Limited(l.writeClass(), s.mono)
 	if w.sync || asked || s.unsynced >= earlySyncBytes {
 		w.sync, s.unsynced = true, 0

@@ -21,7 +21,7 @@ type chain struct {
 	bytes     int64 // that the piece transfers, at most
 	piece     [pieceOpsMax + 1]core.DiskOp
 	copies    int  // operations of the piece that are the caller's
-	drains    bool // they are followed by an fsync that the caller didn't ask for
+	drains    bool // they are followed by a drain that the caller didn't ask for
 	pending   int  // operations of the piece that have not completed
 }
 
@@ -58,7 +58,7 @@ func (c *chain) preparePiece(bytesMax int64, drain bool) (cost int64) {
 	}
 	last := &c.piece[c.pending-1]
 	if c.copies, c.drains = c.pending, drain && last.Kind == core.DiskWrite; c.drains {
-		c.add(core.DiskOp{Kind: core.DiskSync, File: last.File})
+		c.add(core.DiskOp{Kind: core.DiskSync, File: last.File, Drain: true})
 		metadata = syncCost
 	}
 	return cost + metadata

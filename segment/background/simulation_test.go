@@ -37,6 +37,7 @@ type node struct {
 	committing bool
 	queues     []*Queue
 	turn       int64 // if set, shards see completions only at multiples of this time
+	hiccup     int64 // every sixth commit seems to take this much longer
 
 	latencies []int64 // of the journal writes
 	stops     []func()
@@ -122,6 +123,9 @@ func (n *node) produce() {
 	n.Submit(link(func() {
 		if n.latencies = append(n.latencies, n.now-start); measured {
 			n.committing = false
+			if len(n.latencies)%6 == 0 {
+				start -= n.hiccup
+			}
 			n.queues[0].CommitEnded(start, n.now)
 		}
 	}, write(4*kib), fsync))
@@ -290,6 +294,20 @@ func TestOtherDelaysDoNotThrottleTheDisk(t *testing.T) {
 		if rates[1] < 0.8*rates[0] {
 			t.Errorf("%s: %.0f MB/s, want 80%% of %.0f MB/s", c.name, rates[1]/1e6, rates[0]/1e6)
 		}
+	}
+}
+
+func TestOccasionalSlowCommitsDoNotStarveHeavyProducers(t *testing.T) {
+	var rates []float64
+	for _, hiccup := range []int64{0, 3e6} {
+		n := newNode(nvme, 1, delayDefault)
+		n.hiccup = hiccup
+		segmentWrites(n)
+		rate, _ := n.measure(2 * time.Second)
+		rates = append(rates, rate)
+	}
+	if rates[1] < 0.8*rates[0] {
+		t.Errorf("%.0f MB/s, want 80%% of %.0f MB/s", rates[1]/1e6, rates[0]/1e6)
 	}
 }
 

@@ -82,6 +82,7 @@ type commits struct {
 	line   line
 	window int64
 
+	late     bool // the last commit that met background work missed its target
 	inFlight bool
 	delayed  bool // it has waited for a piece of this shard, and the next piece waits for it
 }
@@ -114,11 +115,16 @@ func (q *Queue) CommitEnded(began, now int64) {
 		}
 		c.stalledUntil = now + restingNanos
 	}
+	// A disk that is slow now and then, for reasons of its own, must not starve heavy producers.
+	outlier := took > target && !c.late
+	c.late = took > target
 	// Steps start from the window that the commit met, so those of concurrent commits don't add up.
 	window := s.window.Load()
 	switch {
 	case c.baseAge >= baseCommitsMax && now-c.baseAt >= baseNanosMax && !s.pressed.holds(began):
 		window = windowMin
+	case outlier && s.Active(began)&Producers != 0:
+		window = min(window, c.window-growth)
 	case took > target+target/2+target/4:
 		window = min(window, c.window-c.window/4)
 	case took > target:

@@ -199,7 +199,7 @@ func (d *Driver) request(op *core.DiskOp) Request {
 	case core.DiskWrite:
 		r.Metadata = op.Offset+r.Bytes > f.writtenEnd
 	case core.DiskSync:
-		r.Metadata = f.writtenEnd != f.syncedEnd || f.size != f.sizeDurable
+		r.Metadata = !op.Drain && (f.writtenEnd != f.syncedEnd || f.size != f.sizeDurable)
 	case core.DiskTruncate:
 		r.Bytes = max(f.size-op.Length, 0)
 	}

@@ -147,7 +147,11 @@ func (s *FS) onFile(op *core.DiskOp, n *node, path string) (err error) {
 			err = s.sync(n, path, func() { n.file.syncRange(op.Offset, op.Offset+int64(op.N)) })
 		}
 	case core.DiskSync:
-		err = s.sync(n, path, n.file.sync)
+		err = s.sync(n, path, func() {
+			if !op.Drain {
+				n.file.sync()
+			}
+		})
 	case core.DiskAllocate:
 		err = s.allocate(n, path, op.Offset, op.Length)
 	case core.DiskTruncate:

@@ -37,6 +37,7 @@ type Dir struct {
 	root      *os.Root
 	resolver  resolver
 	lock      *os.File // nil without DirOptions.Lock
+	lockFD    int
 	direct    bool
 	directErr error // why direct I/O is off although it was requested
 	pool      filePool
@@ -72,6 +73,7 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 			_ = errors.Join(f.resolver.close(), root.Close())
 			return nil, err
 		}
+		f.lockFD = int(f.lock.Fd())
 	}
 	if f.direct && f.lock != nil {
 		f.directErr = directProblem(f.lock)

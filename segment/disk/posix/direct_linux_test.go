@@ -72,3 +72,22 @@ func TestOnlyOverwrittenFilesBypassThePageCache(t *testing.T) {
 		_ = opened.close()
 	}
 }
+
+func TestOnlyADrainOfDirectWritesSkipsTheFile(t *testing.T) {
+	for _, direct := range []bool{false, true} {
+		dir, err := OpenDir(t.TempDir(), DirOptions{Lock: true, Direct: direct})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer dir.Close()
+		file := dir.Execute(&core.DiskOp{Kind: core.DiskCreate, Path: "a", File: 1}, nil)
+		defer file.Close()
+		for _, drain := range []bool{false, true} {
+			op := &core.DiskOp{Kind: core.DiskSync, File: 1, Drain: drain}
+			want := drain && dir.direct && file.SyncsWrites()
+			if dir.Execute(op, file); op.Err != nil || (file.SyncFD(op) != file.FD()) != want {
+				t.Errorf("direct %v, drain %v: error %v, want skipping to be %v", direct, drain, op.Err, want)
+			}
+		}
+	}
+}

@@ -50,7 +50,7 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 		}
 		fallthrough
 	case core.DiskSync:
-		err = syncData(file)
+		err = syncData(&File{dir: file.dir, path: file.path, fd: file.SyncFD(op), owner: file.owner})
 	case core.DiskAllocate:
 		err = allocate(file, op.Offset, op.Length)
 	case core.DiskTruncate:

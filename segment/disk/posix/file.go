@@ -34,6 +34,17 @@ func (f *File) FD() int { return f.fd }
 // needs an fsync.
 func (f *File) SyncsWrites() bool { return f.syncsWrites }
 
+// SyncFD returns the descriptor on which a DiskSync calls fdatasync.
+//
+// On ext4 and XFS, an fdatasync of an unchanged file flushes the disk's cache, and doesn't commit the
+// file system's journal. That is enough to drain direct writes, so a drain uses the lock file.
+func (f *File) SyncFD(op *core.DiskOp) int {
+	if op.Drain && f.syncsWrites && f.dir.direct && f.dir.lock != nil {
+		return f.dir.lockFD
+	}
+	return f.fd
+}
+
 // ReadAt fills p. It returns io.EOF if the file ends first.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 	done := 0

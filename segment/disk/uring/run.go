@@ -74,7 +74,7 @@ func (d *Driver) prepare(at int32) *submission {
 			entry.SetOpFlags(unix.RWF_DSYNC)
 		}
 	case core.DiskSync:
-		entry.PrepOperation(iouring.IORING_OP_FSYNC, fd, 0, 0, 0)
+		entry.PrepOperation(iouring.IORING_OP_FSYNC, int32(s.file.SyncFD(op)), 0, 0, 0)
 		entry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)
 	}
 	entry.SetUserData(uint64(at))
