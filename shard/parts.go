@@ -130,7 +130,6 @@ func (m *Machine) partTypes() []partType {
 				mail.RequestUnlease:     m.queues.Unlease,
 				mail.RequestLeaseCredit: m.queues.LeaseCredit,
 				mail.RequestLeaseRecall: m.queues.LeaseRecall,
-				mail.RequestQueues:      m.withCoverage(m.queues.DescribeQueues),
 			},
 			Messages: messages{
 				mail.MessageQueuePermits: m.permitsReserved,
@@ -157,13 +156,14 @@ func (m *Machine) partTypes() []partType {
 	}, {
 		service: m.metadataService(),
 	}, {
+		service: m.surveyService(),
+	}, {
 		section: sectionCommittedOffsets, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create: func(s *partitionState) port.Part {
 			return m.progress.NewLog(&s.Partition, func() port.Intents { return s.transactions() })
 		},
 		requests: []mail.RequestKind{mail.RequestGroupOffset},
 		service: port.Service{
-			Requests: requests{mail.RequestGroupOffsets: m.withCoverage(m.progress.Committed)},
 			Messages: messages{
 				mail.MessageFindOffsets:     m.onceAllServe(m.progress.FindOffsets),
 				mail.MessageDeleteOffsets:   m.onceAllServe(m.progress.DeleteOffsets),

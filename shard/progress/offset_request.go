@@ -1,9 +1,6 @@
 package progress
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -172,26 +169,10 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 	}
 }
 
-// Committed responds with a group's committed offsets in all partitions of this shard.
-func (m *Shard) Committed(r *mail.Request) {
-	if m.Stopping {
-		m.Reject(r, port.ErrShuttingDown)
-		return
+// AppendCommitted appends a group's committed offset, if the partition knows the group.
+func (cs *Log) AppendCommitted(to []mail.CommittedOffsetState, group string) []mail.CommittedOffsetState {
+	if s, _ := cs.Table.Get(group); s != offsetstate.None {
+		return append(to, cs.state(group))
 	}
-	group := r.Body.(*mail.Survey).Group
-	var found []mail.CommittedOffsetState
-	for _, cs := range m.logs {
-		if s, _ := cs.Table.Get(group); s != offsetstate.None && !cs.Retired {
-			found = append(found, cs.state(group))
-		}
-	}
-	slices.SortFunc(found, func(a, b mail.CommittedOffsetState) int {
-		if c := slices.Compare(a.Topic[:], b.Topic[:]); c != 0 {
-			return c
-		}
-		return cmp.Compare(a.Number, b.Number)
-	})
-	m.Response = mail.Response{Kind: mail.ResponseGroupOffsets, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
-		Offset: -1, Timestamp: -1, Received: r.Received, Body: found}
-	m.Send(r.Reactor)
+	return to
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -41,29 +40,12 @@ func (p *Partition) Describe(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// DescribeQueues responds with a group's state in all of this shard's partitions where it has
-// started.
-func (m *Shard) DescribeQueues(r *mail.Request) {
-	if m.Stopping {
-		m.Reject(r, port.ErrShuttingDown)
-		return
+// AppendDescription appends a group's state, if the group has started in this partition.
+func (p *Partition) AppendDescription(to []proto.QueuePartition, group string, r *mail.Request) []proto.QueuePartition {
+	if q := p.byName[group]; q != nil && q.started() {
+		return append(to, q.describe(r))
 	}
-	group := r.Body.(*mail.Survey).Group
-	var found []proto.QueuePartition
-	for _, p := range m.partitions {
-		if q := p.byName[group]; q != nil && q.started() && !p.Retired {
-			found = append(found, q.describe(r))
-		}
-	}
-	slices.SortFunc(found, func(a, b proto.QueuePartition) int {
-		if c := slices.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {
-			return c
-		}
-		return int(int64(a.Partition) - int64(b.Partition))
-	})
-	m.Response = mail.Response{Kind: mail.ResponseQueues, Conn: r.Conn, ID: r.ID, LeaderEpoch: -1,
-		Offset: -1, Timestamp: -1, Received: r.Received, Body: found}
-	m.Send(r.Reactor)
+	return to
 }
 
 // describe sums up the group's priority levels. Their windows cover overlapping offsets, so it
