@@ -81,6 +81,7 @@ type SnapshotBuilder struct {
 	next         core.PartitionID
 	nodes        int // in the cluster
 	coordinators []*partition
+	walked       bool // all replicas have been added
 }
 
 // Snapshot takes a snapshot in a single step.
@@ -121,7 +122,13 @@ func (m *Machine) BeginSnapshot() *SnapshotBuilder {
 // Continue adds partitions until the slice is over. It returns nil until the snapshot is complete.
 func (b *SnapshotBuilder) Continue(slice port.TimeSlice) *Snapshot {
 	m, s := b.machine, b.snapshot
-	if !m.replicas.walk(&b.next, slice, func(r *localReplica) bool { b.addReplica(r); return true }) {
+	if !b.walked {
+		if b.walked = m.replicas.walk(&b.next, slice, func(r *localReplica) bool { b.addReplica(r); return true }); !b.walked {
+			return nil
+		}
+		m.progress.BeginLags()
+	}
+	if m.progress.ContinueLags(slice) {
 		return nil
 	}
 	var coordinators []*group.Coordinator

@@ -1,6 +1,9 @@
 package progress
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
 
 // Internals exported for the external test package.
 
@@ -22,6 +25,6 @@ func (x *lagPass) Machine() **Shard                                { return &x.s
 func (x *lagPass) Next() *int                                      { return &x.next }
 func (x *lagPass) Others() *Lag                                    { return &x.others }
 func (x *lagPass) Running() *bool                                  { return &x.running }
-func (x *lagPass) Step(entries int)                                { x.step(entries) }
+func (x *lagPass) Step(entries int)                                { x.step(entries, port.TimeSlice{}) }
 func (x *lagPass) Sums() []*Lag                                    { return x.sums }
 func (x LagMarks) Age(offset core.Offset, now int64) (int64, bool) { return x.age(offset, now) }

@@ -64,6 +64,8 @@ type lagPass struct {
 	oldest  core.Offset // lowest offset found in the current partition; initially its end
 	partial bool        // the current partition is partly scanned
 
+	entriesNow int // the remainder of lagEntriesNow for the current snapshot
+
 	Done       []Lag // result of the last complete pass, sorted by name; immutable
 	doneOthers Lag
 
@@ -82,40 +84,47 @@ type lagging struct {
 	at    core.Offset // the first uncommitted offset
 }
 
-// Lags continues or starts a pass, and returns the result of the last complete one. A stopping
-// shard starts no work, because its disk is closed once the I/O in flight ends.
-func (m *Shard) Lags() (groups []Lag, others Lag) {
+// BeginLags starts a pass for a metrics snapshot, unless one is running. A stopping shard starts no work,
+// because its disk is closed once the I/O in flight ends.
+func (m *Shard) BeginLags() {
 	pass := &m.Lag
-	if m.Stopping {
-		return pass.Done, pass.doneOthers
-	}
-	if !pass.running {
+	if pass.entriesNow = lagEntriesNow; !pass.running && !m.Stopping {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
 		pass.readers = make(map[Reader]int64)
 		pass.lookups.begin()
 	}
-	pass.step(lagEntriesNow)
-	return pass.Done, pass.doneOthers
 }
+
+// ContinueLags advances the pass until the slice is over, and reports whether the snapshot should wait
+// for another slice.
+func (m *Shard) ContinueLags(slice port.TimeSlice) (more bool) {
+	m.Lag.entriesNow = m.Lag.step(m.Lag.entriesNow, slice)
+	return m.Lag.entriesNow > 0
+}
+
+// Lags returns the result of the last complete pass.
+func (m *Shard) Lags() (groups []Lag, others Lag) { return m.Lag.Done, m.Lag.doneOthers }
 
 // Expire runs the next step of a pass that was too long to finish when metrics were requested.
-func (l *lagPass) Expire() {
-	if !l.shard.Stopping {
-		l.step(lagEntriesMax)
-	}
-}
+func (l *lagPass) Expire() { l.step(lagEntriesMax, l.shard.BeginSlice(port.ForegroundSlice)) }
 
-func (l *lagPass) step(entries int) {
+// step scans up to a number of entries. If the slice ends first, it returns how many of them are left.
+func (l *lagPass) step(entries int, slice port.TimeSlice) (left int) {
 	m := l.shard
-	for entries > 0 {
+	if !l.running || m.Stopping {
+		return 0
+	}
+	for over := false; entries > 0 && !over; over = slice.Over() {
 		if l.next >= len(m.logs) {
+			m.Wheel.Disarm(&l.timer)
 			l.end()
-			return
+			return 0
 		}
 		entries -= 1 + l.scanPartition(m.logs[l.next], entries)
 	}
 	m.Wheel.Arm(&l.timer, l, m.Now+lagStepNanos)
+	return entries
 }
 
 // dropped adjusts the pass's position after the partition at index is removed from

@@ -193,7 +193,7 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 		}
 	}
 	m := n.Machines[0]
-	m.Parts(0).Progress.Lags()
+	m.Snapshot()
 	*m.Parts(0).Progress.Lag.Machine(), *m.Parts(0).Progress.Lag.Running(),
 		*m.Parts(0).Progress.Lag.Next(), *m.Parts(0).Progress.Lag.ByName() = m.Parts(0).Progress,
 		true, 0, map[string]*progress.Lag{}
