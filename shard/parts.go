@@ -89,6 +89,7 @@ func (s *services) init(shard *port.Shard, route, dispatch func(*mail.Request)) 
 	s.groups.Route, s.intents.Dispatch = route, dispatch
 	s.progress.Shard, s.groups.Shard, s.queues.Shard = shard, shard, shard
 	s.intents.Shard, s.coordinators.Shard, s.remote.Shard = shard, shard, shard
+	s.schedules.Shard = shard
 	s.cold.Init(shard)
 	shard.Cold = &s.cold
 }

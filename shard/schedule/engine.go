@@ -59,13 +59,15 @@ func (e *engine) run() {
 	if !e.intake.recovered() {
 		return
 	}
-	if written {
+	if written && !e.flusher.filling {
 		e.outbox.spill(target)
 		e.releaser.run(target)
 		written = e.write()
 	}
-	if written && e.mayAddBlock() {
-		e.flusher.run()
+	if written && (e.flusher.filling || e.mayAddBlock()) {
+		if e.flusher.run(); e.flusher.filling {
+			return
+		}
 		if written = e.write(); written && !e.Replica.LacksRoom() {
 			e.merger.run()
 			written = e.write()

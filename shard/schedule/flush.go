@@ -3,6 +3,7 @@ package schedule
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
@@ -10,12 +11,15 @@ import (
 // trimmed.
 const idleFlushWait = int64(time.Minute)
 
-// flusher writes the memtable to a new run, one block per step. The intake pauses meanwhile.
+// flusher writes the memtable to a new run, at most one block per step. The intake pauses meanwhile.
 type flusher struct {
 	*writer
 	in    *intake
 	into  int64 // ID of the new run; 0 if no flush is in progress
 	block blockBuilder
+	// filling is set if the time slice ended before the block was full. The block's messages are then
+	// neither in the memtable nor in a run, so nothing may be released.
+	filling bool
 
 	lastAt, lastBytes int64 // the time and logBytes when the last flush ended
 }
@@ -43,14 +47,23 @@ func (f *flusher) begin() {
 }
 
 func (f *flusher) run() {
-	if f.block.reset(); f.due() {
+	if !f.filling {
+		f.block.reset()
+	}
+	if f.due() {
 		f.begin()
 	}
 	if f.into == 0 {
 		return
 	}
 	memtable := &f.in.memtable
-	for len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes() {
+	slice := f.Shard.BeginSlice(port.BackgroundSlice)
+	f.filling = false
+	for n := 1; len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes(); n++ {
+		if f.filling = n%messagesPerTimeCheck == 0 && slice.Over(); f.filling {
+			f.wake()
+			return
+		}
 		if m := memtable.pop(); f.isPending(m) {
 			f.block.add(m)
 		}

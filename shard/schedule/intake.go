@@ -122,7 +122,7 @@ func (in *intake) horizon() int64 {
 	return due
 }
 
-// run reads the next committed batches into the memtable.
+// run reads the next committed batches into the memtable, for one time slice.
 func (in *intake) run() {
 	in.prune()
 	end := in.HighWatermark()
@@ -136,16 +136,21 @@ func (in *intake) run() {
 	if in.next >= end || !in.reader.load(in.next, end) {
 		return
 	}
+	in.wake()
+	slice := in.Shard.BeginSlice(port.ForegroundSlice)
 	for rest := in.reader.batches; len(rest) > 0; {
 		batch, after, err := proto.NextBatch(rest)
 		core.Assert(err == nil, "a log read must return whole batches")
 		if rest = after; batch.HasAttributes() {
 			in.add(batch)
 		}
+		if in.readBytes += int64(len(batch)); len(rest) > 0 && slice.Over() {
+			in.next = core.Offset(batch.NextOffset())
+			in.reader.keep(in.next, rest)
+			return
+		}
 	}
 	in.next = in.reader.next
-	in.readBytes += int64(len(in.reader.batches))
-	in.wake()
 }
 
 func (in *intake) add(batch proto.Batch) {

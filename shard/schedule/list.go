@@ -121,7 +121,9 @@ func (l *lister) begin(p *page) {
 
 // waiting returns the count and size of the messages that are not yet batched for delivery.
 func (l *lister) waiting() (count, size int64) {
-	count, size = l.table.InRuns()
+	if count, size = l.table.InRuns(); l.flusher.filling {
+		count, size = count+l.flusher.block.Count, size+l.flusher.block.Bytes
+	}
 	return count + int64(len(l.in.memtable.heap)), size + l.in.memtable.bytes
 }
 

@@ -55,6 +55,11 @@ func (r *reader) value(offset core.Offset) (value []byte, loaded bool) {
 	return it.Record().Value, true
 }
 
+// keep drops the loaded batches before an offset, so that a load of that offset returns the rest.
+func (r *reader) keep(offset core.Offset, rest []byte) {
+	r.read.Offset, r.batches = offset, append(r.batches[:0], rest...)
+}
+
 // release frees the loaded batches.
 func (r *reader) release() { r.batches, r.done = nil, false }
 

@@ -1,6 +1,9 @@
 package schedule
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
 
 // Totals are a shard's counters since startup.
 type Totals struct {
@@ -23,6 +26,7 @@ type Stats struct {
 
 // Shard is the state shared by a shard's schedulers.
 type Shard struct {
+	*port.Shard
 	Counts        Totals
 	runnable      core.Queue[*task]
 	memtableBytes int64
@@ -32,12 +36,20 @@ type Shard struct {
 // blockCount is a number of cursors and the memory that they hold.
 type blockCount struct{ cursors, bytes int64 }
 
-// Run gives each scheduler that has something to do one step.
+// Run gives each scheduler that has something to do one step. If the time slice ends first, the others
+// are first in the next turn.
 func (s *Shard) Run() {
+	if !s.Busy() {
+		return
+	}
+	slice := s.BeginSlice(port.ForegroundSlice)
 	for n := s.runnable.Len(); n > 0; n-- {
 		t := s.runnable.Pop()
 		if t.runnable = false; !t.ended {
 			t.step()
+		}
+		if slice.Over() {
+			return
 		}
 	}
 }
