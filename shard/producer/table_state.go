@@ -3,6 +3,7 @@ package producer
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -28,6 +29,8 @@ func (t *Table) AppendState(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(t.byID)))
+	// Growing the buffer step by step would take longer than the encoding.
+	b = slices.Grow(b, len(t.byID)*(storedProducerBytes+core.ProducerBatchesRemembered*storedBatchBytes))
 	for p := t.oldest; p != nil; p = p.next {
 		b = binary.BigEndian.AppendUint64(b, uint64(p.id))
 		b = binary.BigEndian.AppendUint64(b, uint64(p.appended))
