@@ -16,7 +16,7 @@ type entries struct {
 	blocks core.Queue[*block]
 	first  int // the position of the oldest entry in the first block
 	count  int
-	shared int // how many of the first blocks a worker may be reading; they are never reused
+	shared int // how many of the first blocks a worker or a fork may be reading; they are never reused
 	spare  *block
 }
 
@@ -64,4 +64,14 @@ func (q *entries) prefix(n int) entries {
 		p.blocks.Push(*q.blocks.At(i))
 	}
 	return p
+}
+
+// fork returns a queue with the same entries. It copies only the last block, to which both may append.
+func (q *entries) fork() entries {
+	q.shared = q.blocks.Len()
+	f := q.prefix(q.count)
+	if f.blocks.Len() > 0 {
+		f.blocks.Push(new(*f.blocks.PopBack()))
+	}
+	return f
 }

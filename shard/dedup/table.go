@@ -32,7 +32,7 @@ type entry struct {
 // Table holds one partition's IDs. The zero value is empty.
 //
 // Invariants: entries is in offset order and has at most core.IDsPerPartitionMax items. offsets
-// maps a key to the offset of its newest entry, unless that entry was truncated.
+// maps a key to the offset of its newest entry, unless that entry was truncated or inherited.
 type Table struct {
 	entries entries
 	offsets map[key]int64
@@ -42,6 +42,10 @@ type Table struct {
 	// finished, the keys of the first unmoved entries may be in oldOffsets instead of offsets.
 	oldOffsets map[key]int64
 	unmoved    int
+
+	// The first inherited entries of a fork are only in the maps of its parent.
+	parent    *Table
+	inherited int
 
 	// expired is set while the table has expired entries that Evict has not reached. Lookups ignore them.
 	expired func(time int64) bool
@@ -54,13 +58,29 @@ func (t *Table) Len() int { return t.entries.count }
 func (t *Table) Find(id []byte) (offset int64, known bool) { return t.find(keyOf(id)) }
 
 func (t *Table) find(k key) (offset int64, known bool) {
-	if offset, known = t.offsets[k]; !known {
-		offset, known = t.oldOffsets[k]
+	if offset, known = t.lookUp(k); !known && t.inherited > 0 {
+		offset, known = t.parent.lookUp(k)
+		if !known || offset < t.entries.at(0).offset || offset > t.entries.at(t.inherited-1).offset {
+			return 0, false
+		}
 	}
 	if known && t.expired != nil && t.expired(t.entries.at(t.entries.below(offset)).time) {
 		return 0, false
 	}
 	return offset, known
+}
+
+func (t *Table) lookUp(k key) (offset int64, known bool) {
+	if offset, known = t.offsets[k]; !known {
+		offset, known = t.oldOffsets[k]
+	}
+	return offset, known
+}
+
+// Fork returns a table that starts with the same IDs, without copying them. The fork looks them up in t,
+// which must therefore keep them until they expire. Neither table may truncate them, and t must not be a fork.
+func (t *Table) Fork() *Table {
+	return &Table{entries: t.entries.fork(), parent: t, inherited: t.Len(), peak: t.Len()}
 }
 
 // add adds an entry, and evicts the oldest if the table is full. That can happen only while the log
@@ -90,7 +110,7 @@ func (t *Table) remove(e entry) {
 
 func (t *Table) removeOldest() {
 	t.remove(t.entries.pop())
-	t.unmoved = max(0, t.unmoved-1)
+	t.unmoved, t.inherited = max(0, t.unmoved-1), max(0, t.inherited-1)
 }
 
 // shrinkMin is the smallest peak size at which a mostly empty table releases memory.

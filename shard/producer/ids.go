@@ -86,6 +86,12 @@ func (d *IDs) ShareTable(with *IDs) {
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
 }
 
+// CloneFrom implements port.Cloner.
+func (d *IDs) CloneFrom(committed port.Part) {
+	from := committed.(*IDs)
+	d.table, d.partition.AttributesEnd = from.table.Fork(), from.partition.AttributesEnd
+}
+
 // CountMemory adds the IDs to the shard's usage. A shared table is counted once.
 func (d *IDs) CountMemory(to *port.Usage) {
 	if n := d.Len(); n > 0 && !d.shared {
