@@ -25,6 +25,22 @@ func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
 	r.watch()
 }
 
+// advanceQueued advances the queued replicas for one time slice. In a failover, thousands of them may
+// have to copy their state.
+func (s *replicas) advanceQueued() {
+	if s.toAdvance.Len() == 0 {
+		return
+	}
+	for slice := s.machine.BeginSlice(port.BackgroundSlice); s.toAdvance.Len() > 0; {
+		r := s.toAdvance.Pop()
+		r.advanceQueued = false
+		before := r.serving
+		if r.advance(); r.serving != before && slice.Over() {
+			return
+		}
+	}
+}
+
 // advance resumes the work that waited for the replica to serve or to learn the new leader.
 func (r *localReplica) advance() {
 	switch {

@@ -75,11 +75,7 @@ func (s *replicas) flush() {
 		s.reconfirmLeaders()
 	}
 	s.replicator.Flush()
-	for s.toAdvance.Len() > 0 {
-		r := s.toAdvance.Pop()
-		r.advanceQueued = false
-		r.advance()
-	}
+	s.advanceQueued()
 	s.transferring = slices.DeleteFunc(s.transferring, func(r *localReplica) bool {
 		r.advance()
 		return r.transferee == 0 || r.transfereeCaughtUp
