@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// This file counts the memory of a shard's state for its port.Ledger, and evicts state when memory is short.
+// This file counts the memory of a shard's state for its port.Ledger.
 
 const (
 	// countInterval is the usual time between two counts, and the least time between two evictions.
@@ -35,12 +35,6 @@ const (
 	indexShare = 16
 )
 
-// evictionAges are the idle times at which state is evicted, so that the oldest goes first.
-var evictionAges = [...]time.Duration{24 * time.Hour, time.Hour, 15 * time.Minute, 5 * time.Minute, time.Minute}
-
-// evictableKinds are evicted in this order.
-var evictableKinds = [...]port.StateKind{port.Jobs, port.Producers, port.Transactions}
-
 // census is the state of a shard's counting. Its times are monotonic.
 type census struct {
 	dueAt, allowedAt, evictAt int64
@@ -56,7 +50,8 @@ type census struct {
 
 	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
 	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
-	holders []core.PartitionID
+	holders  []core.PartitionID
+	eviction eviction
 
 	// Only the first shard of a cluster node uses these. See memory_peers.go.
 	announceAt int64
@@ -86,10 +81,13 @@ func (c *census) evictable() (bytes int) {
 	return bytes
 }
 
+// busy reports whether a count or an eviction continues in the next turn.
+func (c *census) busy() bool { return c.counting || len(c.eviction.kinds) > 0 }
+
 // tickMemory counts the state if that is due. An idle shard counts only to evict for the others.
 func (m *Machine) tickMemory() {
 	c := &m.census
-	if !c.counting {
+	if !c.busy() {
 		if m.Now < c.dueAt && (!m.Ledger.Urgent() || m.Now < c.allowedAt) {
 			return
 		}
@@ -102,7 +100,7 @@ func (m *Machine) tickMemory() {
 	began := m.Ports.Clock.Monotonic()
 	m.settleMemory(m.BeginSlice(port.BackgroundSlice))
 	ended := m.Ports.Clock.Monotonic()
-	if c.took += ended - began; c.counting {
+	if c.took += ended - began; c.busy() {
 		return
 	}
 	c.allowedAt = ended + min(max(countGapMin, countGapFactor*c.took), countGapMax)
@@ -125,21 +123,20 @@ func (r *localReplica) stateChanged(bytes int, stamp int64) {
 }
 
 // settleMemory brings the ledger up to date, and evicts state if memory is short. If the slice
-// ends first, the next call continues the count.
+// ends first, the next call continues.
 func (m *Machine) settleMemory(slice port.TimeSlice) {
 	c := &m.census
-	if !m.countMemory(slice) {
-		return
-	}
-	if m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
-		c.evictAt = m.Now + max(countInterval, evictGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
-		if !c.opening {
-			m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
+	if len(c.eviction.kinds) == 0 {
+		if !m.countMemory(slice) {
+			return
 		}
-		for _, kind := range evictableKinds {
-			for m.evict(kind) {
-				m.countMemory(port.TimeSlice{})
-			}
+		if m.Ledger.Short() && (c.opening || m.Now >= c.evictAt) {
+			m.beginEviction()
+		}
+	}
+	for c.busy() {
+		if m.stepEviction(slice); c.busy() && slice.Over() {
+			return
 		}
 	}
 	c.recovered = 0
@@ -219,37 +216,6 @@ func (s *partitionState) countMemory(to *port.Usage) {
 			user.CountMemory(to)
 		}
 	}
-}
-
-// evict drops the ledger's excess of a kind, as far as that is safe. It reports whether it dropped anything.
-func (m *Machine) evict(kind port.StateKind) bool {
-	excess, freed := m.Ledger.Excess(kind), 0
-	if excess <= 0 {
-		return false
-	}
-	for _, idle := range evictionAges {
-		for _, id := range m.census.holders {
-			r := m.replicas.byID[id]
-			if r == nil { // it was removed during the count
-				continue
-			}
-			bytes := r.applied.evict(kind, idle)
-			if r.serving != nil {
-				bytes = r.serving.evict(kind, idle)
-			}
-			if freed += bytes; freed >= excess {
-				return true
-			}
-		}
-	}
-	return freed > 0
-}
-
-func (s *partitionState) evict(kind port.StateKind, idle time.Duration) (bytes int) {
-	for evicter := range each[port.Evicter](s) {
-		bytes += evicter.EvictMemory(kind, idle)
-	}
-	return bytes
 }
 
 // StateMemory is the memory of a shard's state in a Snapshot.

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -135,5 +136,26 @@ func TestAWorkerEncodesALargeState(t *testing.T) {
 	n.Restart(n.Disks[0].Dir.FS)
 	if got := n.Machines[0].Snapshot().Partitions[0].IDs; got != ids {
 		t.Errorf("a restart restored %d IDs, want %d", got, ids)
+	}
+}
+
+func TestStateIsEvictedInSlices(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	partitions, m := n.Create("t", 8).Partitions, n.Machines[0]
+	fillState(n, func(i int) *proto.Error { return produceAs(n, partitions[i%8].ID, 1+i, 0).Err })
+	n.SlowCPU()
+	n.Clock.Advance(6 * time.Minute)
+	m.Ledger.Reject(stateBytes / 3)
+	emptied := 0
+	for more := true; more; more = m.Busy() {
+		n.Turn()
+		before := emptied
+		emptied = len(slices.DeleteFunc(m.Snapshot().Partitions, func(p shard.PartitionSnapshot) bool { return p.Producers > 0 }))
+		if emptied > before+1 {
+			t.Fatalf("one turn evicted from %d partitions, want 1", emptied-before)
+		}
+	}
+	if room := m.Ledger.Room(port.Producers); emptied < 2 || emptied == len(partitions) || room < stateBytes/3 {
+		t.Errorf("emptying %d partitions made room for %d bytes, want some partitions and %d bytes", emptied, room, stateBytes/3)
 	}
 }

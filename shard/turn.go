@@ -71,7 +71,7 @@ func (m *Machine) Busy() bool {
 			return true
 		}
 	}
-	return m.census.counting || m.reads.Busy() || m.CanResumeReader() ||
+	return m.census.busy() || m.reads.Busy() || m.CanResumeReader() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }
