@@ -114,6 +114,9 @@ func (a *Arena) Close() error {
 	return a.space.close()
 }
 
+// Untimed makes Shrink ignore how long it takes, so that a simulation is deterministic.
+func (a *Arena) Untimed() { a.space.clock = stoppedClock }
+
 // Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.
 func (a *Arena) Poison() { a.space.poison = true }

@@ -35,13 +35,17 @@ func (l *Local) Put(slab *core.Slab) {
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
 
 // Shrink is like Arena.Shrink.
-func (l *Local) Shrink(now int64) { l.space.shrink(now) }
+// It reports whether the owner should call it again after ShrinkPauseNanos.
+func (l *Local) Shrink(now int64) (more bool) { return l.space.shrink(now) }
 
 // Gauges may be called from any thread.
 func (l *Local) Gauges() Gauges { return l.space.gauges() }
 
 // Close unmaps the address space. Every slab must have been released.
 func (l *Local) Close() error { return l.space.close() }
+
+// Untimed is like Arena.Untimed.
+func (l *Local) Untimed() { l.space.clock = stoppedClock }
 
 // Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.

@@ -1,5 +1,7 @@
 package arena
 
+import "time"
+
 const (
 	// shrinkPeriodNanos is how long memory must be unused before it is returned to the kernel.
 	shrinkPeriodNanos = 20e9
@@ -9,27 +11,46 @@ const (
 	shrinkSpareBytes = int64(prefaultBlocks+classCount) * blockBytes
 
 	// Returning memory blocks the owner, so it is limited to shrinkStepBytes per shrinkStepNanos.
-	// An owner that calls rarely is idle, and can afford several steps at once.
+	// An owner that calls rarely makes up for several steps.
 	shrinkStepBytes = 16 * blockBytes
 	shrinkStepNanos = 100e6
 	shrinkStepsMax  = 10
+
+	// shrinkSlice limits the time of one call. Without huge pages, a step takes milliseconds.
+	shrinkSlice = 400 * time.Microsecond
+	// ShrinkPauseNanos is the least time before a call continues the work of the previous one.
+	ShrinkPauseNanos = 5e6
 )
 
-// shrink gives back part of the memory that was unused during the last period.
-func (s *space) shrink(now int64) {
+// shrink gives back part of the memory that was unused during the last period. It reports whether its
+// time slice ended first.
+func (s *space) shrink(now int64) (more bool) {
 	u := &s.usage
 	steps := min((now-u.shrunkAt)/shrinkStepNanos, shrinkStepsMax)
-	if steps == 0 {
-		return
+	if steps == 0 && (u.due <= 0 || now < u.continueAt) {
+		return u.due > 0
 	}
-	u.shrunkAt = now
+	if steps > 0 {
+		u.shrunkAt, u.due = now, steps*shrinkStepBytes
+	}
 	s.trimToLimit()
 	unused := s.resident.Load() - u.peak - shrinkSpareBytes
 	if now >= u.periodEnd {
 		u.surplus, u.peak, u.periodEnd = unused, s.inUse.Load(), now+shrinkPeriodNanos
 	}
-	if bytes := min(u.surplus, unused, steps*shrinkStepBytes); bytes > 0 {
-		u.surplus -= bytes
-		s.trim(bytes)
+	if u.due = min(u.due, u.surplus, unused); u.due <= 0 {
+		return false
 	}
+	began := s.clock()
+	done := s.trimUntil(u.due, func() bool {
+		more = s.clock().Sub(began) >= shrinkSlice
+		return more
+	})
+	if !more {
+		done = u.due // the remainder is not free
+	}
+	u.surplus, u.due, u.continueAt = u.surplus-done, u.due-done, now+ShrinkPauseNanos
+	return u.due > 0
 }
+
+func stoppedClock() time.Time { return time.Time{} }

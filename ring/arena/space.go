@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -32,6 +33,7 @@ type space struct {
 
 	prefaulter *prefaulter // nil in a small arena
 	usage      usage
+	clock      func() time.Time // times the slices of shrink
 
 	// outstanding counts the bytes of slabs in use. Unlike inUse, it is decreased by the releasing
 	// thread.
@@ -61,6 +63,7 @@ func newSpace(budgetBytes int64, owner core.SlabAllocator) (*space, error) {
 		mapping:         mapping,
 		bytes:           mapping[skip:end:end],
 		releaser:        owner,
+		clock:           time.Now,
 		blocks:          make([]block, count),
 		freeResident:    make([]int32, 0, count),
 		freeNonresident: make([]int32, 0, count),
@@ -85,6 +88,9 @@ type usage struct {
 	periodEnd int64 // monotonic time at which this period ends
 	surplus   int64 // bytes unused in the previous period and not yet given back
 	shrunkAt  int64 // monotonic
+
+	due        int64 // bytes of the current step that are not yet given back
+	continueAt int64 // monotonic
 }
 
 // get allocates a slab of at least n bytes, or returns nil.
@@ -176,10 +182,17 @@ func (s *space) pageOf(slab *core.Slab) uint32 {
 
 // trim returns free memory to the kernel, at most bytesMax of it.
 func (s *space) trim(bytesMax int64) int64 {
+	return s.trimUntil(bytesMax, func() bool { return false })
+}
+
+// trimUntil is like trim, but calls over after each block or large slab, and stops if it returns true.
+func (s *space) trimUntil(bytesMax int64, over func() bool) int64 {
 	before := s.resident.Load()
 	for i, l := range s.largeSlabs {
 		if l != nil && before-s.resident.Load()+int64(len(l.blocks))*blockBytes <= bytesMax {
-			s.dropLarge(i)
+			if s.dropLarge(i); !l.inUse && over() {
+				return before - s.resident.Load()
+			}
 		}
 	}
 	for len(s.freeResident) > 0 && before-s.resident.Load()+blockBytes <= bytesMax {
@@ -191,7 +204,9 @@ func (s *space) trim(bytesMax int64) int64 {
 		s.freeResident = s.freeResident[:last]
 		s.blocks[number].resident = false
 		s.freeNonresident = append(s.freeNonresident, number)
-		s.resident.Add(-blockBytes)
+		if s.resident.Add(-blockBytes); over() {
+			break
+		}
 	}
 	return before - s.resident.Load()
 }

@@ -315,20 +315,24 @@ func (l *Loop) parkTimeout() int64 {
 	case rested >= int64(parkQuietTime) && l.machine.Idle():
 		limit = parkQuietMax
 	}
-	l.trim(now)
+	if l.trim(now) {
+		limit = min(limit, arena.ShrinkPauseNanos)
+	}
 	timeout := l.machine.ParkTimeout(limit)
 	l.latency.IdleUntil(now + timeout)
 	return timeout
 }
 
 // trim releases memory left over from a burst, and all free memory once the shard is idle.
-func (l *Loop) trim(now int64) {
+// It reports whether it ran out of time.
+func (l *Loop) trim(now int64) (more bool) {
 	for _, memory := range l.memory {
-		memory.Shrink(now)
+		more = memory.Shrink(now) || more
 		if now-l.workedAt >= int64(trimIdle) {
 			memory.Trim(trimBytesPerPark)
 		}
 	}
+	return more
 }
 
 // stop asks the loop to finish its in-flight work by the deadline. Any thread may call it.

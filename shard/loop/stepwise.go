@@ -94,7 +94,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{Node: n, noPoison: o.NoPoison, inline: o.Inline}
 	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
-	n.adjust, n.prepareArena = o.Adjust, s.poison
+	n.adjust, n.prepareArena = o.Adjust, s.prepare
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
 	}
@@ -102,7 +102,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	err := n.wire()
 	if err == nil {
 		for _, a := range n.arenas {
-			s.poison(a)
+			s.prepare(a)
 		}
 		err = s.bringUp()
 	}
@@ -122,7 +122,7 @@ func (s *Stepwise) bringUp() error {
 			return err
 		}
 		for _, memory := range loop.memory {
-			s.poison(memory)
+			s.prepare(memory)
 		}
 		n.loops[i] = loop
 	}
@@ -147,8 +147,11 @@ func (s *Stepwise) bringUp() error {
 	return nil
 }
 
-// poison makes an arena overwrite freed memory, to expose use after free.
-func (s *Stepwise) poison(m memory) {
+// prepare makes an arena deterministic. It also makes it overwrite freed memory, to expose use after free.
+func (s *Stepwise) prepare(m memory) {
+	if m, ok := m.(interface{ Untimed() }); ok {
+		m.Untimed()
+	}
 	if m, ok := m.(interface{ Poison() }); ok && !s.noPoison {
 		m.Poison()
 	}
