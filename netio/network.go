@@ -111,6 +111,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 
 // OnTraffic handles incoming data or a wake-up.
 func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
+	defer thread.ReportPanic()
 	switch at := c.Context().(type) {
 	case *loop:
 		at.wake.ConsumeAndWatch(c)
@@ -143,6 +144,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 
 // OnClose handles a closed connection, whichever side closed it.
 func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
+	defer thread.ReportPanic()
 	if at, ok := c.Context().(*socket); ok && !at.closed {
 		at.closed = true
 		at.conn.OnClose()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/thread"
 	"github.com/spf13/cobra"
 )
 
@@ -164,6 +165,7 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 		logging.Format = core.LogJSON
 	}
 	log = newQueuedLogger(cmd.ErrOrStderr(), &loaded.Config)
+	thread.OnPanic(func() { queueOf(log).flush(logFlushWait) })
 
 	ctx, release := untilStopped(cmd.Context(), log, hasTerminal())
 	defer release()

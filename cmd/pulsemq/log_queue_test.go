@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 // gatedOutput calls wait before each write.
@@ -63,5 +64,23 @@ func TestLastLinesReachASlowLogBeforeTheExit(t *testing.T) {
 	command.SetErr(out)
 	if execute(command, []string{}); !strings.Contains(out.written.String(), "the last words") {
 		t.Errorf("the log lacks the reason for the exit: %q", &out.written)
+	}
+}
+
+func TestQueuedLinesAreWrittenBeforeAPanicEndsTheProcess(t *testing.T) {
+	out := &gatedOutput{wait: func() { time.Sleep(5 * time.Millisecond) }}
+	command := newCommand(func(_ context.Context, _ core.Config, log *slog.Logger) error {
+		defer func() {
+			if cause := recover(); cause != "a bug" || !strings.Contains(out.written.String(), "the last words") {
+				t.Errorf("got the panic %v and the log %q, want the original panic and the last line", cause, &out.written)
+			}
+		}()
+		defer thread.ReportPanic()
+		log.Error("the last words")
+		panic("a bug")
+	})
+	command.SetErr(out)
+	if execute(command, []string{}); out.written.Len() == 0 {
+		t.Error("the broker did not run")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/netio/wake"
+	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 // readBufferBytes is the maximum size of one socket read.
@@ -268,6 +269,7 @@ func (e *eventHandler) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 }
 
 func (e *eventHandler) OnTraffic(socket gnet.Conn) gnet.Action {
+	defer thread.ReportPanic()
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.wake.Consume(socket)
@@ -299,6 +301,7 @@ func (e *eventHandler) dispatch(c *conn, do func()) gnet.Action {
 }
 
 func (e *eventHandler) OnClose(socket gnet.Conn, _ error) gnet.Action {
+	defer thread.ReportPanic()
 	if c, ok := socket.Context().(*conn); ok {
 		c.closed = true
 		e.loop.accepted = slices.DeleteFunc(e.loop.accepted, func(other *conn) bool { return other == c })

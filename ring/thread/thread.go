@@ -1,5 +1,5 @@
 // Package thread names the broker's threads, so that top -H, perf and pulsebench can attribute CPU
-// time to them.
+// time to them. It also reports their panics.
 package thread
 
 import (

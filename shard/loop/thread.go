@@ -39,6 +39,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 	for _, memory := range loop.memory {
 		defer closeMemory(memory)
 	}
+	defer thread.ReportPanic()
 	n.mu.Lock()
 	n.loops[id] = loop
 	n.mu.Unlock()
@@ -60,6 +61,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 
 // open recovers the shard's journal, and the metadata if this shard owns it.
 func (n *Node) open(id core.ShardID) (*Loop, error) {
+	defer thread.ReportPanic()
 	config := n.options.Config
 	n.progress(Progress{Shard: id, Stage: "journal"})
 	driver, err := n.options.Disks.Driver(n.wakers[id])

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 const (
@@ -93,6 +94,7 @@ func newPool(queueMax int) *Pool {
 }
 
 func work(queue chan shardJob) {
+	defer thread.ReportPanic()
 	for j := range queue {
 		j.run()
 	}
