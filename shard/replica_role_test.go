@@ -9,11 +9,11 @@ import (
 )
 
 func TestNewLeadersCopyTheirStateInSlices(t *testing.T) {
+	n := shardtest.New(t, 1)
 	if !shardtest.Clustered() {
 		t.Skip("a single broker has no elections")
 	}
 	const partitions = 20
-	n := shardtest.New(t, 1)
 	m := n.Machines[0]
 	n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: "t", Partitions: partitions}})
 	for turn := 0; turn < 100 && len(m.Snapshot().Partitions) < partitions; turn++ {
