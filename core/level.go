@@ -40,6 +40,9 @@ const (
 	// LevelJobs adds the formats of release 0.4, such as queue windows that hold many waiting jobs.
 	LevelJobs
 
+	// LevelOperations adds the formats of release 0.5.
+	LevelOperations
+
 	levelNext
 )
 
@@ -57,6 +60,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelTiering:      {"tiered storage", "0.3"},
 	LevelMirroring:    {"mirroring", "0.3"},
 	LevelJobs:         {"queues with many waiting jobs, filters and retry policies for queue groups", "0.4"},
+	LevelOperations:   {"placement by capacity, dead jobs that outlive retention", "0.5"},
 }
 
 // This fails to compile if the newest level has no description.
