@@ -15,6 +15,7 @@ type RemoteSample struct {
 
 	Active       bool  `metric:"pulsemq_remote_active 1 if the cluster uploads to its bucket. 0 until a topic is tiered, and while the cluster is fenced."`
 	Fenced       bool  `metric:"pulsemq_remote_fenced 1 if the cluster has stopped using its bucket because another cluster may need the same objects."`
+	Holds        int64 `metric:"pulsemq_remote_holds Restored clusters for which this cluster keeps objects in the bucket, even after they expire."`
 	Unavailable  bool  `metric:"pulsemq_remote_unavailable 1 if this node's last check of the bucket failed."`
 	PendingNanos int64 `metric:"pulsemq_remote_metadata_unprotected_seconds Age of the oldest change to topics, settings, users or grants that is not in the bucket yet."`
 }

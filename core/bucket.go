@@ -86,7 +86,7 @@ type BucketResult struct {
 type BucketKey struct {
 	Key  string
 	Size int64
-	// Modified is in milliseconds since the Unix epoch, by the bucket's clock. It is only for display.
+	// Modified is in milliseconds since the Unix epoch, by the bucket's clock. Brokers only display it.
 	Modified int64
 }
 

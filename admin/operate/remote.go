@@ -18,6 +18,8 @@ type RemoteStatus struct {
 	Topics    []RemoteTopic   `json:"topics"`
 	Inherited []string        `json:"inherited" doc:"Key prefixes of other clusters that are still read after a restore. Don't delete them."`
 	Problems  []string        `json:"problems" doc:"What needs an operator's attention."`
+
+	Holds []report.RemoteHold `json:"holds,omitempty" doc:"The holds that the controller has found."`
 }
 
 // RemoteTopic is a topic's tiered storage.
@@ -96,7 +98,9 @@ func remoteStatusOf(nodes []report.Remote, topics []pulsemq.RemoteTopic, withPar
 	s := RemoteStatus{Nodes: nodes, Topics: []RemoteTopic{}, Inherited: []string{}}
 	untroubled := map[uint32]bool{}
 	for _, n := range nodes {
-		s.noteMode(n.Mode)
+		if s.noteMode(n.Mode); n.Controller {
+			s.Holds = n.Holds
+		}
 		untroubled[n.Node] = n.Problem == "" && n.Error == ""
 	}
 	for i := range topics {

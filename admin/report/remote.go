@@ -33,4 +33,12 @@ type Remote struct {
 	UploadedEpoch uint64    `json:"uploaded_epoch" doc:"The version of the metadata in the bucket."`
 	Uploaded      time.Time `json:"uploaded,omitzero" required:"false" doc:"When that version was uploaded."`
 	Pending       bool      `json:"pending,omitempty" doc:"True if the metadata has changes that are not in the bucket yet."`
+
+	Holds []RemoteHold `json:"holds,omitempty" doc:"The restored clusters for which this cluster keeps objects, even after they expire."`
+}
+
+// RemoteHold is a restored cluster's claim on some of this cluster's objects.
+type RemoteHold struct {
+	Holder string    `json:"restored_cluster" doc:"The ID to pass to pulsemq remote release."`
+	Since  time.Time `json:"since" doc:"When the restore began."`
 }

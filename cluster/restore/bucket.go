@@ -53,3 +53,23 @@ func get(ctx context.Context, store Store, key string, size, sizeMax int64) ([]b
 func put(ctx context.Context, store Store, key string, b []byte) error {
 	return do(ctx, store, &core.BucketOp{Kind: core.BucketPut, Key: key, Data: [][]byte{b}})
 }
+
+// deleteKeys deletes keys, several at a time. It stops at the first error.
+func deleteKeys(ctx context.Context, o Options, keys []core.BucketKey) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.Parallel.Do(len(keys), func(i int) {
+		if err := do(ctx, o.Store, &core.BucketOp{Kind: core.BucketDelete, Key: keys[i].Key}); err != nil {
+			cancel(err)
+		}
+	})
+	return context.Cause(ctx)
+}
+
+func deletePrefix(ctx context.Context, o Options, prefix string) error {
+	keys, err := list(ctx, o.Store, prefix, false)
+	if err != nil {
+		return err
+	}
+	return deleteKeys(ctx, o, keys)
+}

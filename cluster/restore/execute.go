@@ -43,6 +43,7 @@ type execution struct {
 	salt        func() uint64
 
 	expiredAges map[core.TopicID]time.Duration
+	holdDenied  error // why the hold could not be stored
 }
 
 func (x *execution) dry() bool { return x.Files == nil }
@@ -69,14 +70,15 @@ func (p *Plan) DryRun(ctx context.Context, to Target) error {
 }
 
 // Execute fills the data directory and returns the new cluster's ID. After an error or a crash, no
-// broker starts on the directory, and the restore can be repeated.
+// broker starts on the directory, and the restore can be repeated. After an error, it removes its keys
+// from the bucket, even if ctx has been canceled.
 func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 	unfinished, err := datadir.CheckRestorable(to.Files)
 	if err != nil {
 		return "", err
 	}
 	if unfinished != "" {
-		if err := removeCopiedPoints(ctx, p.options.Store, unfinished); err != nil {
+		if err := removeUnfinished(ctx, p.options, unfinished); err != nil {
 			return "", err
 		}
 	}
@@ -89,37 +91,74 @@ func (p *Plan) Execute(ctx context.Context, to Target) (string, error) {
 		return "", err
 	}
 	x := &execution{Plan: p, Target: to, clusterID: dir.ClusterID, directoryID: dir.DirectoryID, salt: dir.Salt}
-	state, err := x.newMetadata()
-	if err != nil {
-		return "", err
-	}
-	if err := dir.RaiseLevel(state.FeatureLevel()); err != nil {
-		return "", err
-	}
-	if err := x.installPartitions(ctx, state); err != nil {
-		return "", err
-	}
-	if err := x.installMetadata(ctx, state); err != nil {
-		return "", err
-	}
-	return x.clusterID, datadir.FinishRestore(to.Files)
-}
-
-// removeCopiedPoints deletes what an unfinished restore has uploaded. It leaves a prefix that has a
-// snapshot alone, because a copy of the data directory may have finished and be in use.
-func removeCopiedPoints(ctx context.Context, store Store, id string) error {
-	if _, err := snapshotKeys(ctx, store, id); !errors.Is(err, ErrUnknownCluster) {
-		return err
-	}
-	keys, err := list(ctx, store, object.PartitionsPrefix(id), false)
-	for _, k := range keys {
-		partition, _ := object.ParsePartitionKey(id, k.Key)
-		_, isPage := object.ParseDataKey(id, partition, k.Key)
-		if _, isPoint := object.ParsePointKey(id, partition, k.Key); (isPoint || isPage) && err == nil {
-			err = do(ctx, store, &core.BucketOp{Kind: core.BucketDelete, Key: k.Key})
+	if err = x.fill(ctx, dir); err == nil {
+		if err = datadir.FinishRestore(to.Files); err == nil {
+			return x.clusterID, nil
+		}
+		if id, _ := datadir.CheckRestorable(to.Files); id == "" { // the directory may be complete, and need its keys
+			return "", err
 		}
 	}
-	return err
+	if undoErr := x.undo(context.WithoutCancel(ctx)); undoErr != nil {
+		err = fmt.Errorf("%w; the restore could not remove its keys from the bucket (%v), so delete the prefix %s",
+			err, undoErr, object.ClusterPrefix(x.clusterID))
+	}
+	return "", err
+}
+
+// fill writes the data directory and the new cluster's keys.
+func (x *execution) fill(ctx context.Context, dir *datadir.Dir) error {
+	state, err := x.newMetadata()
+	if err != nil {
+		return err
+	}
+	if err := dir.RaiseLevel(state.FeatureLevel()); err != nil {
+		return err
+	}
+	if err := x.startHold(ctx); err != nil {
+		return err
+	}
+	if x.Held {
+		if err := x.findPoints(ctx); err != nil {
+			return err
+		}
+	}
+	if err := x.installPartitions(ctx, state); err != nil {
+		return err
+	}
+	if err := x.finishHold(ctx); err != nil {
+		return err
+	}
+	return x.installMetadata(ctx, state)
+}
+
+// undo removes the keys of a restore that has failed.
+func (x *execution) undo(ctx context.Context) error {
+	if err := deletePrefix(ctx, x.options, object.MetadataPrefix(x.clusterID)); err != nil {
+		return err
+	}
+	return removeUnfinished(ctx, x.options, x.clusterID)
+}
+
+// removeUnfinished deletes what an unfinished restore has uploaded. It leaves a prefix that has a
+// snapshot alone, because a copy of the data directory may have finished and be in use.
+func removeUnfinished(ctx context.Context, o Options, id string) error {
+	if _, err := snapshotKeys(ctx, o.Store, id); !errors.Is(err, ErrUnknownCluster) {
+		return err
+	}
+	if err := Release(ctx, o, id); err != nil {
+		return err
+	}
+	keys, err := list(ctx, o.Store, object.PartitionsPrefix(id), false)
+	if err != nil {
+		return err
+	}
+	return deleteKeys(ctx, o, slices.DeleteFunc(keys, func(k core.BucketKey) bool {
+		partition, _ := object.ParsePartitionKey(id, k.Key)
+		_, isPage := object.ParseDataKey(id, partition, k.Key)
+		_, isPoint := object.ParsePointKey(id, partition, k.Key)
+		return !isPage && !isPoint
+	}))
 }
 
 // newMetadata derives the new cluster's metadata from the snapshot.

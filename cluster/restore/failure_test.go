@@ -58,6 +58,7 @@ func TestRestoreCanBeRepeatedAfterAnyFailedRequest(t *testing.T) {
 	original := n.objects("")
 	for at := 1; ; at++ {
 		files, failing, left := mem.New(), o, at
+		failing.Hold = true
 		failing.Store = storeFunc(func(op *core.BucketOp) {
 			if left--; left > 0 {
 				n.Bucket.Store.Do(t.Context(), op)
@@ -67,6 +68,7 @@ func TestRestoreCanBeRepeatedAfterAnyFailedRequest(t *testing.T) {
 		})
 		err := n.tryRestore(files, failing)
 		if left > 0 {
+			n.Bucket.Store.Delete(object.HoldMarkerKey(o.Cluster, clusterOf(t, files)))
 			n.wantObjects(object.ClusterPrefix(o.Cluster), original)
 			return
 		}

@@ -89,6 +89,9 @@ func (p *partition) install(ctx context.Context) (core.Term, error) {
 	if err := p.installNewest(ctx); err != nil {
 		return 0, err
 	}
+	if err := p.storeHold(ctx); err != nil {
+		return 0, err
+	}
 	epoch, ok := p.Snapshot.State.EpochAfterRestore(p.id, p.epoch)
 	if !ok {
 		return 0, errors.New("it has run out of leader epochs")
@@ -124,6 +127,7 @@ func (p *partition) installNewest(ctx context.Context) (err error) {
 // restored before it has uploaded anything.
 func (p *partition) installSource(ctx context.Context, s *source) error {
 	for e := s.Next(); e != nil; e = s.Next() {
+		s.downloaded = append(s.downloaded, object.HeldObject(e.StoredName()))
 		if name := e.Key(p.id); p.skips(name) {
 			s.Skip()
 		} else if err := p.installObject(ctx, s, e); err != nil {

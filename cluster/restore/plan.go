@@ -28,6 +28,10 @@ type Options struct {
 	KeepExpired bool
 	// Verify downloads the offloaded objects, and reports the corrupt ones.
 	Verify bool
+	// Hold keeps the old cluster from deleting the objects that the restored one needs.
+	Hold bool
+	// Force allows pruning a cluster that has uploaded since it was restored.
+	Force bool
 	// Parallel works on several partitions at a time. It may be nil.
 	Parallel core.ParallelFor
 }
@@ -40,6 +44,8 @@ type Plan struct {
 
 	// Warnings is set by Execute and DryRun. It is sorted by topic and partition.
 	Warnings []Warning
+	// Held is set if Execute has stored a hold.
+	Held bool
 
 	options Options
 }
@@ -87,7 +93,15 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 		p.Topics = append(p.Topics, newTopic(t))
 		return true
 	})
-	err = p.eachPartition(ctx, p.Topics, func(ctx context.Context, t *Topic, number int) (err error) {
+	if err := p.findPoints(ctx); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// findPoints lists the restore points of all partitions.
+func (p *Plan) findPoints(ctx context.Context) error {
+	return p.eachPartition(ctx, p.Topics, func(ctx context.Context, t *Topic, number int) (err error) {
 		if t.Name != core.TransactionsTopic {
 			t.listed[number], err = p.listPoints(ctx, t.Partitions[number].ID)
 		}
@@ -96,10 +110,6 @@ func NewPlan(ctx context.Context, o Options) (*Plan, error) {
 		}
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return p, nil
 }
 
 // listPoints returns a partition's restore points, oldest first.

@@ -24,6 +24,7 @@ type Pruning struct {
 
 	options Options
 	needed  map[string]bool
+	holds   []Hold
 }
 
 // NewPruning finds the unused keys of the cluster in the options. It changes nothing.
@@ -36,14 +37,20 @@ func NewPruning(ctx context.Context, o Options) (*Pruning, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !replaced {
-		return nil, fmt.Errorf("no finished restore has replaced cluster %s, so it may still be in use", o.Cluster)
-	}
 	p := &Pruning{options: o, needed: map[string]bool{}}
-	if err := p.findNeeded(ctx, old); err != nil {
+	if p.holds, err = Holds(ctx, o.Store, o.Cluster); err != nil {
 		return nil, err
 	}
 	keys, err := list(ctx, o.Store, object.PartitionsPrefix(o.Cluster), false)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkReplaced(replaced, slices.Concat(metadata, keys)); err != nil {
+		return nil, err
+	}
+	if err := p.findNeeded(ctx, old); err != nil {
+		return nil, err
+	}
 	for _, k := range keys {
 		id, _ := object.ParsePartitionKey(o.Cluster, k.Key)
 		prefix := object.PartitionPrefix(o.Cluster, id)
@@ -59,13 +66,37 @@ func NewPruning(ctx context.Context, o Options) (*Pruning, error) {
 	if len(p.Kept) == 0 { // until then, the next pruning needs the metadata
 		p.Unused = append(p.Unused, metadata...)
 	}
-	return p, err
+	return p, nil
 }
 
-// listMetadata returns a cluster's snapshots and markers, and whether a finished restore has replaced it.
+// checkReplaced returns an error if the cluster may still be in use. A hold doesn't rule that out, because a
+// drill leaves one too. A running cluster uploads a snapshot when it finds a new hold.
+func (p *Pruning) checkReplaced(fenced bool, keys []core.BucketKey) error {
+	var restoredAt int64
+	for _, h := range p.holds {
+		if restoredAt = max(restoredAt, h.Since); !h.Finished {
+			return fmt.Errorf("a restore of this cluster is unfinished; finish it, or delete the prefix %s", object.ClusterPrefix(h.Holder))
+		}
+	}
+	later := slices.IndexFunc(keys, func(k core.BucketKey) bool {
+		_, isMarker := object.ParseHoldMarkerKey(p.options.Cluster, k.Key)
+		return !isMarker && k.Modified > restoredAt
+	})
+	switch {
+	case fenced:
+	case len(p.holds) == 0:
+		return fmt.Errorf("no finished restore has replaced cluster %s, so it may still be in use", p.options.Cluster)
+	case later >= 0 && !p.options.Force:
+		return fmt.Errorf("the cluster has uploaded %s since it was restored, so it may still be in use; if you have given it up, add --force",
+			keys[later].Key)
+	}
+	return nil
+}
+
+// listMetadata returns a cluster's snapshots and markers, and whether Fence has marked it as replaced.
 func listMetadata(ctx context.Context, store Store, cluster string) (keys []core.BucketKey, replaced bool, err error) {
 	keys, err = list(ctx, store, object.MetadataPrefix(cluster), false)
-	return keys, slices.ContainsFunc(keys, func(k core.BucketKey) bool { return k.Key == object.RestoredKey(cluster, finishedNonce) }), err
+	return keys, hasKey(keys, object.RestoredKey(cluster, finishedNonce)), err
 }
 
 // findNeeded reads the restore points of all other clusters.
@@ -100,12 +131,13 @@ func (p *Pruning) findNeeded(ctx context.Context, old *Snapshot) error {
 }
 
 // readCluster marks the keys that a cluster needs, and reports whether it has taken over the old one's
-// data. A cluster that has been replaced has not, because it may be the old one's predecessor.
+// data. A cluster that has been restored in turn has not, because it may be the old one's predecessor.
 func (p *Pruning) readCluster(ctx context.Context, old, other *Snapshot) (related bool, err error) {
 	var unknown []core.PartitionID
 	before := len(p.needed)
 	// A cluster that has been restored in turn may have lost its restore points to a pruning.
-	_, replaced, err := listMetadata(ctx, p.options.Store, other.Cluster)
+	metadata, replaced, err := listMetadata(ctx, p.options.Store, other.Cluster)
+	replaced = replaced || hasKey(metadata, object.HoldMarkerKey(other.Cluster, old.Cluster))
 	other.State.View().TopicsAfter("", func(t *core.Topic) bool {
 		if same := old.State.View().TopicByName(t.Name); same != nil && same.ID == t.ID {
 			related = true
@@ -123,7 +155,12 @@ func (p *Pruning) readCluster(ctx context.Context, old, other *Snapshot) (relate
 			p.needed[object.PartitionPrefix(old.Cluster, id)] = true
 		}
 	}
-	return related && !replaced, err
+	isHolder := slices.ContainsFunc(p.holds, func(h Hold) bool { return h.Holder == other.Cluster })
+	isHeld := slices.ContainsFunc(metadata, func(k core.BucketKey) bool {
+		_, ok := object.ParseHoldMarkerKey(other.Cluster, k.Key)
+		return ok
+	})
+	return related && !replaced && (isHolder || !isHeld), err
 }
 
 // readPartition marks what a partition's restore points list. It reports whether one of them was complete.
@@ -173,22 +210,25 @@ func (p *Pruning) mark(ctx context.Context, id core.PartitionID, entries object.
 	return nil
 }
 
-// Execute deletes the unused keys. The metadata comes last, so that an interrupted pruning can be repeated.
+// Execute fences the cluster and deletes the unused keys. The metadata comes last, so that an interrupted
+// pruning can be repeated.
 func (p *Pruning) Execute(ctx context.Context) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	remove := func(i int) {
-		if err := do(ctx, p.options.Store, &core.BucketOp{Kind: core.BucketDelete, Key: p.Unused[i].Key}); err != nil {
-			cancel(err)
-		}
+	o := p.options
+	if err := Fence(ctx, o.Store, o.Cluster); err != nil {
+		return err
 	}
-	prefix, data := object.MetadataPrefix(p.options.Cluster), len(p.Unused)
+	prefix, data := object.MetadataPrefix(o.Cluster), len(p.Unused)
 	for data > 0 && strings.HasPrefix(p.Unused[data-1].Key, prefix) {
 		data--
 	}
-	p.options.Parallel.Do(data, remove)
-	for i := data; i < len(p.Unused); i++ {
-		remove(i)
+	if err := deleteKeys(ctx, o, p.Unused[:data]); err != nil || len(p.Kept) > 0 {
+		return err
 	}
-	return context.Cause(ctx)
+	for _, h := range p.holds {
+		if err := Release(ctx, o, h.Holder); err != nil {
+			return err
+		}
+	}
+	o.Parallel = nil // the fence sorts last
+	return deletePrefix(ctx, o, prefix)
 }

@@ -23,25 +23,18 @@ func (n *node) prune(o restore.Options) int {
 	return len(n.objects(object.ClusterPrefix(o.Cluster)))
 }
 
+// fence leaves the marker with which release 0.4 began a restore.
 func (n *node) fence(cluster string) {
-	if err := restore.Fence(n.T.Context(), n.Bucket.Store, cluster, time.Unix(0, n.Clock.Wall)); err != nil {
-		n.T.Fatal(err)
-	}
+	n.Bucket.Store.Put(object.RestoredKey(cluster, 1), nil)
 }
 
-// replace restores a cluster as the command does.
-func (n *node) replace(cluster string) {
-	n.fence(cluster)
-	n.restore()
-	if err := restore.MarkFinished(n.T.Context(), n.Bucket.Store, cluster, n.View.ClusterID()); err != nil {
-		n.T.Fatal(err)
-	}
-}
+// replace restores the node's cluster as the command does.
+func (n *node) replace() { n.restore(func(o *restore.Options) { o.Hold = true }) }
 
 func TestPruningKeepsWhatAnyRestoredClusterNeeds(t *testing.T) {
 	n, id := uploadedNode(t, "delete")
 	first, want := n.options(), n.ReadAll(id)
-	n.replace(first.Cluster)
+	n.replace()
 	second := n.options()
 	trim := func(offset core.Offset) {
 		n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: offset})
@@ -53,7 +46,7 @@ func TestPruningKeepsWhatAnyRestoredClusterNeeds(t *testing.T) {
 		t.Fatal("no trimmed object was deleted")
 	}
 
-	n.replace(second.Cluster)
+	n.replace()
 	n.prune(second)
 	n.prune(first)
 	n.wantRecords(id, want[40:])
@@ -74,7 +67,7 @@ func TestPruningDeletesNothingInDoubt(t *testing.T) {
 	n.fence(old.Cluster)
 	wantRefusal("may still be in use")
 
-	n.replace(old.Cluster)
+	n.replace()
 	prefix := object.PartitionPrefix(old.Cluster, id)
 	before := n.objects(prefix)
 	for _, key := range n.points(id) {
@@ -91,15 +84,48 @@ func TestPruningDeletesNothingInDoubt(t *testing.T) {
 
 func TestAPredecessorDoesNotAllowPruningItsSuccessor(t *testing.T) {
 	n, _ := uploadedNode(t, "delete")
-	n.replace(n.options().Cluster)
+	n.replace()
 	second := n.options()
 	n.fence(second.Cluster) // its restore fails
 	_, err := restore.NewPruning(t.Context(), second)
 	wantError(t, err, "may still be in use")
 
-	if err := restore.MarkFinished(t.Context(), n.Bucket.Store, second.Cluster, "deleted"); err != nil {
+	if err := restore.Fence(t.Context(), n.Bucket.Store, second.Cluster); err != nil {
 		t.Fatal(err)
 	}
 	_, err = restore.NewPruning(t.Context(), second)
 	wantError(t, err, "only copy")
+}
+
+func TestPruningAcceptsAFenceWithoutAHold(t *testing.T) {
+	n, id := uploadedNode(t, "delete")
+	old, want := n.options(), n.ReadAll(id)
+	n.restore()
+	if err := restore.Fence(t.Context(), old.Store, old.Cluster); err != nil {
+		t.Fatal(err)
+	}
+	n.prune(old)
+	n.wantRecords(id, want)
+}
+
+func TestPruningRejectsAnIdleClusterThatIsStillRunning(t *testing.T) {
+	n, _ := uploadedNode(t, "delete")
+	n.drill()
+	o, before := n.options(), n.objects("")
+	o.Store = storeFunc(func(op *core.BucketOp) {
+		n.Bucket.Store.Do(t.Context(), op)
+		for i, k := range op.Keys {
+			if _, old := before[k.Key]; !old {
+				op.Keys[i].Modified = 1
+			}
+		}
+	})
+	n.pass(20 * time.Minute)
+	_, err := restore.NewPruning(t.Context(), o)
+	wantError(t, err, "since it was restored", "--force")
+	o.Force = true
+	n.prune(o)
+	if _, ok := n.Bucket.Store.Object(object.RestoredKey(o.Cluster, 0)); !ok {
+		t.Error("the pruned cluster is not fenced")
+	}
 }

@@ -21,6 +21,8 @@ type source struct {
 	// stored lists the objects without the help of newPages, which are not in the bucket yet.
 	stored   object.Entries
 	newPages []object.Page
+	// downloaded has the objects and pages that were read to fill the log.
+	downloaded []object.HeldRange
 }
 
 // chooseSource returns the best restore point that the bucket offers, or nil if it has no records.

@@ -84,6 +84,12 @@ func (s *session) printRemoteStatus(status *operate.RemoteStatus, byPartition bo
 			fmt.Fprintf(s.out, "  and %d more; -o json lists all\n", more)
 		}
 	}
+	if len(status.Holds) > 0 {
+		fmt.Fprintln(s.out, "\nObjects are held for these restored clusters, until you run pulsemq remote release ID:")
+		for _, h := range status.Holds {
+			fmt.Fprintf(s.out, "  %s, since %s\n", printable(h.Holder), h.Since.Format(time.RFC3339))
+		}
+	}
 	if len(status.Problems) > 0 {
 		fmt.Fprintln(s.out, "\nProblems:")
 		for _, problem := range status.Problems {

@@ -17,9 +17,10 @@ Give them the same configuration as the broker. To see the state of a running
 cluster's tiered topics, use "pulsectl remote status".`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return failure{exitUsage, errors.New("remote needs a subcommand: check, list, restore or prune")}
+			return failure{exitUsage, errors.New("remote needs a subcommand: check, list, restore, release or prune")}
 		},
 	}
-	cmd.AddCommand(newRemoteCheck(sources), newRemoteList(sources), newRemoteRestore(sources), newRemotePrune(sources))
+	cmd.AddCommand(newRemoteCheck(sources), newRemoteList(sources), newRemoteRestore(sources),
+		newRemoteRelease(sources), newRemotePrune(sources))
 	return cmd
 }

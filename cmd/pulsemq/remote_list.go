@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -62,6 +63,25 @@ usage or configuration.`,
 // clusterList is the output of pulsemq remote list.
 type clusterList struct {
 	Clusters []listedCluster `json:"clusters"`
+	Holds    []listedHold    `json:"holds,omitempty"`
+}
+
+type listedHold struct {
+	Cluster  string    `json:"cluster"`
+	Holder   string    `json:"restored_cluster"`
+	Since    time.Time `json:"since,omitzero"`
+	Finished bool      `json:"finished"`
+}
+
+func listedHoldOf(h restore.Hold) listedHold {
+	return listedHold{h.Cluster, h.Holder, uploadTime(h.Since), h.Finished}
+}
+
+func (h listedHold) describe() string {
+	if !h.Finished {
+		return fmt.Sprintf("The unfinished restore %s, started %s, holds all objects of %s.", h.Holder, ago(h.Since), h.Cluster)
+	}
+	return fmt.Sprintf("Cluster %s, restored %s, holds objects of %s.", h.Holder, ago(h.Since), h.Cluster)
 }
 
 type listedCluster struct {
@@ -85,8 +105,12 @@ func listClusters(ctx context.Context, b *offlineBucket) (*clusterList, error) {
 		if errors.Is(err, restore.ErrUnknownCluster) {
 			continue // an unfinished restore, or a directory that is not PulseMQ's
 		}
+		holds, holdsErr := restore.Holds(ctx, b, id)
+		for _, h := range holds {
+			list.Holds = append(list.Holds, listedHoldOf(h))
+		}
 		c := listedCluster{ID: id, Topics: []string{}}
-		if err != nil {
+		if err = cmp.Or(err, holdsErr); err != nil {
 			c.Error = err.Error()
 		}
 		if s != nil {
@@ -127,6 +151,12 @@ func (l *clusterList) writeText(w io.Writer) error {
 			topics += fmt.Sprintf(" and %d more", more)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\n", c.ID, ago(c.Uploaded), c.Nodes, restored, topics)
+	}
+	if len(l.Holds) > 0 {
+		fmt.Fprintln(table, "\nHolds (see pulsemq remote release --help):")
+	}
+	for _, h := range l.Holds {
+		fmt.Fprintf(table, "  %s\n", h.describe())
 	}
 	fmt.Fprint(table, problems)
 	return table.Flush()

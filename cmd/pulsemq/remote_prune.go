@@ -23,8 +23,8 @@ func newRemotePrune(sources *config.Sources) *cobra.Command {
 deletes those that no other cluster in the bucket needs anymore. CLUSTER is the old cluster's
 ID. The restored cluster may be running.
 
-Afterward, restoring the old cluster would lose messages and committed offsets. Without
---execute, nothing is deleted.
+Afterward, the old cluster is fenced, and restoring it would lose messages and committed
+offsets. Without --execute, nothing is changed.
 
 Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		Example: "  pulsemq remote prune 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute",
@@ -36,13 +36,14 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		},
 	}
 	execute := cmd.Flags().Bool("execute", false, "delete the objects instead of counting them")
+	force := cmd.Flags().Bool("force", false, "prune the cluster even if it has uploaded since it was restored")
 	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		b, err := openOfflineBucket(cmd, *sources, *output)
 		if err != nil {
 			return err
 		}
-		p, err := restore.NewPruning(cmd.Context(), b.options(restore.Options{Cluster: args[0]}))
+		p, err := restore.NewPruning(cmd.Context(), b.options(restore.Options{Cluster: args[0], Force: *force}))
 		if err != nil {
 			return failure{exitFailure, fmt.Errorf("nothing was deleted: %w", b.explain(err))}
 		}

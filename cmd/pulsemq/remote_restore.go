@@ -47,9 +47,10 @@ broker's configuration. Afterward, start the broker. To get a cluster, also star
 nodes, with empty data directories.
 
 The restored cluster has a new ID. It reads the old cluster's objects, but never changes
-or deletes them. The old cluster is fenced, so that it can't delete them either. To try a
-restore while the old cluster stays in use, add --rehearsal. If a restore is interrupted,
-run it again.
+or deletes them. If the old cluster is running, it continues to upload and offload. The
+restore holds the objects that it needs, so the old cluster keeps them until you run
+"pulsemq remote release". A restore that fails leaves the bucket as it was. If a restore
+is interrupted, run it again.
 
 Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 if
 --verify finds that messages are lost.`,
@@ -65,7 +66,9 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 	var o restore.Options
 	flags := cmd.Flags()
 	execute := flags.Bool("execute", false, "restore the cluster instead of showing what would be restored")
-	rehearsal := flags.Bool("rehearsal", false, "don't fence the old cluster, because it stays in use")
+	rehearsal := flags.Bool("rehearsal", false, "don't hold the old cluster's objects")
+	fence := flags.Bool("fence", false, "after the restore, stop the old cluster's uploads, offloading and deletions")
+	cmd.MarkFlagsMutuallyExclusive("rehearsal", "fence")
 	flags.StringVar(&o.Retention, "retention", "",
 		"raise retention.ms of the tiered topics to this `duration`, or to unlimited (default: enough to keep the messages that expired during the outage)")
 	flags.BoolVar(&o.Verify, "verify", false, "also download every offloaded object, and check its contents")
@@ -85,8 +88,9 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 		}
 		ctx, release := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer release()
-		o.Cluster, o.KeepExpired = args[0], true
-		report, err := restoreCluster(ctx, b, o, *execute, *rehearsal, cmd.ErrOrStderr())
+		context.AfterFunc(ctx, release) // a second signal ends the cleanup
+		o.Cluster, o.KeepExpired, o.Hold = args[0], true, !*rehearsal
+		report, err := restoreCluster(ctx, b, o, *execute, *fence, cmd.ErrOrStderr())
 		if err == nil && *output == "json" {
 			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
 		} else if err == nil {
@@ -111,24 +115,21 @@ type restoreReport struct {
 	Rehearsal  bool              `json:"rehearsal,omitempty"`
 	NewCluster string            `json:"new_cluster,omitempty"`
 	Warnings   []restore.Warning `json:"warnings,omitempty"`
+	Held       bool              `json:"held,omitempty"`
+	Fenced     bool              `json:"fenced,omitempty"`
 }
 
-func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute, rehearsal bool,
+func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, execute, fence bool,
 	progress io.Writer) (*restoreReport, error) {
 	dir := b.config.Storage.DataDir
 	if err := checkRestorable(dir); err != nil {
 		return nil, fmt.Errorf("cannot restore into %s: %w", dir, err)
 	}
-	if execute && !rehearsal {
-		if err := restore.Fence(ctx, b, o.Cluster, time.Now()); err != nil {
-			return nil, b.explain(err)
-		}
-	}
 	plan, err := b.plan(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	report := &restoreReport{DataDir: dir, Executed: execute, Rehearsal: rehearsal}
+	report := &restoreReport{DataDir: dir, Executed: execute, Rehearsal: !o.Hold}
 	verb, reportedAt := "Checked", time.Now()
 	target := restore.Target{Rand: rand.Reader, Now: time.Now(), Log: newLogger(progress, b.config),
 		Progress: func(done, total int) {
@@ -147,9 +148,15 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 		return nil, err
 	}
 	report.clusterContents, report.Warnings = describeContents(plan), plan.Warnings
-	if execute && !rehearsal {
-		if err := restore.MarkFinished(ctx, b, o.Cluster, report.NewCluster); err != nil {
-			fmt.Fprintf(progress, "The restore is complete, but pulsemq remote prune will reject the old cluster: %v\n", b.explain(err))
+	report.Held = plan.Held
+	if level := plan.Snapshot.State.FeatureLevel(); o.Hold && !fence && level < core.LevelOperations {
+		report.Warnings = append(report.Warnings, restore.Warning{Partition: -1, Text: fmt.Sprintf(
+			"The old cluster is at feature %v, so it may run release 0.4 or earlier, which ignores holds. Unless this is a drill, keep it stopped or upgrade it. --fence also stops release 0.4 from deleting objects.",
+			level)})
+	}
+	if report.Fenced = execute && fence; report.Fenced {
+		if err := restore.Fence(ctx, b, o.Cluster); err != nil {
+			return nil, fmt.Errorf("the restore is complete, but the old cluster could not be fenced, so keep it stopped: %w", err)
 		}
 	}
 	return report, nil
@@ -196,10 +203,10 @@ func (r *restoreReport) writeText(w io.Writer) error {
 	switch {
 	case r.Rehearsal:
 		text += "This is a rehearsal. The old cluster keeps the bucket, and may delete objects that the new one reads.\n"
-	case r.Executed:
+	case r.Fenced:
 		text += "The old cluster is fenced: if it comes back, it uploads and deletes nothing.\n"
-	default:
-		text += "That fences the old cluster. If it is still in use, also add --rehearsal.\n"
+	case r.Held:
+		text += fmt.Sprintf("They are held for it. If this was a drill, end it with: pulsemq remote release %s --execute\n", r.NewCluster)
 	}
 	_, err := io.WriteString(w, warningsText(r.Warnings)+text)
 	return err

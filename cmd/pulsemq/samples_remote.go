@@ -19,7 +19,10 @@ func (b *broker) remoteSample() admin.RemoteSample {
 			Controller: status.Controller, Epoch: b.node.Views.Load().Epoch(), UploadedEpoch: status.Uploaded,
 			Pending: status.Pending, FenceReason: status.FenceReason},
 		Active: status.Mode == port.RemoteActive, Fenced: status.Mode == port.RemoteFenced,
-		Unavailable: status.Problem != "",
+		Unavailable: status.Problem != "", Holds: int64(len(status.Holds)),
+	}
+	for _, h := range status.Holds {
+		sample.Report.Holds = append(sample.Report.Holds, report.RemoteHold{Holder: h.Holder, Since: uploadTime(h.Since)})
 	}
 	if status.UploadedAt != 0 {
 		sample.Report.Uploaded = time.UnixMilli(status.UploadedAt).UTC()

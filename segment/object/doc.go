@@ -4,6 +4,10 @@
 //	<cluster ID>/metadata/<metadata epoch>-<token>
 //	<cluster ID>/partitions/<partition ID>/data/<next offset>-<leader epoch>-<nonce>
 //	<cluster ID>/partitions/<partition ID>/point/<leader epoch>-<index>-<nonce>
+//	<cluster ID>/metadata/restored-<nonce>
+//	<cluster ID>/metadata/hold-<holder's ID>
+//	<holder's ID>/hold/state/started and finished
+//	<holder's ID>/hold/<partition ID>/<first offset>-<next offset>-<nonce>
 //
 // Numbers have 20 decimal digits, so that keys sort by them. Nonces and tokens have 16 hex digits.
 //

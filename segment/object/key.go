@@ -74,7 +74,7 @@ func PointKey(cluster string, id core.PartitionID, n PointName) string {
 // MetadataKey returns the key of a metadata snapshot.
 func MetadataKey(cluster string, n MetadataName) string { return MetadataPrefix(cluster) + n.String() }
 
-// RestoredKey returns the key of the marker that a restore leaves next to the old cluster's snapshots.
+// RestoredKey returns the key of the marker that fences a cluster because it has been restored elsewhere.
 func RestoredKey(cluster string, nonce uint64) string {
 	return fmt.Sprintf("%srestored-%016x", MetadataPrefix(cluster), nonce)
 }

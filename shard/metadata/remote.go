@@ -59,6 +59,8 @@ type remoteControl struct {
 
 	resume *port.RequestTimeout // an operator's request that has no response yet
 	purge  purge
+
+	holdCheck holdCheck
 }
 
 // run reacts to changes of the metadata and of the controller.

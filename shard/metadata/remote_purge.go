@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // purgeSteps is how many scans can become due within one purge delay. Deletions that follow each
@@ -101,28 +102,37 @@ func (p *purge) start(r *remoteControl) {
 	}
 	p.scan = job
 	job.list(object.PartitionsPrefix(state.ClusterID()), true,
-		func(prefixes []core.BucketKey, next func()) { purgeDeleted(job, state, prefixes, next) },
+		func(prefixes []core.BucketKey, next func()) { r.purgeDeleted(job, state, prefixes, next) },
 		func() { p.scan = nil })
 }
 
-// purgeDeleted empties the listed prefixes that belong to deleted partitions, and then calls done.
-func purgeDeleted(job *bucketJob, state *cluster.Metadata, prefixes []core.BucketKey, done func()) {
-	deletePage := func(page []core.BucketKey, next func()) {
-		keys := make([]string, len(page))
-		for i := range page {
-			keys[i] = page[i].Key
-		}
-		job.deleteAll(keys, next)
-	}
+// purgeDeleted purges the listed prefixes that belong to deleted partitions, and then calls done.
+func (r *remoteControl) purgeDeleted(job *bucketJob, state *cluster.Metadata, prefixes []core.BucketKey, done func()) {
 	for i, prefix := range prefixes {
 		id, ok := object.ParsePartitionKey(state.ClusterID(), prefix.Key)
 		if _, _, status := state.Partition(id); ok && status == cluster.PartitionDeleted {
-			job.list(object.PartitionPrefix(state.ClusterID(), id), false, deletePage,
-				func() { purgeDeleted(job, state, prefixes[i+1:], done) })
+			r.purgePartition(job, id, func() { r.purgeDeleted(job, state, prefixes[i+1:], done) })
 			return
 		}
 	}
 	done()
+}
+
+// purgePartition deletes a partition's keys unless they are held, and then calls done.
+func (r *remoteControl) purgePartition(job *bucketJob, id core.PartitionID, done func()) {
+	var held object.Held
+	deletePage := func(page []core.BucketKey, next func()) {
+		var keys []string
+		for _, k := range page {
+			if name, isData := object.ParseDataKey(r.status.ClusterID, id, k.Key); !held.All && !(isData && held.Has(name)) {
+				keys = append(keys, k.Key)
+			}
+		}
+		job.deleteAll(keys, next)
+	}
+	port.ReadHeld(job.listAll, r.status.Holds, id, &held, func() {
+		job.listAll(object.PartitionPrefix(r.status.ClusterID, id), deletePage, done)
+	})
 }
 
 // mayPurge returns an error unless the controller's checks have been passing for a while. After an

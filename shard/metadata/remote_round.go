@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -47,6 +48,7 @@ type round struct {
 	newest     uint64                // the highest epoch among the cluster's own keys, or 0
 	storedSize int64                 // the listed size of the controller's newest snapshot
 	foreign    []string              // snapshots of other clusters, and markers of restores
+	holds      []port.Hold           // one for each restore that has not been released
 	restored   bool                  // the list has a marker
 	passed     bool                  // the check has passed on the controller, and the round has continued
 }
@@ -74,7 +76,9 @@ func (d *round) classify(keys []core.BucketKey, next func()) {
 		if d.restored = d.restored || isMarker; k.Key == r.stored.key {
 			d.storedSize = k.Size
 		}
-		switch {
+		switch holder, isHold := object.ParseHoldMarkerKey(d.clusterID, k.Key); {
+		case isHold:
+			d.holds = append(d.holds, port.Hold{Holder: holder, Since: k.Modified})
 		case isSnapshot && r.service.state.OwnsSnapshot(name.Epoch, name.Token):
 			if d.newest = max(d.newest, name.Epoch); len(d.own) < listedMax {
 				d.own = append(d.own, name)
@@ -156,7 +160,7 @@ func (d *round) maintain() {
 	if d.newest > 0 && len(d.foreign) == 0 {
 		r.sight(d.startedAt)
 	}
-	if r.term == 0 {
+	if d.noteHolds(); r.term == 0 {
 		d.succeed()
 		return
 	}

@@ -38,6 +38,8 @@ type RemoteStatus struct {
 	Problem string
 	// Foreign holds the first few keys of snapshots and markers that this cluster did not upload.
 	Foreign []string
+	// Holds has the holds that this node's last check has found.
+	Holds []Hold
 	// FenceReason is the reason for a fence that this node's last check has found, or "".
 	FenceReason string
 	// ActiveSince is the monotonic time of the node's startup, or of a later change of the mode or resume.

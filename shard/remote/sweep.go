@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // sweeps schedules a session's sweeps.
@@ -37,6 +38,7 @@ type sweep struct {
 	budget             *sweepBudget
 	logStart           core.Offset
 	basis              *object.Manifest
+	held               object.Held
 
 	pages    []object.Entry                 // not read yet
 	reached  map[dataKey]reachedEntry       // the objects and pages that the basis needs
@@ -124,7 +126,9 @@ func (s *session) stepSweep() {
 		s.verified.start()
 	}
 	own := s.points.newest
-	s.confirmOwner(func(bool) { s.checkPoints(func(found []object.PointName) { w.deletePoints(found, own) }) })
+	s.confirmOwner(func(_ bool, holds []port.Hold) {
+		w.readHolds(holds, func() { s.checkPoints(func(found []object.PointName) { w.deletePoints(found, own) }) })
+	})
 }
 
 func (s *session) endSweep() {
@@ -217,7 +221,11 @@ func (w *sweep) deleteListed(keys []core.BucketKey, next func()) {
 		switch _, reached := w.reached[dataKey{w.cluster, name}]; {
 		case !ok: // not a key that a broker wrote
 		case name.Next <= w.logStart, !reached && w.isOrphan(name):
-			obsolete = append(obsolete, k.Key)
+			if w.held.Has(name) {
+				w.postpone(name)
+			} else {
+				obsolete = append(obsolete, k.Key)
+			}
 		default:
 			w.sweeps.oldest = min(w.sweeps.oldest, name.Next)
 			w.markListed(dataKey{w.cluster, name}, k.Size)
@@ -276,7 +284,7 @@ func (w *sweep) isOrphan(name object.Name) bool {
 func (w *sweep) finish() {
 	if w.full && !w.confirmed && w.findMissing().count > 0 { // a volume may have been unmounted meanwhile
 		w.confirmed = true
-		w.confirmOwner(func(retried bool) {
+		w.confirmOwner(func(retried bool, _ []port.Hold) {
 			if retried { // the list proves nothing, so a new session sweeps again
 				w.endSession()
 			} else {

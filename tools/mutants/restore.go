@@ -59,6 +59,27 @@ var restore = []mutant{
 		Tests: []string{"TestRestoreRejectsTheRestorePointOfAClonesTopic", "TestLostPartitionRejectsTheRestorePointOfAClonesTopic"},
 	},
 	{
+		Name:  "remote-hold-sweep",
+		Rule:  "A sweep keeps the objects that a restored cluster holds.",
+		Find:  "if w.held.Has(name) {",
+		Put:   "if false {",
+		Tests: []string{"TestAHoldKeepsOnlyTheNeededObjectsUntilItEnds"},
+	},
+	{
+		Name:  "remote-hold-purge",
+		Rule:  "A deleted topic keeps the objects that a restored cluster holds.",
+		Find:  "!(isData && held.Has(name))",
+		Put:   "!(isData && held.Has(name) && false)",
+		Tests: []string{"TestAHoldKeepsOnlyTheNeededObjectsUntilItEnds"},
+	},
+	{
+		Name:  "remote-hold-unfinished",
+		Rule:  "A running restore holds every object.",
+		Find:  "held.All = exists",
+		Put:   "",
+		Tests: []string{"TestASweepDuringARestoreDeletesNothing"},
+	},
+	{
 		Name:  "remote-restore-marker",
 		Rule:  "No broker starts on a directory whose restore is unfinished.",
 		Find:  "\t\treturn nil, err\n\t}\n\treturn open(files, o)\n}\n\nfunc open(",

@@ -56,10 +56,40 @@ func TestRehearsalLeavesTheLiveBrokersKeysUntouched(t *testing.T) {
 	live.ctl.Run("remote flush --wait") // it was not fenced
 	live.wantOutput("consume orders", append(orders, "later")...)
 
-	// A real restore fences it.
-	rehearsal.restore(id, rehearsal.newBroker())
+	rehearsal.restore(id, rehearsal.newBroker(), "--fence")
 	live.ctl.Expect("remote flush --wait", "1 the cluster is fenced")
 	live.ctl.Expect("remote status", "3 it has been restored elsewhere")
+}
+
+func TestRestoreHoldsALiveBrokersObjectsUntilTheyAreReleased(t *testing.T) {
+	t.Parallel()
+	live := newFixture(t)
+	live.newBroker().Start()
+	live.ctl.Run("topic create orders --partitions 1" + tieredFlag)
+	orders := live.produceOrders(0)
+	live.ctl.Run("remote flush --wait")
+	id, drill := live.clusters()[0], *live
+	broker := drill.newBroker()
+	drill.restore(id, broker)
+	holder := slices.DeleteFunc(live.clusters(), func(other string) bool { return other == id })[0]
+
+	live.produceOrders(0)
+	live.ctl.Run(fmt.Sprint("topic trim orders -p 0 --before ", 2*len(orders)))
+	live.ctl.Run("remote flush --wait")
+	live.remoteCommand().Expect("release "+holder, "0 Nothing was changed")
+	live.ctl.Run("remote verify orders")
+	live.ctl.Expect("remote status", "0 "+holder+", since ")
+	live.remoteCommand().Expect("list", "0 holds objects of "+id)
+	live.remoteCommand().Expect("prune "+id+" --execute", "1 may still be in use")
+	broker.Start()
+	drill.wantOutput("consume orders", orders...)
+
+	live.remoteCommand().Expect("release "+id+" --execute", "1 holds no objects")
+	live.remoteCommand().Expect("release "+holder+" --execute", "0 Released")
+	live.ctl.Run("remote verify orders")
+	if keys := fmt.Sprint(live.keys(id + "/")); strings.Contains(keys, "/data/") {
+		t.Errorf("the trimmed objects are still there: %s", keys)
+	}
 }
 
 // Without remote.url, a single broker's bucket is a directory inside its data directory.

@@ -36,6 +36,7 @@ var (
 	eventTimerRestored     = Events.Add("scheduled messages that outlived their cluster")
 	eventTruncatedReader   = Events.Add("consumers ahead of a restore")
 	eventUntieredRestored  = Events.Add("untiered partitions that came back empty")
+	eventHeld              = Events.Add("expired objects that a drill held")
 	eventRefill            = Events.Add("abandoned partitions that continued from a restore point")
 	eventBucketLost        = Events.Add("lost buckets")
 	EventOffloadedLost     = Events.Add("partitions trimmed after a lost bucket")

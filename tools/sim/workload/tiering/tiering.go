@@ -156,6 +156,8 @@ func (r *Run) Check() {
 		r.startCloneAndDelete()
 	case abandonTurn:
 		r.abandonPartition()
+	case 6:
+		r.runDrill()
 	case 7:
 		r.startCloneAndDelete()
 		r.destroyAndRestore(true)
