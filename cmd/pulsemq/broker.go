@@ -163,6 +163,8 @@ func (b *broker) start(ctx context.Context) error {
 	b.memory.node.Store(node)
 	if b.node = node; directory == origin.Unrecorded {
 		b.recordOrigin()
+	} else if directory == origin.Rebooted {
+		b.writeOrigin(origin.RecordReboot)
 	}
 	if err := awaitFirstSnapshots(ctx, node, int(b.config.Broker.Shards)); err != nil {
 		return err

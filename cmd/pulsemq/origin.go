@@ -16,8 +16,10 @@ func (b *broker) checkOrigin() origin.State {
 }
 
 // recordOrigin makes the data directory the original.
-func (b *broker) recordOrigin() {
-	if err := origin.Record(b.config.Storage.DataDir); err != nil {
+func (b *broker) recordOrigin() { b.writeOrigin(origin.Record) }
+
+func (b *broker) writeOrigin(record func(dir string) error) {
+	if err := record(b.config.Storage.DataDir); err != nil {
 		b.log.Warn("cannot record that the data directory is the original", "error", err)
 	}
 }

@@ -29,8 +29,11 @@ func identify(path string) (identity, error) {
 	if strings.Contains(source, ":/") { // NFS or CephFS, which any machine may mount
 		id.Disks, id.portable = []string{source}, true
 	}
-	if uint32(fs.Type) == unix.BTRFS_SUPER_MAGIC { // only this ID distinguishes a snapshot from its subvolume
+	switch uint32(fs.Type) {
+	case unix.BTRFS_SUPER_MAGIC: // only this ID distinguishes a snapshot from its subvolume
 		id.Volume = fmt.Sprint(fs.Fsid.Val)
+	case unix.FUSE_SUPER_MAGIC, unix.V9FS_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC:
+		id.renumbers = true
 	}
 	var x unix.Statx_t
 	if unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &x) == nil && x.Mask&unix.STATX_BTIME != 0 {

@@ -3,8 +3,9 @@
 // A copy has the same bytes as its original, so the evidence must come from outside the files. The file
 // ORIGIN records the time at which the file system created it, and the ID of the disk that it is on.
 // Copying the files changes the first, and restoring a volume from a snapshot changes the second. If the
-// disk has no ID, the directory is the original only on the same volume of the same machine. A cloned
-// virtual machine can keep its disk's ID, so a disk on other hardware also counts as a copy.
+// disk has no ID, the directory is the original only on the same volume. A cloned
+// virtual machine can keep its disk's ID, so a disk on other hardware also counts as a copy. Nothing that
+// an ordinary reboot changes is evidence of a copy.
 package origin
 
 import (
@@ -13,6 +14,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 )
 
@@ -30,9 +32,13 @@ type identity struct {
 	Boot   string `json:"boot,omitempty"`
 	// Hardware has the machine's IDs that survive a reboot.
 	Hardware []string `json:"hardware,omitempty"`
+	// Rebooted is set if the record has been renewed after a reboot.
+	Rebooted bool `json:"rebooted,omitempty"`
 
 	// portable is set if the disk is made to move between machines, and a copy always gets a new ID.
 	portable bool
+	// renumbers is set if the file system may have other inode numbers each time that it is mounted.
+	renumbers bool
 }
 
 // differs reports whether a may be a copy of b. Some file systems renumber their inodes, so those count
@@ -44,18 +50,29 @@ func (a identity) differs(b identity) bool {
 	case a.Created != 0 && b.Created != 0:
 		return a.Created != b.Created
 	}
-	return a.Inode != b.Inode
+	return a.Inode != b.Inode && (a.Boot == b.Boot || !a.renumbers)
 }
 
 // sameDisk needs only one ID in common, because disks and network cards can be added and replaced.
 func (a identity) sameDisk(b identity) bool {
-	sameMachine := a.Boot == b.Boot || overlap(a.Hardware, b.Hardware)
-	if len(a.Disks) == 0 || len(b.Disks) == 0 {
-		return a.Volume == b.Volume && sameMachine
-	}
+	rebooted := a.Boot != b.Boot
+	sameMachine := !rebooted || overlap(a.Hardware, b.Hardware)
 	otherHardware := !sameMachine && len(a.Hardware) > 0 && len(b.Hardware) > 0
+	sameVolume := a.Volume == b.Volume || rebooted && deviceKind(a.Volume) == deviceKind(b.Volume)
+	switch {
+	case len(a.Disks) == 0 && len(b.Disks) == 0:
+		return sameVolume && !otherHardware
+	case len(a.Disks) == 0 || len(b.Disks) == 0: // a reboot doesn't add or remove an ID
+		return sameVolume && sameMachine
+	}
 	return overlap(a.Disks, b.Disks) && (a.portable || !otherHardware)
 }
+
+// numberedDevice matches the devices that the kernel names in the order in which it finds them.
+var numberedDevice = regexp.MustCompile(`^(/dev/(?:sd|vd|xvd|nvme|mmcblk|loop|nbd|rbd|md|dm-|bcache|zd))[a-z0-9]+$`)
+
+// deviceKind returns the part of a volume's name that survives a reboot.
+func deviceKind(volume string) string { return numberedDevice.ReplaceAllString(volume, "$1") }
 
 func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(id string) bool { return slices.Contains(b, id) })
@@ -89,20 +106,27 @@ func Check(dir string) State {
 	switch actual, err := identify(path); {
 	case err != nil || actual.differs(recorded):
 		return Copy
-	case actual.Boot != recorded.Boot:
+	case actual.Boot != recorded.Boot || recorded.Rebooted:
 		return Rebooted
 	}
 	return Original
 }
 
 // Record makes a directory the original.
-func Record(dir string) error {
+func Record(dir string) error { return record(dir, false) }
+
+// RecordReboot renews the record of a Rebooted directory, so that its volume's name counts again until the
+// next reboot. The directory stays Rebooted.
+func RecordReboot(dir string) error { return record(dir, true) }
+
+func record(dir string, rebooted bool) error {
 	temporary := filepath.Join(dir, FileName+".tmp")
 	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	id, err := identify(temporary)
+	id.Rebooted = rebooted
 	if err := errors.Join(err, json.NewEncoder(file).Encode(id), file.Sync(), file.Close()); err != nil {
 		return err
 	}

@@ -36,11 +36,13 @@ func TestCopyIsRecognizedAndARenameIsNot(t *testing.T) {
 	want(copied, Copy)
 	must(t, Record(copied))
 	want(copied, Original)
+	must(t, RecordReboot(copied))
+	want(copied, Rebooted)
 	must(t, os.WriteFile(filepath.Join(copied, FileName), nil, 0o600))
 	want(copied, Copy)
 }
 
-func TestADirectoryInDoubtIsACopy(t *testing.T) {
+func TestARebootIsNotACopy(t *testing.T) {
 	at := func(disks, volume, machine string) identity {
 		ids := strings.Fields(machine)
 		return identity{Created: 1, Inode: 2, Disks: strings.Fields(disks), Volume: volume, Boot: ids[0], Hardware: ids[1:],
@@ -61,7 +63,13 @@ func TestADirectoryInDoubtIsACopy(t *testing.T) {
 		"a reboot":                     {withoutID, at("", "vdb", "boot2 mac"), false},
 		"a cloned machine":             {withoutID, at("", "vdb", "boot2 mac2"), true},
 		"an image on the same machine": {withoutID, at("", "loop0", "boot mac"), true},
-		"a reboot or a clone":          {at("", "vdb", "boot"), at("", "vdb", "boot2"), true},
+		"a reboot without any ID":      {at("", "vdb", "boot"), at("", "vdb", "boot2"), false},
+		"a reboot renames the disk":    {at("", "/dev/vdb1", "boot"), at("", "/dev/vdc1", "boot2"), false},
+		"a reboot renumbers inodes":    {identity{Inode: 2, Boot: "a"}, identity{Inode: 3, Boot: "b", renumbers: true}, false},
+		"a copy after a reboot":        {identity{Inode: 2, Boot: "a"}, identity{Inode: 3, Boot: "b"}, true},
+		"a second disk":                {at("", "/dev/vdb", "boot"), at("", "/dev/vdc", "boot"), true},
+		"an image after a reboot":      {at("", "/dev/vdb", "boot"), at("", "/dev/loop0", "boot2"), true},
+		"a ZFS clone after a reboot":   {at("", "tank/a", "boot"), at("", "tank/b", "boot2"), true},
 		"copied files":                 {identity{Created: 1, Inode: 2}, identity{Created: 3, Inode: 2}, true},
 		"renumbered inodes":            {identity{Created: 1, Inode: 2}, identity{Created: 1, Inode: 3}, false},
 		"no creation time":             {identity{Created: 1, Inode: 2}, identity{Inode: 2}, false},
