@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -60,6 +61,34 @@ func put(store *Store) error {
 	op := core.BucketOp{Kind: core.BucketPut, Key: "key", Data: [][]byte{[]byte("data")}}
 	store.Do(context.Background(), &op)
 	return op.Err
+}
+
+func TestAHostWithOnlyIPv6UsesTheDualStackEndpoint(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "key")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	for _, endpoint := range []string{"", "https://s3.eu-west-1.amazonaws.com"} {
+		var reachable, tried string
+		remote := core.RemoteConfig{URL: "s3://archive", Endpoint: endpoint, Region: "eu-west-1", Credentials: core.RemoteCredentialsEnv}
+		store, err := open(&remote, roundTripper(func(r *http.Request) (*http.Response, error) {
+			family := "4"
+			if strings.Contains(r.URL.Host, ".dualstack.") {
+				family = "6"
+			}
+			if tried += family; family != reachable {
+				return nil, &net.OpError{Op: "dial", Err: errors.New("network is unreachable")}
+			}
+			return httptest.NewRecorder().Result(), nil
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, step := range []struct{ reachable, want string }{{"", "46"}, {"4", "4"}, {"6", "46"}, {"6", "6"}, {"4", "64"}, {"4", "4"}} {
+			reachable, tried = step.reachable, ""
+			if err := put(store); (err == nil) != (reachable != "") || tried != step.want {
+				t.Errorf("endpoint %q, step %d: tried %q and got %v, want to try %q", endpoint, i, tried, err, step.want)
+			}
+		}
+	}
 }
 
 func TestRequestsReachTheBucketsRegionalEndpoint(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -37,6 +39,13 @@ type Store struct {
 	options        minio.Options // without a region, if that is to be found out
 	bucket, prefix string        // the prefix is empty or ends in "/"
 	location       string        // for error messages
+
+	// dualStack selects Amazon's dual-stack names. A host with only IPv6 needs them, but an IPv4 VPC endpoint
+	// doesn't cover them.
+	dualStack bool
+	// fallback is the same bucket under its dual-stack name, or nil. usesFallback is set while it is tried first.
+	fallback     *Store
+	usesFallback atomic.Bool
 }
 
 // Open checks the configuration and reads the files that it names. It sends no request.
@@ -58,6 +67,7 @@ func open(remote *core.RemoteConfig, transport http.RoundTripper) (*Store, error
 		return nil, fmt.Errorf("remote.credentials=%s: %w", remote.Credentials, err)
 	}
 	s := &Store{endpoint: endpoint, location: remote.URL + " at " + endpoint.Host,
+		dualStack: strings.Contains(endpoint.Host, ".dualstack."),
 		options: minio.Options{Creds: credentials, Region: remote.Region, Secure: endpoint.Scheme == "https",
 			Transport: errorPageTransport{hedgingTransport{transport}}, MaxRetries: 1}}
 	if s.bucket, s.prefix, _ = remote.S3(); s.prefix != "" {
@@ -67,7 +77,11 @@ func open(remote *core.RemoteConfig, transport http.RoundTripper) (*Store, error
 	if remote.Endpoint == "" { // a private network may reach only the endpoint of its own region
 		region = cmp.Or(region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	}
-	if err := s.useRegion(region); err != nil {
+	if err = s.useRegion(region); err == nil && !s.dualStack && s3utils.IsAmazonEndpoint(*endpoint) {
+		s.fallback = &Store{endpoint: endpoint, options: s.options, bucket: s.bucket, prefix: s.prefix, dualStack: true}
+		err = s.fallback.useRegion(region)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("remote.endpoint=%s: %w", endpoint, err)
 	}
 	return s, nil
@@ -82,8 +96,7 @@ func (s *Store) useRegion(region string) error {
 		return err
 	}
 	client.SetAppInfo("PulseMQ", core.Release)
-	// By default the library uses Amazon's dual-stack names, which an IPv4 VPC endpoint doesn't cover.
-	client.SetS3EnableDualstack(strings.Contains(s.endpoint.Host, ".dualstack."))
+	client.SetS3EnableDualstack(s.dualStack)
 	s.client.Store(client)
 	return nil
 }
@@ -92,16 +105,36 @@ func (s *Store) useRegion(region string) error {
 func (s *Store) Do(ctx context.Context, op *core.BucketOp) {
 	ctx, cancel := context.WithTimeout(ctx, core.BucketTransferDeadline)
 	defer cancel()
-	result := s.run(ctx, op)
-	// Without the permission GetBucketLocation, only a rejected request reveals the bucket's region.
-	if region := correctRegion(result.Err); region != "" && s.options.Region == "" && s.useRegion(region) == nil {
-		result = s.run(ctx, op)
+	first, second := s, s.fallback
+	if s.usesFallback.Load() {
+		first, second = second, first
+	}
+	result := first.runInRegion(ctx, op)
+	if second != nil && cannotConnect(result.Err) {
+		if other := second.runInRegion(ctx, op); other.Err == nil || errors.As(other.Err, new(minio.ErrorResponse)) {
+			result = other
+			s.usesFallback.Store(second == s.fallback && other.Err == nil) // a policy may allow only the VPC endpoint
+		}
 	}
 	if result.Err != nil {
 		result = core.BucketResult{Err: fmt.Errorf("%s %q in %s: %w", op.Kind, op.Key, s.location,
 			classify(op.Kind, result.Err))}
 	}
 	op.BucketResult = result
+}
+
+func cannotConnect(err error) bool {
+	var failed *net.OpError
+	return errors.As(err, &failed) && failed.Op == "dial"
+}
+
+func (s *Store) runInRegion(ctx context.Context, op *core.BucketOp) core.BucketResult {
+	result := s.run(ctx, op)
+	// Without the permission GetBucketLocation, only a rejected request reveals the bucket's region.
+	if region := correctRegion(result.Err); region != "" && s.options.Region == "" && s.useRegion(region) == nil {
+		return s.run(ctx, op)
+	}
+	return result
 }
 
 func (s *Store) run(ctx context.Context, op *core.BucketOp) (result core.BucketResult) {
