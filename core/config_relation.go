@@ -124,20 +124,7 @@ var relations = append([]Relation{
 			return fmt.Sprintf("must hold at least %d files of storage.journal-file-size (%v each): raise it to %v, or lower the file size",
 				journalFilesMin, c.Storage.JournalFileSize, least)
 		}},
-}, slices.Concat(remoteRelations, securityRelations, []Relation{memoryPlanRelation})...)
-
-// memoryPlanRelation is checked last, and only if the more specific relations have found no problem.
-var memoryPlanRelation = Relation{"memory.limit",
-	[]string{"broker.shards", "broker.reactors", "network.max-connections", "producer.max-batch-bytes", "storage.tail-cache"},
-	"must be large enough for the buffers of all shards and reactors. The broker lowers `auto` thread counts, storage.tail-cache and network.max-connections to fit.",
-	func(c *Config) string {
-		needed := MemoryLimitNeeded(*c)
-		if needed == c.Memory.Limit {
-			return ""
-		}
-		return fmt.Sprintf("the broker needs at least %v with broker.shards=%d, broker.reactors=%d and producer.max-batch-bytes=%v: raise the limit, or lower these settings",
-			needed, c.Broker.Shards, c.Broker.Reactors, c.Producer.MaxBatchBytes)
-	}}
+}, slices.Concat(remoteRelations, securityRelations)...)
 
 // Relations returns the declarations in the order in which they are listed.
 func Relations() []Relation { return slices.Clone(relations) }
@@ -145,8 +132,8 @@ func Relations() []Relation { return slices.Clone(relations) }
 // relationErrors checks every relation whose keys are all usable.
 func (c *Config) relationErrors(usable func(name string) bool) ConfigErrors {
 	var errs ConfigErrors
-	for i, r := range relations {
-		if i == len(relations)-1 && errs != nil || !usable(r.Key) || slices.ContainsFunc(r.With, func(name string) bool {
+	for _, r := range relations {
+		if !usable(r.Key) || slices.ContainsFunc(r.With, func(name string) bool {
 			return !usable(name)
 		}) {
 			continue

@@ -10,7 +10,7 @@ package core
 // its own, and takes its memory first from the pool, then from the arenas for incoming batches, and
 // then from the pool again. See ADR 97.
 //
-// Invariant: Total() <= memory.limit. A configuration whose minimum sizes exceed the limit is invalid.
+// Invariant: Total() <= memory.limit. FitMemory makes that true of every valid configuration.
 type MemoryPlan struct {
 	// Arenas. Each reactor's arena has Ingest bytes for each shard. The others are per shard.
 	Ingest int64 // incoming batches
@@ -303,4 +303,20 @@ func MemoryLimitNeeded(c Config) Size {
 		c.Storage.TailCache = max(c.Storage.TailCache, defaultTailCache(c.Memory.Limit))
 	}
 	return c.Memory.Limit
+}
+
+// FitMemory lowers even explicit thread counts until the plan fits in memory.limit. It drops reactors first,
+// because a change in the number of shards copies the journals. If one of each is still too many, it raises
+// the limit.
+func (c *Config) FitMemory() {
+	for PlanMemory(c).Total() > int(c.Memory.Limit) {
+		switch {
+		case c.Broker.Reactors > 1:
+			c.Broker.Reactors--
+		case c.Broker.Shards > 1:
+			c.Broker.Shards--
+		default:
+			c.Memory.Limit = MemoryLimitNeeded(*c)
+		}
+	}
 }

@@ -36,6 +36,7 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 					continue
 				}
 				checked++
+				c.FitMemory()
 				p := PlanMemory(&c)
 				if all := p.State + p.TransactionalIDs + p.Connections*p.ConnectionBytes; all > p.Pool+p.IngestLendable ||
 					p.State < int(limit/10) {
@@ -61,7 +62,7 @@ func TestAutomaticThreadCountsFitTheLimit(t *testing.T) {
 		for limit := memoryLimitMin; limit < 256*GiB; limit += limit / 8 / MiB * MiB {
 			for _, cpus := range []int{1, 3, 4, 8, 12, 32, 96, 256} {
 				c, accepted := planned(cpus, variant+" memory.limit="+limit.String())
-				if !accepted || c.Remote.URL != "" && limit >= 256*MiB && c.Remote.Memory > tieringMax(limit) {
+				if !accepted || MemoryLimitNeeded(c) > limit || c.Remote.URL != "" && limit >= 256*MiB && c.Remote.Memory > tieringMax(limit) {
 					t.Fatalf("%d CPUs, %v, %s: accepted is %v, with %d shards and %d reactors",
 						cpus, limit, variant, accepted, c.Broker.Shards, c.Broker.Reactors)
 				}
@@ -70,15 +71,17 @@ func TestAutomaticThreadCountsFitTheLimit(t *testing.T) {
 	}
 }
 
-func TestARejectedLimitNamesOneThatFits(t *testing.T) {
-	const settings = "broker.shards=16 broker.reactors=13 memory.limit="
-	_, errs := ParseConfig([]Setting{{Key: "broker.shards", Value: "16"}, {Key: "broker.reactors", Value: "13"},
-		{Key: "memory.limit", Value: "1GiB"}},
-		Machine{CPUs: 32, MemoryBytes: 2 * GiB})
-	_, rest, _ := strings.Cut(fmt.Sprint(errs), "needs at least ")
-	needed, _, _ := strings.Cut(rest, " ")
-	if _, accepted := planned(32, settings+needed); len(errs) != 1 || !accepted {
-		t.Errorf("got %v, want one error with a limit that is accepted", errs)
+// Release 0.3 started with these settings.
+func TestExplicitThreadCountsAreLoweredToFit(t *testing.T) {
+	c, accepted := planned(32, "broker.shards=16 broker.reactors=8 memory.limit=1GiB")
+	if c.FitMemory(); !accepted || c.Broker.Shards != 16 || c.Broker.Reactors >= 8 || MemoryLimitNeeded(c) != GiB {
+		t.Errorf("accepted is %v, with %+v and %v; want only fewer reactors", accepted, c.Broker, c.Memory.Limit)
+	}
+	for _, variant := range memoryVariants {
+		c, accepted := planned(2, variant+" memory.limit=128MiB producer.max-batch-bytes=16MiB network.send-buffer-max=1GiB")
+		if c.FitMemory(); !accepted || MemoryLimitNeeded(c) != 128*MiB {
+			t.Errorf("%s: accepted is %v, and it needs %v", variant, accepted, MemoryLimitNeeded(c))
+		}
 	}
 }
 

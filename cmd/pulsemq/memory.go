@@ -89,11 +89,22 @@ func heapNeeded() int {
 	return int(needed)
 }
 
-// fitSettings lowers the connection limit to what memory.limit pays for, and reports each setting that gets
-// less than it asks for.
+// fitSettings lowers the thread counts and the connection limit to what memory.limit pays for, and reports
+// each setting that gets less than it asks for.
 func fitSettings(c *core.Config, log *slog.Logger) {
 	warn := func(setting string, configured, used any) {
 		log.Warn("a setting was lowered to fit memory.limit", "setting", setting, "configured", configured, "used", used)
+	}
+	configured := *c
+	if c.FitMemory(); c.Memory.Limit > configured.Memory.Limit {
+		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower producer.max-batch-bytes",
+			"memory_limit", configured.Memory.Limit.String(), "needed", c.Memory.Limit.String())
+	}
+	if c.Broker.Reactors < configured.Broker.Reactors {
+		warn("broker.reactors", configured.Broker.Reactors, c.Broker.Reactors)
+	}
+	if c.Broker.Shards < configured.Broker.Shards {
+		warn("broker.shards", configured.Broker.Shards, c.Broker.Shards)
 	}
 	if most := core.PlanMemory(c).Connections; most < c.Network.MaxConnections {
 		if c.ClientTLS() {

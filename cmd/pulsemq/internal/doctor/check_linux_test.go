@@ -156,6 +156,8 @@ func TestAdvice(t *testing.T) {
 		{"container", nil, "memory", OK, "1.0 GiB of 2.0 GiB"},
 		{"container", func(h *host) { h.config.Memory.Limit = 2 * core.GiB }, "memory", Warning,
 			"Lower memory.limit"},
+		{"container", func(h *host) { h.config.Broker.Shards, h.config.Broker.Reactors = 16, 8 }, "memory", Warning,
+			"fewer threads"},
 		{"server", withFile(cgroup+"memory.max", "536870912\n"), "memory", Failed, "of 512 MiB"},
 		{"container", nil, "huge-pages", Warning, "Write madvise"},
 		{"server", withFile(status, "THP_enabled:\t0\n"), "huge-pages", Warning, "this process"},

@@ -79,6 +79,9 @@ func (h *host) checkMemory() Check {
 	case limit > available/4*3:
 		return warning(detail, advice)
 	}
+	if needed := core.MemoryLimitNeeded(*h.config); needed > limit {
+		return warning(detail, fmt.Sprintf("The configured threads and batch size need a memory.limit of %v. Raise it, or the broker will run fewer threads.", needed))
+	}
 	return ok(detail)
 }
 
