@@ -182,6 +182,8 @@ func (c *ClusterConfig) SeedList() (list []string) {
 // TopicsConfig holds defaults for topics.
 type TopicsConfig struct {
 	AutoCreate         bool
+	ExtraAttempts      bool
+	PatternsMatchDead  bool
 	ValidateCompressed bool
 	TimestampType      TimestampType
 	TimestampAheadMax  time.Duration

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,9 +50,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 			patterns[m.Pattern] = m.pattern
 		}
 	}
-	for _, pattern := range patterns { // the result does not depend on their order
-		g.addMatches(found, catalog, pattern)
-	}
+	g.addPatterns(found, catalog, patterns)
 	names := make([]string, 0, len(found))
 	for name := range found {
 		names = append(names, name)
@@ -129,46 +126,6 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		g.Dirty = true
 	}
 	return changed
-}
-
-// addMatches adds the topics that a pattern matches, except for their own dead-letter topics. A group
-// that reads those would process other groups' failed jobs as new ones.
-//
-// Any topic may be the source of a queue group's dead-letter topic. Those are therefore left out too,
-// unless the pattern matches nothing but dead-letter topics. The group's own is always left out.
-func (g *Group) addMatches(found map[string]*core.Topic, catalog Catalog, pattern *regexp.Regexp) {
-	var matches []*core.Topic
-	deadLetterTopics, ofAnyTopic := make(map[string]bool), make(map[string]bool)
-	catalog.TopicsAfter("", func(t *core.Topic) bool {
-		g.scanned++
-		if name := t.Config.Queue.DeadLetterTopic; name != "" {
-			ofAnyTopic[name] = true
-		}
-		if !core.TopicReserved(t.Name) && pattern.MatchString(t.Name) {
-			matches = append(matches, t)
-			deadLetterTopics[t.Config.Queue.DeadLetterTopic] = true
-		}
-		return true
-	})
-	ofGroups := make(map[string]bool)
-	catalog.QueueGroups(func(q *core.QueueGroup) bool {
-		name := q.Config.Retry.OwnDeadLetterTopic()
-		if ofGroups[name] = true; q.Name == g.Name && g.Kind == Queue {
-			deadLetterTopics[name] = true
-		}
-		return true
-	})
-	if slices.ContainsFunc(matches, func(t *core.Topic) bool {
-		// A topic NAME.dead is also unused for a moment while a queue is created, and after it is deleted.
-		return !ofAnyTopic[t.Name] && !ofGroups[t.Name] && !strings.HasSuffix(t.Name, ".dead")
-	}) {
-		maps.Copy(deadLetterTopics, ofGroups)
-	}
-	for _, t := range matches {
-		if !deadLetterTopics[t.Name] {
-			found[t.Name] = t
-		}
-	}
 }
 
 // subscribesTo reports whether a member subscribes to a topic.

@@ -58,7 +58,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	if e.classic == nil {
 		e.classic, e.Dirty = &classic{}, true
 	}
-	c.setSizeLimit(e)
+	c.configure(e)
 	request := *r
 	if response := e.joinClassic(&request, b, command, &c.pending, c.shard().Now); response != nil {
 		e.classic.reply(&request, response)

@@ -45,7 +45,7 @@ func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
 		return
 	}
 	request := *r
-	c.setSizeLimit(e)
+	c.configure(e)
 	e.syncClassic(&request, m, b.GroupAssignment, c.shard().Now)
 	c.Changed(e)
 }

@@ -173,7 +173,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := e.endClassicProtocol(); err != nil {
 		return err
 	}
-	c.setSizeLimit(e)
+	c.configure(e)
 	member, rejected := e.Join(&JoinParams{
 		ID: b.MemberID, Instance: b.InstanceID, Client: b.ClientName, Host: command.Host,
 		SessionTimeout:   int64(b.SessionTimeoutMs) * int64(time.Millisecond),
@@ -241,7 +241,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 	e.Heartbeat(member, b.Applied, m.Now)
 	e.noteNativeMember() // it may have joined before transactions were in use
 	if c.canScanTopics() {
-		c.setSizeLimit(e)
+		c.configure(e)
 		c.scanBudget -= e.Refresh(command.View, m.Now)
 	}
 	c.Changed(e)

@@ -225,10 +225,12 @@ func (c *Coordinator) Check() error {
 	return nil
 }
 
-// setSizeLimit sets a group's size limit.
-func (c *Coordinator) setSizeLimit(e *groupState) {
+// configure sets a group's size limit and the rules for its patterns.
+func (c *Coordinator) configure(e *groupState) {
 	left := e.size + min(core.GroupsBytesMax-c.size, c.growthMax()) - len(e.Name) - groupEntryOverhead
 	e.SizeMax = min(left, core.GroupRecordBytesMax)
+	view := c.shard().Ports.View()
+	e.configurePatterns(&c.shard().Options, view != nil && view.Level() >= core.LevelOperations)
 }
 
 // topicScansPerSecond limits how many topics a coordinator checks against patterns. Many patterns

@@ -12,7 +12,7 @@ const LooksPerSecond = topicScansPerSecond
 const SweepMax = sweepMax
 
 func (x *Coordinator) Add(g *Group) *groupState   { return x.add(g) }
-func (x *Coordinator) Allow(e *groupState)        { x.setSizeLimit(e) }
+func (x *Coordinator) Allow(e *groupState)        { x.configure(e) }
 func (x *Coordinator) Dirty() []*groupState       { return x.dirty }
 func (x *Coordinator) Looks() *int                { return &x.scanBudget }
 func (x *Coordinator) MayLook() bool              { return x.canScanTopics() }

@@ -44,6 +44,8 @@ type Group struct {
 	// hadNativeMember is set even if transactions are not in use. It is not stored.
 	hadNativeMember bool
 
+	deadLetters deadLetterMatching
+
 	// usedTopics has every topic in which the group may have state.
 	usedTopics mail.TopicFilter
 

@@ -97,7 +97,7 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 		c.reply(r, e, consumerError(kafkaUnknownMember, "the group has no such member"), nil)
 		return nil
 	}
-	c.setSizeLimit(e)
+	c.configure(e)
 	response := e.heartbeatConsumer(b, command)
 	c.Changed(e)
 	c.reply(r, e, response, nil)

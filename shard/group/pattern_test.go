@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestAnOversizedPatternIsNeverCompiled(t *testing.T) {
@@ -70,6 +71,57 @@ func TestAPatternSkipsTheDeadLetterTopicsOfGroups(t *testing.T) {
 		}
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s: got %q and %v, want %s", pattern, got, err, want)
+		}
+	}
+}
+
+func TestAConsumerGroupFromRelease03KeepsItsDeadLetterTopics(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind                Kind
+		wasReading, isNewer bool
+		want                int
+	}{
+		"a consumer group from 0.3": {Stream, true, false, 2},
+		"one that 0.4 has resolved": {Stream, false, false, 1},
+		"one that had the setting":  {Stream, true, true, 1},
+		"a queue group from 0.3":    {Queue, true, false, 1},
+	} {
+		topics := &catalog{order: []string{"paid", "paid.dead"}}
+		topics.set("paid", 1, 1)
+		topics.set("paid.dead", 2, 1)
+		topics.topics["paid"].Config.Queue.DeadLetterTopic = "paid.dead"
+		g := New("g", c.kind, 0, 1)
+		options := &port.Options{StartLevel: core.LevelJobs - 1}
+		if c.isNewer {
+			options.StartLevel = core.LevelJobs
+		}
+		join := func() int {
+			if _, err := g.Join(&JoinParams{ID: "m", SessionTimeout: int64(time.Minute),
+				RebalanceTimeout: int64(time.Minute), Pattern: ".*"}, topics, 1); err != nil {
+				t.Fatal(err)
+			}
+			return len(g.Topics)
+		}
+		restart := func() {
+			var err error
+			if g, err = parseRecord("g", g.AppendRecord(nil), 1); err != nil {
+				t.Fatal(err)
+			}
+			g.configurePatterns(options, false)
+		}
+		if g.configurePatterns(&port.Options{PatternsMatchDead: c.wasReading}, false); (join() == 2) != c.wasReading {
+			t.Fatalf("%s: with the setting at %t, it has %d topics", name, c.wasReading, len(g.Topics))
+		}
+		if restart(); join() != c.want {
+			t.Errorf("%s: it has %d topics after the upgrade, want %d", name, len(g.Topics), c.want)
+		}
+		if g.configurePatterns(options, false); g.AppendRecord(nil)[1]&flagDeadLetters != 0 {
+			t.Errorf("%s: the flag is stored before the upgrade is finalized", name)
+		}
+		g.configurePatterns(options, true)
+		g.Fence(1)
+		if restart(); join() != c.want {
+			t.Errorf("%s: it has %d topics after it was empty, want %d", name, len(g.Topics), c.want)
 		}
 	}
 }

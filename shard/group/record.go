@@ -27,6 +27,9 @@ const recordVersion = 1
 // core.LevelTransactions.
 const flagFetchesClaim = 0x80
 
+// flagDeadLetters is the bit of the kind byte for deadLetterMatching.inherited. It needs core.LevelOperations.
+const flagDeadLetters = 0x20
+
 // flagUsedTopics is the bit of the kind byte which says that Group.usedTopics follows. It needs
 // core.LevelJobs.
 const flagUsedTopics = 0x40
@@ -36,6 +39,9 @@ func (g *Group) AppendRecord(b []byte) []byte {
 	kind := byte(g.Kind)
 	if g.fetchesClaim {
 		kind |= flagFetchesClaim
+	}
+	if g.deadLetters.inherited && g.deadLetters.mayStore {
+		kind |= flagDeadLetters
 	}
 	if g.usedTopics.HasAll() {
 		b = append(b, recordVersion, kind)
@@ -119,11 +125,15 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), version, recordVersion)
 	}
 	kind := r.byte()
-	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics)), fetchesClaim: kind&flagFetchesClaim != 0,
-		SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
+	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters)),
+		fetchesClaim: kind&flagFetchesClaim != 0,
+		SizeMax:      core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	if kind&flagUsedTopics != 0 {
 		copy(g.usedTopics[:], r.bytes(uint64(len(g.usedTopics))))
 	}
+	stored := kind&flagDeadLetters != 0
+	g.deadLetters = deadLetterMatching{inherited: stored, mayStore: stored,
+		undecided: !stored && g.Kind != Queue && kind&flagUsedTopics == 0}
 	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
 	for n := r.count(); n > 0 && !r.bad; n-- {
 		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}

@@ -27,7 +27,7 @@ type Node struct {
 	DirectoryID [16]byte
 	// Starts is the startup count of a cluster node's data directory.
 	Starts uint64
-	// History lists the recent startups of a cluster node's data directory, as of this startup.
+	// History lists the recent startups of the data directory, as of this startup.
 	History *core.History
 	level   core.Level // of a cluster node's data directory, as of this startup
 	// Unavailable holds one error for each partition that could not be opened.

@@ -169,9 +169,9 @@ func (n *Node) openDataDir(random io.Reader) error {
 		if err := dataDir.RaiseLevel(core.LevelCluster); err != nil {
 			return fmt.Errorf("cannot upgrade the data directory to %v: %w", core.LevelCluster, err)
 		}
-		if n.level, err = format.ReadLevel(n.options.Disks.FS()); err != nil {
-			return fmt.Errorf("cannot open the data directory: %w", err)
-		}
+	}
+	if n.level, err = format.ReadLevel(n.options.Disks.FS()); err != nil {
+		return fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	return nil
 }

@@ -203,10 +203,12 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention:      c.Offsets.Retention,
 		TransactionTimeoutMax: c.Transactions.TimeoutMax,
+		NoExtraAttempts:       !c.Topics.ExtraAttempts,
+		PatternsMatchDead:     c.Topics.PatternsMatchDead,
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
 			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval,
 			AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},
-		DirectoryID: n.dataDir.DirectoryID,
+		DirectoryID: n.dataDir.DirectoryID, StartLevel: n.level,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
 			ReplicasDefault: uint16(c.Replication.Factor),

@@ -48,6 +48,12 @@ type Options struct {
 	OffsetsRetention time.Duration
 	// TransactionTimeoutMax limits the timeout of a transaction.
 	TransactionTimeoutMax time.Duration
+	// NoExtraAttempts makes an attempt count even if a worker's crash has interrupted it.
+	NoExtraAttempts bool
+	// PatternsMatchDead lets the patterns of all groups match dead-letter topics.
+	PatternsMatchDead bool
+	// StartLevel is the feature level that the data directory had at startup.
+	StartLevel core.Level
 	// AbortedRangesMax is how many aborted ranges a partition keeps in memory. Only tests set it.
 	AbortedRangesMax int
 	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -24,6 +25,15 @@ func TestInterruptedAttemptsAreGivenBack(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestExtraAttemptsCanBeTurnedOff(t *testing.T) {
+	for _, attempts := range []string{"cnN", "ccN", "nnC"} {
+		runAttempts(t, attempts, "durable", func(n *shardtest.Node) {
+			n.Stop()
+			n.Restart(n.Disks[0].Dir.FS, func(o *port.Options) { o.NoExtraAttempts = true })
+		})
 	}
 }
 

@@ -53,6 +53,7 @@ func (q *queueGroup) loadLevels() {
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]
 	for i := len(q.levels); i < len(windows); i++ {
+		windows[i].NoExtraAttempts = q.shard().Options.NoExtraAttempts
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
 	q.addingLevels, q.makingSparse = false, false

@@ -22,7 +22,7 @@ func (w *Window) noteCrash(i slot, attemptsMax uint16) {
 	if w.is(classAlone, i) {
 		w.aloneFrom = w.offsetOf(i) + 1
 	}
-	attemptsMax = (w.history(i) | interrupted).attemptsMax(attemptsMax)
+	attemptsMax = w.attemptsMax(w.history(i)|interrupted, attemptsMax)
 	next := int(w.peek(i).attempts) + 1
 	w.setAlone(i, next == int(attemptsMax) || w.is(classCrashed, i) && (attemptsMax == 0 || next < int(attemptsMax)))
 	w.block(i).put(classCrashed, i, true)

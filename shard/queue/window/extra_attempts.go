@@ -54,8 +54,8 @@ func (h history) after(op *Op, attempts uint16) history {
 }
 
 // attemptsMax returns a record's own limit, given the topic's. 0 means unlimited.
-func (h history) attemptsMax(limit uint16) uint16 {
-	if limit > 0 && h&wasNacked != 0 {
+func (w *Window) attemptsMax(h history, limit uint16) uint16 {
+	if limit > 0 && h&wasNacked != 0 && !w.NoExtraAttempts {
 		return limit + uint16(h.closed()&earlierCrashes)
 	}
 	return limit
@@ -64,7 +64,7 @@ func (h history) attemptsMax(limit uint16) uint16 {
 // exhausted reports whether a record has no attempts left.
 func (w *Window) exhausted(i slot, limit uint16) bool {
 	attempts := w.peek(i).attempts
-	return limit > 0 && attempts >= limit && attempts >= w.history(i).attemptsMax(limit)
+	return limit > 0 && attempts >= limit && attempts >= w.attemptsMax(w.history(i), limit)
 }
 
 // LastAttempt reports whether a nack in the given attempt would fail the record at base permanently. The
@@ -72,6 +72,9 @@ func (w *Window) exhausted(i slot, limit uint16) bool {
 func (w *Window) LastAttempt(attempt, limit uint16, base, next int64) (last bool, end int64) {
 	if limit == 0 || attempt < limit {
 		return false, next
+	}
+	if w.NoExtraAttempts {
+		return true, next
 	}
 	for i, to := w.slots(base, next); i < to; i++ {
 		h, r := w.history(i), w.peek(i)

@@ -192,7 +192,7 @@ func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, bac
 		}
 		wait := backoff(r.attempts)
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
-			if wait = max(wait, grace); r.attempts >= (w.history(i) | interrupted).attemptsMax(attemptsMax) {
+			if wait = max(wait, grace); r.attempts >= w.attemptsMax(w.history(i)|interrupted, attemptsMax) {
 				wait = grace
 			}
 		}

@@ -75,6 +75,9 @@ type Window struct {
 	// BreakerOpen is the last state of the group's circuit breaker that the partition learned.
 	BreakerOpen bool
 
+	// NoExtraAttempts is the leader's setting, and is not stored.
+	NoExtraAttempts bool
+
 	// Sparse is set once the window has applied MakeSparse. Only records that are in flight or ready
 	// then count toward ClaimLimits.WindowMax.
 	Sparse bool
