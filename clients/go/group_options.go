@@ -42,6 +42,12 @@ func GroupTopics(topics ...string) GroupOption {
 	return func(c *groupConfig) { c.topics = append(c.topics, topics...) }
 }
 
+// GroupAutoCreate creates the missing topics in [GroupTopics], if the broker has topics.auto-create=true. By
+// default, the consumer waits for them.
+func GroupAutoCreate() GroupOption {
+	return func(c *groupConfig) { c.autoCreate = true }
+}
+
 // GroupPattern consumes every current and future topic whose entire name matches a regular
 // expression.
 //

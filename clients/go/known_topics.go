@@ -38,7 +38,7 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 	for _, name := range member.topics {
 		var t *cluster.Topic
 		err := c.checkExists(ctx, name)
-		if err == nil {
+		if err == nil || member.autoCreate {
 			t, err = ask(ctx, name)
 		}
 		if errors.Is(err, ErrUnknownTopic) {

@@ -16,6 +16,7 @@ type memberConfig struct {
 	clientName string
 	session    time.Duration
 	rebalance  time.Duration
+	autoCreate bool
 
 	unheard bool // the last heartbeat got no response; heartbeat goroutine only
 }

@@ -36,6 +36,12 @@ func QueueTopics(topics ...string) QueueOption {
 	return func(c *queueConfig) { c.topics = append(c.topics, topics...) }
 }
 
+// QueueAutoCreate creates the missing topics in [QueueTopics], if the broker has topics.auto-create=true. By
+// default, the worker waits for them.
+func QueueAutoCreate() QueueOption {
+	return func(c *queueConfig) { c.autoCreate = true }
+}
+
 // QueuePattern consumes every current and future topic whose entire name matches a regular
 // expression.
 //

@@ -49,3 +49,17 @@ func TestRealBrokerSilentMistakesAreLogged(t *testing.T) {
 	ended.Send(&pulsemq.Message{Topic: "orders"})
 	logged("after its transaction had ended")
 }
+
+func TestRealBrokerMembersCreateTheirTopicsOnRequest(t *testing.T) {
+	t.Parallel()
+	client, ctx := processtest.Start(t, "topics.auto-create=true").Connect(), within(t)
+	_, err := client.NewGroupConsumer("readers", pulsemq.GroupTopics("orders"), pulsemq.GroupAutoCreate())
+	processtest.Must(t, err)
+	_, err = client.NewQueueConsumer("workers", pulsemq.QueueTopics("emails"), pulsemq.QueueAutoCreate())
+	processtest.Must(t, err)
+	processtest.Eventually(t, func() bool {
+		topics, err := client.Admin().ListTopics(ctx)
+		processtest.Must(t, err)
+		return len(topics) == 2
+	})
+}
