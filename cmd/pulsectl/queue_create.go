@@ -102,6 +102,10 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error
 		if spec.Group, err = defaultQueueGroup(ctx, client.Admin(), spec.Name, len(spec.GroupConfig) > 0); err != nil {
 			return err
 		}
+		if spec.Group != spec.Name && !spec.Update {
+			fmt.Fprintf(s.err, "pulsectl: using the topic's queue group %s; to add a group that also runs every job, use --group %s\n",
+				printable(spec.Group), spec.Name)
+		}
 	}
 	q, err := client.Admin().CreateQueue(ctx, spec)
 	if err != nil {
