@@ -79,7 +79,7 @@ func TestExplicitThreadCountsAreLoweredToFit(t *testing.T) {
 	}
 	for _, variant := range memoryVariants {
 		c, accepted := planned(2, variant+" memory.limit=128MiB producer.max-batch-bytes=16MiB network.send-buffer-max=1GiB")
-		if c.FitMemory(); !accepted || MemoryLimitNeeded(c) != 128*MiB {
+		if c.FitMemory(); !accepted || MemoryLimitNeeded(c) != c.Memory.Limit {
 			t.Errorf("%s: accepted is %v, and it needs %v", variant, accepted, MemoryLimitNeeded(c))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/origin"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
@@ -61,6 +62,11 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	b.share.capConnections(b.config, log)
+	if available, err := config.MemoryBytes(os.DirFS("/")); err == nil {
+		if err := checkMemoryFits(cfg, available); err != nil {
+			return err
+		}
+	}
 	b.memory = limitMemory(b.config, log)
 	go b.memory.keepHeadroom(ctx)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))

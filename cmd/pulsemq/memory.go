@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"runtime/debug"
 	"runtime/metrics"
@@ -89,6 +90,16 @@ func heapNeeded() int {
 	return int(needed)
 }
 
+// checkMemoryFits returns an error if the settings need more than both memory.limit and the machine have.
+func checkMemoryFits(c core.Config, available core.Size) error {
+	limit := c.Memory.Limit
+	if c.FitMemory(); c.Memory.Limit > max(limit, available) {
+		return fmt.Errorf("the broker needs %v, but memory.limit is %v and only %v is available: add memory, or lower producer.max-batch-bytes or network.send-buffer-max",
+			c.Memory.Limit, limit, available)
+	}
+	return nil
+}
+
 // fitSettings lowers the thread counts and the connection limit to what memory.limit pays for, and reports
 // each setting that gets less than it asks for.
 func fitSettings(c *core.Config, log *slog.Logger) {
@@ -97,7 +108,7 @@ func fitSettings(c *core.Config, log *slog.Logger) {
 	}
 	configured := *c
 	if c.FitMemory(); c.Memory.Limit > configured.Memory.Limit {
-		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower producer.max-batch-bytes",
+		log.Warn("the broker can exceed memory.limit under heavy load: raise the limit to the size shown in the needed field, or lower producer.max-batch-bytes or network.send-buffer-max",
 			"memory_limit", configured.Memory.Limit.String(), "needed", c.Memory.Limit.String())
 	}
 	if c.Broker.Reactors < configured.Broker.Reactors {

@@ -32,6 +32,19 @@ func TestSettingsThatAreLoweredToFitAreReported(t *testing.T) {
 	}
 }
 
+func TestTheLimitIsExceededOnlyWithAWarningAndEnoughMemory(t *testing.T) {
+	c, errs := core.ParseConfig([]core.Setting{{Key: "memory.limit", Value: "128MiB"}, {Key: "cluster.listen", Value: "127.0.0.1:9091"},
+		{Key: "producer.max-batch-bytes", Value: "16MiB"}, {Key: "network.send-buffer-max", Value: "1GiB"}},
+		core.Machine{CPUs: 2, MemoryBytes: core.GiB})
+	if small, large := checkMemoryFits(c, 128*core.MiB), checkMemoryFits(c, core.GiB); errs != nil || small == nil || large != nil {
+		t.Fatalf("got %v, %v and %v; want an error only on the small machine", errs, small, large)
+	}
+	var out strings.Builder
+	if fitSettings(&c, slog.New(slog.NewTextHandler(&out, nil))); !strings.Contains(out.String(), "can exceed memory.limit") {
+		t.Errorf("got %q, want a warning", &out)
+	}
+}
+
 func TestTheCollectorKeepsHeadroomAboveTheLiveHeap(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	live := make([]byte, 32<<20)
