@@ -2542,6 +2542,11 @@ components:
           items:
             type: string
           type: array
+        holds:
+          description: The restored clusters for which this cluster keeps objects, even after they expire.
+          items:
+            $ref: "#/components/schemas/RemoteHold"
+          type: array
         metadata_epoch:
           description: The version of the node's metadata.
           format: int64
@@ -2601,6 +2606,20 @@ components:
         topic:
           description: Absent for the cluster.
           type: string
+      type: object
+    RemoteHold:
+      additionalProperties: false
+      properties:
+        restored_cluster:
+          description: The ID to pass to pulsemq remote release.
+          type: string
+        since:
+          description: When the restore began.
+          format: date-time
+          type: string
+      required:
+        - restored_cluster
+        - since
       type: object
     RemotePartition:
       additionalProperties: false
@@ -2758,6 +2777,11 @@ components:
     RemoteStatus:
       additionalProperties: false
       properties:
+        holds:
+          description: The holds that the controller has found.
+          items:
+            $ref: "#/components/schemas/RemoteHold"
+          type: array
         inherited:
           description: Key prefixes of other clusters that are still read after a restore. Don't delete them.
           items:

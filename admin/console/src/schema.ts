@@ -794,6 +794,7 @@ export interface Remote {
   error?: string;
   fence_reason?: string;
   foreign?: string[];
+  holds?: RemoteHold[];
   metadata_epoch: number;
   mode: string;
   node: number;
@@ -810,6 +811,11 @@ export interface RemoteFence {
   partition?: number;
   problem?: string;
   topic?: string;
+}
+
+export interface RemoteHold {
+  restored_cluster: string;
+  since: string;
 }
 
 export interface RemotePartition {
@@ -854,6 +860,7 @@ export interface RemoteResume {
 }
 
 export interface RemoteStatus {
+  holds?: RemoteHold[];
   inherited: string[];
   mode: string;
   nodes: Remote[];
