@@ -46,7 +46,9 @@ type Result struct {
 	ProduceLatency *Latency         `json:"produce_latency_ms,omitempty"`
 	Errors         int64            `json:"errors"` // rejected requests
 	ErrorsByCode   map[string]int64 `json:"errors_by_code,omitempty"`
-	Verified       ledger.Verdict   `json:"verified"`
+	// StoredAfterTimeout counts the unacknowledged records that timed-out requests account for, with CountOnly.
+	StoredAfterTimeout int64          `json:"stored_after_timeout,omitempty"`
+	Verified           ledger.Verdict `json:"verified"`
 	// why the run ended early; the results cover the time until then, and are not verified
 	Failure string `json:"failure,omitempty"`
 	// the first locations of corrupt or missing data

@@ -56,6 +56,9 @@ func (r *Result) WriteTable(w io.Writer) error {
 		row("counted",
 			"%d records missing and %d extra, judging by the offsets (the records were not read back)",
 			r.Verified.Lost, r.Verified.Duplicated)
+		if r.StoredAfterTimeout > 0 {
+			row("", "%d more were stored although their requests timed out", r.StoredAfterTimeout)
+		}
 	} else {
 		row("verified", "%s", r.Verified)
 	}

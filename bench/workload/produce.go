@@ -36,7 +36,7 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	if err != nil {
 		err = fmt.Errorf("sending ended after %d records: %w", result.Records, err)
 	} else {
-		err = r.verify(ctx, result)
+		err = r.verify(ctx, result, sent)
 	}
 	if err != nil {
 		result.Failure = err.Error()
@@ -45,7 +45,7 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 }
 
 // verify checks the log against the records that were sent.
-func (r *Run) verify(ctx context.Context, result *report.Result) error {
+func (r *Run) verify(ctx context.Context, result *report.Result, sent *load.Tally) error {
 	if r.SDK { // its producers outlast a change of leader
 		if err := r.topic.RefreshLeaders(ctx, r.Brokers, core.Version); err != nil {
 			return fmt.Errorf("look up the partition leaders for verification: %w", err)
@@ -58,7 +58,13 @@ func (r *Run) verify(ctx context.Context, result *report.Result) error {
 		}
 		excess := between(r.from, to) - result.Records
 		result.Verified.Lost = uint64(max(-excess, 0))
-		result.Verified.Duplicated = uint64(max(excess, 0))
+		// A request that has timed out may still be stored. A move ends the requests in flight that way.
+		timedOut := sent.ByCode[proto.CodeTimedOut]
+		if !r.SDK {
+			timedOut *= int64(r.BatchRecords)
+		}
+		result.StoredAfterTimeout = min(max(excess, 0), timedOut)
+		result.Verified.Duplicated = uint64(max(excess-timedOut, 0))
 		result.Workload.CountOnly = true
 	} else if !r.NoReadBack {
 		read, readTook, err := r.readBack(ctx)

@@ -23,6 +23,7 @@ type fakeBroker struct {
 
 	lose      bool // acknowledge the fifth batch and store nothing
 	duplicate bool // store the fifth batch twice
+	timeOut   bool // store the fifth batch, but respond with TIMED_OUT
 	reorder   bool // store the fifth batch of a partition before the one that came before it
 	corrupt   bool // change a byte of the fifth batch
 	reject    int  // refuse so many PRODUCE requests with OVERLOADED
@@ -268,6 +269,9 @@ func (b *fakeBroker) produce(payload []byte) (proto.Message, error) {
 	case b.duplicate && fifth:
 		topic.store(p, batch)
 		topic.store(p, bytes.Clone(batch))
+	case b.timeOut && fifth:
+		topic.store(p, batch)
+		return nil, proto.CodeTimedOut.Errorf("the leader changed")
 	case b.corrupt && fifth:
 		batch[len(batch)-2] ^= 1
 		topic.store(p, batch)

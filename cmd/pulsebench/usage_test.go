@@ -65,3 +65,12 @@ func TestCountOnlyComparesOffsets(t *testing.T) {
 		}
 	}
 }
+
+func TestABatchThatTimedOutIsNoDuplicate(t *testing.T) {
+	b := startFake(t)
+	b.timeOut = true
+	code, stdout, _ := call(t, small(b, "produce", "--count-only")...)
+	if code != exitOK || !strings.Contains(stdout, "and 0 extra") || !strings.Contains(stdout, "10 more were stored") {
+		t.Errorf("exit code %d, want 10 records stored after a timeout and none extra:\n%s", code, stdout)
+	}
+}
