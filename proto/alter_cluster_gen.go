@@ -32,12 +32,16 @@ const (
 	// Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition's
 	// replicas. The response's `moves` lists the partitions that may lose records.
 	ClusterActionAbandon ClusterAction = 9
+	// Move the leaders off node_id, but no replicas. Needs feature level 10.
+	ClusterActionStartMaintenance ClusterAction = 10
+	// Let node_id lead again.
+	ClusterActionEndMaintenance ClusterAction = 11
 )
 
 // Valid reports whether the value is defined.
 func (v ClusterAction) Valid() bool {
 	switch v {
-	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon:
+	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon, ClusterActionStartMaintenance, ClusterActionEndMaintenance:
 		return true
 	}
 	return false
@@ -66,6 +70,10 @@ func (v ClusterAction) String() string {
 		return "finalize_level"
 	case ClusterActionAbandon:
 		return "abandon"
+	case ClusterActionStartMaintenance:
+		return "start_maintenance"
+	case ClusterActionEndMaintenance:
+		return "end_maintenance"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -189,15 +197,28 @@ func (m *AlterClusterRequest) Decode(b []byte) error {
 type AlterClusterResponse struct {
 	// The first 10,000 expected moves, including those of earlier operations.
 	Moves []PartitionMove
+	// The first 100 copies that cannot start because they do not fit. (Tag 1; omitted if empty.)
+	Blocked []BlockedMove
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterClusterResponse) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeUvarint(uint64(len(m.Moves)))
 	for i := range m.Moves {
 		n += m.Moves[i].size()
 	}
+	tags := uint64(0)
+	if len(m.Blocked) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			body += m.Blocked[i].size()
+		}
+		n += sizeTag(1, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -207,7 +228,24 @@ func (m *AlterClusterResponse) append(b []byte) []byte {
 	for i := range m.Moves {
 		b = m.Moves[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Blocked) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Blocked) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			body += m.Blocked[i].size()
+		}
+		b = appendTag(b, 1, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			b = m.Blocked[i].append(b)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -219,7 +257,22 @@ func (m *AlterClusterResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("alter_cluster_response")
+	m.Blocked = m.Blocked[:0]
+	tags := r.tags("alter_cluster_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 1:
+			m.Blocked = grow(m.Blocked, r.count("alter_cluster_response.blocked", 7))
+			for i := range m.Blocked {
+				m.Blocked[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -106,11 +106,13 @@ type DescribeClusterResponse struct {
 	Nodes []ClusterNode
 	// The first 10,000 running or queued moves.
 	Moves []PartitionMove
+	// The first 100 copies that cannot start because they do not fit. (Tag 1; omitted if empty.)
+	Blocked []BlockedMove
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeClusterResponse) size() int {
-	n := 16 // fixed fields and the count of tags
+	n := 15 // fixed fields
 	n += sizeUvarint(uint64(len(m.Nodes)))
 	for i := range m.Nodes {
 		n += m.Nodes[i].size()
@@ -119,6 +121,17 @@ func (m *DescribeClusterResponse) size() int {
 	for i := range m.Moves {
 		n += m.Moves[i].size()
 	}
+	tags := uint64(0)
+	if len(m.Blocked) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			body += m.Blocked[i].size()
+		}
+		n += sizeTag(1, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -136,7 +149,24 @@ func (m *DescribeClusterResponse) append(b []byte) []byte {
 	for i := range m.Moves {
 		b = m.Moves[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Blocked) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Blocked) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			body += m.Blocked[i].size()
+		}
+		b = appendTag(b, 1, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Blocked)))
+		for i := range m.Blocked {
+			b = m.Blocked[i].append(b)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -159,7 +189,22 @@ func (m *DescribeClusterResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_cluster_response")
+	m.Blocked = m.Blocked[:0]
+	tags := r.tags("describe_cluster_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 1:
+			m.Blocked = grow(m.Blocked, r.count("describe_cluster_response.blocked", 7))
+			for i := range m.Blocked {
+				m.Blocked[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.
@@ -197,11 +242,26 @@ type ClusterNode struct {
 	Leaders uint32
 	// Number of replicas that it hosts or is receiving.
 	Replicas uint32
+	// True if the node is in maintenance mode. (Tag 0; omitted if 0.)
+	Maintenance bool
+	// A listener that the node lacks and at least half of the nodes have. The node leads only partitions that no
+	// other node can. (Tag 1; omitted if empty.)
+	MissingListener string
 }
 
 // size is the number of bytes that append writes.
 func (m *ClusterNode) size() int {
-	n := 18 // fixed fields and the count of tags
+	n := 17 // fixed fields
+	tags := uint64(0)
+	if m.Maintenance {
+		tags++
+		n += sizeTag(0, 1)
+	}
+	if len(m.MissingListener) > 0 {
+		tags++
+		n += sizeTag(1, sizeBytes(len(m.MissingListener)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -214,7 +274,23 @@ func (m *ClusterNode) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.LevelMax))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Leaders))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Replicas))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Maintenance {
+		tags++
+	}
+	if len(m.MissingListener) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Maintenance {
+		b = appendTag(b, 0, 1)
+		b = appendBool(b, m.Maintenance)
+	}
+	if len(m.MissingListener) > 0 {
+		b = appendTag(b, 1, sizeBytes(len(m.MissingListener)))
+		b = appendBytes(b, m.MissingListener)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -226,5 +302,17 @@ func (m *ClusterNode) decode(r *reader) {
 	m.LevelMax = r.u16("cluster_node.level_max")
 	m.Leaders = r.u32("cluster_node.leaders")
 	m.Replicas = r.u32("cluster_node.replicas")
-	r.skipTags("cluster_node")
+	m.Maintenance = false
+	m.MissingListener = ""
+	tags := r.tags("cluster_node")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Maintenance = r.bool("cluster_node.maintenance")
+		case 1:
+			m.MissingListener = r.string("cluster_node.missing_listener")
+		default:
+			tags.skip(r)
+		}
+	}
 }

@@ -662,6 +662,40 @@ func (m *PartitionMove) decode(r *reader) {
 	r.skipTags("partition_move")
 }
 
+// BlockedMove is a copy of a replica that cannot start.
+type BlockedMove struct {
+	// The topic name.
+	Topic string
+	// The partition number.
+	Partition uint32
+	// A description of the node and the resource that it lacks.
+	Reason string
+}
+
+// size is the number of bytes that append writes.
+func (m *BlockedMove) size() int {
+	n := 5 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Topic))
+	n += sizeBytes(len(m.Reason))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *BlockedMove) append(b []byte) []byte {
+	b = appendBytes(b, m.Topic)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
+	b = appendBytes(b, m.Reason)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *BlockedMove) decode(r *reader) {
+	m.Topic = r.string("blocked_move.topic")
+	m.Partition = r.u32("blocked_move.partition")
+	m.Reason = r.string("blocked_move.reason")
+	r.skipTags("blocked_move")
+}
+
 // ScheduledHeader is a header of a scheduled message.
 type ScheduledHeader struct {
 	// The header name.

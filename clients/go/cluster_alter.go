@@ -14,6 +14,13 @@ type Move struct {
 	Replicas, NextReplicas []uint32
 }
 
+// BlockedMove is a copy of a replica that cannot start until a node has more disk space or memory.
+type BlockedMove struct {
+	Topic     string
+	Partition uint32
+	Reason    string
+}
+
 // ClusterChange is an operation for [Admin.AlterCluster] or [Admin.PlanCluster]. Create one with a
 // function such as [Balance] or [DrainNode].
 type ClusterChange struct{ request *proto.AlterClusterRequest }
@@ -31,6 +38,17 @@ func DrainNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActio
 
 // UndrainNode cancels a drain or an unfinished decommission and rebalances the cluster.
 func UndrainNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionUndrain, node) }
+
+// StartMaintenance moves a node's leaders to other nodes, and keeps them away until [EndMaintenance].
+// It moves no data.
+func StartMaintenance(node uint32) ClusterChange {
+	return nodeChange(proto.ClusterActionStartMaintenance, node)
+}
+
+// EndMaintenance lets a node lead again. It gets its share of leaders after a minute.
+func EndMaintenance(node uint32) ClusterChange {
+	return nodeChange(proto.ClusterActionEndMaintenance, node)
+}
 
 // DecommissionNode drains a node, whether it is up or down, and removes it permanently. The cluster
 // rejects the change if a topic would be left with fewer replicas.
@@ -81,26 +99,33 @@ func FinalizeLevel(level uint16) ClusterChange {
 // 10,000 expected moves, including those of earlier changes. [Admin.DescribeCluster] lists the
 // moves that remain.
 func (a *Admin) AlterCluster(ctx context.Context, change ClusterChange) ([]Move, error) {
-	return a.alterCluster(ctx, change, false)
+	moves, _, err := a.alterCluster(ctx, change, false)
+	return moves, err
 }
 
 // PlanCluster is a dry run of [Admin.AlterCluster]. It runs the same checks and returns the same
 // moves without changing anything.
 func (a *Admin) PlanCluster(ctx context.Context, change ClusterChange) ([]Move, error) {
+	moves, _, err := a.alterCluster(ctx, change, true)
+	return moves, err
+}
+
+// PreviewCluster is like [Admin.PlanCluster], but also returns the first 100 copies that don't fit.
+func (a *Admin) PreviewCluster(ctx context.Context, change ClusterChange) ([]Move, []BlockedMove, error) {
 	return a.alterCluster(ctx, change, true)
 }
 
-func (a *Admin) alterCluster(ctx context.Context, change ClusterChange, dry bool) ([]Move, error) {
+func (a *Admin) alterCluster(ctx context.Context, change ClusterChange, dry bool) ([]Move, []BlockedMove, error) {
 	if change.request == nil {
-		return nil, ErrInvalidRequest.Errorf("the ClusterChange is empty; create one with a function such as DrainNode or Balance")
+		return nil, nil, ErrInvalidRequest.Errorf("the ClusterChange is empty; create one with a function such as DrainNode or Balance")
 	}
 	request := *change.request
 	request.ValidateOnly, request.TimeoutMs = dry, timeoutMs(ctx)
 	response, err := askGuarded[proto.AlterClusterResponse](ctx, a, &request, &request.MetadataEpoch)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return movesOf(response.Moves), nil
+	return movesOf(response.Moves), blockedOf(response.Blocked), nil
 }
 
 func movesOf(list []proto.PartitionMove) (moves []Move) {
@@ -109,4 +134,11 @@ func movesOf(list []proto.PartitionMove) (moves []Move) {
 			m.NextReplicas})
 	}
 	return moves
+}
+
+func blockedOf(list []proto.BlockedMove) (blocked []BlockedMove) {
+	for _, b := range list {
+		blocked = append(blocked, BlockedMove{b.Topic, b.Partition, b.Reason})
+	}
+	return blocked
 }

@@ -42,6 +42,8 @@ type ClusterDescription struct {
 	Balancing  bool
 	Nodes      []Node // sorted by ID
 	Moves      []Move // the first 10,000 running or queued moves
+	// Blocked lists the first 100 copies that don't fit.
+	Blocked []BlockedMove
 }
 
 // Node describes a broker's membership in the cluster.
@@ -65,6 +67,11 @@ type Node struct {
 	// MetadataEpoch counts the metadata changes that the node has applied. It is 0 if the node is
 	// unreachable.
 	MetadataEpoch uint64
+	// Maintenance is true after [StartMaintenance].
+	Maintenance bool
+	// MissingListener names a listener that the node lacks and at least half of the nodes have. Such a
+	// node leads only partitions that no other node can.
+	MissingListener string
 }
 
 // PartitionReplicas describes a partition's replication state.
@@ -127,9 +134,11 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		}
 	}
 	d.Level, d.Balancing, d.Moves = best.Level, best.Balancing, movesOf(best.Moves)
+	d.Blocked = blockedOf(best.Blocked)
 	for _, n := range best.Nodes {
 		node := Node{ID: n.NodeID, State: n.State, Voter: n.Voter, LevelMax: n.LevelMax,
-			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable}
+			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable,
+			Maintenance: n.Maintenance, MissingListener: n.MissingListener}
 		if one := responses[n.NodeID]; one != nil { // otherwise it has only just joined
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err

@@ -22,6 +22,8 @@ enums:
       - {name: set_factor, value: 7, doc: 'Set the replication factor of the given topic.'}
       - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Releases that do not support that level can no longer start.'}
       - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The response''s `moves` lists the partitions that may lose records.'}
+      - {name: start_maintenance, value: 10, doc: 'Move the leaders off node_id, but no replicas. Needs feature level 10.'}
+      - {name: end_maintenance, value: 11, doc: 'Let node_id lead again.'}
 request:
   doc: Describes the operation. Fields that the action does not use are zero or empty.
   fields:
@@ -40,3 +42,5 @@ response:
   doc: Lists the resulting moves.
   fields:
     - {name: moves, type: '[]partition_move', doc: 'The first 10,000 expected moves, including those of earlier operations.'}
+  tagged:
+    - {tag: 1, name: blocked, type: '[]blocked_move', doc: 'The first 100 copies that cannot start because they do not fit.'}

@@ -29,6 +29,8 @@ response:
     - {name: balancing, type: bool, doc: 'True while replicas and leaders are being balanced.'}
     - {name: nodes, type: '[]cluster_node', doc: 'The nodes, sorted by ID.'}
     - {name: moves, type: '[]partition_move', doc: 'The first 10,000 running or queued moves.'}
+  tagged:
+    - {tag: 1, name: blocked, type: '[]blocked_move', doc: 'The first 100 copies that cannot start because they do not fit.'}
 structs:
   - name: cluster_node
     doc: A node of the cluster. METADATA has its address and rack.
@@ -40,3 +42,6 @@ structs:
       - {name: level_max, type: u16, doc: 'The highest feature level that the node supported when it last started.'}
       - {name: leaders, type: u32, doc: 'Number of partitions that it leads, including those of internal topics.'}
       - {name: replicas, type: u32, doc: 'Number of replicas that it hosts or is receiving.'}
+    tagged:
+      - {tag: 0, name: maintenance, type: bool, doc: 'True if the node is in maintenance mode.'}
+      - {tag: 1, name: missing_listener, type: string, doc: 'A listener that the node lacks and at least half of the nodes have. The node leads only partitions that no other node can.'}

@@ -91,6 +91,12 @@ structs:
       - {name: next_leader, type: u32, doc: 'The target leader, or 0 if replicas are moving.'}
       - {name: replicas, type: '[]u32', doc: 'The current replica nodes, in ascending order.'}
       - {name: next_replicas, type: '[]u32', doc: 'The target replica nodes, in ascending order.'}
+  - name: blocked_move
+    doc: A copy of a replica that cannot start.
+    fields:
+      - {name: topic, type: string, doc: 'The topic name.'}
+      - {name: partition, type: u32, doc: 'The partition number.'}
+      - {name: reason, type: string, doc: 'A description of the node and the resource that it lacks.'}
   - name: scheduled_header
     doc: A header of a scheduled message.
     fields:

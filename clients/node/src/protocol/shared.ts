@@ -488,6 +488,33 @@ export function writePartitionMove(w: Writer, m: PartitionMove): void {
   w.noTags();
 }
 
+/** A copy of a replica that cannot start. */
+export interface BlockedMove {
+  /** The topic name. */
+  topic: string;
+  /** The partition number. */
+  partition: number;
+  /** A description of the node and the resource that it lacks. */
+  reason: string;
+}
+
+export function readBlockedMove(r: Reader): BlockedMove {
+  const m: BlockedMove = {
+    topic: r.string('blocked_move.topic'),
+    partition: r.u32('blocked_move.partition'),
+    reason: r.string('blocked_move.reason'),
+  };
+  r.skipTags('blocked_move');
+  return m;
+}
+
+export function writeBlockedMove(w: Writer, m: BlockedMove): void {
+  w.string(m.topic);
+  w.u32(m.partition);
+  w.string(m.reason);
+  w.noTags();
+}
+
 /** A header of a scheduled message. */
 export interface ScheduledHeader {
   /** The header name. */

@@ -12,6 +12,9 @@ public sealed record AlterClusterResponse : IMessage<AlterClusterResponse>
     /// </summary>
     public required IReadOnlyList<PartitionMove> Moves { get; init; }
 
+    /// <summary>The first 100 copies that cannot start because they do not fit.</summary>
+    public IReadOnlyList<BlockedMove> Blocked { get; set; } = [];
+
     /// <inheritdoc/>
     public static byte Command => 42;
 
@@ -28,7 +31,18 @@ public sealed record AlterClusterResponse : IMessage<AlterClusterResponse>
         {
             Moves = r.List("alter_cluster_response.moves", 16, () => PartitionMove.Read(r)),
         };
-        r.SkipTags("alter_cluster_response");
+        foreach (var tag in r.Tags("alter_cluster_response"))
+        {
+            switch (tag)
+            {
+                case 1:
+                    m.Blocked = r.List("alter_cluster_response.blocked", 7, () => BlockedMove.Read(r));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -36,6 +50,11 @@ public sealed record AlterClusterResponse : IMessage<AlterClusterResponse>
     public void Write(Writer w)
     {
         w.List(Moves, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Blocked.Count > 0)
+        {
+            tags.Add(1, t => t.List(Blocked, x => x.Write(t)));
+        }
+        w.Tags(tags);
     }
 }

@@ -43,4 +43,10 @@ public enum ClusterAction : byte
     /// records.
     /// </summary>
     Abandon = 9,
+
+    /// <summary>Move the leaders off node_id, but no replicas. Needs feature level 10.</summary>
+    StartMaintenance = 10,
+
+    /// <summary>Let node_id lead again.</summary>
+    EndMaintenance = 11,
 }

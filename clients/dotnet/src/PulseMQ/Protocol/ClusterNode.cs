@@ -32,6 +32,15 @@ public sealed record ClusterNode : IStructure<ClusterNode>
     /// <summary>Number of replicas that it hosts or is receiving.</summary>
     public required uint Replicas { get; init; }
 
+    /// <summary>True if the node is in maintenance mode.</summary>
+    public bool Maintenance { get; set; }
+
+    /// <summary>
+    /// A listener that the node lacks and at least half of the nodes have. The node leads only
+    /// partitions that no other node can.
+    /// </summary>
+    public string MissingListener { get; set; } = "";
+
     /// <inheritdoc/>
     public static ClusterNode Read(Reader r)
     {
@@ -45,7 +54,21 @@ public sealed record ClusterNode : IStructure<ClusterNode>
             Leaders = r.U32("cluster_node.leaders"),
             Replicas = r.U32("cluster_node.replicas"),
         };
-        r.SkipTags("cluster_node");
+        foreach (var tag in r.Tags("cluster_node"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Maintenance = r.Bool("cluster_node.maintenance");
+                    break;
+                case 1:
+                    m.MissingListener = r.Text("cluster_node.missing_listener");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -59,6 +82,15 @@ public sealed record ClusterNode : IStructure<ClusterNode>
         w.U16(LevelMax);
         w.U32(Leaders);
         w.U32(Replicas);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Maintenance)
+        {
+            tags.Add(0, t => t.Bool(Maintenance));
+        }
+        if (MissingListener.Length > 0)
+        {
+            tags.Add(1, t => t.Text(MissingListener));
+        }
+        w.Tags(tags);
     }
 }

@@ -27,6 +27,9 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
     /// <summary>The first 10,000 running or queued moves.</summary>
     public required IReadOnlyList<PartitionMove> Moves { get; init; }
 
+    /// <summary>The first 100 copies that cannot start because they do not fit.</summary>
+    public IReadOnlyList<BlockedMove> Blocked { get; set; } = [];
+
     /// <inheritdoc/>
     public static byte Command => 40;
 
@@ -48,7 +51,18 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
             Nodes = r.List("describe_cluster_response.nodes", 18, () => ClusterNode.Read(r)),
             Moves = r.List("describe_cluster_response.moves", 16, () => PartitionMove.Read(r)),
         };
-        r.SkipTags("describe_cluster_response");
+        foreach (var tag in r.Tags("describe_cluster_response"))
+        {
+            switch (tag)
+            {
+                case 1:
+                    m.Blocked = r.List("describe_cluster_response.blocked", 7, () => BlockedMove.Read(r));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -61,6 +75,11 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
         w.Bool(Balancing);
         w.List(Nodes, x => x.Write(w));
         w.List(Moves, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Blocked.Count > 0)
+        {
+            tags.Add(1, t => t.List(Blocked, x => x.Write(t)));
+        }
+        w.Tags(tags);
     }
 }

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import PartitionMove
+from pulsemq._protocol.shared import BlockedMove, PartitionMove
 from pulsemq._wire import Message, Reader, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">BI")
@@ -29,6 +29,9 @@ class ClusterAction:
     ABANDON: Declare the nodes listed in `replicas` lost, as with replace, even if they
         hold a majority of a partition's replicas. The response's `moves` lists the
         partitions that may lose records.
+    START_MAINTENANCE: Move the leaders off node_id, but no replicas. Needs feature
+        level 10.
+    END_MAINTENANCE: Let node_id lead again.
     """
 
     BALANCE = 0
@@ -41,6 +44,8 @@ class ClusterAction:
     SET_FACTOR = 7
     FINALIZE_LEVEL = 8
     ABANDON = 9
+    START_MAINTENANCE = 10
+    END_MAINTENANCE = 11
 
 
 class AlterClusterRequest(Message):
@@ -151,10 +156,12 @@ class AlterClusterResponse(Message):
     """Lists the resulting moves.
 
     moves: The first 10,000 expected moves, including those of earlier operations.
+    blocked: The first 100 copies that cannot start because they do not fit.
     """
 
     __slots__ = (
         "moves",
+        "blocked",
     )
     COMMAND = 42
     VERSION = 1
@@ -163,17 +170,31 @@ class AlterClusterResponse(Message):
     def __init__(
         self,
         moves: list[PartitionMove],
+        blocked: list[BlockedMove] | None = None,
     ) -> None:
         self.moves = moves
+        self.blocked = blocked
 
     @classmethod
     def read(cls, r: Reader) -> AlterClusterResponse:
         moves = [PartitionMove.read(r) for _ in range(r.count("alter_cluster_response.moves", 16))]
-        r.skip_tags("alter_cluster_response")
-        return cls(moves)
+        blocked: list[BlockedMove] | None = None
+        for tag in r.tags("alter_cluster_response"):
+            if tag == 1:
+                blocked = [BlockedMove.read(r) for _ in range(r.count("alter_cluster_response.blocked", 7))]
+            else:
+                r.skip_value()
+        return cls(moves, blocked)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.moves))
         for a_moves in self.moves:
             a_moves.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.blocked:
+            value = bytearray()
+            put_uvarint(value, len(self.blocked))
+            for a_blocked in self.blocked:
+                a_blocked.write(value)
+            tags.add(1, value)
+        tags.end(b)

@@ -3,8 +3,8 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._protocol.shared import PartitionMove
-from pulsemq._wire import Message, Reader, Structure, put_uvarint
+from pulsemq._protocol.shared import BlockedMove, PartitionMove
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">QIH")
 _L1 = Struct(">IB")
@@ -71,6 +71,7 @@ class DescribeClusterResponse(Message):
     balancing: True while replicas and leaders are being balanced.
     nodes: The nodes, sorted by ID.
     moves: The first 10,000 running or queued moves.
+    blocked: The first 100 copies that cannot start because they do not fit.
     """
 
     __slots__ = (
@@ -80,6 +81,7 @@ class DescribeClusterResponse(Message):
         "balancing",
         "nodes",
         "moves",
+        "blocked",
     )
     COMMAND = 40
     VERSION = 1
@@ -93,6 +95,7 @@ class DescribeClusterResponse(Message):
         balancing: bool,
         nodes: list[ClusterNode],
         moves: list[PartitionMove],
+        blocked: list[BlockedMove] | None = None,
     ) -> None:
         self.metadata_epoch = metadata_epoch
         self.controller = controller
@@ -100,6 +103,7 @@ class DescribeClusterResponse(Message):
         self.balancing = balancing
         self.nodes = nodes
         self.moves = moves
+        self.blocked = blocked
 
     @classmethod
     def read(cls, r: Reader) -> DescribeClusterResponse:
@@ -107,7 +111,12 @@ class DescribeClusterResponse(Message):
         balancing = r.bool("describe_cluster_response.balancing")
         nodes = [ClusterNode.read(r) for _ in range(r.count("describe_cluster_response.nodes", 18))]
         moves = [PartitionMove.read(r) for _ in range(r.count("describe_cluster_response.moves", 16))]
-        r.skip_tags("describe_cluster_response")
+        blocked: list[BlockedMove] | None = None
+        for tag in r.tags("describe_cluster_response"):
+            if tag == 1:
+                blocked = [BlockedMove.read(r) for _ in range(r.count("describe_cluster_response.blocked", 7))]
+            else:
+                r.skip_value()
         return cls(
             metadata_epoch,
             controller,
@@ -115,6 +124,7 @@ class DescribeClusterResponse(Message):
             balancing,
             nodes,
             moves,
+            blocked,
         )
 
     def write(self, b: bytearray) -> None:
@@ -126,7 +136,14 @@ class DescribeClusterResponse(Message):
         put_uvarint(b, len(self.moves))
         for a_moves in self.moves:
             a_moves.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.blocked:
+            value = bytearray()
+            put_uvarint(value, len(self.blocked))
+            for a_blocked in self.blocked:
+                a_blocked.write(value)
+            tags.add(1, value)
+        tags.end(b)
 
 
 class ClusterNode(Structure):
@@ -139,6 +156,9 @@ class ClusterNode(Structure):
     level_max: The highest feature level that the node supported when it last started.
     leaders: Number of partitions that it leads, including those of internal topics.
     replicas: Number of replicas that it hosts or is receiving.
+    maintenance: True if the node is in maintenance mode.
+    missing_listener: A listener that the node lacks and at least half of the nodes
+        have. The node leads only partitions that no other node can.
     """
 
     __slots__ = (
@@ -149,6 +169,8 @@ class ClusterNode(Structure):
         "level_max",
         "leaders",
         "replicas",
+        "maintenance",
+        "missing_listener",
     )
 
     def __init__(
@@ -160,6 +182,8 @@ class ClusterNode(Structure):
         level_max: int,
         leaders: int,
         replicas: int,
+        maintenance: bool = False,
+        missing_listener: str = "",
     ) -> None:
         self.node_id = node_id
         self.state = state
@@ -168,6 +192,8 @@ class ClusterNode(Structure):
         self.level_max = level_max
         self.leaders = leaders
         self.replicas = replicas
+        self.maintenance = maintenance
+        self.missing_listener = missing_listener
 
     @classmethod
     def read(cls, r: Reader) -> ClusterNode:
@@ -175,7 +201,15 @@ class ClusterNode(Structure):
         heard = r.bool("cluster_node.heard")
         voter = r.bool("cluster_node.voter")
         level_max, leaders, replicas = r.unpack(_L2, "cluster_node.level_max")
-        r.skip_tags("cluster_node")
+        maintenance: bool = False
+        missing_listener: str = ""
+        for tag in r.tags("cluster_node"):
+            if tag == 0:
+                maintenance = r.bool("cluster_node.maintenance")
+            elif tag == 1:
+                missing_listener = r.text("cluster_node.missing_listener")
+            else:
+                r.skip_value()
         return cls(
             node_id,
             state,
@@ -184,6 +218,8 @@ class ClusterNode(Structure):
             level_max,
             leaders,
             replicas,
+            maintenance,
+            missing_listener,
         )
 
     def write(self, b: bytearray) -> None:
@@ -191,4 +227,13 @@ class ClusterNode(Structure):
         b.append(self.heard)
         b.append(self.voter)
         b += _L2.pack(self.level_max, self.leaders, self.replicas)
-        b.append(0)
+        tags = TagWriter()
+        if self.maintenance:
+            value = bytearray()
+            value.append(self.maintenance)
+            tags.add(0, value)
+        if self.missing_listener:
+            value = bytearray()
+            put_bytes(value, self.missing_listener.encode())
+            tags.add(1, value)
+        tags.end(b)

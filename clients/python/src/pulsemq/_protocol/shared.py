@@ -662,6 +662,45 @@ class PartitionMove(Structure):
         b.append(0)
 
 
+class BlockedMove(Structure):
+    """A copy of a replica that cannot start.
+
+    topic: The topic name.
+    partition: The partition number.
+    reason: A description of the node and the resource that it lacks.
+    """
+
+    __slots__ = (
+        "topic",
+        "partition",
+        "reason",
+    )
+
+    def __init__(
+        self,
+        topic: str,
+        partition: int,
+        reason: str,
+    ) -> None:
+        self.topic = topic
+        self.partition = partition
+        self.reason = reason
+
+    @classmethod
+    def read(cls, r: Reader) -> BlockedMove:
+        topic = r.text("blocked_move.topic")
+        partition = r.one(_L1, "blocked_move.partition")
+        reason = r.text("blocked_move.reason")
+        r.skip_tags("blocked_move")
+        return cls(topic, partition, reason)
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.topic.encode())
+        b += _L1.pack(self.partition)
+        put_bytes(b, self.reason.encode())
+        b.append(0)
+
+
 class ScheduledHeader(Structure):
     """A header of a scheduled message.
 

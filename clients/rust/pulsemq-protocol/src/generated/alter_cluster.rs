@@ -34,6 +34,10 @@ impl ClusterAction {
     /// of a partition's replicas. The response's `moves` lists the partitions that may lose
     /// records.
     pub const ABANDON: Self = Self(9);
+    /// Move the leaders off node_id, but no replicas. Needs feature level 10.
+    pub const START_MAINTENANCE: Self = Self(10);
+    /// Let node_id lead again.
+    pub const END_MAINTENANCE: Self = Self(11);
 }
 
 /// Describes the operation. Fields that the action does not use are zero or empty.
@@ -120,20 +124,33 @@ impl crate::Request for AlterClusterRequest {
 pub struct AlterClusterResponse {
     /// The first 10,000 expected moves, including those of earlier operations.
     pub moves: Vec<PartitionMove>,
+    /// The first 100 copies that cannot start because they do not fit.
+    pub blocked: Vec<BlockedMove>,
 }
 
 impl Structure for AlterClusterResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             moves: r.list("alter_cluster_response.moves", 16, PartitionMove::read)?,
+            ..Self::default()
         };
-        r.skip_tags("alter_cluster_response")?;
+        r.tags("alter_cluster_response", |tag, r| {
+            match tag {
+                1 => m.blocked = r.list("alter_cluster_response.blocked", 7, BlockedMove::read)?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_list(&self.moves, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.blocked.is_empty() {
+            tags.add(1, |b| b.put_list(&self.blocked, |b, x| x.write(b)));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -71,19 +71,28 @@ pub struct DescribeClusterResponse {
     pub nodes: Vec<ClusterNode>,
     /// The first 10,000 running or queued moves.
     pub moves: Vec<PartitionMove>,
+    /// The first 100 copies that cannot start because they do not fit.
+    pub blocked: Vec<BlockedMove>,
 }
 
 impl Structure for DescribeClusterResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             metadata_epoch: r.u64("describe_cluster_response.metadata_epoch")?,
             controller: r.u32("describe_cluster_response.controller")?,
             level: r.u16("describe_cluster_response.level")?,
             balancing: r.bool("describe_cluster_response.balancing")?,
             nodes: r.list("describe_cluster_response.nodes", 18, ClusterNode::read)?,
             moves: r.list("describe_cluster_response.moves", 16, PartitionMove::read)?,
+            ..Self::default()
         };
-        r.skip_tags("describe_cluster_response")?;
+        r.tags("describe_cluster_response", |tag, r| {
+            match tag {
+                1 => m.blocked = r.list("describe_cluster_response.blocked", 7, BlockedMove::read)?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -94,7 +103,11 @@ impl Structure for DescribeClusterResponse {
         b.put_number(u8::from(self.balancing));
         b.put_list(&self.nodes, |b, x| x.write(b));
         b.put_list(&self.moves, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.blocked.is_empty() {
+            tags.add(1, |b| b.put_list(&self.blocked, |b, x| x.write(b)));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -121,11 +134,16 @@ pub struct ClusterNode {
     pub leaders: u32,
     /// Number of replicas that it hosts or is receiving.
     pub replicas: u32,
+    /// True if the node is in maintenance mode.
+    pub maintenance: bool,
+    /// A listener that the node lacks and at least half of the nodes have. The node leads only
+    /// partitions that no other node can.
+    pub missing_listener: String,
 }
 
 impl Structure for ClusterNode {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             node_id: r.u32("cluster_node.node_id")?,
             state: NodeState(r.u8("cluster_node.state")?),
             heard: r.bool("cluster_node.heard")?,
@@ -133,8 +151,16 @@ impl Structure for ClusterNode {
             level_max: r.u16("cluster_node.level_max")?,
             leaders: r.u32("cluster_node.leaders")?,
             replicas: r.u32("cluster_node.replicas")?,
+            ..Self::default()
         };
-        r.skip_tags("cluster_node")?;
+        r.tags("cluster_node", |tag, r| {
+            match tag {
+                0 => m.maintenance = r.bool("cluster_node.maintenance")?,
+                1 => m.missing_listener = r.string("cluster_node.missing_listener")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -146,6 +172,13 @@ impl Structure for ClusterNode {
         b.put_number(self.level_max);
         b.put_number(self.leaders);
         b.put_number(self.replicas);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.maintenance {
+            tags.add(0, |b| b.put_number(u8::from(self.maintenance)));
+        }
+        if !self.missing_listener.is_empty() {
+            tags.add(1, |b| b.put_sized(self.missing_listener.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }

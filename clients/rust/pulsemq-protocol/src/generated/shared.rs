@@ -480,6 +480,36 @@ impl Structure for PartitionMove {
     }
 }
 
+/// A copy of a replica that cannot start.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BlockedMove {
+    /// The topic name.
+    pub topic: String,
+    /// The partition number.
+    pub partition: u32,
+    /// A description of the node and the resource that it lacks.
+    pub reason: String,
+}
+
+impl Structure for BlockedMove {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            topic: r.string("blocked_move.topic")?,
+            partition: r.u32("blocked_move.partition")?,
+            reason: r.string("blocked_move.reason")?,
+        };
+        r.skip_tags("blocked_move")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.topic.as_bytes());
+        b.put_number(self.partition);
+        b.put_sized(self.reason.as_bytes());
+        b.put_no_tags();
+    }
+}
+
 /// A header of a scheduled message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledHeader {

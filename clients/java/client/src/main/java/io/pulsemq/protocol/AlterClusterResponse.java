@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -9,19 +10,42 @@ import java.util.List;
  * Lists the resulting moves.
  *
  * @param moves The first 10,000 expected moves, including those of earlier operations.
+ * @param blocked The first 100 copies that cannot start because they do not fit.
  */
 public record AlterClusterResponse(
-    List<PartitionMove> moves) {
+    List<PartitionMove> moves,
+    List<BlockedMove> blocked) {
+  /** Omits the tagged fields. */
+  public AlterClusterResponse(
+      List<PartitionMove> moves) {
+    this(moves, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterClusterResponse withBlocked(List<BlockedMove> blocked) {
+    return new AlterClusterResponse(moves, blocked);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterClusterResponse read(Reader r) {
     List<PartitionMove> moves = r.list("alter_cluster_response.moves", 16, () -> PartitionMove.read(r));
-    r.skipTags("alter_cluster_response");
-    return new AlterClusterResponse(moves);
+    List<BlockedMove> blocked = List.of();
+    for (Reader.TaggedFields tags = r.tags("alter_cluster_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 1 -> blocked = r.list("alter_cluster_response.blocked", 7, () -> BlockedMove.read(r));
+        default -> tags.skip();
+      }
+    }
+    return new AlterClusterResponse(moves, blocked);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.list(moves, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!blocked.isEmpty()) {
+      tags.add(1, t -> t.list(blocked, x -> x.write(t)));
+    }
+    w.tags(tags);
   }
 }

@@ -41,4 +41,10 @@ public final class ClusterAction {
    * records.
    */
   public static final int ABANDON = 9;
+
+  /** Move the leaders off node_id, but no replicas. Needs feature level 10. */
+  public static final int START_MAINTENANCE = 10;
+
+  /** Let node_id lead again. */
+  public static final int END_MAINTENANCE = 11;
 }

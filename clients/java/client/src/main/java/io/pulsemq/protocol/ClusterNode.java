@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -14,6 +15,9 @@ import io.pulsemq.wire.Writer;
  * @param levelMax The highest feature level that the node supported when it last started.
  * @param leaders Number of partitions that it leads, including those of internal topics.
  * @param replicas Number of replicas that it hosts or is receiving.
+ * @param maintenance True if the node is in maintenance mode.
+ * @param missingListener A listener that the node lacks and at least half of the nodes have.
+ *     The node leads only partitions that no other node can.
  */
 public record ClusterNode(
     long nodeId,
@@ -22,7 +26,44 @@ public record ClusterNode(
     boolean voter,
     int levelMax,
     long leaders,
-    long replicas) {
+    long replicas,
+    boolean maintenance,
+    String missingListener) {
+  /** Omits the tagged fields. */
+  public ClusterNode(
+      long nodeId,
+      int state,
+      boolean heard,
+      boolean voter,
+      int levelMax,
+      long leaders,
+      long replicas) {
+    this(nodeId, state, heard, voter, levelMax, leaders, replicas, false, "");
+  }
+
+  /** Omits the tagged fields after {@code maintenance}. */
+  public ClusterNode(
+      long nodeId,
+      int state,
+      boolean heard,
+      boolean voter,
+      int levelMax,
+      long leaders,
+      long replicas,
+      boolean maintenance) {
+    this(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ClusterNode withMaintenance(boolean maintenance) {
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ClusterNode withMissingListener(String missingListener) {
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ClusterNode read(Reader r) {
     long nodeId = r.u32("cluster_node.node_id");
@@ -32,8 +73,16 @@ public record ClusterNode(
     int levelMax = r.u16("cluster_node.level_max");
     long leaders = r.u32("cluster_node.leaders");
     long replicas = r.u32("cluster_node.replicas");
-    r.skipTags("cluster_node");
-    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas);
+    boolean maintenance = false;
+    String missingListener = "";
+    for (Reader.TaggedFields tags = r.tags("cluster_node"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> maintenance = r.bool("cluster_node.maintenance");
+        case 1 -> missingListener = r.string("cluster_node.missing_listener");
+        default -> tags.skip();
+      }
+    }
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
   }
 
   /** Writes the structure. */
@@ -45,6 +94,13 @@ public record ClusterNode(
     w.u16(levelMax);
     w.u32(leaders);
     w.u32(replicas);
-    w.noTags();
+    Tags tags = new Tags();
+    if (maintenance) {
+      tags.add(0, t -> t.bool(maintenance));
+    }
+    if (!missingListener.isEmpty()) {
+      tags.add(1, t -> t.string(missingListener));
+    }
+    w.tags(tags);
   }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -15,6 +16,7 @@ import java.util.List;
  * @param balancing True while replicas and leaders are being balanced.
  * @param nodes The nodes, sorted by ID.
  * @param moves The first 10,000 running or queued moves.
+ * @param blocked The first 100 copies that cannot start because they do not fit.
  */
 public record DescribeClusterResponse(
     long metadataEpoch,
@@ -22,7 +24,24 @@ public record DescribeClusterResponse(
     int level,
     boolean balancing,
     List<ClusterNode> nodes,
-    List<PartitionMove> moves) {
+    List<PartitionMove> moves,
+    List<BlockedMove> blocked) {
+  /** Omits the tagged fields. */
+  public DescribeClusterResponse(
+      long metadataEpoch,
+      long controller,
+      int level,
+      boolean balancing,
+      List<ClusterNode> nodes,
+      List<PartitionMove> moves) {
+    this(metadataEpoch, controller, level, balancing, nodes, moves, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeClusterResponse withBlocked(List<BlockedMove> blocked) {
+    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeClusterResponse read(Reader r) {
     long metadataEpoch = r.u64("describe_cluster_response.metadata_epoch");
@@ -31,8 +50,14 @@ public record DescribeClusterResponse(
     boolean balancing = r.bool("describe_cluster_response.balancing");
     List<ClusterNode> nodes = r.list("describe_cluster_response.nodes", 18, () -> ClusterNode.read(r));
     List<PartitionMove> moves = r.list("describe_cluster_response.moves", 16, () -> PartitionMove.read(r));
-    r.skipTags("describe_cluster_response");
-    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves);
+    List<BlockedMove> blocked = List.of();
+    for (Reader.TaggedFields tags = r.tags("describe_cluster_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 1 -> blocked = r.list("describe_cluster_response.blocked", 7, () -> BlockedMove.read(r));
+        default -> tags.skip();
+      }
+    }
+    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked);
   }
 
   /** Writes the structure. */
@@ -43,6 +68,10 @@ public record DescribeClusterResponse(
     w.bool(balancing);
     w.list(nodes, x -> x.write(w));
     w.list(moves, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!blocked.isEmpty()) {
+      tags.add(1, t -> t.list(blocked, x -> x.write(t)));
+    }
+    w.tags(tags);
   }
 }
