@@ -47,7 +47,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	if err != nil {
 		return nil, nil, err
 	}
-	p := m.planner(rules.Up)
+	p := m.planner(rules.Conditions())
 	p.topics(func(t *core.Topic) {
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
 			err = p.abandon(Move{Topic: t, Number: core.PartitionNumber(i),
@@ -61,7 +61,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	// and not of the old voters too. No node is actually leading in the new epoch, so the
 	// controller will hold an election among its voters.
 	plan, leaderChange, active := &PartitionsPlan{}, &PartitionsAssignLeaders{}, &PartitionsActive{}
-	for _, move := range p.moves {
+	for _, move := range p.Moves {
 		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
 		plan.Items = append(plan.Items, Plan{Partition: id})
 		leaderChange.Items = append(leaderChange.Items,
@@ -72,7 +72,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	for _, node := range lost {
 		commands = append(commands, &NodeReplace{Node: node, DirectoryID: NextDirectory})
 	}
-	return commands, p.moves, nil
+	return commands, p.Moves, nil
 }
 
 func (m *Metadata) lostNodes(ids []uint32, rules Rules) (lost []core.NodeID, _ *proto.Error) {
@@ -98,7 +98,7 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 	var up, absent, gone []core.NodeID
 	move.eachReplica(func(node core.NodeID) {
 		switch {
-		case p.fit(node):
+		case p.Fit(node):
 			up = append(up, node)
 		case slices.Contains(lost, node):
 			gone = append(gone, node)
@@ -107,7 +107,7 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 		}
 	})
 	holds := func(of []core.NodeID) bool {
-		return 2*len(slices.DeleteFunc(slices.Clone(of), p.fit)) < len(of)
+		return 2*len(slices.DeleteFunc(slices.Clone(of), p.Fit)) < len(of)
 	}
 	switch {
 	case gone == nil || holds(move.Voters) && holds(move.Base):
@@ -119,7 +119,7 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 	case holds(move.Base): // cancel the move
 		move.To = move.Base
 	case up == nil: // the partition starts over, empty
-		if move.To = p.ids(choose(p.nodes, nil, 1)); move.To == nil {
+		if move.To = p.ids(p.chooseForEmpty(1)); move.To == nil {
 			return proto.CodeInvalidRequest.Errorf(
 				"no node can accept partition %d of topic %s: add a node, or undo a drain",
 				move.Number,

@@ -22,8 +22,8 @@ func (c *BalanceSet) decode(r *reader)       { c.On = r.bool() }
 // Balancing reports whether replicas and leaders are being balanced.
 func (m *Metadata) Balancing() bool { return m.balancing }
 
-// gain measures how much a move improves the balance. The topic and total fields say how much more
-// load the source node has than the destination, for one topic and for all topics. Balance within
+// gain measures how much a move improves the balance. The topic and total fields say how many more
+// partitions the source node has than the destination, for one topic and for all topics. Balance within
 // each topic takes priority, because load varies more between topics than within one.
 type gain struct{ racks, topic, total int }
 
@@ -37,70 +37,108 @@ func (g gain) exceeds(other gain) bool {
 	return cmp.Or(g.racks-other.racks, g.topic-other.topic, g.total-other.total) > 0
 }
 
-// spreadReplicas moves at most one replica of each partition.
-func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
+// replicaCounts returns how many of a topic's replicas each node has after the moves so far.
+func (p *planner) replicaCounts(topic *core.Topic) []int {
 	counts := make([]int, len(p.nodes))
 	for i := range topic.Partitions {
 		voters := p.m.leaderAssignment(&topic.Partitions[i]).Voters
 		if at, moved := p.moved[topic.Partitions[i].ID]; moved {
-			voters = p.moves[at].To
+			voters = p.Moves[at].To
 		}
 		for _, node := range voters {
 			counts[p.at(node)]++
 		}
 	}
-	var has []int
+	return counts
+}
+
+// spreadReplicas moves at most one replica of each partition.
+func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
+	counts := p.replicaCounts(topic)
 	for i := range topic.Partitions {
 		if _, moved := p.moved[topic.Partitions[i].ID]; moved {
 			continue
 		}
-		a := p.m.leaderAssignment(&topic.Partitions[i])
-		has = has[:0]
-		for _, node := range a.Voters {
-			has = append(has, p.at(node))
-		}
-		if from, to, g := p.bestMove(has, counts); g.worthwhile(totals) {
-			counts[from]--
-			counts[to]++
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a,
-				To: p.ids(append(without(has, from), to))})
-		}
-	}
-}
-
-// bestMove returns the replica move with the highest gain.
-func (p *planner) bestMove(has, counts []int) (source, dest int, best gain) {
-	for _, from := range has {
-		if !p.fit(p.nodes[from].ID) {
-			return 0, 0, gain{} // the partition is already missing a replica
-		}
-		rest := without(has, from)
-		for to := range p.nodes {
-			if !p.nodes[to].acceptsReplica() || slices.Contains(has, to) {
-				continue
-			}
-			g := gain{0, counts[from] - counts[to], p.nodes[from].Replicas - p.nodes[to].Replicas}
-			if rackTaken(p.nodes, rest, from) {
-				g.racks++
-			}
-			if rackTaken(p.nodes, rest, to) {
-				g.racks--
-			}
-			if g.exceeds(best) {
+		move, weight := p.newMove(topic, i), p.Weights[topic.Partitions[i].ID].ofReplica()
+		source, dest, best := -1, -1, gain{}
+		p.eachReplicaMove(&move, func(from, to, racks int) {
+			g := gain{racks, counts[from] - counts[to], p.nodes[from].Replicas - p.nodes[to].Replicas}
+			if g.worthwhile(totals) && g.exceeds(best) && (racks > 0 || !p.spread.harms(from, to, weight)) &&
+				p.hasRoomToBalance(&move, from, to, racks) {
 				source, dest, best = from, to, g
 			}
+		})
+		if dest >= 0 {
+			p.moveReplica(move, source, dest, counts)
 		}
 	}
-	return source, dest, best
 }
 
-// Transfers lists the leadership transfers to make. They move leaders off draining nodes and, if
-// balance is set, even out the number of leaders per node. A node receives leaders only if the fit
-// callback returns true for it.
+// eachReplicaMove visits the ways to move one of a partition's replicas, with the number of racks that
+// the partition would gain.
+func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
+	has := make([]int, 0, core.ReplicasMax)
+	for _, node := range move.Voters {
+		if !p.Fit(node) {
+			return // the partition is already missing a replica
+		}
+		has = append(has, p.at(node))
+	}
+	for i, from := range has {
+		rest := append(append(make([]int, 0, core.ReplicasMax), has[:i]...), has[i+1:]...)
+		for to := range p.nodes {
+			if n := &p.nodes[to]; !n.available || !n.acceptsReplica() || slices.Contains(has, to) ||
+				!n.mayLead && !p.anyMayLead(rest) {
+				continue
+			}
+			racks := 0
+			if p.rackTaken(rest, from) {
+				racks++
+			}
+			if p.rackTaken(rest, to) {
+				racks--
+			}
+			visit(from, to, racks)
+		}
+	}
+}
+
+// hasRoomToBalance reports whether a replica fits on a node. Balancing crowds a disk only to gain a
+// rack, or to relieve a disk that is at least about as full.
+func (p *planner) hasRoomToBalance(move *Move, from, to, racks int) bool {
+	n, usage := &p.nodes[to], p.usage(move.Partition(), &move.LeaderAssignment)
+	if n.accepts(usage, optional) {
+		return racks > 0 || n.diskUsed(usage.Bytes) <= max(crowdedDisk, p.nodes[from].diskUsed(0)+0.01)
+	}
+	if !n.blocked {
+		n.blocked = true
+		p.block(move, n, optional)
+	}
+	return false
+}
+
+func (p *planner) moveReplica(move Move, from, to int, counts []int) {
+	counts[from]--
+	counts[to]++
+	move.To = slices.Clone(move.Voters)
+	move.To[slices.Index(move.To, p.nodes[from].ID)] = p.nodes[to].ID
+	slices.Sort(move.To)
+	p.add(move)
+}
+
+// Transfers lists the leadership transfers to make. They move leaders off nodes that are draining or
+// barred from leading. If balance is set, they also even out the leaders' traffic and then their number.
 //
 // The counts per node decide whether leaders move, and the counts per shard decide which ones.
-func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
-	p, shards := m.planner(fit), m.newShardLoad()
+func (m *Metadata) Transfers(c Conditions, balance bool) []Move {
+	p, shards := m.planner(c), m.newShardLoad()
+	if balance {
+		p.measure()
+		p.spread.setMean(func(at int) bool { return p.nodes[at].mayLead })
+		p.balanceLeaderLoad()
+	} else if !slices.ContainsFunc(p.nodes, func(n candidate) bool { return n.yields && n.Leaders > 0 }) {
+		return nil
+	}
 	p.topics(func(t *core.Topic) {
 		shards.reset()
 		p.countLeaders(t, shards)
@@ -113,7 +151,7 @@ func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
 			p.topics(func(t *core.Topic) { p.spreadLeaders(t, true, true, shards, pass) })
 		})
 	}
-	return p.moves
+	return p.Moves
 }
 
 // shardPass is one pass over the possible transfers. A transfer's shard gain is how many more
@@ -146,7 +184,7 @@ func bestFirst(run func(*shardPass)) {
 // leader returns the index of the node that leads a partition after the transfers so far.
 func (p *planner) leader(partition *core.TopicPartition) int {
 	if at, moved := p.moved[partition.ID]; moved {
-		return p.at(p.moves[at].Transferee)
+		return p.at(p.Moves[at].Transferee)
 	}
 	return p.at(partition.Leader)
 }
@@ -157,36 +195,47 @@ func (p *planner) countLeaders(topic *core.Topic, shards shardLoad) {
 	}
 }
 
-func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards shardLoad,
-	pass *shardPass) {
+// leaderCounts returns how many of a topic's partitions each node leads after the transfers so far.
+func (p *planner) leaderCounts(topic *core.Topic) []int {
 	counts := make([]int, len(p.nodes))
 	for i := range topic.Partitions {
 		counts[p.leader(&topic.Partitions[i])]++
 	}
+	return counts
+}
+
+func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards shardLoad,
+	pass *shardPass) {
+	counts := p.leaderCounts(topic)
 	for i := range topic.Partitions {
-		id, a := topic.Partitions[i].ID, p.m.leaderAssignment(&topic.Partitions[i])
-		if _, moved := p.moved[id]; moved || a.Target != nil {
+		id, move := topic.Partitions[i].ID, p.newMove(topic, i)
+		if _, moved := p.moved[id]; moved || move.Target != nil {
 			continue
 		}
-		from, dest, best := p.at(a.Leader), -1, gain{}
-		for _, node := range a.Voters {
+		from, dest, best := p.at(move.Leader), -1, gain{}
+		yields, weight := p.nodes[from].yields, p.Weights[id].ofLeader()
+		for _, node := range move.Voters {
 			to := p.at(node)
+			if to == from || !p.nodes[to].mayLead || !yields && p.spread.harms(from, to, weight) {
+				continue
+			}
 			g := gain{0, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
-			if to != from && !p.nodes[to].Draining && (dest < 0 || g.exceeds(best) ||
-				g == best && shards.get(to, id) < shards.get(dest, id)) {
+			if dest < 0 || g.exceeds(best) || g == best && shards.get(to, id) < shards.get(dest, id) {
 				dest, best = to, g
 			}
 		}
-		if dest >= 0 && (p.m.nodes[from].Draining || balance && best.worthwhile(totals)) &&
+		if dest >= 0 && (yields || balance && best.worthwhile(totals)) &&
 			pass.admits(shards.get(from, id)-shards.get(dest, id)) {
-			counts[from]--
-			counts[dest]++
 			shards.add(from, id, -1)
 			shards.add(dest, id, 1)
-			p.nodes[from].Leaders--
-			p.nodes[dest].Leaders++
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a, To: a.Voters,
-				Transferee: p.nodes[dest].ID})
+			p.moveLeader(move, dest, counts)
 		}
 	}
+}
+
+func (p *planner) moveLeader(move Move, to int, counts []int) {
+	counts[p.at(move.Leader)]--
+	counts[to]++
+	move.To, move.Transferee = move.Voters, p.nodes[to].ID
+	p.add(move)
 }

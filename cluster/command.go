@@ -45,6 +45,8 @@ const (
 
 	kindNodeDowntime = 27 // needs LevelJobs
 
+	kindNodeMaintenance = 28 // needs LevelOperations
+
 	kindAccessAlter = 32
 
 	kindGuarded = 40 // needs LevelSafeguards
@@ -167,6 +169,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(FactorSet)
 	case kindBalanceSet:
 		c = new(BalanceSet)
+	case kindNodeMaintenance:
+		c = new(NodeMaintenance)
 	case kindNodeDowntime:
 		c = new(NodeDowntime)
 	case kindNodeRemove:

@@ -20,7 +20,7 @@ func TestGroupsTopicIsAsReplicatedAsUserTopics(t *testing.T) {
 		if got := len(m.View().TopicByName(core.GroupsTopic).Partitions[0].Voters); got != want {
 			t.Errorf("%s: the groups have %d replicas, want %d", when, got, want)
 		}
-		if moves := restored(t, m).Moves(down().Up); len(moves) > 0 {
+		if moves := restored(t, m).Moves(down().Conditions()).Moves; len(moves) > 0 {
 			t.Errorf("%s: a restored node plans %d moves, want none", when, len(moves))
 		}
 	}

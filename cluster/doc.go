@@ -37,7 +37,7 @@
 //     (leader_assignment.go). An epoch begins with PartitionsAssignLeaders, and becomes active when its leader
 //     reports that a majority of the voters has its first entry;
 //   - operators declare the desired state (operation.go), and the necessary moves are derived from
-//     it (moves.go, balance.go).
+//     it and from the nodes' reports (planner.go, usage.go).
 //
 // # Snapshot
 //
@@ -73,6 +73,11 @@
 // While a node has a Downtime, which needs core.LevelJobs, the version is 6, and these fields follow:
 //
 //	| for each node, in the same order: its downtime in nanoseconds i64
+//
+// While a node is in maintenance mode, which needs core.LevelOperations, the version is 7, and these
+// fields follow:
+//
+//	| for each node, in the same order: maintenance u8
 //
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).

@@ -16,6 +16,9 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindRemoteSet {
 		return core.LevelTiering
 	}
+	if c.kind() == kindNodeMaintenance {
+		return core.LevelOperations
+	}
 	if c.kind() == kindNodeDowntime {
 		return core.LevelJobs
 	}

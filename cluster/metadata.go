@@ -51,6 +51,7 @@ type Metadata struct {
 	tieredTopics int
 	remote       Remote
 	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
+	layoutEpoch  uint64 // see LayoutEpoch; it is not stored
 	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
 	restoredEpoch core.LeaderEpoch
 
@@ -111,6 +112,9 @@ func compareTopicIDs(a, b core.TopicID) int { return bytes.Compare(a[:], b[:]) }
 
 // Epoch rises with every command.
 func (m *Metadata) Epoch() uint64 { return m.epoch }
+
+// LayoutEpoch changes with every command that makes a plan of moves outdated, such as a join or a drain.
+func (m *Metadata) LayoutEpoch() uint64 { return m.layoutEpoch }
 
 // ClusterID identifies the cluster.
 func (m *Metadata) ClusterID() string { return m.options.ClusterID }
@@ -183,6 +187,10 @@ func (m *Metadata) Apply(c Command) (Change, *proto.Error) {
 }
 
 func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
+	switch c.(type) {
+	case *NodeDrain, *NodeDecommission, *NodeMaintenance, *NodeRemove, *NodeReplace, *FactorSet, *BalanceSet:
+		m.layoutEpoch = m.epoch
+	}
 	switch c := c.(type) {
 	case *TopicCreate:
 		err = m.topicCreate(c, change)
@@ -215,6 +223,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.factorSet(c)
 	case *BalanceSet:
 		m.balancing = c.On
+	case *NodeMaintenance:
+		err = m.nodeMaintenance(c)
 	case *NodeDowntime:
 		err = m.nodeDowntime(c)
 	case *NodeRemove:

@@ -21,41 +21,42 @@ type Move struct {
 // Partition returns the ID of the partition.
 func (m *Move) Partition() core.PartitionID { return m.Topic.Partitions[m.Number].ID }
 
-// planner derives moves from the state alone, so a dry run shows what the controller will do, and a
-// new controller resumes where the previous one stopped.
-type planner struct {
-	m     *Metadata
-	fit   func(core.NodeID) bool
-	nodes []Node // with the load after the moves so far; Draining marks ineligible nodes
-	moves []Move
-	moved map[core.PartitionID]int // indexes into moves
+// Outlook lists the moves that the metadata calls for.
+type Outlook struct {
+	Moves   []Move
+	Blocked []BlockedMove // the first blockedMax
 }
 
-func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
-	p := &planner{m: m, fit: fit, nodes: slices.Clone(m.nodes), moved: map[core.PartitionID]int{}}
-	for i := range p.nodes {
-		p.nodes[i].Draining = p.nodes[i].IsLeaving() || !fit(p.nodes[i].ID)
-	}
-	return p
+const blockedMax = 100
+
+// BlockedMove is a copy that doesn't start, because it doesn't fit.
+type BlockedMove struct {
+	Topic  *core.Topic
+	Number core.PartitionNumber
+	Reason string
 }
 
 // Moves lists all replica moves, started or not: those that correct a replica count, those that
-// empty a node and, while Balancing, those that even out the load. Only nodes that pass fit receive
-// replicas.
-func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
-	p := m.planner(fit)
+// empty a node and, while Balancing, those that even out the load.
+func (m *Metadata) Moves(c Conditions) Outlook {
+	p := m.planner(c)
 	m.transitions.all(func(id core.PartitionID, _ transition) bool {
 		a, _ := m.LeaderAssignment(id)
-		a.eachReplica(func(node core.NodeID) { p.load(-1, node) })
-		p.load(1, a.planned()...)
+		a.eachReplica(func(node core.NodeID) {
+			if !slices.Contains(a.planned(), node) {
+				p.nodes[p.at(node)].Replicas--
+			}
+		})
 		return true
 	})
 	p.topics(p.repair)
 	if m.balancing {
+		p.measure()
+		p.balanceReplicaLoad()
 		p.topics(func(t *core.Topic) { p.spreadReplicas(t, false) })
 		p.topics(func(t *core.Topic) { p.spreadReplicas(t, true) })
 	}
-	return p.moves
+	return p.Outlook
 }
 
 // planned returns the voters that a partition will have.
@@ -64,34 +65,6 @@ func (a *LeaderAssignment) planned() []core.NodeID {
 		return a.Target
 	}
 	return a.Voters
-}
-
-func (p *planner) topics(each func(*core.Topic)) {
-	p.m.byName.all(func(_ string, topic *core.Topic) bool {
-		each(topic)
-		return true
-	})
-}
-
-// at returns a node's index in the node list. The node must have replicas, which guarantees that it
-// is registered.
-func (p *planner) at(node core.NodeID) int {
-	at, known := p.m.nodeAt(node)
-	core.Assert(known, "a node that has replicas must not be removed")
-	return at
-}
-
-func (p *planner) load(by int, nodes ...core.NodeID) {
-	for _, node := range nodes {
-		p.nodes[p.at(node)].Replicas += by
-	}
-}
-
-func (p *planner) add(move Move) {
-	p.load(-1, move.planned()...)
-	p.load(1, move.To...)
-	p.moved[move.Partition()] = len(p.moves)
-	p.moves = append(p.moves, move)
 }
 
 // repair gives each partition its desired number of replicas, on nodes that are not leaving.
@@ -109,12 +82,13 @@ func (p *planner) repair(topic *core.Topic) {
 		if a.Target == nil && len(a.Voters) == desired && !slices.ContainsFunc(a.Voters, leaves) {
 			continue
 		}
-		to := a.Target
+		p.measure()
+		move := Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a, To: a.Target}
 		if !p.feasible(&a, desired) {
-			to = p.improve(&a, desired)
+			move.To = p.improve(&move, desired)
 		}
-		if a.Target != nil || !slices.Equal(to, a.Voters) {
-			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), LeaderAssignment: a, To: to})
+		if a.Target != nil || !slices.Equal(move.To, a.Voters) {
+			p.add(move)
 		}
 	}
 }
@@ -123,18 +97,24 @@ func (p *planner) repair(topic *core.Topic) {
 func (p *planner) feasible(a *LeaderAssignment, desired int) bool {
 	return min(desired, len(a.Voters)) <= len(a.Target) && len(a.Target) <= desired &&
 		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
-			return p.nodes[p.at(node)].Draining &&
-				(!slices.Contains(a.Voters, node) || len(a.Target) < len(a.Voters) && !p.fit(node))
+			return !p.nodes[p.at(node)].available &&
+				(!slices.Contains(a.Voters, node) || len(a.Target) < len(a.Voters) && !p.Fit(node))
 		})
 }
 
 // improve chooses the best voters for a partition among the nodes available now. A draining node
 // keeps its replica if no other node can accept it.
-func (p *planner) improve(a *LeaderAssignment, desired int) []core.NodeID {
+func (p *planner) improve(move *Move, desired int) []core.NodeID {
+	a, why := &move.LeaderAssignment, requested
+	if len(a.Voters) < desired {
+		why = missing
+	}
 	var stay, leave []int
 	for _, node := range a.Voters {
 		if at := p.at(node); p.m.nodes[at].IsLeaving() {
-			leave = append(leave, at)
+			if leave = append(leave, at); !p.Fit(node) {
+				why = missing
+			}
 		} else {
 			stay = append(stay, at)
 		}
@@ -142,7 +122,13 @@ func (p *planner) improve(a *LeaderAssignment, desired int) []core.NodeID {
 	for len(stay) > desired {
 		stay = without(stay, p.surplusReplica(stay, a.Leader))
 	}
-	chosen := choose(p.nodes, stay, desired)
+	usage, weight := p.usage(move.Partition(), a), p.Weights[move.Partition()].ofReplica()
+	chosen := p.choose(stay, desired, weight, func(n *candidate) bool {
+		return n.accepts(usage, why) || n.available && slices.Contains(a.Target, n.ID) // its space is reserved
+	})
+	if wanted := p.choose(chosen, desired, weight, isAvailable); len(wanted) > len(chosen) {
+		p.block(move, &p.nodes[wanted[len(chosen)]], why)
+	}
 	for len(leave) > desired-len(chosen) {
 		leave = without(leave, p.surplusReplica(leave, a.Leader))
 	}
@@ -153,11 +139,11 @@ func (p *planner) improve(a *LeaderAssignment, desired int) []core.NodeID {
 func (p *planner) surplusReplica(among []int, leader core.NodeID) int {
 	rank := func(at int) int {
 		switch n := &p.nodes[at]; {
-		case n.Decommissioning || !p.fit(n.ID):
+		case n.Decommissioning || !p.Fit(n.ID):
 			return 3
 		case n.ID == leader:
 			return 0
-		case rackTaken(p.nodes, without(among, at), at):
+		case p.rackTaken(without(among, at), at):
 			return 2
 		}
 		return 1
@@ -167,21 +153,8 @@ func (p *planner) surplusReplica(among []int, leader core.NodeID) int {
 	})
 }
 
-// ids returns the sorted IDs of the nodes at the given indexes.
-func (p *planner) ids(indexes []int) (ids []core.NodeID) {
-	for _, at := range indexes {
-		ids = append(ids, p.nodes[at].ID)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-func without(indexes []int, at int) []int {
-	return slices.DeleteFunc(slices.Clone(indexes), func(other int) bool { return other == at })
-}
-
 // MovesWithout is like Moves, but treats the given nodes as draining.
-func (m *Metadata) MovesWithout(nodes []core.NodeID, fit func(core.NodeID) bool) []Move {
+func (m *Metadata) MovesWithout(nodes []core.NodeID, c Conditions) []Move {
 	if len(nodes) > 0 {
 		m = m.Clone()
 	}
@@ -190,5 +163,5 @@ func (m *Metadata) MovesWithout(nodes []core.NodeID, fit func(core.NodeID) bool)
 			n.Draining = true
 		}
 	}
-	return m.Moves(fit)
+	return m.Moves(c).Moves
 }

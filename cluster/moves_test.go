@@ -30,9 +30,9 @@ func nodeStart(id int, rack string) *NodeStart {
 // carryOut acts as the controller and the leaders until all replica moves are complete.
 func carryOut(t fataler, m *Metadata, rules Rules) {
 	for range 50 {
-		moves := m.Moves(rules.Up)
+		moves := m.Moves(rules.Conditions()).Moves
 		if len(moves) == 0 {
-			moves = m.Pending(rules.Up)
+			moves = m.Pending(rules.Conditions()).Moves
 		}
 		if len(moves) == 0 {
 			applyAll(t, m, &BalanceSet{})

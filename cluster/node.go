@@ -30,6 +30,8 @@ type Node struct {
 	Draining bool
 	// Decommissioning nodes are draining, and are removed when they have nothing left.
 	Decommissioning bool
+	// Maintenance keeps leaders off the node. Its replicas stay.
+	Maintenance bool
 	// Replacement is the data directory that the node will get once no partition depends on the old
 	// one, or zero.
 	Replacement [16]byte
@@ -259,7 +261,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 		n.DirectoryID, n.Replacement = c.DirectoryID, [16]byte{}
 	}
 	if n.Start == 0 || n.Rack != c.Rack {
-		m.balancing = m.partitions > 0
+		m.balancing, m.layoutEpoch = m.partitions > 0, m.epoch
 	}
 	n.Start, n.Token, n.Level, n.ReplicasMax = c.Start, token, c.Level, c.ReplicasMax
 	n.Rack, n.Listeners, n.Shards = c.Rack, c.Listeners, c.Shards

@@ -1,15 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// PlanOperation validates an operator's request. It returns the commands that carry it out, and the
-// moves that are expected to follow. It returns no command if nothing needs to change. A leader
-// transfer has no command either: it is a single move, which the partition's leader performs.
+// PlanOperation validates an operator's request. It returns the commands that carry it out, or none if
+// nothing needs to change. A leader transfer has no command either: it is a single move, which the
+// partition's leader performs. Abandoning nodes has both commands and moves. For the moves of the other
+// operations, call Preview.
 func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]Command, []Move,
 	*proto.Error) {
 	switch r.Action {
@@ -26,15 +28,23 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]C
 	if err := m.Fits(command); err != nil {
 		return nil, nil, err
 	}
-	after := m.Clone()
-	if _, err := after.Apply(command); err != nil {
+	if _, err := m.Clone().Apply(command); err != nil {
 		return nil, nil, err
 	}
-	moves := after.Pending(rules.Up)
-	if r.Action == proto.ClusterActionReplace {
-		moves = append(moves, after.replicasToRecopy(core.NodeID(r.NodeID), moves)...)
+	return []Command{command}, nil, nil
+}
+
+// Preview lists the moves that would be pending after a command.
+func (m *Metadata) Preview(command Command, c Conditions) Outlook {
+	after := m.Clone()
+	if _, err := after.Apply(command); err != nil {
+		return Outlook{}
 	}
-	return []Command{command}, moves, nil
+	o := after.Pending(c)
+	if replace, ok := command.(*NodeReplace); ok {
+		o.Moves = append(o.Moves, after.replicasToRecopy(replace.Node, o.Moves)...)
+	}
+	return o
 }
 
 // replicasToRecopy lists the replicas that stay on a node and must be copied to its next data
@@ -59,8 +69,10 @@ func (m *Metadata) replicasToRecopy(node core.NodeID, moves []Move) (list []Move
 }
 
 // Pending lists the replica and leader moves that admin commands still require.
-func (m *Metadata) Pending(fit func(core.NodeID) bool) []Move {
-	return append(m.Moves(fit), m.Transfers(fit, m.balancing)...)
+func (m *Metadata) Pending(c Conditions) Outlook {
+	o := m.Moves(c)
+	o.Moves = append(o.Moves, m.Transfers(c, m.balancing)...)
+	return o
 }
 
 func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Command,
@@ -83,6 +95,8 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 		return &BalanceSet{On: true}, nil
 	case proto.ClusterActionDrain, proto.ClusterActionUndrain:
 		return &NodeDrain{Node: node, Drain: r.Action == proto.ClusterActionDrain}, nil
+	case proto.ClusterActionStartMaintenance, proto.ClusterActionEndMaintenance:
+		return &NodeMaintenance{Node: node, On: r.Action == proto.ClusterActionStartMaintenance}, nil
 	case proto.ClusterActionDecommission:
 		return &NodeDecommission{Node: node}, m.checkRemovable(node, rules)
 	case proto.ClusterActionReplace:
@@ -94,7 +108,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 	}
 	return nil, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 to %d",
 		uint8(r.Action),
-		uint8(proto.ClusterActionAbandon))
+		uint8(proto.ClusterActionEndMaintenance))
 }
 
 // checkRemovable returns an error if a partition would have no majority without the node.
@@ -149,6 +163,9 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 			"%d nodes given, but topic %s has %d replicas: list one node per replica, or change the count with pulsectl topic alter --replicas",
 			len(r.Replicas), core.Quote(r.Topic), desired)
 	}
+	p := m.planner(rules.Conditions())
+	p.reserveRunning()
+	usage := p.usage(move.Partition(), &move.LeaderAssignment)
 	var target []core.NodeID
 	for _, id := range r.Replicas {
 		node := core.NodeID(id)
@@ -165,6 +182,10 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 		if n := m.Node(node); !n.acceptsReplica() {
 			return nil, proto.CodeInvalidRequest.Errorf("node %d has reached its limit of %d replicas",
 				node, n.Replicas)
+		}
+		if n := &p.nodes[p.at(node)]; !slices.Contains(move.Target, node) && !n.fits(usage, requested) {
+			return nil, proto.CodeInvalidRequest.Errorf("partition %d of topic %s doesn't fit: %s; make room, or choose another node",
+				r.Partition, core.Quote(r.Topic), n.shortage(node, usage, requested))
 		}
 	}
 	// If the request has a guard (see guard.go), write the command even if it changes nothing. It
@@ -187,7 +208,7 @@ func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Mo
 			"node %d has no replica of partition %d of topic %s: the leader must be one of %v",
 			r.NodeID, r.Partition, core.Quote(r.Topic), move.Voters)
 	}
-	return []Move{move}, m.available(move.Transferee, rules)
+	return []Move{move}, cmp.Or(m.available(move.Transferee, rules), m.checkMayLead(move.Transferee))
 }
 
 // partitionNamed finds the partition that a request names, including those of internal topics.

@@ -42,7 +42,7 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
-	return m.Place(partitions, m.DesiredReplicas(topic), rules.Up)
+	return m.Place(partitions, m.DesiredReplicas(topic), rules.Conditions())
 }
 
 // Place chooses nodes for new partitions: least loaded first, and one replica per rack where
@@ -51,22 +51,18 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 //
 // From core.LevelSafeguards on, a shardPlacer also spreads the partitions over each node's shards.
 //
-// Nodes that are down or draining get only the replicas that other nodes cannot accept. That is
+// Nodes that are full, down or draining get only the replicas that other nodes cannot accept. That is
 // better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
 // partition with two does not.
-func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
-	*proto.Error) {
-	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)
-	shards := m.newShardPlacer()
-	shards.sortNodes(nodes)
-	shards.sortNodes(reserve)
-	for i := range reserve {
-		reserve[i].Draining = reserve[i].Decommissioning
-	}
-	leads := make([]int, len(nodes)) // leaderships among the new partitions
+func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *proto.Error) {
+	p, shards := m.planner(c), m.newShardPlacer()
+	p.reserveRunning()
+	p.markCrowded()
+	shards.sortNodes(p.order)
+	leads := make([]int, len(p.nodes)) // leaderships among the new partitions
 	placed := make(Placement, partitions)
 	for i := range placed {
-		chosen := choose(nodes, nil, replicas)
+		chosen := p.chooseForEmpty(replicas)
 		if len(chosen) == 0 {
 			err := proto.CodeInvalidPartitionCount.Errorf(
 				"cannot place %d partitions: there is room for only %d, because a node holds at most %d replicas and a draining node accepts none",
@@ -74,60 +70,60 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 			err.Limit = uint64(i)
 			return nil, err
 		}
-		leader := chosen[0]
-		for _, at := range choose(reserve, chosen, replicas) {
-			nodes[at].Replicas++
-			reserve[at].Replicas++
-			if !nodes[at].Draining && cmp.Or(leads[at]-leads[leader],
-				nodes[at].Leaders-nodes[leader].Leaders) < 0 {
-				leader = at
+		leader := p.firstLeader(chosen, leads)
+		chosen = p.choose(chosen, replicas, load{}, func(n *candidate) bool {
+			return !n.Decommissioning && n.Replacement == [16]byte{}
+		})
+		for _, at := range chosen {
+			n := &p.nodes[at]
+			n.Replicas++
+			n.reserve(ReplicaUsage{}, true)
+			// Balancing by load leaves the counts uneven, and a new topic must not make up for that.
+			if len(c.Usage) > 0 {
+				n.added++
 			}
-			placed[i].Voters = append(placed[i].Voters, nodes[at].ID)
 		}
-		nodes[leader].Leaders++
+		p.nodes[leader].Leaders++
 		leads[leader]++
-		placed[i].Leader = nodes[leader].ID
-		slices.Sort(placed[i].Voters)
+		placed[i] = Replicas{p.nodes[leader].ID, p.ids(chosen)}
 	}
 	return shards.arrange(placed), nil
 }
 
-// choose extends a partition's existing replicas (the have argument) with more nodes until there
-// are enough. It returns the sorted indexes of all the chosen nodes.
-func choose(nodes []Node, have []int, replicas int) []int {
-	chosen := slices.Clone(have)
-	for len(chosen) < replicas {
-		best := -1
-		for at := range nodes {
-			if nodes[at].acceptsReplica() && !slices.Contains(chosen, at) &&
-				(best < 0 || better(nodes, chosen, at, best)) {
-				best = at
-			}
-		}
-		if best < 0 {
-			break
-		}
-		chosen = append(chosen, best)
+// crowdedShare is the multiple of the mean load above which a node is the last choice for a new partition.
+const crowdedShare = 1.2
+
+func (p *planner) markCrowded() {
+	for at := range p.nodes {
+		p.spread.nodes[at] = p.nodes[at].reported.ofReplica()
 	}
-	slices.Sort(chosen)
-	return chosen
+	p.spread.setMean(func(at int) bool { return p.nodes[at].available })
+	for at := range p.nodes {
+		n := &p.nodes[at]
+		n.crowded = n.diskUsed(0) > crowdedDisk || p.spread.share(p.spread.nodes[at]) > crowdedShare
+	}
 }
 
-// better reports whether nodes[at] is a better place for a replica than nodes[than], which comes
-// first and wins ties.
-func better(nodes []Node, chosen []int, at, than int) bool {
-	mine, other := rackTaken(nodes, chosen, at), rackTaken(nodes, chosen, than)
-	if mine != other {
-		return other
-	}
-	return nodes[at].Replicas < nodes[than].Replicas
+// chooseForEmpty chooses available nodes for an empty partition. Those without room come last.
+func (p *planner) chooseForEmpty(replicas int) []int {
+	chosen := p.choose(nil, replicas, load{}, func(n *candidate) bool { return n.accepts(ReplicaUsage{}, requested) })
+	return p.choose(chosen, replicas, load{}, isAvailable)
 }
 
-// rackTaken reports whether the node's rack already has a replica. A node without a rack counts as
-// its own rack.
-func rackTaken(nodes []Node, chosen []int, at int) bool {
-	return nodes[at].Rack != "" && slices.ContainsFunc(chosen, func(c int) bool {
-		return nodes[c].Rack == nodes[at].Rack
+// firstLeader chooses a new partition's leader among its nodes.
+func (p *planner) firstLeader(chosen, leads []int) int {
+	rank := func(at int) int {
+		switch n := &p.nodes[at]; {
+		case !n.mayLead:
+			return 2
+		case !n.fits(ReplicaUsage{}, missing):
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(chosen, func(a, b int) int {
+		return cmp.Or(rank(a)-rank(b), leads[a]-leads[b], p.nodes[a].Leaders-p.nodes[b].Leaders,
+			slices.Index(p.order, a)-slices.Index(p.order, b))
 	})
 }
 

@@ -62,13 +62,14 @@ func (s *shardPlacer) sum(load shardLoad, id core.PartitionID, nodes ...core.Nod
 	return sum
 }
 
-// sortNodes orders nodes by the load of the first new partition's shard, so that the least loaded
+// sortNodes orders node indexes by the load of the first new partition's shard, so that the least loaded
 // wins ties.
-func (s *shardPlacer) sortNodes(nodes []Node) {
+func (s *shardPlacer) sortNodes(order []int) {
 	if s.stripe == 0 {
 		return
 	}
-	slices.SortStableFunc(nodes, func(a, b Node) int {
+	slices.SortStableFunc(order, func(i, j int) int {
+		a, b := &s.m.nodes[i], &s.m.nodes[j]
 		return cmp.Or(s.sum(s.replicas, s.first, a.ID)-s.sum(s.replicas, s.first, b.ID),
 			s.sum(s.leaders, s.first, a.ID)-s.sum(s.leaders, s.first, b.ID))
 	})

@@ -112,8 +112,8 @@ func TestBalancingSpreadsLeadersOverShards(t *testing.T) {
 				}
 			}
 			assignLeaders(t, m, failover)
-			assignLeaders(t, m, m.Transfers(Rules{}.Up, true))
-			again := m.Transfers(Rules{}.Up, true)
+			assignLeaders(t, m, m.Transfers(Rules{}.Conditions(), true))
+			again := m.Transfers(Rules{}.Conditions(), true)
 			if _, leaders := shardSpread(m, "t"); leaders > 2 || len(again) > 0 {
 				t.Errorf("%d shards, %d partitions: leaders differ by %d and %d transfers remain, want at most 2 and none",
 					shards, partitions, leaders, len(again))

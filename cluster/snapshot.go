@@ -13,12 +13,13 @@ import (
 // These are the versions of the snapshot layout shown in doc.go. A version is written only once the
 // cluster has reached the feature level that introduced it.
 const (
-	snapshotVersion           = 1
-	snapshotVersionCluster    = 2
-	snapshotVersionQueues     = 3
-	snapshotVersionSafeguards = 4
-	snapshotVersionTiering    = 5
-	snapshotVersionDowntime   = 6
+	snapshotVersion            = 1
+	snapshotVersionCluster     = 2
+	snapshotVersionQueues      = 3
+	snapshotVersionSafeguards  = 4
+	snapshotVersionTiering     = 5
+	snapshotVersionDowntime    = 6
+	snapshotVersionMaintenance = 7
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -39,6 +40,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if m.hasDowntime() {
 		version = snapshotVersionDowntime
+	}
+	if m.hasMaintenance() {
+		version = snapshotVersionMaintenance
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -76,6 +80,11 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	if version >= snapshotVersionDowntime {
 		for i := range m.nodes {
 			b = binary.BigEndian.AppendUint64(b, uint64(m.nodes[i].Downtime))
+		}
+	}
+	if version >= snapshotVersionMaintenance {
+		for i := range m.nodes {
+			b = appendBool(b, m.nodes[i].Maintenance)
 		}
 	}
 	return b
@@ -139,9 +148,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionDowntime {
+	if r.short || version < snapshotVersion || version > snapshotVersionMaintenance {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionDowntime)
+			version, snapshotVersion, snapshotVersionMaintenance)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -189,6 +198,11 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version >= snapshotVersionDowntime {
 		for i := range fresh.nodes {
 			fresh.nodes[i].Downtime = time.Duration(r.u64())
+		}
+	}
+	if version >= snapshotVersionMaintenance {
+		for i := range fresh.nodes {
+			fresh.nodes[i].Maintenance = r.bool()
 		}
 	}
 	if r.short || len(r.rest) != 0 {

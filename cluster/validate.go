@@ -20,7 +20,14 @@ type Rules struct {
 	GroupsPartitions uint32
 	// Down reports whether another node is unreachable. If it is nil, all nodes are up.
 	Down func(core.NodeID) bool
+	// Slow reports whether a node is too slow to lead. It may be nil.
+	Slow func(core.NodeID) bool
+	// Usage holds the nodes' reports. It is nil on a standalone broker.
+	Usage Usage
 }
+
+// Conditions returns what this node knows about the others.
+func (r Rules) Conditions() Conditions { return Conditions{Fit: r.Up, Avoid: r.Slow, Usage: r.Usage} }
 
 // Up reports whether a node is alive, as far as this node knows.
 func (r Rules) Up(node core.NodeID) bool { return node == r.Node || r.Down == nil || !r.Down(node) }

@@ -119,7 +119,7 @@ func (p *appender) admit(batch proto.Batch, b *port.Batch) *proto.Error {
 		err = p.gates[i].AdmitBatch(batch, b)
 	}
 	if err == nil && int64(b.Producer) != proto.ProducerIDNone {
-		return p.producers.Reserve(b)
+		return p.producers.Reserve(&p.Partition, b)
 	}
 	return err
 }

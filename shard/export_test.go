@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -87,4 +88,17 @@ func RegisterCounter(t *testing.T) {
 // FrozenState returns the function with which a worker would encode a partition's state, or nil.
 func (x *Machine) FrozenState(id core.PartitionID) func([]byte) []byte {
 	return x.replicas.byID[id].newLogOwner().(segment.StateFreezer).FreezeState()
+}
+
+// AddVoter makes a serving partition account for the memory of another node.
+func (x *Machine) AddVoter(id core.PartitionID, node core.NodeID) {
+	p := x.partitions[id]
+	topic := *p.Topic
+	topic.Partitions = slices.Clone(topic.Partitions)
+	topic.Partitions[p.Number].Voters = []core.NodeID{x.Options.Rules.Node, node}
+	p.Topic = &topic
+}
+
+func (x *Machine) StateRoom(id core.PartitionID, kind port.StateKind) int {
+	return x.partitions[id].StateRoom(kind)
 }

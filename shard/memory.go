@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,7 @@ type replicaCount struct {
 	current   atomic.Bool // it hasn't changed since the last visit; concurrent recoveries clear this
 	phase     uint64      // selects the counts that visit it while it is idle
 	idleBytes int32       // its memory, or 0 if every count must visit it
+	bytes     uint32      // its memory for its log and for state that can't be evicted
 }
 
 // trackMemory makes the shard count the replica's state again.
@@ -186,6 +188,7 @@ func (r *localReplica) stillIdle() bool {
 func (c *census) visit(r *localReplica) {
 	m, s, usage := r.machine(), r.applied, &c.usage
 	evictable, partitions, total := c.evictable(), usage[port.Partitions], usage.Total()+c.ignored.Total()
+	lasting := usage.Total() - usage[port.Producers]
 	c.visited++
 	r.count.phase = uint64(s.ID)
 	r.count.current.Store(true)
@@ -197,10 +200,11 @@ func (c *census) visit(r *localReplica) {
 		c.holders = append(c.holders, s.ID)
 	}
 	stateless := usage.Total()+c.ignored.Total() == total
-	usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
 	if s.Log != nil {
 		usage[port.Partitions] += s.Log.MemoryBytes()
 	}
+	r.count.bytes = uint32(min(usage.Total()-usage[port.Producers]-lasting, math.MaxInt32))
+	usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
 	switch r.count.idleBytes = 0; {
 	case s.kind != kindData:
 	case s.Topic.Config.Remote.Enabled || s.Manifest != nil:

@@ -9,7 +9,7 @@ import (
 )
 
 // A follower can't reject what its leader has appended. The nodes of a cluster therefore tell each other how much
-// memory for state they have free, and each admits no more than the fullest one has room for. See ADR 97.
+// memory for state they have free, and a leader admits no more than its followers have room for. See ADR 97 and 123.
 
 // peerMemoryTTL is how long a node that has gone silent still limits the others.
 const peerMemoryTTL = int64(30 * time.Second)
@@ -45,7 +45,6 @@ func (m *Machine) receiveMemory(r *mail.Message) {
 	if c.peers == nil {
 		c.peers = map[core.NodeID]peerMemory{}
 	}
-	// A node that is over its limit counts as full. Passing its excess on would stop the groups of healthy nodes.
 	c.peers[r.From.Node] = peerMemory{deficit: node.Free() - max(0, int(binary.BigEndian.Uint64(r.Body))),
 		wanted: int(binary.BigEndian.Uint64(r.Body[8:])), expires: m.Now + peerMemoryTTL}
 	m.yieldToPeers()
@@ -53,13 +52,13 @@ func (m *Machine) receiveMemory(r *mail.Message) {
 
 // yieldToPeers applies the announcements that haven't expired.
 func (m *Machine) yieldToPeers() {
-	var deficit, wanted int
+	deficits, wanted := make(map[core.NodeID]int, len(m.census.peers)), 0
 	for id, p := range m.census.peers {
 		if m.Now >= p.expires {
 			delete(m.census.peers, id)
 		} else {
-			deficit, wanted = max(deficit, p.deficit), max(wanted, p.wanted)
+			deficits[id], wanted = p.deficit, max(wanted, p.wanted)
 		}
 	}
-	m.Options.StateMemory.YieldToPeers(deficit, wanted)
+	m.Options.StateMemory.YieldToPeers(deficits, wanted)
 }

@@ -20,6 +20,7 @@ func newReplicas(m *Machine) *replicas {
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
 	s.replicator.Limits = m.Options.Cluster.Limits
+	s.usage.machine = m
 	m.DeferError = s.deferError
 	return s
 }
@@ -105,6 +106,7 @@ func (s *replicas) Expire() {
 	s.replicator.Tick(m.Now)
 	s.transferCorrupt()
 	s.offerMissing()
+	s.usage.tick()
 	if m.Now-s.tickedAt >= stallMin {
 		s.reconfirmLeaders()
 	}

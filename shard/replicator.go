@@ -24,6 +24,7 @@ type replicas struct {
 	parked       int                       // parked requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller
 	refills      refills
+	usage        usageReporter
 	timer        port.Timer
 	linksLost    int   // as last seen
 	tickedAt     int64 // monotonic

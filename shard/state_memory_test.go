@@ -95,6 +95,7 @@ func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
 	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
 	id := n.Create("t", 1).Partitions[0].ID
 	stateOf(n)
+	n.Machines[0].AddVoter(id, 9)
 	announce(n, stateBytes/8, 0)
 	fit := 0
 	for produceAs(n, id, 1+fit, 0).Err == nil {
@@ -115,7 +116,7 @@ func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
 		return
 	}
 	announce(n, -stateBytes, 0)
-	if room := n.Machines[0].Ledger.Room(port.Producers); room < 0 {
+	if room := n.Machines[0].StateRoom(id, port.Producers); room < 0 {
 		t.Errorf("another node's excess has overdrawn this one by %d bytes, which stops existing groups", -room)
 	}
 	shardtest.WantCode(t, produceAs(n, id, 2+fit, 0).Err, proto.CodeOverloaded)
@@ -123,6 +124,29 @@ func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
 	stateOf(n)
 	if a := produceAs(n, id, 2+fit, 0); a.Err != nil {
 		t.Errorf("after the follower has gone silent: %v", a.Err)
+	}
+}
+
+func TestAFullNodeLimitsOnlyItsOwnPartitions(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	partitions := n.Create("t", 2).Partitions
+	stateOf(n)
+	n.Machines[0].AddVoter(partitions[0].ID, 9)
+	announce(n, 0, 0)
+	var err *proto.Error
+	for i := 1; err == nil; i++ {
+		err = produceAs(n, partitions[0].ID, i, 0).Err
+	}
+	if !strings.HasSuffix(err.Text, "on node 9") || stateOf(n).StateMemoryFull {
+		t.Errorf("want only node 9 reported as full, but the error is: %v", err)
+	}
+	for i := range 100 {
+		if a := produceAs(n, partitions[1].ID, 1+i, 0); a.Err != nil {
+			t.Fatalf("a partition without a replica on the full node: %v", a.Err)
+		}
+	}
+	if announce(n, stateBytes, stateBytes); !stateOf(n).StateMemoryFull {
+		t.Error("a node isn't reported as full, although it lacks the room for what a leader has rejected")
 	}
 }
 

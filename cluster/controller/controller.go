@@ -90,6 +90,13 @@ type Controller struct {
 	// them may be an operator's move, which a plan based on the older metadata would overwrite.
 	CommandsPending bool
 
+	// Usage holds the nodes' reports on their space and load. The owner keeps it current.
+	Usage cluster.Usage
+	// Workers plan the moves. If it is nil, Step does that itself.
+	Workers  core.Workers
+	planning *planning     // the last job
+	barred   []core.NodeID // from leading, by the metadata
+
 	self      core.NodeID
 	startedAt int64
 	nodes     map[core.NodeID]*node
@@ -150,6 +157,7 @@ func (c *Controller) Resigned(epochs []Epoch) {
 // Step returns the actions to take now.
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
+	c.barred = m.BarredFromLeading()
 	c.activateEpochs(&o, m)
 	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)
@@ -158,12 +166,16 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	c.promoteLearners(now, m, leaderChange)
 	c.startWantedTransfers(now, m, &o)
 	c.evacuate(now, m, &o)
-	if len(leaderChange.items) == 0 && c.maintenanceDue(now) {
+	quiet := len(leaderChange.items) == 0
+	if quiet && c.maintenanceDue(now) {
 		c.maintenanceAt = now
 		c.replace(now, m, leaderChange, &o)
 		c.remove(m, &o)
 		c.findLost(now, m, &o)
-		c.balance(now, m, c.plan(now, m, &o), &o)
+		c.startPlanning(now, m)
+	}
+	if quiet {
+		c.applyPlanning(now, m, &o)
 	}
 	for items := leaderChange.items; len(items) > 0; {
 		n := min(itemsMax, len(items))

@@ -13,6 +13,8 @@
 // HandleReports, but not while the last Step's commands are in flight. Nodes repeat their reports
 // until the metadata reflects them, so losing a message or a leader loses nothing.
 //
+// Moves are planned on a worker, and a later Step acts on the result: planning.go.
+//
 // Members chooses the voters and learners of the metadata group itself. The owner calls it on every
 // heartbeat and passes the result to consensus.Group.ChangeMembers.
 package controller

@@ -32,7 +32,7 @@ func (c *Controller) markClockSkewed(id core.NodeID, now int64) {
 
 // avoidsLeadership reports whether a node should lead only the partitions that no other node can.
 func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
-	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil
+	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id)
 }
 
 // evacuate asks all leaders on ineligible nodes to transfer leadership at once. The controller

@@ -46,7 +46,7 @@ func (c *Controller) startWantedTransfers(now int64, m *cluster.Metadata, o *Act
 	for _, y := range c.transfersWanted {
 		a, exists := m.LeaderAssignment(y.Partition)
 		if exists && a.Active && a.Epoch == y.Epoch.Epoch && y.To != a.Leader && slices.Contains(a.Voters, y.To) &&
-			c.transferring[y.Partition].to == 0 && c.fit(y.To, now) && c.canLead(y.To, &a, now) {
+			c.transferring[y.Partition].to == 0 && c.canLead(y.To, &a, now) && !c.avoidsLeadership(y.To, now) {
 			c.transferring[y.Partition] = pendingTransfer{y.To, now}
 			o.Transfers = append(o.Transfers, y)
 		}
@@ -85,13 +85,18 @@ func isCurrentEpoch(a *cluster.LeaderAssignment, epoch core.LeaderEpoch) bool {
 }
 
 // pickTransferee returns the eligible, fit voter that leads the fewest partitions, or 0 if there is
-// none.
+// none. A node that avoids leadership is the last resort.
 func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 	a *cluster.LeaderAssignment) (transferee core.NodeID) {
 	least := 0
 	for _, id := range a.Voters {
 		if n := m.Node(id); c.mayTakeOver(now, n, a) && (transferee == 0 || n.Leaders < least) {
 			transferee, least = id, n.Leaders
+		}
+	}
+	for _, id := range a.Voters {
+		if transferee == 0 && id != a.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, a, now) {
+			transferee = id
 		}
 	}
 	return transferee
@@ -165,10 +170,8 @@ func (c *Controller) fit(id core.NodeID, now int64) bool {
 	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Ineligible)
 }
 
-// plan starts the replica moves that the metadata calls for, a limited number at a time. It reports
-// whether any moves remain.
-func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
-	moves := c.moves(now, m)
+// admit selects the replica moves to start or cancel now. It limits how many run at a time.
+func (c *Controller) admit(now int64, m *cluster.Metadata, moves []cluster.Move) (starts []cluster.Move) {
 	in, out := map[core.NodeID]int{}, map[core.NodeID]int{}
 	count := func(move *cluster.Move, target []core.NodeID) {
 		for _, id := range target {
@@ -181,14 +184,14 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 	for i := range moves {
 		count(&moves[i], moves[i].Target)
 	}
-	command := &cluster.PartitionsPlan{}
 	for _, move := range moves[:min(len(moves), itemsMax)] {
 		if !move.Active || slices.Equal(move.To, move.Target) || !c.alive(move.Leader, now) {
 			continue
 		}
 		if slices.ContainsFunc(move.To, func(id core.NodeID) bool {
 			return !slices.Contains(move.Voters, id) &&
-				(!c.alive(id, now) || in[id] >= copiesMax || out[move.Leader] >= copiesMax)
+				(!c.reporting(id, now, m) || !c.reporting(move.Leader, now, m) ||
+					in[id] >= copiesMax || out[move.Leader] >= copiesMax)
 		}) {
 			if move.Target == nil {
 				continue
@@ -196,25 +199,13 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 			move.To = nil // cancel a plan that cannot proceed, to free its slot
 		}
 		count(&move, move.To)
-		command.Items = append(command.Items,
-			cluster.Plan{Partition: move.Partition(), Target: move.To})
+		starts = append(starts, move)
 	}
-	if len(command.Items) > 0 {
-		o.Commands = append(o.Commands, command)
-	}
-	return len(moves) > 0
+	return starts
 }
 
-// balance moves leaders in three cases:
-//
-//   - A node is draining.
-//   - Balancing is turned on.
-//   - Some time has passed since an election or since a node came back. This triggers one
-//     rebalance.
-//
-// Otherwise leaders stay where an operator put them. The moving argument is true while replica
-// moves are in progress.
-func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Actions) {
+// startTransfers orders planned leadership transfers, a limited number at a time.
+func (c *Controller) startTransfers(now int64, m *cluster.Metadata, moves []cluster.Move, o *Actions) {
 	timedOut := map[core.PartitionID]core.NodeID{}
 	for id, t := range c.transferring {
 		if now-t.since >= transferTimeout {
@@ -222,34 +213,16 @@ func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Act
 			delete(c.transferring, id)
 		}
 	}
-	drains, returned, awaited := false, c.balancedAt < c.balanceDue && c.balanceDue <= now, false
-	for _, n := range m.Nodes() {
-		drains = drains || n.Draining && n.Leaders > 0
-		returned = returned ||
-			c.healthy(n.ID, now) && c.nodes[n.ID].fitSince+int64(healthyAfter) > c.balancedAt
-		awaited = awaited || !n.IsLeaving() && !c.alive(n.ID, now) && !c.deadForLong(n.ID, now)
-	}
-	var moves []cluster.Move
-	if drains || m.Balancing() {
-		moves = m.Transfers(func(id core.NodeID) bool { return c.fit(id, now) },
-			m.Balancing() && !moving)
-	}
-	if returned && len(moves) == 0 {
-		moves = m.Transfers(func(id core.NodeID) bool { return c.healthy(id, now) }, true)
-	}
-	if len(moves) == 0 && !moving {
-		c.balancedAt = now
-		if m.Balancing() && !awaited {
-			o.Commands = append(o.Commands, &cluster.BalanceSet{})
-		}
-	}
 	for _, move := range moves {
+		if len(o.Transfers) >= transfersMax {
+			break
+		}
 		id := move.Partition()
 		if tried := timedOut[id]; tried != 0 && m.Node(move.Leader).Draining {
 			move.Transferee = cmp.Or(c.nextTransferee(now, m, &move.LeaderAssignment, tried), move.Transferee)
 		}
-		if move.Active && c.transferring[id].to == 0 && len(o.Transfers) < transfersMax &&
-			c.canLead(move.Transferee, &move.LeaderAssignment, now) {
+		if move.Active && c.transferring[id].to == 0 && isCurrent(m, &move) &&
+			c.mayTakeOver(now, m.Node(move.Transferee), &move.LeaderAssignment) {
 			c.transferring[id] = pendingTransfer{move.Transferee, now}
 			o.Transfers = append(o.Transfers, Transfer{Epoch{Partition: id, Epoch: move.Epoch},
 				move.Transferee})

@@ -43,9 +43,9 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 // moves lists the replica moves that the metadata calls for, plus those that rebuild the replicas
 // of lost nodes. A partition without a majority cannot be rebuilt, so it waits until its nodes
 // return or an operator intervenes.
-func (c *Controller) moves(now int64, m *cluster.Metadata) []cluster.Move {
+func (c *Controller) moves(now int64, m *cluster.Metadata, conditions cluster.Conditions) []cluster.Move {
 	lost := func(id core.NodeID) bool { return slices.Contains(c.lost, id) }
-	moves := m.MovesWithout(c.lost, func(id core.NodeID) bool { return c.fit(id, now) })
+	moves := m.MovesWithout(c.lost, conditions)
 	return slices.DeleteFunc(moves, func(move cluster.Move) bool {
 		return move.Target == nil && slices.ContainsFunc(move.Voters, lost) &&
 			(!c.alive(move.Leader, now) || !c.reachesMajority(move.Leader, move.Voters, now))

@@ -92,16 +92,20 @@ func ParseReports(b []byte) ([]Report, error) {
 	}
 	reports := make([]Report, 0, len(b)/reportBytes)
 	for ; len(b) > 0; b = b[reportBytes:] {
-		reports = append(reports, Report{
-			Kind: ReportKind(b[0]), Suspect: b[1]&reportSuspect != 0, LeadsOrOpens: b[1]&reportLeadsOrOpens != 0,
-			Partition: core.PartitionID(binary.BigEndian.Uint64(b[2:])),
-			Epoch:     core.LeaderEpoch(binary.BigEndian.Uint32(b[10:])),
-			Node:      core.NodeID(binary.BigEndian.Uint32(b[14:])),
-			Term:      core.Term(binary.BigEndian.Uint32(b[18:])),
-			Index:     core.Index(binary.BigEndian.Uint64(b[22:])),
-		})
+		reports = append(reports, parseReport(b))
 	}
 	return reports, nil
+}
+
+func parseReport(b []byte) Report {
+	return Report{
+		Kind: ReportKind(b[0]), Suspect: b[1]&reportSuspect != 0, LeadsOrOpens: b[1]&reportLeadsOrOpens != 0,
+		Partition: core.PartitionID(binary.BigEndian.Uint64(b[2:])),
+		Epoch:     core.LeaderEpoch(binary.BigEndian.Uint32(b[10:])),
+		Node:      core.NodeID(binary.BigEndian.Uint32(b[14:])),
+		Term:      core.Term(binary.BigEndian.Uint32(b[18:])),
+		Index:     core.Index(binary.BigEndian.Uint64(b[22:])),
+	}
 }
 
 // HandleReports handles the reports from a node's shard.

@@ -39,7 +39,7 @@ func (g *Group) patternMemory() (bytes int) {
 
 // reserveGroup returns an error if there is no memory for a new group and its first member.
 func (c *Coordinator) reserveGroup(name string) *proto.Error {
-	return c.shard().Ledger.Reserve(port.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
+	return c.partition.ReserveState(port.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
 		memberMemoryBytes)
 }
 
@@ -49,11 +49,11 @@ func (c *Coordinator) reserveMember(e *groupState, id, instance string) *proto.E
 		return nil
 	}
 	ledger := &c.shard().Ledger
-	return ledger.Reserve(port.Groups, memberMemoryBytes, -ledger.Overdraft()/2)
+	return c.partition.ReserveState(port.Groups, memberMemoryBytes, -ledger.Overdraft()/2)
 }
 
 // growthMax returns how many bytes a group's record can grow before the memory runs out.
 func (c *Coordinator) growthMax() int {
 	ledger := &c.shard().Ledger
-	return max(0, ledger.Room(port.Groups)+ledger.Overdraft()) / memoryPerStoredByte
+	return max(0, c.partition.StateRoom(port.Groups)+ledger.Overdraft()) / memoryPerStoredByte
 }

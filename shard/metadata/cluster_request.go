@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // listedMovesMax limits the moves in one response.
@@ -18,7 +19,25 @@ func (s *Service) alterCluster(r *mail.Request, body *proto.AlterClusterRequest)
 	if err != nil {
 		return err
 	}
-	response := &proto.AlterClusterResponse{Moves: listMoves(moves)}
+	if len(commands) != 1 {
+		return s.startOperation(r, body, commands, moves, &proto.AlterClusterResponse{Moves: listMoves(moves)})
+	}
+	request := *r
+	s.withOutlook(commands[0], func(moves []proto.PartitionMove, blocked []proto.BlockedMove) {
+		err := port.ErrShuttingDown
+		if !s.shard.Stopping {
+			err = s.startOperation(&request, body, commands, nil, &proto.AlterClusterResponse{Moves: moves, Blocked: blocked})
+		}
+		if err != nil {
+			s.shard.Reject(&request, err)
+		}
+	})
+	return nil
+}
+
+// startOperation submits an operation's commands or its leader transfer, unless it is a dry run.
+func (s *Service) startOperation(r *mail.Request, body *proto.AlterClusterRequest, commands []cluster.Command,
+	moves []cluster.Move, response *proto.AlterClusterResponse) *proto.Error {
 	switch {
 	case body.ValidateOnly:
 	case len(commands) > 0:
@@ -41,22 +60,29 @@ func (s *Service) describeCluster(r *mail.Request, body *proto.DescribeClusterRe
 	controller, voters, expected := s.decider.quorum()
 	response := &proto.DescribeClusterResponse{MetadataEpoch: m.Epoch(),
 		Controller: uint32(controller), Level: uint16(m.FeatureLevel()), Balancing: m.Balancing()}
+	lacking := m.MissingListeners()
 	for _, n := range m.Nodes() {
 		if n.ID == rules.Node {
 			n.Level = core.LevelNewest // a standalone broker does not register its level
 		}
 		response.Nodes = append(response.Nodes, proto.ClusterNode{NodeID: uint32(n.ID),
 			State: nodeState(&n), Heard: rules.Up(n.ID), Voter: slices.Contains(voters, n.ID),
-			LevelMax: uint16(n.Level), Leaders: uint32(n.Leaders), Replicas: uint32(n.Replicas)})
+			LevelMax: uint16(n.Level), Leaders: uint32(n.Leaders), Replicas: uint32(n.Replicas),
+			Maintenance: n.Maintenance, MissingListener: lacking[n.ID]})
 	}
 	for _, id := range expected { // a partly bootstrapped cluster must not look complete
 		response.Nodes = append(response.Nodes,
 			proto.ClusterNode{NodeID: uint32(id), State: proto.NodeStateActive})
 	}
-	if body.Moves {
-		response.Moves = listMoves(m.Pending(rules.Up))
+	if !body.Moves {
+		s.shard.Reply(r, response)
+		return
 	}
-	s.shard.Reply(r, response)
+	request := *r
+	s.withOutlook(nil, func(moves []proto.PartitionMove, blocked []proto.BlockedMove) {
+		response.Moves, response.Blocked = moves, blocked
+		s.shard.Reply(&request, response)
+	})
 }
 
 func nodeState(n *cluster.Node) proto.NodeState {

@@ -1,6 +1,9 @@
 package metadata
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -27,49 +30,56 @@ func ReplicaMemory(clustered, first bool) int {
 	return bytes
 }
 
-// checkMemory rejects a command that adds more partitions than there is memory for. In a cluster, the
-// ledger has only as much room as the fullest node.
+// checkMemory rejects a command that gives a node more partitions than it has memory for.
 func (s *Service) checkMemory(command cluster.Command) *proto.Error {
-	bytes, clustered := s.memoryOf(command), s.shard.Options.Cluster != nil
-	if bytes == 0 {
+	bytes, clustered := map[core.NodeID]int{}, s.shard.Options.Cluster != nil
+	if s.addMemory(bytes, command); len(bytes) == 0 {
 		return nil
 	}
+	nodes := slices.Sorted(maps.Keys(bytes))
 	// The ledgers know only the partitions that the shards have created.
 	for c := range s.decider.pending() {
-		bytes += s.memoryOf(c.command)
+		s.addMemory(bytes, c.command)
 	}
 	for i := 0; clustered && i < s.queued.Len(); i++ {
-		bytes += s.memoryOf((*s.queued.At(i)).command)
+		s.addMemory(bytes, (*s.queued.At(i)).command)
 	}
+	unsentBytes := 0
 	for i := 0; s.current != nil && i < len(s.current.unsent); i++ {
 		if unsent := s.current.unsent[i]; unsent.kind == mail.MessageCreatePartition {
-			bytes += (unsent.end - unsent.next) * ReplicaMemory(clustered, false)
+			unsentBytes += (unsent.end - unsent.next) * ReplicaMemory(clustered, false)
 		}
 	}
-	return s.shard.Ledger.Reserve(port.Partitions, 0, bytes)
+	for _, node := range nodes {
+		if err := s.shard.Ledger.CheckNode(node, port.Partitions, bytes[node]+unsentBytes); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// memoryOf returns the most memory that a command takes on any node.
-func (s *Service) memoryOf(command cluster.Command) (bytes int) {
-	var replicas int
+// addMemory adds the memory that a command takes on each node that gets replicas.
+func (s *Service) addMemory(to map[core.NodeID]int, command cluster.Command) {
+	var bytes, partitions int
 	var placement cluster.Placement
 	switch c := command.(type) {
 	case *cluster.TopicCreate:
-		bytes, replicas, placement = topicBytes, int(c.Partitions), c.Placement
+		bytes, partitions, placement = topicBytes, int(c.Partitions), c.Placement
 	case *cluster.TopicAlter:
 		if t := s.state.View().TopicByID(c.Topic); t != nil {
-			replicas, placement = max(0, int(c.Partitions)-len(t.Partitions)), c.Placement
+			partitions, placement = int(c.Partitions)-len(t.Partitions), c.Placement
 		}
 	}
-	if placement != nil {
-		replicas = 0
-		byNode := map[core.NodeID]int{}
-		for _, p := range placement {
-			for _, node := range p.Voters {
-				byNode[node]++
-				replicas = max(replicas, byNode[node])
-			}
+	replicas := map[core.NodeID]int{}
+	if placement == nil && partitions > 0 {
+		replicas[s.shard.Options.Rules.Node] = partitions
+	}
+	for _, p := range placement {
+		for _, node := range p.Voters {
+			replicas[node]++
 		}
 	}
-	return bytes + replicas*ReplicaMemory(placement != nil, false)
+	for node, count := range replicas {
+		to[node] += bytes + count*ReplicaMemory(placement != nil, false)
+	}
 }

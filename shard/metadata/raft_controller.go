@@ -139,6 +139,10 @@ func (rn *raftNode) logLiveness(unreachable []core.NodeID) {
 
 // handleReport passes a shard's report to the controller.
 func (rn *raftNode) handleReport(r *mail.Message) {
+	if usage := controller.ParseUsage(r.Body); usage != nil { // every node keeps these
+		rn.shard.Options.Rules.Usage.Record(rn.service.state, r.From.Node, r.From.Shard, usage)
+		return
+	}
 	if rn.controller != nil {
 		reports, err := controller.ParseReports(r.Body)
 		if err != nil {
@@ -188,6 +192,7 @@ func (rn *raftNode) runController() {
 func (rn *raftNode) startController(term core.Term) {
 	rn.controller = controller.New(rn.shard.Options.Rules.Node, rn.shard.Now)
 	rn.controller.RebuildAfter = rn.shard.Options.Cluster.RebuildAfter
+	rn.controller.Usage, rn.controller.Workers = rn.shard.Options.Rules.Usage, rn.shard.Ports.Workers
 	rn.term, rn.stepDue, rn.inFlight = term, true, make(map[consensus.Token]bool)
 	for node, at := range rn.lastHeard {
 		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: rn.peersHeardBy[node]}, at)

@@ -32,7 +32,7 @@ func (rn *raftNode) open() error {
 	rn.proposed, rn.lastHeard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
 	rn.peersHeardBy, rn.exited = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
 	rn.startCount++
-	options.Rules.Down = rn.down
+	options.Rules.Down, options.Rules.Usage = rn.down, cluster.Usage{}
 	switch {
 	case rn.persisted.Snapshot.Index > 0:
 		rn.startGroup(rn.persisted)

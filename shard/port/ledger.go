@@ -166,7 +166,13 @@ func (l *Ledger) AddSubscribed(bytes int) { l.subscribed += bytes }
 
 // Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
 func (l *Ledger) Reject(bytes int) {
-	l.wanted, l.urgent, l.rejected = max(l.wanted, bytes), true, true
+	l.wanted, l.rejected = max(l.wanted, bytes), true
+	l.want(bytes)
+}
+
+// want asks the other nodes to make room for some bytes.
+func (l *Ledger) want(bytes int) {
+	l.urgent = true
 	if l.node != nil && int64(bytes) > l.node.wanted.Load() {
 		l.node.wanted.Store(int64(bytes))
 	}
@@ -237,7 +243,8 @@ func (l *Ledger) Set(counted *Usage) {
 
 // EndCount is called when the shard has counted and evicted, at a monotonic time.
 func (l *Ledger) EndCount(now int64) {
-	if l.rejected {
+	// A leader on another node rejects requests on behalf of this one.
+	if l.rejected || l.node != nil && l.node.peersWanted.Load() > int64(max(0, l.node.Free())) {
 		l.fullUntil = now + int64(fullTime)
 	}
 	l.added, l.wanted, l.urgent, l.rejected = 0, 0, false, false

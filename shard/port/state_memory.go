@@ -16,9 +16,8 @@ type StateMemory struct {
 	lent    atomic.Int64 // by the reactors' arenas
 	tiering atomic.Int64 // charged for tiered storage
 
-	// In a cluster, the node with the least free memory limits the others.
-	forPeers    core.Loan    // from shared; only the first shard uses it
-	withheld    atomic.Int64 // the size of that loan
+	// deficits says how much less free memory each of the other nodes had at its last announcement.
+	deficits    atomic.Pointer[map[core.NodeID]int]
 	wanted      atomic.Int64 // the largest request that this node has rejected since the last call of TakeWanted
 	peersWanted atomic.Int64 // the same for the other nodes
 
@@ -33,7 +32,7 @@ const guaranteedShare = 64
 // NewStateMemory returns the memory for state that a plan provides.
 func NewStateMemory(plan *core.MemoryPlan, shards int, heap *core.MemoryPool) *StateMemory {
 	shared := core.NewMemoryPool(plan.State - int(admittedKinds)*(plan.State/guaranteedShare))
-	return &StateMemory{plan: plan, shards: shards, heap: heap, shared: shared, forPeers: shared.Loan(0)}
+	return &StateMemory{plan: plan, shards: shards, heap: heap, shared: shared}
 }
 
 // Lent returns the memory that the reactors' arenas must do without, because state uses it.
@@ -42,19 +41,26 @@ func (n *StateMemory) Lent() int64 { return n.lent.Load() }
 // HeapMax returns the limit for the garbage collector. Tiered storage has its memory outside the heap.
 func (n *StateMemory) HeapMax() int { return n.plan.Heap + int(n.lent.Load()-n.tiering.Load()) }
 
-// Free returns the memory that any kind could still use if no other node had less. It is negative while the node
-// has too much state.
-func (n *StateMemory) Free() int { return n.shared.Free() + int(n.withheld.Load()) }
+// Free returns the memory that any kind could still use. It is negative while the node has too much state.
+func (n *StateMemory) Free() int { return n.shared.Free() }
 
 // TakeWanted returns the size of the largest request that was rejected since the last call.
 func (n *StateMemory) TakeWanted() int { return int(n.wanted.Swap(0)) }
 
-// YieldToPeers makes the ledgers leave some free memory unused, and evict enough for a request that another node
-// has rejected. Only the first shard may call it.
-func (n *StateMemory) YieldToPeers(withheld, wanted int) {
-	n.forPeers.Use(withheld)
-	n.withheld.Store(int64(withheld))
+// YieldToPeers makes the ledgers respect the other nodes' memory, and evict enough for a request that another node
+// has rejected. Only the first shard may call it, and it must not modify the map afterward.
+func (n *StateMemory) YieldToPeers(deficits map[core.NodeID]int, wanted int) {
+	n.deficits.Store(&deficits)
 	n.peersWanted.Store(int64(wanted))
+}
+
+// deficit returns how much of this node's free memory another node lacks. The other node counts as full at worst,
+// because passing an excess on would stop existing groups.
+func (n *StateMemory) deficit(node core.NodeID) (bytes int, known bool) {
+	if deficits := n.deficits.Load(); deficits != nil {
+		bytes, known = (*deficits)[node]
+	}
+	return min(bytes, max(0, n.Free())), known
 }
 
 // PoolSlabs is a core.SlabSource for the rare slab that doesn't fit in its arena. The slab is on the heap, and

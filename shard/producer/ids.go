@@ -160,17 +160,19 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	free := m.Ledger.Room(port.MessageIDs)/idMemoryBytes - port.Headroom(d.table.Len()*d.copies())
+	headroom := port.Headroom(d.table.Len() * d.copies())
+	free := p.StateRoom(port.MessageIDs)/idMemoryBytes - headroom
 	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
+		var full core.NodeID
 		if room < int(batch.Count()) { // otherwise it is the partition's limit
-			m.Ledger.Reject(int(batch.Count()) * d.copies() * idMemoryBytes)
+			full = p.RejectState(port.MessageIDs, int(batch.Count())*d.copies()*idMemoryBytes, headroom*idMemoryBytes)
 		}
 		err := proto.CodeOverloaded.Errorf(
-			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit",
-			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room)
+			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit%s",
+			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room, port.OnNode(full))
 		err.Limit = uint64(min(max(1, d.table.Len()+room), core.IDsPerPartitionMax))
 		return nil, err
 	}

@@ -21,11 +21,11 @@ const (
 )
 
 // Reserve returns an error if a client's batch has a new producer, and there is no memory for it.
-func (t *Table) Reserve(b *port.Batch) *proto.Error {
+func (t *Table) Reserve(p *port.Partition, b *port.Batch) *proto.Error {
 	if b.Source != port.FromProducer && b.Source != port.FromTransaction || t.Has(b.Producer) {
 		return nil
 	}
-	return t.Shard.Ledger.Reserve(port.Producers, producerMemoryBytes, port.Headroom(t.Len()*producerMemoryBytes))
+	return p.ReserveState(port.Producers, producerMemoryBytes, port.Headroom(t.Len()*producerMemoryBytes))
 }
 
 // LastAppend returns the time of the newest batch that the table remembers, or 0.

@@ -26,7 +26,7 @@ func (cs *Log) memory() int {
 func (cs *Log) reserve(group string, growth int) *proto.Error {
 	ledger, bytes := &cs.Shard.Ledger, growth*memoryPerStoredByte
 	if _, known := cs.Table.Get(group); known {
-		return ledger.Reserve(port.Groups, bytes, -ledger.Overdraft()/2)
+		return cs.ReserveState(port.Groups, bytes, -ledger.Overdraft()/2)
 	}
-	return ledger.Reserve(port.Groups, offsetMemoryBytes+bytes, port.Headroom(cs.memory()))
+	return cs.ReserveState(port.Groups, offsetMemoryBytes+bytes, port.Headroom(cs.memory()))
 }

@@ -34,7 +34,7 @@ func (p *Partition) EvictMemory(kind port.StateKind, _ time.Duration) (bytes int
 // memoryCapacity returns how many more unfinished jobs the shard's ledger allows the window.
 func (v *level) memoryCapacity() int {
 	w := v.window
-	room := v.queue.shard().Ledger.Room(port.Jobs) - port.Headroom(v.memory)
+	room := v.queue.partition.StateRoom(port.Jobs) - port.Headroom(v.memory)
 	return max(window.SlotsMin-w.Size(), w.SpareSlots()+max(0, room)/jobMemoryBytes)
 }
 
@@ -45,6 +45,6 @@ func (v *level) chargeMemory() {
 		ledger.Add(port.Jobs, grown)
 	}
 	if v.memory = memory; v.memoryCapacity() <= 0 {
-		ledger.Reject(0)
+		v.queue.partition.RejectState(port.Jobs, 0, port.Headroom(v.memory)+jobMemoryBytes)
 	}
 }

@@ -37,5 +37,5 @@ func tableMemory(t *state.Table) int {
 // has a limit of its own, and must not keep a topic from accepting requests.
 func (w *writer) reserve(bytes int) *proto.Error {
 	buffers := int(w.shared.memtableBytes + w.shared.blocks.bytes)
-	return w.Shard.Ledger.Reserve(port.Schedules, bytes, port.Headroom(tableMemory(w.table))-buffers)
+	return w.ReserveState(port.Schedules, bytes, port.Headroom(tableMemory(w.table))-buffers)
 }

@@ -34,5 +34,5 @@ func (c *Coordinator) reserve(id *identity, partitions int) *proto.Error {
 	} else if partitions == 0 {
 		return nil
 	}
-	return ledger.Reserve(port.Transactions, partitions*addEntryBytes*memoryPerStoredByte, keepFree)
+	return c.partition.ReserveState(port.Transactions, partitions*addEntryBytes*memoryPerStoredByte, keepFree)
 }

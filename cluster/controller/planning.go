@@ -1,0 +1,146 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// exchangesMax limits the rounds of cluster.Metadata.Exchanges. An exchange that succeeds only in part
+// may be undone, and would then be repeated forever.
+const exchangesMax = 3
+
+// planning is the job that plans moves of replicas and leaders. It visits every partition, so it runs on
+// a worker, with copies of the metadata and of the nodes' status.
+type planning struct {
+	now              int64
+	m                *cluster.Metadata
+	status           *Controller // only its nodes and Usage are set
+	avoided, healthy []core.NodeID
+	returned         bool // leaders are due to be balanced once
+	awaited          bool // balancing must wait for a node
+	overdue          bool // it started despite CommandsPending
+
+	// weights stay the same while balancing lasts, so that changing traffic can't keep it going forever.
+	weights   cluster.Weights
+	exchanges int // rounds so far with these weights
+
+	starts    []cluster.Move // the replica moves to start or cancel
+	moving    bool           // replica moves remain
+	transfers []cluster.Move
+
+	done, applied bool // only the controller's thread uses these
+}
+
+// startPlanning starts a job, unless the last one is still running.
+func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
+	last := c.planning
+	if last != nil && !last.applied {
+		return
+	}
+	p := &planning{now: now, m: m.Clone(), overdue: c.CommandsPending,
+		returned: c.balancedAt < c.balanceDue && c.balanceDue <= now,
+		status: &Controller{self: c.self, startedAt: c.startedAt, lost: c.lost, Usage: maps.Clone(c.Usage),
+			nodes: map[core.NodeID]*node{}}}
+	for _, n := range m.Nodes() {
+		if known := c.nodes[n.ID]; known != nil {
+			copied := *known
+			if p.status.nodes[n.ID] = &copied; c.avoidsLeadership(n.ID, now) {
+				p.avoided = append(p.avoided, n.ID)
+			}
+		}
+		if c.healthy(n.ID, now) {
+			p.healthy = append(p.healthy, n.ID)
+			p.returned = p.returned || c.nodes[n.ID].fitSince+int64(healthyAfter) > c.balancedAt
+		}
+		p.awaited = p.awaited || !n.IsLeaving() && !c.reporting(n.ID, now, m) && !c.deadForLong(n.ID, now)
+	}
+	if last != nil && !last.awaited && !last.balanced() && last.m.LayoutEpoch() == m.LayoutEpoch() {
+		p.weights, p.exchanges = last.weights, last.exchanges
+	}
+	if c.Workers == nil {
+		p.Run()
+		p.Done()
+	} else if !c.Workers.Submit(p) {
+		return
+	}
+	c.planning = p
+}
+
+// reporting reports whether a node is alive and has reported its usage, if the cluster has such reports.
+func (c *Controller) reporting(id core.NodeID, now int64, m *cluster.Metadata) bool {
+	return c.alive(id, now) && (m.FeatureLevel() < core.LevelOperations || len(m.Nodes()) == 1 || c.Usage.Covers(m.Node(id)))
+}
+
+// Run plans the moves. Leaders move in three cases:
+//
+//   - A node is draining.
+//   - Balancing is turned on, and the replicas have finished moving.
+//   - Some time has passed since an election or since a node came back. This triggers one
+//     rebalance.
+//
+// Otherwise leaders stay where an operator put them.
+func (p *planning) Run() {
+	c, m := p.status, p.m
+	conditions := cluster.Conditions{Usage: c.Usage,
+		Fit:   func(id core.NodeID) bool { return c.fit(id, p.now) },
+		Avoid: func(id core.NodeID) bool { return slices.Contains(p.avoided, id) }}
+	if p.weights == nil && (m.Balancing() || p.returned) {
+		p.weights = m.Weigh(conditions)
+	}
+	conditions.Weights = p.weights
+	moves := c.moves(p.now, m, conditions)
+	p.starts, p.moving = c.admit(p.now, m, moves), len(moves) > 0
+
+	balance := m.Balancing() && !p.moving
+	if balance || slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Draining && n.Leaders > 0 }) {
+		p.transfers = m.Transfers(conditions, balance)
+	}
+	if balance && !p.awaited && len(p.transfers) == 0 && p.exchanges < exchangesMax {
+		p.exchanges++
+		p.transfers = m.Exchanges(conditions)
+	}
+	if p.returned && !balance && len(p.transfers) == 0 {
+		conditions.Avoid = func(id core.NodeID) bool { return !slices.Contains(p.healthy, id) }
+		p.transfers = m.Transfers(conditions, true)
+	}
+}
+
+// Done lets the next Step use the result.
+func (p *planning) Done() { p.done = true }
+
+func (p *planning) balanced() bool { return !p.moving && len(p.transfers) == 0 }
+
+// applyPlanning acts on a finished job, except where the metadata has changed in the meantime.
+func (c *Controller) applyPlanning(now int64, m *cluster.Metadata, o *Actions) {
+	p := c.planning
+	if p == nil || !p.done || p.applied || c.CommandsPending && !p.overdue && now-p.now < int64(maintenanceIntervalMax) {
+		return
+	}
+	if p.applied = true; p.m.LayoutEpoch() != m.LayoutEpoch() {
+		return
+	}
+	command := &cluster.PartitionsPlan{}
+	for i := range p.starts {
+		if move := &p.starts[i]; isCurrent(m, move) {
+			command.Items = append(command.Items, cluster.Plan{Partition: move.Partition(), Target: move.To})
+		}
+	}
+	if len(command.Items) > 0 {
+		o.Commands = append(o.Commands, command)
+	}
+	if p.balanced() {
+		if c.balancedAt = p.now; m.Balancing() && !p.awaited {
+			o.Commands = append(o.Commands, &cluster.BalanceSet{})
+		}
+	}
+	c.startTransfers(now, m, p.transfers, o)
+}
+
+// isCurrent reports whether a partition is as it was when its move was planned.
+func isCurrent(m *cluster.Metadata, move *cluster.Move) bool {
+	a, exists := m.LeaderAssignment(move.Partition())
+	return exists && a.Epoch == move.Epoch && slices.Equal(a.Target, move.Target)
+}

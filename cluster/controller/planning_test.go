@@ -1,0 +1,150 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// heldWorkers runs jobs only when a test asks for it.
+type heldWorkers []core.Job
+
+func (h *heldWorkers) Submit(j core.Job) bool {
+	*h = append(*h, j)
+	return true
+}
+
+func (h *heldWorkers) finish() {
+	for _, j := range *h {
+		j.Run()
+		j.Done()
+	}
+	*h = nil
+}
+
+func (w *world) runSteps(steps int) {
+	for range steps {
+		w.step()
+	}
+}
+
+// upgradeForUsage raises the cluster to the level at which nodes report their usage.
+func (w *world) upgradeForUsage() {
+	for _, n := range w.m.Nodes() {
+		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: 2, Level: core.LevelOperations, Shards: 1})
+	}
+	w.apply(&cluster.FeatureFinalize{Level: core.LevelOperations})
+}
+
+// reportUsage makes all nodes report their replicas with the given write rates.
+func (w *world) reportUsage(rate func(core.PartitionID, *cluster.LeaderAssignment) uint32) {
+	w.c.Usage = cluster.Usage{}
+	for _, n := range w.m.Nodes() {
+		s := &cluster.ShardUsage{DirectoryID: n.DirectoryID}
+		w.m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
+			if slices.Contains(a.Voters, n.ID) {
+				s.Replicas = append(s.Replicas, cluster.ReplicaUsage{Partition: id, WriteRate: rate(id, a)})
+			}
+			return true
+		})
+		w.c.Usage[n.ID] = []*cluster.ShardUsage{s}
+	}
+}
+
+func TestALatePlanDoesNotOverrideAnOperator(t *testing.T) {
+	for _, undrain := range []bool{false, true} {
+		w, workers := newWorld(t, 1, 3), &heldWorkers{}
+		id := w.topic("t", 1, 1).Partitions[0].ID
+		w.until(50, "the partition is served", w.served)
+		w.c.Workers = workers
+		w.apply(&cluster.NodeDrain{Node: 1, Drain: true})
+		if w.runSteps(30); len(*workers) != 1 || !w.m.Stable() {
+			t.Fatalf("want one job and no move before it ends, got %d jobs", len(*workers))
+		}
+		if undrain {
+			w.apply(&cluster.NodeDrain{Node: 1})
+		} else {
+			w.apply(&cluster.PartitionsPlan{Items: []cluster.Plan{{Partition: id, Target: []core.NodeID{3}}}})
+		}
+		workers.finish()
+		if w.step(); len(w.commands) > 0 {
+			t.Errorf("the outdated plan led to %+v", w.commands[0])
+		}
+	}
+}
+
+func TestBalancingWaitsForReportsAndEndsAlthoughTrafficShifts(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.topic("t", 24, 2)
+	w.until(50, "the partitions are served", w.served)
+	w.join()
+	w.upgradeForUsage()
+	if w.runSteps(50); w.m.Node(4).Replicas > 0 || !w.m.Balancing() {
+		t.Fatal("balancing did not wait for the reports")
+	}
+	for range 300 {
+		hot := core.NodeID(1 + w.IntN(3))
+		w.reportUsage(func(_ core.PartitionID, a *cluster.LeaderAssignment) uint32 {
+			if a.Leader == hot {
+				return 50e6
+			}
+			return 1e6
+		})
+		w.step()
+	}
+	if w.m.Node(4).Replicas == 0 || w.m.Balancing() {
+		t.Errorf("want balancing to have ended with replicas on the new node: %+v", w.m.Nodes())
+	}
+}
+
+func TestANodeInMaintenanceLeadsOnlyAsALastResort(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.upgradeForUsage()
+	w.topic("t", 9, 3)
+	w.until(50, "the partitions are served", w.served)
+	w.apply(&cluster.NodeMaintenance{Node: 1, On: true})
+	w.apply(&cluster.NodeMaintenance{Node: 2, On: true})
+	if w.runSteps(700); w.m.Node(3).Leaders != 9 {
+		t.Fatalf("want all leaders on node 3: %+v", w.m.Nodes())
+	}
+	w.apply(&cluster.NodeMaintenance{Node: 2})
+	if w.runSteps(700); w.m.Node(2).Leaders < 4 {
+		t.Fatalf("want leaders back on node 2: %+v", w.m.Nodes())
+	}
+	w.apply(&cluster.NodeMaintenance{Node: 2, On: true})
+	w.nodes[3].end()
+	w.until(50, "the nodes in maintenance take over", w.served)
+}
+
+// BenchmarkJoin plans the moves to a fourth node at 12,000 partitions. It also reports the part of that
+// time that the controller's shard spends.
+func BenchmarkJoin(b *testing.B) {
+	w, workers := newWorld(b, 1, 3), &heldWorkers{}
+	for i := range 120 {
+		w.topic(fmt.Sprintf("t%03d", i), 100, 3)
+	}
+	w.until(50, "the partitions are served", w.served)
+	w.join()
+	w.upgradeForUsage()
+	w.reportUsage(func(id core.PartitionID, _ *cluster.LeaderAssignment) uint32 { return 1e6 / uint32(1+id%97) })
+	w.c.Workers = workers
+	w.step()
+	var onShard time.Duration
+	for b.Loop() {
+		w.c.planning, w.c.maintenanceAt = nil, w.now-int64(maintenanceInterval)
+		began := time.Now()
+		w.c.Step(w.now, w.m)
+		onShard += time.Since(began)
+		workers.finish()
+		began = time.Now()
+		if len(w.c.Step(w.now, w.m).Commands) == 0 {
+			b.Fatal("no move was started")
+		}
+		onShard += time.Since(began)
+	}
+	b.ReportMetric(float64(onShard)/float64(b.N), "shard-ns/op")
+}

@@ -1,0 +1,48 @@
+package metadata
+
+import (
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// inlinePartitionsMax is the size of the largest cluster whose moves are listed without a worker.
+const inlinePartitionsMax = 128
+
+// outlookJob lists the pending moves for a response.
+type outlookJob struct {
+	state      *cluster.Metadata
+	conditions cluster.Conditions
+	after      cluster.Command
+	then       func([]proto.PartitionMove, []proto.BlockedMove)
+
+	moves   []proto.PartitionMove
+	blocked []proto.BlockedMove
+}
+
+// withOutlook calls then with the moves that would be pending after a command, which may be nil. In a
+// large cluster, that happens in a later turn.
+func (s *Service) withOutlook(after cluster.Command, then func([]proto.PartitionMove, []proto.BlockedMove)) {
+	j := &outlookJob{state: s.state.Clone(), conditions: s.shard.Options.Rules.Conditions().Snapshot(s.state),
+		after: after, then: then}
+	if !s.state.Clustered() || s.state.Partitions() <= inlinePartitionsMax || !s.shard.Ports.Workers.Submit(j) {
+		j.Run()
+		j.Done()
+	}
+}
+
+// Run plans the moves.
+func (j *outlookJob) Run() {
+	var o cluster.Outlook
+	if j.after == nil {
+		o = j.state.Pending(j.conditions)
+	} else {
+		o = j.state.Preview(j.after, j.conditions)
+	}
+	j.moves = listMoves(o.Moves)
+	for _, b := range o.Blocked {
+		j.blocked = append(j.blocked, proto.BlockedMove{Topic: b.Topic.Name, Partition: uint32(b.Number), Reason: b.Reason})
+	}
+}
+
+// Done continues the request.
+func (j *outlookJob) Done() { j.then(j.moves, j.blocked) }

@@ -1,0 +1,90 @@
+package port
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A follower can't reject what its leader has appended. A partition's state therefore grows only as far as
+// all of its replicas have room for it.
+
+// roomOn estimates how much a kind can still grow on a node. It returns Room and false for this node, and
+// for one that hasn't announced its memory.
+func (l *Ledger) roomOn(node core.NodeID, kind StateKind) (room int, isPeer bool) {
+	if l.node != nil {
+		if deficit, known := l.node.deficit(node); known {
+			return max(l.guaranteed(), l.loans[kind].Limit()-deficit) - l.charged(kind), true
+		}
+	}
+	return l.Room(kind), false
+}
+
+// CheckNode returns an error if a node has no room for some bytes.
+func (l *Ledger) CheckNode(node core.NodeID, kind StateKind, bytes int) *proto.Error {
+	switch room, isPeer := l.roomOn(node, kind); {
+	case !isPeer:
+		return l.Reserve(kind, 0, bytes)
+	case room < bytes:
+		l.want(bytes)
+		return l.peerError(node, kind)
+	}
+	return nil
+}
+
+func (l *Ledger) peerError(node core.NodeID, kind StateKind) *proto.Error {
+	err := *l.errors[kind]
+	err.Text += OnNode(node)
+	return &err
+}
+
+// OnNode returns the end of an error message that names the node that lacks memory, or "" for 0.
+func OnNode(node core.NodeID) string {
+	if node == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" on node %d", node)
+}
+
+// fullestReplica returns the least room on any of the partition's nodes. The peer is 0 for this node.
+func (p *Partition) fullestReplica(kind StateKind) (room int, peer core.NodeID) {
+	l := &p.Shard.Ledger
+	if room = l.Room(kind); l.node == nil {
+		return room, 0
+	}
+	for _, node := range p.Topic.Partitions[p.Number].Voters {
+		if other, _ := l.roomOn(node, kind); other < room {
+			room, peer = other, node
+		}
+	}
+	return room, peer
+}
+
+// StateRoom is like Ledger.Room, for all of the partition's replicas.
+func (p *Partition) StateRoom(kind StateKind) int {
+	room, _ := p.fullestReplica(kind)
+	return room
+}
+
+// ReserveState is like Ledger.Reserve, for all of the partition's replicas.
+func (p *Partition) ReserveState(kind StateKind, bytes, keepFree int) *proto.Error {
+	l := &p.Shard.Ledger
+	if room, peer := p.fullestReplica(kind); room < bytes+keepFree && l.Room(kind) >= bytes+keepFree {
+		if l.want(bytes + keepFree); !l.allowances.take(kind, bytes, l.Share()/allowanceShare) {
+			return l.peerError(peer, kind)
+		}
+	}
+	return l.Reserve(kind, bytes, keepFree)
+}
+
+// RejectState is like Ledger.Reject. If only another node lacks the room, it returns that node.
+func (p *Partition) RejectState(kind StateKind, bytes, keepFree int) core.NodeID {
+	l := &p.Shard.Ledger
+	if room, peer := p.fullestReplica(kind); room < bytes+keepFree && l.Room(kind) >= bytes+keepFree {
+		l.want(bytes + keepFree)
+		return peer
+	}
+	l.Reject(bytes)
+	return 0
+}
