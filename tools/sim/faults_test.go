@@ -30,6 +30,8 @@ func TestClustersWithBadDisks(t *testing.T) { checkFaults(t, "stuck,disk,full,fl
 
 func TestClustersWithMoves(t *testing.T) { checkFaults(t, "move,drain,exchange", world.CountCommands) }
 
+func TestClustersWithUnequalDisks(t *testing.T) { checkFaults(t, "unequal", world.CountUnequalDisks) }
+
 func TestClustersWithLostDisks(t *testing.T) { checkFaults(t, "replace,blackout", world.CountCommands) }
 
 func TestClustersWithOldCopies(t *testing.T) { checkFaults(t, "restore", world.CountOldCopies) }

@@ -41,11 +41,15 @@ func main() {
 		})
 	}
 	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
+	scale := flag.Bool("scale-out", false, "grow a cluster from 3 to 12 nodes under a skewed load, and print its throughput")
 	settings := load.Flags()
 	flag.Parse()
 	if err := r.validate(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
+	}
+	if *scale {
+		os.Exit(load.ScaleOut(max(r.first, 1), os.Stdout))
 	}
 	if *loaded {
 		settings.Nodes = r.nodes

@@ -46,6 +46,7 @@ var kinds = []kind{
 	{"move", false, (*Injector).move},
 	{"drain", false, single((*Injector).drain)},
 	{"exchange", false, single((*Injector).exchange)},
+	{"unequal", false, single((*Injector).unequalDisks)},
 	{"replace", false, single((*Injector).replace)},
 	{"restore", false, single((*Injector).restore)},
 	{"delete", true, (*Injector).deleteAnyTopic},

@@ -87,10 +87,14 @@ func single(do func(*Injector, *world.Node)) func(*Injector, *world.Node) {
 }
 
 func (c *Injector) drain(n *world.Node) {
-	c.command(proto.ClusterActionDrain, n, func() {
+	start, end := proto.ClusterActionDrain, proto.ClusterActionUndrain
+	if c.Chance(3) {
+		start, end = proto.ClusterActionStartMaintenance, proto.ClusterActionEndMaintenance
+	}
+	c.command(start, n, func() {
 		c.Changes++
 		c.After(c.outage(), func() {
-			c.command(proto.ClusterActionUndrain, n, func() { c.Changes-- })
+			c.command(end, n, func() { c.Changes-- })
 		})
 	})
 }

@@ -74,6 +74,7 @@ var (
 	CountStalls            = faultEvents.Add("stalls")
 	CountJumps             = faultEvents.Add("clock jumps")
 	CountFull              = faultEvents.Add("full disks")
+	CountUnequalDisks      = faultEvents.Add("unequal disks")
 	CountDiskFailures      = faultEvents.Add("failed disk operations")
 	countDiskShorts        = faultEvents.Add("short writes")
 	countDiskTears         = faultEvents.Add("torn writes")

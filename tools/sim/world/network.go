@@ -36,6 +36,7 @@ type socket struct {
 	session *link.Session
 	out     []byte
 	arrived int // bytes of out that have arrived
+	passing int // bytes that are passing links of limited bandwidth
 	moving  bool
 	closed  bool
 	Writes  int64 // system calls
@@ -134,8 +135,13 @@ func (s *socket) arrive() {
 		to.move() // the close propagates back to this end
 	case len(rest) == 0:
 		to.Reset()
+	case s.Node.Link.Bandwidth > 0 && s.passing == 0:
+		s.passing = min(len(rest), linkPieceBytes)
+		s.moveAfter(s.Node.transmit(to.Node, s.passing))
 	default:
-		if w.Chance(8) {
+		if s.passing > 0 {
+			rest, s.passing = rest[:min(len(rest), s.passing)], 0
+		} else if w.Chance(8) {
 			rest = rest[:1+w.Random.IntN(len(rest))]
 		}
 		to.session.Receive(rest)

@@ -58,7 +58,8 @@ type Node struct {
 	Rules      []*mem.Fault // disk fault rules
 
 	Device         *mem.Device // the speed of its disk in a load run; otherwise nil
-	Turns, Wakeups int64       // of its shards
+	Link           Link
+	Turns, Wakeups int64 // of its shards
 
 	membership
 }

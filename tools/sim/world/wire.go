@@ -30,6 +30,7 @@ type Wire struct {
 	reactor int
 
 	up, down     []byte // to the node, to the client
+	upIdleAt     int64  // when the last piece has passed the node's link
 	upMoving     bool
 	downMoving   bool
 	Stalled      bool // the client does not read
@@ -107,7 +108,7 @@ func (c *Wire) MoveUp() {
 		return
 	}
 	c.upMoving = true
-	c.node.at(c.node.Monotonic()+c.world.Between(c.path.delayMin, c.path.delayMax), c.arriveUp)
+	c.node.at(max(c.upIdleAt, c.node.Monotonic()+c.world.Between(c.path.delayMin, c.path.delayMax)), c.arriveUp)
 }
 
 // arriveUp hands a piece to the session, as the broker's event loop does.
@@ -127,7 +128,7 @@ func (c *Wire) arriveUp() {
 		size = c.ResetUpAfter
 	}
 	piece := c.up[:size:size]
-	c.up = c.up[size:]
+	c.up, c.upIdleAt = c.up[size:], n.Monotonic()+n.receive(size)
 	w.Note("up", c.Number, int64(size), int64(proto.CRC(piece)))
 	// Part of a large batch is read straight into its slab, as from a socket.
 	for w.Random.IntN(2) == 0 && len(piece) > 0 {

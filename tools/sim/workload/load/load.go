@@ -1,4 +1,5 @@
-// Package load counts the wakeups, writes and fsyncs per message of a large machine without faults.
+// Package load counts the wakeups, writes and fsyncs per message of a large machine without faults. It also
+// measures how throughput grows with the number of nodes.
 package load
 
 import (
@@ -56,17 +57,9 @@ func (l load) run(seed uint64) (loadCounts, error) {
 	defer w.ReplaceEntropy()()
 	defer w.AbandonProcesses()
 	r := &loadRun{load: l, Cluster: client.NewCluster(w), depth: 1, served: make([]bool, l.partitions)}
-	w.Healed, w.OnStart = true, append(w.OnStart, configureLoad)
-	w.Plan = world.Plan{Shards: l.threads, Reactors: l.threads, DiskLatencyMax: 5e3, JobDelayMax: 50e3,
-		RequestSlots: 256, ResponseSlots: 256, MessageSlots: 256, WindowBudget: 1 << 40,
-		IngestBytes: 16 << 20, LocalBytes: 128 << 20, HoldBytes: 64 << 20, CacheBytes: 16 << 20,
-		SegmentBytes: 1 << 30, FlushBytes: 1 << 20, Credit: 32 << 20}
-	w.Network.DelayMax = 50e3
+	r.configure()
 	for _, n := range w.Nodes {
-		n.Shards, n.Skew = l.threads, 0
-		n.Device = &mem.Device{Bandwidth: l.bandwidth, Latency: loadWriteLatency, SyncLatency: loadSyncLatency + l.syncDelay}
-		n.Start()
-
+		r.start(n)
 	}
 	r.warmUp()
 	if w.Failed != nil {
@@ -80,6 +73,22 @@ func (l load) run(seed uint64) (loadCounts, error) {
 	return r.totals().since(before), nil
 }
 
+func (r *loadRun) configure() {
+	w := r.World
+	w.Healed, w.OnStart = true, append(w.OnStart, configureLoad)
+	w.Plan = world.Plan{Shards: r.threads, Reactors: r.threads, DiskLatencyMax: 5e3, JobDelayMax: 50e3,
+		RequestSlots: 256, ResponseSlots: 256, MessageSlots: 256, WindowBudget: 1 << 40,
+		IngestBytes: 16 << 20, LocalBytes: 128 << 20, HoldBytes: 64 << 20, CacheBytes: 16 << 20,
+		SegmentBytes: 1 << 30, FlushBytes: 1 << 20, Credit: 32 << 20}
+	w.Network.DelayMax = 50e3
+}
+
+func (r *loadRun) start(n *world.Node) {
+	n.Shards, n.Skew = r.threads, 0
+	n.Device = &mem.Device{Bandwidth: r.bandwidth, Latency: loadWriteLatency, SyncLatency: loadSyncLatency + r.syncDelay}
+	n.Start()
+}
+
 // configureLoad replaces the small limits and random choices of a run with faults.
 func configureLoad(n *world.Node, o *loop.StepOptions) {
 	c := &n.Config
@@ -89,8 +98,8 @@ func configureLoad(n *world.Node, o *loop.StepOptions) {
 	o.Inline, o.NoPoison = false, true // on a large machine, shards run their own turns
 }
 
-// warmUp starts the producers, and returns once they have reached a steady rate.
-func (r *loadRun) warmUp() {
+// prepare creates the topic and the batch.
+func (r *loadRun) prepare() {
 	r.await("the nodes to start", func() bool {
 		return !slices.ContainsFunc(r.World.Nodes, func(n *world.Node) bool { return n.State != world.NodeUp })
 	})
@@ -106,6 +115,13 @@ func (r *loadRun) warmUp() {
 	batch, err := r.Builder.Build()
 	core.Assert(err == nil, "a load's batch must be valid")
 	r.batch = bytes.Clone(batch)
+}
+
+// warmUp starts the producers, and returns once they have reached a steady rate.
+func (r *loadRun) warmUp() {
+	if r.prepare(); r.Failed != nil {
+		return
+	}
 	for i := range r.connections {
 		r.produce(r.World.Nodes[i%len(r.World.Nodes)])
 	}
