@@ -21,6 +21,8 @@ type Cluster struct {
 type Moves struct {
 	Moves []operate.PlannedMove `json:"moves" doc:"The planned or unfinished moves, up to 10,000."`
 	Bytes uint64                `json:"bytes" doc:"The number of bytes left to copy."`
+
+	Blocked []operate.BlockedMove `json:"blocked,omitempty" doc:"The copies that wait for disk space or memory, up to 100."`
 }
 
 // Order is a change that the cluster makes in the background, or its dry run. GET /cluster reports
@@ -91,7 +93,7 @@ func getCluster(ctx context.Context, c *caller, _ *struct{}) (Cluster, error) {
 		return Cluster{}, err
 	}
 	moves, bytes := state.MovesLeft(nil)
-	return Cluster{state.Health(), state.ListNodes(), state.Quorum(), Moves{moves, bytes}}, nil
+	return Cluster{state.Health(), state.ListNodes(), state.Quorum(), Moves{moves, bytes, state.BlockedMoves()}}, nil
 }
 
 func listReplicas(ctx context.Context, c *caller, in *struct {
@@ -147,11 +149,7 @@ func sendCommand(ctx context.Context, c *caller, change pulsemq.ClusterChange,
 	if err != nil {
 		return Order{}, err
 	}
-	call := c.Admin().PlanCluster
-	if execute {
-		call = c.Admin().AlterCluster
-	}
-	state.Moves, err = call(ctx, change)
+	err = state.Change(ctx, c.Admin(), change, execute)
 	moves, bytes := state.MovesLeft(nil)
-	return Order{Moves{moves, bytes}, execute}, err
+	return Order{Moves{moves, bytes, state.BlockedMoves()}, execute}, err
 }

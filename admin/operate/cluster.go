@@ -95,6 +95,9 @@ type ClusterNode struct {
 	State    string `json:"state"`
 	Role     string `json:"role"`
 	Rack     string `json:"rack"`
+
+	Maintenance     bool   `json:"maintenance,omitempty"`
+	MissingListener string `json:"missing_listener,omitempty"`
 }
 
 // ListNodes returns the nodes in the order of Nodes.
@@ -107,7 +110,7 @@ func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
 			role = "voter"
 		}
 		nodes = append(nodes, ClusterNode{n.ID, n.Address, n.Up, n.Leaders, n.Replicas,
-			n.State.String(), role, n.Rack})
+			n.State.String(), role, n.Rack, n.Maintenance, n.MissingListener})
 	}
 	return nodes
 }

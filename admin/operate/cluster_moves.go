@@ -23,6 +23,34 @@ type PlannedMove struct {
 	Bytes        uint64   `json:"bytes"`
 }
 
+// BlockedMove is a copy that waits for disk space or memory.
+type BlockedMove struct {
+	Topic     string `json:"topic"`
+	Partition uint32 `json:"partition"`
+	Reason    string `json:"reason"`
+}
+
+func (b BlockedMove) String() string {
+	return fmt.Sprintf("partition %d of topic %s doesn't fit: %s", b.Partition, b.Topic, b.Reason)
+}
+
+// BlockedMoves returns the copies that don't fit.
+func (c *ClusterState) BlockedMoves() (list []BlockedMove) {
+	for _, b := range c.Blocked {
+		list = append(list, BlockedMove(b))
+	}
+	return list
+}
+
+// Change starts a change if execute is set. Either way, it replaces Moves and Blocked with those that the
+// change leads to.
+func (c *ClusterState) Change(ctx context.Context, a *pulsemq.Admin, change pulsemq.ClusterChange, execute bool) (err error) {
+	if c.Moves, c.Blocked, err = a.PreviewCluster(ctx, change); err == nil && execute {
+		c.Moves, err = a.AlterCluster(ctx, change)
+	}
+	return err
+}
+
 // MovesLeft returns the pending moves that match concerns (all moves if it is nil), and the bytes
 // that their new replicas still have to copy.
 func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []PlannedMove,

@@ -25,7 +25,8 @@ Changes require a majority of the voters.`,
 	}
 	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s), newClusterCanStop(s),
 		newClusterPartitions(s), newClusterMove(s), newClusterTransferLeader(s),
-		newClusterBalance(s), newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s),
+		newClusterBalance(s), newClusterMaintenance(s),
+		newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s),
 		newClusterAbandon(s), newClusterVoters(s))
 	return cmd
 }
@@ -108,6 +109,12 @@ func nodeStateText(n *pulsemq.Node) string {
 	}
 	if n.State != pulsemq.NodeActive {
 		text += "," + n.State.String()
+	}
+	if n.Maintenance {
+		text += ",maintenance"
+	}
+	if n.MissingListener != "" {
+		text += ",missing-listener"
 	}
 	return text
 }

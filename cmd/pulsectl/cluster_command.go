@@ -77,6 +77,7 @@ type clusterCommandResult struct {
 	Warning  string                `json:"warning,omitempty"`
 	Bytes    uint64                `json:"bytes"` // to be copied
 	Moves    []operate.PlannedMove `json:"moves"`
+	Blocked  []operate.BlockedMove `json:"blocked,omitempty"`
 }
 
 // give submits a command, shows the moves unless the output is JSON, and waits for the outcome.
@@ -87,16 +88,12 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand)
 	if err != nil {
 		return nil, err
 	}
-	call := a.AlterCluster
-	if o.dryRun {
-		call = a.PlanCluster
-	}
 	within, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	if c.Moves, err = call(within, o.change); err != nil {
+	if err = c.Change(within, a, o.change, !o.dryRun); err != nil {
 		return nil, err
 	}
-	r := &clusterCommandResult{Executed: !o.dryRun}
+	r := &clusterCommandResult{Executed: !o.dryRun, Blocked: c.BlockedMoves()}
 	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); o.warning != nil {
 		r.Warning = o.warning(within, a, r.Moves)
 	}
@@ -132,6 +129,9 @@ func (s *session) printMoves(r *clusterCommandResult) error {
 			return err
 		}
 	}
+	for _, b := range r.Blocked {
+		fmt.Fprintln(s.out, b)
+	}
 	_, err := fmt.Fprintln(s.out, cmp.Or(r.Warning, movesLeft(len(rows), r.Bytes, 0, 0)))
 	return err
 }
@@ -161,6 +161,9 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterCommand
 			}
 			most = max(most, bytes)
 			text = movesLeft(len(moves), bytes, most-bytes, time.Since(began))
+			if len(moves) == 0 && len(c.Blocked) > 0 {
+				text = "waiting for room, because " + c.BlockedMoves()[0].String()
+			}
 			if info := c.Info(); info.Up < info.Nodes {
 				text += fmt.Sprintf(" (%s down)", counted(info.Nodes-info.Up, "node"))
 			}

@@ -29,6 +29,37 @@ func leaving(node uint32) func(pulsemq.Move) bool {
 	}
 }
 
+func newClusterMaintenance(s *session) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "maintenance NODE",
+		Short: "Move leaders off a node, but no data",
+		Long: `A node in maintenance mode keeps its replicas, and leads only the partitions that no other
+node can. It stays in that mode across restarts, until you run maintenance --undo.`,
+		Example: "  pulsectl cluster maintenance 2 --execute\n  pulsectl cluster maintenance 2 --undo --execute",
+		Args:    oneArgument("NODE"),
+	}
+	undo := cmd.Flags().Bool("undo", false, "end maintenance mode")
+	return s.ordering(cmd, func(args []string) (*clusterCommand, error) {
+		node, err := nodeArgument(args[0])
+		change := pulsemq.StartMaintenance(node)
+		if *undo {
+			change = pulsemq.EndMaintenance(node)
+		}
+		return &clusterCommand{change: change,
+			concerns: func(m pulsemq.Move) bool { return !*undo && m.Leader == node && m.NextLeader != 0 },
+			outcome: func(c *operate.ClusterState) (string, error) {
+				if *undo {
+					return fmt.Sprintf("node %d has left maintenance mode; its leaders return after a minute", node), nil
+				}
+				if n := c.Node(node); n.Leaders > 0 {
+					return "", fmt.Errorf("node %d is in maintenance mode, but still leads %s that no other node can take over (see pulsectl cluster partitions)",
+						node, counted(n.Leaders, "partition"))
+				}
+				return fmt.Sprintf("node %d is in maintenance mode and leads no partitions", node), nil
+			}}, err
+	})
+}
+
 func newClusterDrain(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -38,7 +69,7 @@ take. With three nodes and three replicas, no data is moved. The node stays drai
 restarts, until you run drain --undo.
 
 You don't need to drain a node to restart it. A node transfers leadership when it shuts
-down.`,
+down. To move only its leaders, use pulsectl cluster maintenance.`,
 		Example: "  pulsectl cluster drain 2 --execute\n  pulsectl cluster drain 2 --undo --execute",
 		Args:    oneArgument("NODE"),
 	}
@@ -51,8 +82,11 @@ down.`,
 		return &clusterCommand{change: pulsemq.DrainNode(node), concerns: leaving(node),
 			outcome: func(c *operate.ClusterState) (string, error) {
 				n := c.Node(node)
+				blocked := slices.ContainsFunc(c.Blocked, func(b pulsemq.BlockedMove) bool {
+					return slices.Contains(c.Partition(b.Topic, b.Partition).Replicas, node)
+				})
 				switch {
-				case n.Leaders > 0 && len(c.Moves) > 0:
+				case blocked, n.Leaders > 0 && len(c.Moves) > 0:
 					return "", nil
 				case n.Leaders > 0:
 					return "", fmt.Errorf("node %d still leads %s that no other node can take over right now (see pulsectl cluster nodes)",

@@ -81,6 +81,22 @@ components:
         - looked
         - sampled
       type: object
+    BlockedMove:
+      additionalProperties: false
+      properties:
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        reason:
+          type: string
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - reason
+      type: object
     Blocker:
       additionalProperties: false
       properties:
@@ -284,6 +300,11 @@ components:
     Cluster:
       additionalProperties: false
       properties:
+        blocked:
+          description: The copies that wait for disk space or memory, up to 100.
+          items:
+            $ref: "#/components/schemas/BlockedMove"
+          type: array
         bytes:
           description: The number of bytes left to copy.
           format: int64
@@ -402,6 +423,10 @@ components:
         leads:
           format: int64
           type: integer
+        maintenance:
+          type: boolean
+        missing_listener:
+          type: string
         node:
           format: int32
           minimum: 0
@@ -1928,6 +1953,11 @@ components:
     Order:
       additionalProperties: false
       properties:
+        blocked:
+          description: The copies that wait for disk space or memory, up to 100.
+          items:
+            $ref: "#/components/schemas/BlockedMove"
+          type: array
         bytes:
           description: The number of bytes left to copy.
           format: int64

@@ -27,6 +27,12 @@ export interface Arrivals {
   sampled: boolean;
 }
 
+export interface BlockedMove {
+  partition: number;
+  reason: string;
+  topic: string;
+}
+
 export interface Blocker {
   attempt: number;
   member?: string;
@@ -91,6 +97,7 @@ export interface Closed {
 }
 
 export interface Cluster {
+  blocked?: BlockedMove[];
   bytes: number;
   health: ClusterHealth;
   moves: PlannedMove[];
@@ -125,6 +132,8 @@ export interface ClusterHealth {
 export interface ClusterNode {
   address: string;
   leads: number;
+  maintenance?: boolean;
+  missing_listener?: string;
   node: number;
   rack: string;
   replicas: number;
@@ -626,6 +635,7 @@ export interface NewUser {
 }
 
 export interface Order {
+  blocked?: BlockedMove[];
   bytes: number;
   executed: boolean;
   moves: PlannedMove[];
