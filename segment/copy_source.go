@@ -194,6 +194,7 @@ func (r *pieceRead) finish() {
 			r.round.sent(state)
 		}
 	}
+	p.Next = r.next
 	r.done(p, nil)
 }
 

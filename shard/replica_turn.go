@@ -39,6 +39,7 @@ func (s *replicas) start() {
 func (s *replicas) readLevel() {
 	level := s.machine.Ports.Members.Load().Level()
 	s.replicator.Safeguards, s.replicator.SelfRepair = level >= core.LevelSafeguards, level >= core.LevelJobs
+	s.replicator.PipelinedCopies = level >= core.LevelOperations
 }
 
 // assign updates this shard's replica of a partition to match the metadata.

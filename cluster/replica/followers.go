@@ -59,7 +59,9 @@ func (r *Replicator) setFollowers(p *partition, a *LeaderAssignment) {
 		}
 	}
 	for i := changed; i < len(p.followers); i++ {
-		p.followers[i].throttledRequest = pieceRequest{}
+		if source := p.followers[i].copy; source != nil {
+			source.throttled = false
+		}
 		r.requestPromise(p, &p.followers[i])
 	}
 }

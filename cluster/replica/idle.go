@@ -10,7 +10,7 @@ func (p *partition) isIdle() bool {
 	}
 	for i := range p.followers {
 		if f := &p.followers[i]; f.state != stateReplicate || f.peer.node.unreachable ||
-			f.acked < p.closed.Index || f.copyRound != nil {
+			f.acked < p.closed.Index || f.copy != nil {
 			return false
 		}
 	}

@@ -13,11 +13,12 @@ import (
 
 // A follower copies its leader's whole log if it needs entries that the leader no longer has. If its
 // own log is corrupt, it repairs it with a copy that keeps the intact segments. It requests the log in
-// chunks, called pieces, one at a time, and retries on timeout. Pieces contain only committed entries,
-// so a copy continues after a leader change or a reconnect.
+// chunks, called pieces, and retries on timeout. The leader sends a few pieces ahead (see copySource).
+// Pieces contain only committed entries, so a copy continues after a leader change or a reconnect.
 
 const (
-	// copiesMax limits the copies that a shard receives concurrently. Others are queued.
+	// copiesMax limits the copies that a shard receives concurrently. Others are queued. It
+	// also limits the pieces that those copies have in flight together.
 	copiesMax = catchUpBytesMax / pieceBytes
 
 	// pieceTimeout is the timeout after which a piece is requested again.
@@ -40,7 +41,8 @@ type logCopy struct {
 	copy     *segment.Copy // nil while queued
 	isRepair bool          // the replica keeps following during the copy
 	writing  bool
-	resumed  bool // its source has changed
+	received []receivedPiece // not written yet; a piece beyond copiesMax replaces the oldest
+	resumed  bool            // its source has changed
 	// divergedIn is the epoch in which the leader's log contradicted entries that this replica has
 	// committed, or 0 if there is none.
 	divergedIn core.Term
@@ -48,6 +50,12 @@ type logCopy struct {
 	// Monotonic times: when the next request is due, when entries last arrived, and when the pause
 	// for a repair ends (see repairPauseMax).
 	requestAt, progressAt, pausedUntil int64
+}
+
+// receivedPiece is a piece with the header of its message.
+type receivedPiece struct {
+	request pieceRequest
+	piece   *transfer.Piece
 }
 
 // handleCopyOffer handles a leader's instruction to copy its whole log. The leader sends this when
@@ -94,7 +102,7 @@ func (f *logCopy) hasSource() bool {
 func (f *logCopy) followLeader() {
 	p := f.log.partition()
 	if c := p.leader.peer; c != nil && c != f.source && c.Node == p.Promise.Leader {
-		f.source, f.resumed, f.requestAt = c, true, 0
+		f.source, f.resumed, f.requestAt, f.received = c, true, 0, nil
 		f.copy.SourceChanged()
 	}
 }
@@ -127,6 +135,7 @@ func (r *Replicator) endCopy(f *logCopy) {
 	}
 	if f.copy != nil {
 		f.copy.Cancel()
+		f.received = nil
 		r.copies = slices.DeleteFunc(r.copies, func(other *logCopy) bool { return other == f })
 	}
 }
@@ -154,7 +163,13 @@ func (r *Replicator) requestPiece(f *logCopy) {
 		// pauses until its last entry commits, and the commit may need this ack.
 		_, w.acked = p.Ack(p.log)
 	}
-	m.add(messagePieceRequest, appendPieceRequest(m.body, w))
+	if r.PipelinedCopies {
+		// The copies share the window, and the oldest ones get the remainder.
+		ahead := (copiesMax - 1 - slices.Index(r.copies, f)) / len(r.copies)
+		m.add(messagePieceWindow, appendPieceWindow(m.body, pieceWindow{w, uint8(ahead)}))
+	} else {
+		m.add(messagePieceRequest, appendPieceRequest(m.body, w))
+	}
 	r.queueFlush(f.source)
 	f.requestAt = r.now + pieceTimeout
 }
@@ -165,19 +180,42 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 	if !known {
 		return nil
 	}
-	p := &r.partitions[s]
-	f := p.logCopy
-	if f == nil || f.copy == nil || f.writing || f.source != c || request.from != f.copy.Next() {
-		return nil
-	}
-	if !f.log.log.MayResumeCopy(r.now - f.progressAt) {
-		r.endCopy(f)
-		r.startCopies()
+	f := r.partitions[s].logCopy
+	if f == nil || f.copy == nil || f.source != c {
 		return nil
 	}
 	piece, err := transfer.ParsePiece(slices.Clone(body))
 	if err != nil {
 		return errors.Join(errMessage, err)
+	}
+	if len(f.received) == copiesMax {
+		f.received = slices.Delete(f.received, 0, 1)
+	}
+	f.received = append(f.received, receivedPiece{request, piece})
+	if f.requestAt > r.now {
+		f.requestAt = r.now + pieceTimeout // on a slow link, the requested piece may come after this one
+	}
+	r.writeReceived(f)
+	return nil
+}
+
+// writeReceived writes the piece that the copy needs next, if it has arrived. It drops the pieces
+// that arrived earlier, so the copy never goes back to an older version of a compacted log.
+func (r *Replicator) writeReceived(f *logCopy) {
+	for !f.writing && len(f.received) > 0 {
+		first := f.received[0]
+		if f.received = slices.Delete(f.received, 0, 1); first.request.from == f.copy.Next() {
+			r.writePiece(f, first.request, first.piece)
+		}
+	}
+}
+
+func (r *Replicator) writePiece(f *logCopy, request pieceRequest, piece *transfer.Piece) {
+	p, c := f.log.partition(), f.source
+	if !f.log.log.MayResumeCopy(r.now - f.progressAt) {
+		r.endCopy(f)
+		r.startCopies()
+		return
 	}
 	if f.pausedUntil = min(f.pausedUntil, r.now+repairPauseMax); piece.KeepPausing && r.now < f.pausedUntil {
 		f.pausedUntil = r.now + pieceTimeout + repairPauseMax // long enough to retry a lost request
@@ -194,24 +232,24 @@ func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) err
 	}
 	if len(piece.Frames) == 0 && piece.State == nil {
 		f.requestAt = r.now // the source has to apply more first
-		return nil
+		return
 	}
 	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
 		// The copy may lack entries that precede this piece. The local log can supply them, but
 		// only after they have been applied, so commit and apply them now.
 		p.Commit(request.epoch, c.Node, h.Index)
 		f.log.partition().applyCommitted()
-		r.markDirty(s, p)
+		r.markDirty(f.log.Slot, p)
 	}
 	f.writing, f.progressAt, f.copy.Diverged = true, r.now, f.divergedIn != 0
 	f.copy.Write(piece, func(installed bool, err error) { r.pieceWritten(f, installed, err) })
-	return nil
 }
 
 func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	l := f.log
 	if f.writing = false; !installed && err == nil && f.wanted() {
 		r.requestPiece(f)
+		r.writeReceived(f)
 		return
 	}
 	r.endCopy(f)

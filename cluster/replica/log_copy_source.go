@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
@@ -11,6 +12,51 @@ import (
 // pieceBytes is the size of the chunks in which a log is copied. A piece is larger only if a single
 // log entry exceeds this size.
 const pieceBytes = 2 << 20
+
+// copySource is a leader's state for a follower that is copying its log.
+//
+// Only a read shows where the next piece starts, so a follower can't request several pieces at once.
+// Instead, it lets the leader send some pieces ahead, and still requests each one when it is ready
+// for it. A request for a piece that is already on its way only advances the window. Any other
+// request restarts the sequence at its index.
+type copySource struct {
+	log    *Replicated
+	peer   *peer
+	round  segment.CopyRound
+	window pieceWindow // the latest request
+
+	started   []core.Index // where the pieces in the window start; the last one may still be being read
+	next      core.Index   // where the piece after them starts
+	hasNext   bool         // false during a read, after a failed one, and at the end of the log
+	restarts  int
+	throttled bool // it is in Replicator.throttled
+
+	commit   core.Index // the commit index at the latest request
+	unneeded bool       // the leader commits without this follower
+}
+
+// advance moves the window to a request.
+func (s *copySource) advance(w pieceWindow) {
+	switch i := slices.Index(s.started, w.from); {
+	case i > 0:
+		s.started = slices.Delete(s.started, 0, i)
+	case s.hasNext && w.from == s.next:
+		s.started = s.started[:0]
+	default:
+		if s.restarts > 0 {
+			w.ahead = 0 // the link may be congested, or a repair is skipping through the log
+		}
+		s.started, s.next, s.hasNext = s.started[:0], w.from, true
+		s.restarts++
+	}
+	s.window = w
+}
+
+// mayRead reports whether the window and the link have room for another piece.
+func (s *copySource) mayRead() bool {
+	return s.hasNext && len(s.started) <= int(s.window.ahead) && !s.log.AwaitsWholeState() &&
+		s.peer.pieceReads*pieceBytes+len(s.peer.outbox.body) < catchUpBytesMax
+}
 
 // offerCopy tells a follower that it must copy the log. Each periodic check repeats it.
 func (r *Replicator) offerCopy(s Slot, p *partition, followerIndex int) {
@@ -38,15 +84,14 @@ func (r *Replicator) sendCommonPosition(s Slot, p *partition, followerIndex int)
 
 // handlePieceRequest reads a piece for a follower. The follower retries unanswered requests, so
 // none are queued here when the link has no credit or the disk is slow.
-func (r *Replicator) handlePieceRequest(c *peer, w pieceRequest) {
+func (r *Replicator) handlePieceRequest(c *peer, w pieceWindow) {
 	s, known := r.slots[w.partition]
 	if !known {
 		return
 	}
 	p := &r.partitions[s]
 	l, at := p.stored, p.followerIndex(c.Node)
-	if l == nil || at < 0 || w.epoch != p.Promise.Epoch ||
-		c.pieceReads*pieceBytes+len(c.outbox.body) >= catchUpBytesMax {
+	if l == nil || at < 0 || w.epoch != p.Promise.Epoch {
 		return
 	}
 	p.Acked(c.Node, w.epoch, min(w.acked, p.closed.Index))
@@ -59,38 +104,60 @@ func (r *Replicator) handlePieceRequest(c *peer, w pieceRequest) {
 		return
 	}
 	f.copyingUntil = r.now + 2*pieceTimeout
-	if f.copyRound == nil {
-		f.copyRound = new(segment.CopyRound)
+	if f.copy == nil {
+		f.copy = &copySource{log: l}
 	}
-	if !p.isLearner(f) || f.peer == nil {
-		r.readPiece(c, p, f, w, 0)
+	source := f.copy
+	// The follower is not needed if the others have committed more than it has, and are still committing.
+	source.unneeded = p.commit > max(f.acked, w.acked) && (p.commit > source.commit || p.commit >= p.closed.Index)
+	source.peer, source.commit = c, p.commit
+	source.advance(w)
+	r.continueCopy(source)
+}
+
+// continueCopy reads the next piece if there is room for it. A learner waits for the rate limit.
+func (r *Replicator) continueCopy(s *copySource) {
+	if s.log.removed || !s.mayRead() {
 		return
 	}
-	if f.throttledRequest.partition == 0 {
-		*r.throttled.push() = followerID{s, uint32(at), streamOfPieces}
+	p := s.log.partition()
+	switch at := p.followerIndex(s.peer.Node); {
+	case at < 0 || p.followers[at].copy != s:
+	case !p.isLearner(&p.followers[at]) || p.followers[at].peer == nil:
+		r.readPiece(s, 0)
+	case !s.throttled:
+		s.throttled = true
+		*r.throttled.push() = followerID{s.log.Slot, uint32(at), streamOfPieces}
 	}
-	f.throttledRequest = w
 }
 
 // readPiece reads a piece of the log and sends it. For a learner, whose copy is rate limited, the
 // charged argument is the number of bytes to read. It is 0 for other followers.
-func (r *Replicator) readPiece(c *peer, p *partition, f *follower, w pieceRequest, charged int) {
+func (r *Replicator) readPiece(s *copySource, charged int) {
+	l, c, w, restarts := s.log, s.peer, s.window.pieceRequest, s.restarts
+	w.from, s.started, s.hasNext = s.next, append(s.started, s.next), false
 	c.pieceReads++
-	l, round := p.stored, f.copyRound
-	// The follower is not needed if the others have committed more than it has, and are still committing.
-	unneeded := p.commit > max(f.acked, w.acked) && (p.commit > f.copyCommit || p.commit >= p.closed.Index)
-	f.copyCommit = p.commit
-	l.store.ReadPiece(l.log, w.from, cmp.Or(charged, pieceBytes), round, func(piece *transfer.Piece, err error) {
-		if c.pieceReads--; err == nil && c.node.shards > 0 {
-			piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
-			piece.KeepPausing = r.SelfRepair && unneeded && round.Pinned()
-			r.refund(charged, len(piece.Frames))
-			c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
-			r.queueFlush(c)
+	l.store.ReadPiece(l.log, w.from, cmp.Or(charged, pieceBytes), &s.round, func(piece *transfer.Piece, err error) {
+		c.pieceReads--
+		current := restarts == s.restarts
+		if err != nil || c.node.shards == 0 || !current && w.from != s.window.from {
+			if current {
+				s.started = s.started[:len(s.started)-1]
+			}
+			return
+		}
+		piece.StateLost = r.SelfRepair && !l.removed && l.mayRegainState()
+		piece.KeepPausing = r.SelfRepair && s.unneeded && s.round.Pinned()
+		r.refund(charged, len(piece.Frames))
+		c.outbox.add(messagePiece, piece.Append(appendPieceRequest(c.outbox.body, w)))
+		r.queueFlush(c)
+		if current && len(piece.Frames) > 0 && piece.State == nil {
+			s.next, s.hasNext = piece.Next, true
+			r.continueCopy(s)
 		}
 	})
-	if unneeded {
-		round.Protect(l.store, l.log)
+	if s.unneeded {
+		s.round.Protect(l.store, l.log)
 	}
 }
 

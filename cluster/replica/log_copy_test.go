@@ -23,6 +23,7 @@ type stored struct {
 	direct
 	t     *testing.T
 	now   int64
+	step  int64 // of a turn
 	nodes []*storedNode
 	cuts  bool // allows logs to be truncated
 }
@@ -93,7 +94,7 @@ func (n *storedNode) Restore(b []byte) error {
 func newStored(t *testing.T, voters Voters) *stored { return newStoredWith(t, voters, 1<<20) }
 
 func newStoredWith(t *testing.T, voters Voters, segmentBytes int64) *stored {
-	s := &stored{t: t, now: 1e9, direct: direct{silent: true}}
+	s := &stored{t: t, now: 1e9, step: 20e6, direct: direct{silent: true}}
 	for id := core.NodeID(1); id <= 2; id++ {
 		n := &storedNode{fs: mem.New()}
 		n.driver = n.fs.Driver(mem.DriverOptions{})
@@ -108,7 +109,7 @@ func newStoredWith(t *testing.T, voters Voters, segmentBytes int64) *stored {
 		links := &directLinks{direct: &s.direct, self: id}
 		r := NewReplicator(id, Ports{Links: links, Slabs: core.HeapSlabs{},
 			Owner: directOwner{&s.direct, id}})
-		r.Safeguards = true
+		r.Safeguards, r.PipelinedCopies = true, true
 		r.Tick(s.now)
 		r.Connected(3-id, 1)
 		n.Replicated = NewReplicated(n)
@@ -130,9 +131,9 @@ func (s *stored) must(err error) {
 	}
 }
 
-// turn advances the cluster by 20 ms.
+// turn advances the cluster by one step.
 func (s *stored) turn() {
-	s.now += 20e6
+	s.now += s.step
 	var ops [64]*core.DiskOp
 	for i, n := range s.nodes {
 		end := n.log.LastIndex()

@@ -61,6 +61,9 @@ const (
 	// messageReplace responds that the leader has all committed entries, so the replica may start over.
 	// It has the same fields.
 	messageReplace
+	// messagePieceWindow is a messagePieceRequest that also lets the leader send the following pieces. It
+	// has the same fields, then the number of those pieces as a u8. It needs core.LevelOperations.
+	messagePieceWindow
 )
 
 const (
@@ -239,6 +242,24 @@ func parsePieceRequest(b []byte) (pieceRequest, []byte, error) {
 	return pieceRequest{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), core.Index(binary.BigEndian.Uint64(b[12:])),
 		core.Index(binary.BigEndian.Uint64(b[20:]))}, b[pieceRequestBytes:], nil
+}
+
+// pieceWindow is an item of messagePieceWindow.
+type pieceWindow struct {
+	pieceRequest
+	ahead uint8
+}
+
+func appendPieceWindow(b []byte, w pieceWindow) []byte {
+	return append(appendPieceRequest(b, w.pieceRequest), w.ahead)
+}
+
+func parsePieceWindow(b []byte) (pieceWindow, []byte, error) {
+	w, rest, err := parsePieceRequest(b)
+	if err != nil || len(rest) == 0 {
+		return pieceWindow{}, nil, fmt.Errorf("%w: a request for parts of a replica copy is truncated (%d bytes)", errMessage, len(b))
+	}
+	return pieceWindow{w, rest[0]}, rest[1:], nil
 }
 
 // corruptionReport is an item of messageCorrupt and messageIntact.

@@ -37,6 +37,7 @@ var testMessages = []struct {
 	{"confirmed", messageConfirmed, appendConfirm(nil, confirm{17, 5, 3})},
 	{"offer", messageCopyOffer, appendLogRange(nil, logRange{17, 5, Position{4, 79}})},
 	{"want", messagePieceRequest, appendPieceRequest(nil, pieceRequest{17, 5, 79, 3})},
+	{"window", messagePieceWindow, appendPieceWindow(nil, pieceWindow{pieceRequest{17, 5, 79, 3}, 2})},
 	{"damaged", messageCorrupt, appendCorruptionReport(nil, corruptionReport{17, 9})},
 	{"intact", messageIntact, appendCorruptionReport(nil, corruptionReport{17, 9})},
 }
@@ -88,6 +89,8 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 		err = each(body, parseCorruptionReport, func(d corruptionReport) { b = appendCorruptionReport(b, d) })
 	case messagePieceRequest:
 		err = each(body, parsePieceRequest, func(w pieceRequest) { b = appendPieceRequest(b, w) })
+	case messagePieceWindow:
+		err = each(body, parsePieceWindow, func(w pieceWindow) { b = appendPieceWindow(b, w) })
 	case messageTailRequest, messageCopyOffer:
 		err = each(body, parseLogRange, func(s logRange) { b = appendLogRange(b, s) })
 	case messageConfirm, messageConfirmed:

@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment"
-)
+import "github.com/pulsemq/pulsemq/core"
 
 // Slot is a partition's index in a replicator. It is reused after the partition is removed.
 type Slot uint32
@@ -123,14 +120,12 @@ type follower struct {
 	response               Response
 	commonIndex            core.Index
 
-	unopened         bool               // it has reported that it is too corrupt to open
-	last             Position           // its reported log end
-	copyingUntil     int64              // monotonic; it requested a piece recently
-	copyRound        *segment.CopyRound // nil unless it is copying
-	copyCommit       core.Index         // the commit index when it was last sent a piece
-	throttledRequest pieceRequest       // a request held by the rate limit; none if partition is 0
-	corruptUntil     int64              // monotonic; it reported corruption recently
-	stateLostUntil   int64              // monotonic; it reported lost state recently
+	unopened       bool        // it has reported that it is too corrupt to open
+	last           Position    // its reported log end
+	copyingUntil   int64       // monotonic; it requested a piece recently
+	copy           *copySource // nil unless it is copying
+	corruptUntil   int64       // monotonic; it reported corruption recently
+	stateLostUntil int64       // monotonic; it reported lost state recently
 
 	// noRoomAt is the entry that the follower rejected for lack of disk space. The rejection expires
 	// at the monotonic time noRoomUntil.

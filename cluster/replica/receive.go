@@ -33,7 +33,9 @@ func (r *Replicator) Message(m *link.Message) error {
 	case messageCopyOffer:
 		return each(m.Body, parseLogRange, func(s logRange) { r.handleCopyOffer(c, s) })
 	case messagePieceRequest:
-		return each(m.Body, parsePieceRequest, func(w pieceRequest) { r.handlePieceRequest(c, w) })
+		return each(m.Body, parsePieceRequest, func(w pieceRequest) { r.handlePieceRequest(c, pieceWindow{w, 0}) })
+	case messagePieceWindow:
+		return each(m.Body, parsePieceWindow, func(w pieceWindow) { r.handlePieceRequest(c, w) })
 	case messagePiece:
 		w, piece, err := parsePieceRequest(m.Body)
 		if err != nil {
@@ -64,7 +66,7 @@ func (r *Replicator) Message(m *link.Message) error {
 
 // HandlesKind reports whether a kind of message is meant for a replicator.
 func HandlesKind(kind link.MessageKind) bool {
-	return kind >= messagePromiseRequest && kind <= messageReplace
+	return kind >= messagePromiseRequest && kind <= messagePieceWindow
 }
 
 // each calls handle for every item of a list.

@@ -19,6 +19,8 @@ type Replicator struct {
 	Safeguards bool
 	// SelfRepair is the same for core.LevelJobs.
 	SelfRepair bool
+	// PipelinedCopies is the same for core.LevelOperations.
+	PipelinedCopies bool
 
 	id    core.NodeID
 	ports Ports
@@ -187,7 +189,7 @@ func (r *Replicator) resetEpoch(s Slot, p *partition) {
 		r.ports.Owner.LeadershipChanged(s, false)
 	}
 	for i := range p.followers {
-		p.followers[i].copyRound = nil // the array is reused, and must not keep a snapshot alive
+		p.followers[i].copy = nil // the array is reused, and must not keep a snapshot alive
 	}
 	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
 	p.opened, p.activeReported, p.fetchingTail = false, false, false

@@ -29,10 +29,11 @@ func (r *Replicator) readThrottled() {
 		}
 		switch f := &p.followers[id.followerIndex]; {
 		case id.stream == streamOfPieces:
-			if f.throttledRequest.partition != 0 && f.peer != nil {
-				r.readPiece(f.peer, p, f, f.throttledRequest, r.charge(pieceBytes))
+			if source := f.copy; source != nil && source.throttled {
+				if source.throttled = false; f.peer != nil && source.mayRead() {
+					r.readPiece(source, r.charge(pieceBytes))
+				}
 			}
-			f.throttledRequest = pieceRequest{}
 		case id.stream != f.stream:
 		case f.peer.node.hasCatchUpRoom():
 			r.readForFollower(id, f.peer.node, r.charge(readBytesMax))

@@ -110,8 +110,8 @@ func (r *Replicator) checkLeader(s Slot, p *partition) {
 		if p.followers[i].state == stateNeedsCopy {
 			r.offerCopy(s, p, i)
 		}
-		if r.now >= p.followers[i].copyingUntil {
-			p.followers[i].copyRound = nil
+		if f := &p.followers[i]; f.copy != nil && !f.copy.throttled && r.now >= f.copyingUntil {
+			f.copy = nil
 		}
 		r.requestConfirmation(p, &p.followers[i])
 		p.followers[i].updateGoal(p.closed.Index, r.now)

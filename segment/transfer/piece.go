@@ -30,6 +30,8 @@ type Piece struct {
 	AfterLoss bool
 	// Frames are contiguous. Corruption at the source appears as a gap before the first frame.
 	Frames []byte
+	// Next is the index after Frames. It is not encoded, so only the source knows it.
+	Next core.Index
 	// State is the log's derived state after Frames. It is nil unless the copy can end there.
 	State *format.State
 	// StateLost is set if State is incomplete, and another replica may be able to repair it. It needs
