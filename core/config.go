@@ -158,6 +158,7 @@ type ClusterConfig struct {
 	SuspectTimeout  time.Duration
 	ClockSkewMax    time.Duration
 	RebuildAfter    time.Duration
+	DemoteSlowNodes bool
 	CopyRate        Size // per second
 	ForceController int  // a metadata epoch; 0 is none
 

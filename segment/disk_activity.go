@@ -15,6 +15,7 @@ func (s *Store) BackgroundWork(since int64) background.Classes {
 // observeSync reports an fsync that has just finished, and returns the monotonic time.
 func (s *environment) observeSync(journal bool, began int64) int64 {
 	now := s.ports.Clock.Monotonic()
+	s.times.synced(journal, began, now)
 	if s.syncObserver != nil {
 		s.syncObserver(journal, began, now)
 	}

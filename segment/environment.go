@@ -38,6 +38,7 @@ type environment struct {
 	segmentBytesLimit int64 // value of Stats.SegmentBytes at which the shard's share of the disk is full
 	saltState         uint64
 	stats             Stats
+	times             diskTimes
 
 	sawCorruption bool
 }

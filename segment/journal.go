@@ -550,6 +550,7 @@ func (j *journal) submit(g *journalGroup) bool {
 	j.inFlightGroups = append(j.inFlightGroups, g)
 	if g.sync {
 		j.queue.CommitStarted()
+		j.times.commits.start(j.mono)
 		j.syncing = true
 		j.logs.journalSync = false
 		j.stats.JournalSyncs++
@@ -649,6 +650,7 @@ func (j *journal) syncStandalone() {
 		return
 	}
 	j.logs.journalSync, j.syncing = false, true
+	j.times.commits.start(j.mono)
 	j.stats.JournalSyncs++
 }
 

@@ -53,6 +53,7 @@ type diskRead struct {
 	waiting            int
 	err                error
 	acquired           bool
+	timed              bool // it has started diskTimes.reads
 	inline             bool // still inside Store.Read
 	done               bool
 }
@@ -228,6 +229,9 @@ func (d *diskRead) submit() {
 	d.waiting--
 	if d.waiting == 0 {
 		d.parse()
+	} else if s := d.reads; !s.times.reads.running {
+		d.timed = true
+		s.times.reads.start(s.mono)
 	}
 }
 
@@ -240,6 +244,10 @@ func (d *diskRead) Complete(op *core.DiskOp) {
 	}
 	if op.Err == nil && op.N < len(op.Buf) {
 		clear(op.Buf[op.N:]) // past the end of the file
+	}
+	if d.timed {
+		d.timed = false
+		d.reads.times.reads.stop(d.reads.ports.Clock.Monotonic())
 	}
 	if d.waiting == 0 {
 		d.parse()

@@ -23,7 +23,7 @@ func (s *Store) stopStep() {
 		return
 	}
 	idle := len(s.logs.placing) == 0 && len(s.logs.failed) == 0 && s.jobs.queued() == 0 &&
-		len(s.dropping) == 0 && len(s.logs.checkpoints) == 0
+		len(s.dropping) == 0 && len(s.logs.checkpoints) == 0 && !s.probe.busy
 	// Only active logs hold data in memory. Iterating over the map instead would make the order of
 	// disk operations nondeterministic.
 	for _, l := range s.logs.active {

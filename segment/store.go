@@ -28,6 +28,7 @@ type Store struct {
 	retention    retention
 	compactor    compactor
 	scrubber     scrubber
+	probe        readProbe
 
 	replay       *startup // until Start
 	closedAt     int64    // monotonic, when Flush last closed all open frames

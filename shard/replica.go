@@ -30,7 +30,8 @@ type localReplica struct {
 	epochEstablished bool // a majority has the first entry of the leader assignment's epoch
 
 	transferee         core.NodeID // the target of a leadership transfer, or 0
-	transfereeCaughtUp bool        // the transferee has all entries
+	transfereeCaughtUp bool        // the transferee has all entries, or a forced transfer has timed out
+	transferForced     bool        // see controller.Report.Forced
 	transferDeadline   int64       // monotonic
 
 	parked     core.Queue[parkedRequest] // requests that wait for the replica to serve

@@ -111,6 +111,6 @@ func (r *localReplica) transferToHealthier(delay int64) {
 	}
 	if i >= 0 {
 		r.corruptTransferAt = now + delay
-		r.transferLeadership(core.LeaderEpoch(r.assignment.Epoch), voters[i])
+		r.transferLeadership(core.LeaderEpoch(r.assignment.Epoch), voters[i], false)
 	}
 }

@@ -23,8 +23,12 @@ func (r *localReplica) tick() bool {
 		return false
 	}
 	if r.transferee != 0 && r.machine().Now >= r.transferDeadline {
-		r.transferee, r.transfereeCaughtUp = 0, false
-		r.advance()
+		if r.transferForced && !r.transfereeCaughtUp && r.canTransferTo(r.transferee) {
+			r.transfereeCaughtUp, r.transferDeadline = true, r.machine().Now+transferTimeout
+		} else {
+			r.transferee, r.transfereeCaughtUp = 0, false
+			r.advance()
+		}
 	}
 	if r.serving == nil && r.log != nil && r.lostState() {
 		r.advance()
@@ -87,11 +91,11 @@ func (r *localReplica) canTransferTo(node core.NodeID) bool {
 
 // transferLeadership pauses new requests until another voter has all entries and is assigned
 // leader.
-func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID) {
+func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID, forced bool) {
 	if r.transferee != 0 || core.Term(epoch) != r.assignment.Epoch || !r.canTransferTo(to) {
 		return
 	}
-	r.transferee, r.transferDeadline = to, r.machine().Now+transferTimeout
+	r.transferee, r.transferForced, r.transferDeadline = to, forced, r.machine().Now+transferTimeout
 	r.replicas.transferring = append(r.replicas.transferring, r)
 	r.watch()
 }
@@ -118,7 +122,7 @@ func (s *replicas) handleCommands(message *mail.Message) {
 		switch {
 		case n.Kind == controller.ReportTransfer && r != nil:
 			if s.ineligible() || r.log != nil && !r.awaitsRepair(n.Node) {
-				r.transferLeadership(n.Epoch, n.Node)
+				r.transferLeadership(n.Epoch, n.Node, n.Forced)
 			} else if r.log != nil && r.declinedEpoch != r.assignment.Epoch {
 				r.declinedEpoch = r.assignment.Epoch
 				s.machine.Ports.Log.Warn("cannot transfer leadership to a replica until it is repaired",

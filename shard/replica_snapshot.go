@@ -16,6 +16,7 @@ type Replication struct {
 	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed messages that this node's followers have not yet received, summed over followers."`
 	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that this node's followers have not yet received, estimated from the average message size."`
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
+	Slowness
 }
 
 // addReplica adds any replica, even a follower, since each uses disk space and may be corrupt.
@@ -41,6 +42,10 @@ func (b *SnapshotBuilder) beginReplication() {
 	to.ClockSkewNanos = m.Ports.ClusterClock.Skew()
 	if m.replicas.replicator.Stalled() || m.metadata != nil && m.metadata.Status().DiskStalled {
 		to.StalledShards = 1
+	}
+	if m.metadata != nil {
+		status := m.metadata.Status()
+		to.Slowness = slownessOf(status.Slow, status.RoundTrip)
 	}
 	b.nodes = len(m.Ports.Members.Load().Brokers())
 }

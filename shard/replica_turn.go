@@ -33,6 +33,7 @@ func (s *replicas) start() {
 	for _, r := range sortedByID(s.byID) {
 		r.assignLeader(r.assignment)
 	}
+	s.health.start(s.machine)
 	s.Expire()
 }
 

@@ -26,6 +26,7 @@ type replicas struct {
 	refills      refills
 	usage        usageReporter
 	timer        port.Timer
+	health       healthSampler
 	linksLost    int   // as last seen
 	tickedAt     int64 // monotonic
 

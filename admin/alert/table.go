@@ -267,6 +267,28 @@ var Table = []*Alert{down, {
 	Next:    "Report the bug, and include the node's log.",
 	when:    []condition{{increase, `pulsemq_request_failures_total{code="INTERNAL"}`, 60, ">", 0}},
 }, {
+	Name: "NodeSlow", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s is slow",
+	Meaning: "the node's CPU, disk or network has been much slower than that of the other nodes",
+	Check:   "`pulsectl health` and the metric `pulsemq_node_slow_seconds` name the cause. `pulsectl cluster nodes` shows whether the node still leads partitions.",
+	Next:    "Fix the cause on the node's machine. Unless cluster.demote-slow-nodes is off, its leaders move to other nodes, and return after it has recovered.",
+	when: []condition{
+		{last, "pulsemq_node_slow", 0, ">", 0},
+		{last, `pulsemq_node_slow_seconds{cause="cpu"}`, 0, shown, 0},
+		{last, `pulsemq_node_slow_seconds{cause="writes"}`, 0, shown, 0},
+		{last, `pulsemq_node_slow_seconds{cause="reads"}`, 0, shown, 0},
+		{last, `pulsemq_node_slow_seconds{cause="network"}`, 0, shown, 0},
+		{last, `pulsemq_node_slow_seconds{cause="bandwidth"}`, 0, shown, 0}},
+	detail: func(v []float64) string {
+		for i, cause := range []string{"requests wait %s for the CPU", "disk writes take %s", "disk reads take %s",
+			"a network round trip takes %s", "replication waits %s for network bandwidth"} {
+			if v[1+i] > 0 {
+				return fmt.Sprintf(cause, words.Seconds(v[1+i])) + ", much longer than on the other nodes"
+			}
+		}
+		return "it is much slower than the other nodes"
+	},
+}, {
 	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Partitions on node %s are under-replicated",
 	Meaning: "a follower has been out of sync for a minute",

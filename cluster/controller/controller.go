@@ -97,6 +97,9 @@ type Controller struct {
 	planning *planning     // the last job
 	barred   []core.NodeID // from leading, by the metadata
 
+	// Demoted lists the nodes that are too slow to lead.
+	Demoted []core.NodeID
+
 	self      core.NodeID
 	startedAt int64
 	nodes     map[core.NodeID]*node

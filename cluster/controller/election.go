@@ -212,6 +212,7 @@ func (c *Controller) compare(now int64, a, b *candidate, newest bool,
 		return logs
 	}
 	return cmp.Or(
+		-compareBools(c.nodes[a.node].Ineligible, c.nodes[b.node].Ineligible),
 		-compareBools(c.avoidsLeadership(a.node, now), c.avoidsLeadership(b.node, now)),
 		-compareBools(a.Suspect, b.Suspect),
 		logs,

@@ -32,7 +32,8 @@ func (c *Controller) markClockSkewed(id core.NodeID, now int64) {
 
 // avoidsLeadership reports whether a node should lead only the partitions that no other node can.
 func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
-	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id)
+	return c.nodes[id].Ineligible || now < c.nodes[id].clockSkewedUntil || slices.Contains(c.barred, id) ||
+		slices.Contains(c.Demoted, id)
 }
 
 // evacuate asks all leaders on ineligible nodes to transfer leadership at once. The controller
@@ -55,6 +56,11 @@ func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 		candidates := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
 			return !c.canLead(node, a, now) || ineligible(node)
 		})
+		if len(candidates) == 0 && c.nodes[a.Leader].Ineligible { // a slow leader is better than none
+			candidates = slices.DeleteFunc(slices.Clone(c.Demoted), func(node core.NodeID) bool {
+				return !slices.Contains(a.Voters, node) || !c.canLead(node, a, now) || c.nodes[node].Ineligible
+			})
+		}
 		if len(candidates) > 0 {
 			turn++
 			o.Transfers = append(o.Transfers,

@@ -8,7 +8,7 @@ import (
 )
 
 // ReportKind is the type of a report. The numbers are on the wire and never reused. Unknown kinds are
-// ignored.
+// ignored. Package health defines 16 to 19.
 type ReportKind uint8
 
 // Notes from shards to the controller, repeated until the metadata shows the outcome.
@@ -48,7 +48,7 @@ const (
 // Report is an item about one partition, sent between the controller and a shard. A message is a list
 // of reports. Integers are big-endian.
 //
-//	kind u8 | flags u8 (1 suspect, 2 leads or opens) | partition u64 | epoch u32 | node u32
+//	kind u8 | flags u8 (1 suspect, 2 leads or opens, 4 forced) | partition u64 | epoch u32 | node u32
 //	| term u32 | index u64
 type Report struct {
 	Kind      ReportKind
@@ -60,6 +60,10 @@ type Report struct {
 	Term                  core.Term
 	Index                 core.Index
 	Suspect, LeadsOrOpens bool
+
+	// Forced is set in a ReportTransfer to a slow leader, which may never manage to commit its whole log.
+	// It hands over anyway when the transfer times out, and its pending requests fail as in a failover.
+	Forced bool
 }
 
 const (
@@ -67,6 +71,7 @@ const (
 
 	reportSuspect      = 1
 	reportLeadsOrOpens = 2
+	reportForced       = 4
 )
 
 // Append appends the report to a message.
@@ -77,6 +82,9 @@ func (n Report) Append(b []byte) []byte {
 	}
 	if n.LeadsOrOpens {
 		flags |= reportLeadsOrOpens
+	}
+	if n.Forced {
+		flags |= reportForced
 	}
 	b = binary.BigEndian.AppendUint64(append(b, byte(n.Kind), flags), uint64(n.Partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(n.Epoch))
@@ -105,6 +113,7 @@ func parseReport(b []byte) Report {
 		Node:      core.NodeID(binary.BigEndian.Uint32(b[14:])),
 		Term:      core.Term(binary.BigEndian.Uint32(b[18:])),
 		Index:     core.Index(binary.BigEndian.Uint64(b[22:])),
+		Forced:    b[1]&reportForced != 0,
 	}
 }
 

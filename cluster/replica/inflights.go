@@ -31,6 +31,7 @@ type sentBatch struct {
 	begin        uint64 // position of its first entry, counted from the start of the connection
 	entries      int
 	catchUpBytes int // catch-up bytes in the batch
+	tick         int // Replicator.ticks when it was sent
 	acked        bool
 }
 
@@ -43,9 +44,9 @@ func (f *inflights) full(more int) bool {
 	return f.entries.count+more > inflightEntriesMax || f.batches.count >= inflightBatchesMax
 }
 
-func (f *inflights) add(entries []sentEntry, catchUpBytes int) {
+func (f *inflights) add(entries []sentEntry, catchUpBytes, tick int) {
 	*f.batches.push() = sentBatch{begin: f.dropped + uint64(f.entries.count), entries: len(entries),
-		catchUpBytes: catchUpBytes}
+		catchUpBytes: catchUpBytes, tick: tick}
 	for _, n := range entries {
 		*f.entries.push() = n
 	}

@@ -13,6 +13,7 @@ type peerNode struct {
 	lastHeard    int64  // monotonic
 	unreachable  bool   // not heard from for quorumTimeout
 	inflight     inflights
+	delay        linkDelay
 	catchUpQueue ring[followerID] // followers waiting for a catch-up read
 	catchUpBytes int              // catch-up bytes being read or not yet acked
 	paused       bool             // no credit for catch-up right now

@@ -117,7 +117,8 @@ func (r *Replicator) sendBatch(c *peer, k *pendingBatch, frames []byte, catchUpB
 	sent := c.node.shards > 0 && !c.node.inflight.full(len(k.sentEntries)) &&
 		r.ports.Links.SendBatch(c.Address, k.entries, frames, k.slab)
 	if sent {
-		c.node.inflight.add(k.sentEntries, catchUpBytes)
+		c.node.inflight.add(k.sentEntries, catchUpBytes, r.ticks)
+		c.node.delay.bytes += uint64(len(frames))
 	} else {
 		c.node.paused = true // until the next ack or tick
 		if k.slab != nil {

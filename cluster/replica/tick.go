@@ -35,6 +35,7 @@ func (r *Replicator) Tick(now int64) {
 	silence := false
 	for _, n := range r.nodes {
 		n.paused = false
+		n.sampleDelay(r.ticks)
 		n.lastHeard += late
 		was := n.unreachable
 		n.unreachable = now-n.lastHeard >= quorumTimeout

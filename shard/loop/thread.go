@@ -224,6 +224,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 			RenewInterval: joined.RenewInterval,
 			Rack:          c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
+		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0

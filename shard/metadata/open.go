@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/health"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -71,6 +72,7 @@ func isUnopenable(err error) bool {
 func (s *Service) resetState() {
 	s.state = cluster.NewMetadata(s.shard.Options.Metadata)
 	s.replayed = &raftNode{service: s, shard: s.shard}
+	s.replayed.monitor = health.NewMonitor(s.shard.Options.Rules.Node)
 }
 
 // errCorrupt means that part of the metadata log is lost.

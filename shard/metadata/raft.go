@@ -71,6 +71,7 @@ type raftNode struct {
 	recovery
 	readiness
 	control
+	nodeHealth
 	epochWaiters []mail.Message // other nodes' requests for an epoch that is not published yet
 
 	timer      port.Timer
@@ -87,7 +88,8 @@ func (rn *raftNode) options() cluster.Options {
 
 func (rn *raftNode) status() Status {
 	return Status{Start: rn.startCount, History: rn.history, Recovering: rn.recovering(),
-		Recovered: rn.recovered(), DiskStalled: rn.diskStalled()}
+		Recovered: rn.recovered(), DiskStalled: rn.diskStalled(),
+		Slow: rn.monitor.Verdict(), RoundTrip: rn.monitor.RoundTrip()}
 }
 
 func (rn *raftNode) quorum() (controller core.NodeID, voters, expected []core.NodeID) {

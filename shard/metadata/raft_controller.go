@@ -176,6 +176,7 @@ func (rn *raftNode) runController() {
 		return
 	}
 	rn.stepDue = false
+	rn.controller.Demoted = slices.Clone(rn.demoted())
 	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
 	rn.controller.CommandsPending = rn.group.HasUnapplied()
 	rn.execute(rn.controller.Step(now, rn.service.state))
@@ -241,7 +242,7 @@ func (rn *raftNode) execute(commands controller.Actions) {
 	for _, y := range commands.Transfers {
 		a, _ := rn.service.state.LeaderAssignment(y.Partition)
 		add(a.Leader, controller.Report{Kind: controller.ReportTransfer, Partition: y.Partition,
-			Epoch: y.Epoch.Epoch, Node: y.To})
+			Epoch: y.Epoch.Epoch, Node: y.To, Forced: slices.Contains(rn.demoted(), a.Leader)})
 	}
 	for i := range messages {
 		rn.shard.SendMessage(&messages[i])
@@ -258,11 +259,12 @@ func (rn *raftNode) transferLeadership(id core.PartitionID, to core.NodeID) {
 }
 
 // handOver chooses the live voter with the next ID, so that repeated handovers reach all of them.
+// It skips slow nodes.
 func (rn *raftNode) handOver() bool {
 	voters := slices.Sorted(slices.Values(rn.group.Members().Voters))
 	at := slices.Index(voters, rn.group.Status().Leader)
 	for i := 1; i < len(voters); i++ {
-		if next := voters[(at+i)%len(voters)]; !rn.down(next) {
+		if next := voters[(at+i)%len(voters)]; !rn.down(next) && !slices.Contains(rn.demoted(), next) {
 			rn.group.TransferLeadership(next)
 			return true
 		}

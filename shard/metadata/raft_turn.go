@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/cluster/health"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -47,6 +48,7 @@ func (rn *raftNode) Expire() {
 		rn.checkStale()
 		rn.publishUnreachable()
 		rn.checkStop()
+		rn.checkHealth()
 		rn.service.reserveAhead()
 	}
 	rn.reportWaiting()
@@ -162,7 +164,11 @@ func (rn *raftNode) receive(r mail.Message) {
 	case mail.MessageNodeExited:
 		rn.handleNodeExit(r.From.Node)
 	case mail.MessageReplicaReport:
-		rn.handleReport(&r)
+		if health.IsReport(r.Body) {
+			rn.receiveHealth(&r)
+		} else {
+			rn.handleReport(&r)
+		}
 	case mail.MessageExpelled:
 		rn.service.host.Fail(fmt.Errorf("the cluster refused this node: %s", r.Body))
 	case mail.MessageRejected:

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/health"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -64,6 +65,10 @@ type Status struct {
 	Recovered bool
 	// DiskStalled is true if a write to the metadata log has been waiting for too long.
 	DiskStalled bool
+	// Slow says why the node is much slower than the others.
+	Slow health.Verdict
+	// RoundTrip is the round-trip time to a majority of the nodes, or 0.
+	RoundTrip time.Duration
 }
 
 // State returns the current metadata. Startup reads it before the shards serve.

@@ -87,6 +87,8 @@ type Cluster struct {
 	RenewInterval time.Duration
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
+	// DemoteSlowNodes makes the controller move leaders off slow nodes.
+	DemoteSlowNodes bool
 	// Probes is where the metadata shard reports to the health probes.
 	Probes *mail.Probes
 	// MayRecover allows fetching the metadata from other nodes if it is corrupt.

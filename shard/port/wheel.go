@@ -13,6 +13,9 @@ const (
 	// early.
 	wheelTickBits = 22
 	wheelSlots    = 1024 // one revolution is about 4 s; longer timers stay for several
+
+	// TimerSlack is how late a timer can fire on a shard that nothing delays, in nanoseconds.
+	TimerSlack = 1 << wheelTickBits
 )
 
 // Timer is a timeout, embedded in the struct that waits for it.
