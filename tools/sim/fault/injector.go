@@ -29,6 +29,7 @@ var kinds = []kind{
 	{"reset", true, (*Injector).resetSockets},
 	{"delay", false, (*Injector).delay},
 	{"pause", true, (*Injector).pause},
+	{"slow", false, (*Injector).slowBriefly},
 	{"clock", true, (*Injector).setClock},
 	{"date", false, single((*Injector).setDate)},
 	{"backup", false, single((*Injector).restoreBackup)},
@@ -188,6 +189,7 @@ func (c *Injector) StrikeAt(n *world.Node) {
 
 // RunLasting runs the faults that need a healthy cluster to start from.
 func (c *Injector) RunLasting() {
+	c.lastingSlowness()
 	c.lastingFullDisks()
 	c.forcedRecovery()
 }

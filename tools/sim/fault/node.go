@@ -101,12 +101,14 @@ func (c *Injector) resetSockets(n *world.Node) {
 
 func (c *Injector) delay(n *world.Node) {
 	c.Network.Slow = n
+	n.Blame(world.OutageMax)
 	c.After(c.outage(), func() { c.Network.Slow = nil })
 }
 
 func (c *Injector) pause(n *world.Node) {
 	if n.State != world.NodeDown {
 		c.Count(world.CountPauses)
+		n.Blame(world.OutageMax)
 		n.PausedUntil = max(n.PausedUntil, c.Clock.Elapsed+c.outage())
 	}
 }
@@ -129,6 +131,7 @@ func (c *Injector) setClock(n *world.Node) {
 
 // stallDisk makes some writes or fsyncs take seconds.
 func (c *Injector) stallDisk(n *world.Node) {
+	n.Blame(3 * world.OutageMax)
 	c.Inject(n, &mem.Fault{Kind: world.Pick(c.World, core.DiskWrite, core.DiskSync),
 		Path: world.Pick(c.World, "*", "*.jnl", "*.log"), Count: 1 + c.Random.IntN(3),
 		Action: mem.FaultDelay, Delay: c.outage()})

@@ -85,6 +85,8 @@ var (
 	countDoubled           = faultEvents.Add("duplicated messages between shards")
 	CountCuts              = faultEvents.Add("cut links")
 	CountPauses            = faultEvents.Add("pauses")
+	CountDemotions         = faultEvents.Add("demoted nodes")
+	CountSlowClusters      = faultEvents.Add("slowdowns of all nodes")
 	CountMoved             = faultEvents.Add("changed addresses")
 	countReplacedReplicas  = faultEvents.Add("quarantined replicas")
 	countCopiedReplicas    = faultEvents.Add("copied or repaired replicas")

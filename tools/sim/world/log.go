@@ -49,6 +49,7 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	if event, ok := loggedEvents[r.Message]; ok {
 		l.World.Count(event)
 	}
+	l.checkVerdict(r)
 	for _, hook := range l.World.OnLog {
 		hook(l.Node, r)
 	}

@@ -115,7 +115,7 @@ func (s *socket) Reset() {
 
 func (s *socket) move() {
 	if !s.moving {
-		s.moveAfter(s.Node.World.Network.delay(s.Node))
+		s.moveAfter(s.Node.World.Network.delay(s.Node) + max(s.Node.Lag, s.Other.Node.Lag))
 	}
 }
 

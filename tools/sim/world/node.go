@@ -62,6 +62,7 @@ type Node struct {
 	Turns, Wakeups int64 // of its shards
 
 	membership
+	slowness
 }
 
 // kicker wakes a reactor.
@@ -100,7 +101,7 @@ func (d disks) Driver(core.Waker) (core.DiskDriver, error) {
 func (n *Node) Start() {
 	w, p := n.World, &n.World.Plan
 	n.Life++
-	n.State = nodeStarting
+	n.State, n.SlowCause = nodeStarting, ""
 	n.Config = p.Config(n.ID)
 	n.Config.Broker.Shards = cmp.Or(n.Shards, p.Shards)
 

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster/health"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/loop"
+	"github.com/pulsemq/pulsemq/tools/sim/client"
+	"github.com/pulsemq/pulsemq/tools/sim/fault"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// slowScene is a cluster of three nodes with producers and group coordinators on each.
+type slowScene struct {
+	*fault.Injector
+	topic      *client.Topic
+	controller *world.Node
+}
+
+func withSlowScene(t *testing.T, demote bool, test func(slowScene)) {
+	c := client.NewCluster(world.New(1, 3))
+	defer c.AbandonProcesses()
+	defer c.ReplaceEntropy()()
+	c.Plan.Light, c.Plan.CacheBytes, c.Plan.FlushBytes = true, 32<<10, 4<<10
+	c.OnStart = append(c.OnStart, func(n *world.Node, _ *loop.StepOptions) { n.Config.Cluster.DemoteSlowNodes = demote })
+	c.Heal()
+	c.StartNodes()
+	s := slowScene{Injector: fault.NewInjector(c, nil), topic: &client.Topic{Name: "orders", Factor: 3,
+		Level: proto.DurabilitySync, Partitions: make([]*client.History, 3)}}
+	c.CreateAll(s.topic)
+	c.Admin.Retry(&proto.FenceGroupRequest{Group: "other"}, // creates the groups topic
+		func(m proto.Message, _ *proto.Error) bool { return m != nil })
+	for _, h := range s.topic.Partitions {
+		c.NewProducer(h)
+	}
+	c.Sleep(10e9)
+	s.controller = c.Nodes[s.Controller()-1]
+	if test(s); c.Failed != nil {
+		t.Fatal(c.Failed)
+	}
+}
+
+func (s slowScene) readFromStart() {
+	for _, h := range s.topic.Partitions {
+		s.NewConsumer(h).Follow()
+	}
+}
+
+func (s slowScene) leads(n *world.Node) bool {
+	return slices.ContainsFunc(s.NewestView().TopicByName(s.topic.Name).Partitions,
+		func(p core.TopicPartition) bool { return p.Leader == n.ID })
+}
+
+// expectNoMoves lets enough time pass for a demotion.
+func (s slowScene) expectNoMoves() {
+	before := world.DescribeView(s.NewestView())
+	s.Sleep(fault.DemotionTime + 10e9)
+	if after := world.DescribeView(s.NewestView()); after != before || s.Controller() != s.controller.ID {
+		s.Fail("the controller or the leaders changed from%s to%s", before, after)
+	}
+}
+
+func TestSlowNodeLosesItsRolesUntilItRecovers(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		cause health.Cause
+		delay int64
+	}{
+		{"a CPU quota", health.CPU, 150e6},
+		{"long pauses", health.CPU, 750e6},
+		{"a distant node", health.Network, 100e6},
+		{"round trips that outlast a transfer", health.Network, 1200e6},
+		{"slow reads", health.Reads, 200e6},
+		{"slow writes", health.Writes, 200e6},
+	}[:runs(1, 6)] {
+		t.Run(c.name, func(t *testing.T) {
+			withSlowScene(t, true, func(s slowScene) {
+				n, began := s.controller, s.Clock.Elapsed
+				n.Blame(world.Never)
+				slowdown := fault.Slow(n, c.cause, c.delay)
+				s.readFromStart()
+				s.Await(fault.DemotionTime, func() string { return s.Demoted(n, c.cause) })
+				t.Logf("demoted after %.1f s", float64(s.Clock.Elapsed-began)/1e9)
+				if s.Until(s.Clock.Elapsed+45e9, func() bool { return n.SlowCause == "" }) {
+					t.Error("the node counts as healthy while it is still slow")
+				}
+				slowdown.End()
+				s.StopClients()
+				if s.Sleep(60e9); s.leads(n) {
+					t.Error("the node leads again before it has stayed healthy")
+				}
+				if s.Sleep(45e9); !s.leads(n) {
+					t.Errorf("the node did not get its leaders back: %s", s.Describe())
+				}
+			})
+		})
+	}
+}
+
+func TestClusterThatIsSlowEverywhereMovesNothing(t *testing.T) {
+	for _, cause := range fault.SlowCauses[:runs(1, 4)] {
+		t.Run(cause.String(), func(t *testing.T) {
+			withSlowScene(t, true, func(s slowScene) {
+				for _, n := range s.Nodes {
+					fault.Slow(n, cause, 200e6)
+					s.Sleep(70e6)
+				}
+				s.NewConsumer(s.topic.Partitions[0]).Follow()
+				s.expectNoMoves()
+			})
+		})
+	}
+}
+
+func TestSlowNodeIsOnlyReportedIfDemotionIsOff(t *testing.T) {
+	withSlowScene(t, false, func(s slowScene) {
+		s.controller.Blame(world.Never)
+		fault.Slow(s.controller, health.CPU, 150e6)
+		if s.expectNoMoves(); s.controller.SlowCause != "cpu" {
+			t.Errorf("the node reports the cause %q, want cpu", s.controller.SlowCause)
+		}
+	})
+}
+
+func TestClustersWithSlowNodes(t *testing.T) { checkFaults(t, "slow", world.CountDemotions) }
