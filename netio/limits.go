@@ -2,9 +2,11 @@ package netio
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -12,6 +14,9 @@ import (
 // rejectionsMax limits how many refused connections are being sent an error at once. Any more are
 // closed silently.
 const rejectionsMax = 64
+
+// rejectionLogInterval is the least time between two warnings about rejected connections.
+const rejectionLogInterval = time.Minute
 
 // limitKey is the unit of the per-IP limit: an IPv4 address, or an IPv6 /64 network, because one
 // host can own a whole network.
@@ -37,6 +42,9 @@ type connectionLimits struct {
 	perIP      map[limitKey]int
 	rejected   uint64
 	rejections int
+
+	log      *slog.Logger // nil if rejections are not logged
+	loggedAt time.Time
 }
 
 func newConnectionLimits(limit, perIP int) *connectionLimits {
@@ -45,19 +53,32 @@ func newConnectionLimits(limit, perIP int) *connectionLimits {
 
 // acquire counts a connection, or returns an error if it would exceed a limit.
 func (c *connectionLimits) acquire(key limitKey) *proto.Error {
+	rejection, warn := c.tryAcquire(key)
+	if warn {
+		c.log.Warn("rejecting new connections", "reason", rejection.Text, "from", key.Addr().String(),
+			"rejected", c.RejectedCount())
+	}
+	return rejection
+}
+
+func (c *connectionLimits) tryAcquire(key limitKey) (rejection *proto.Error, warn bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.count >= c.max:
-		c.rejected++
-		return tooManyConnections(c.max, "network.max-connections")
+		rejection = tooManyConnections(c.max, "network.max-connections")
 	case c.perIP[key] >= c.perIPMax:
-		c.rejected++
-		return tooManyConnections(c.perIPMax, "network.max-connections-per-ip")
+		rejection = tooManyConnections(c.perIPMax, "network.max-connections-per-ip")
+	default:
+		c.count++
+		c.perIP[key]++
+		return nil, false
 	}
-	c.count++
-	c.perIP[key]++
-	return nil
+	c.rejected++
+	if warn = c.log != nil && time.Since(c.loggedAt) >= rejectionLogInterval; warn {
+		c.loggedAt = time.Now()
+	}
+	return rejection, warn
 }
 
 // fullFor reports whether the total limit has been reached while the address is still below its

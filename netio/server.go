@@ -82,6 +82,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		"there is at least one reactor")
 	limits := newConnectionLimits(o.Config.Network.MaxConnections,
 		o.Config.Network.MaxConnectionsPerIP)
+	limits.log = o.Log
 	s := &Server{
 		log:       o.Log,
 		listeners: o.Listeners,

@@ -58,7 +58,9 @@ func (s *Store) flushNow(l *Log) error {
 func (s *Store) endFailedSegmentNow(l *Log, g *segment, err error) {
 	s.log.Warn("cannot write journal data to a segment; closing the segment", "log", l.id.String(),
 		"file", g.path, "bytes", g.position, "error", err)
-	s.stats.Failures++
+	if !errors.Is(err, core.ErrDiskFull) { // a full disk is not failing
+		s.stats.Failures++
+	}
 	if g.empty() {
 		l.segments = l.segments[:len(l.segments)-1]
 		err = s.removals.removeSegmentNow(g)

@@ -40,7 +40,8 @@ func (b *SnapshotBuilder) addReplica(r *localReplica) {
 func (b *SnapshotBuilder) beginReplication() {
 	m, to := b.machine, b.snapshot
 	to.ClockSkewNanos = m.Ports.ClusterClock.Skew()
-	if m.replicas.replicator.Stalled() || m.metadata != nil && m.metadata.Status().DiskStalled {
+	stalled := m.replicas.replicator.Stalled() || m.metadata != nil && m.metadata.Status().DiskStalled
+	if stalled && !m.Store.WaitsForSpace() {
 		to.StalledShards = 1
 	}
 	if m.metadata != nil {

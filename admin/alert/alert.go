@@ -78,7 +78,11 @@ type Finding struct {
 func Judge(brokers []report.Status) []Finding {
 	findings := []Finding{}
 	for _, s := range brokers {
-		if s.Broker.Error != "" {
+		if s.AtConnectionLimit {
+			f := connectionLimit.finding(fmt.Sprint(s.Broker.Node), s.Broker.Error)
+			f.Severity = Act // the node's other alerts are unknown
+			findings = append(findings, f)
+		} else if s.Broker.Error != "" {
 			findings = append(findings, down.finding(fmt.Sprint(s.Broker.Node), s.Broker.Error))
 		}
 	}

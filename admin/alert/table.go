@@ -17,6 +17,17 @@ var down = &Alert{
 	Next:    "Read the end of the node's log to find the cause, then start it again. If it is running, check its advertised-host and advertised-port settings.",
 }
 
+// connectionLimit also fires, as a critical alert, if the node rejects the connection that asks for its signals.
+var connectionLimit = &Alert{
+	Name: "ConnectionLimit", Severity: Watch, Scope: Node, Page: "operations/troubleshooting.md",
+	Summary: "Node %s is rejecting new connections",
+	Meaning: "the node has rejected connections in the last minute, because of network.max-connections or network.max-connections-per-ip",
+	Check:   "The node logs the limit and a rejected address. It keeps replicating and serving its connected clients. The alert is critical if the node rejects `pulsectl health` too.",
+	Next:    "Look for a client that leaks connections with `pulsectl connections`, or raise the limit.",
+	when:    []condition{{increase, "pulsemq_connections_refused_total", 1, ">", 0}},
+	detail:  counted("%s rejected at a connection limit in the last minute"),
+}
+
 // Table lists all alerts. After a change, run make generate to update the rules and the manual.
 var Table = []*Alert{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
@@ -266,7 +277,7 @@ var Table = []*Alert{down, {
 	Check:   "`pulsectl events` shows the brokers' recent log messages.",
 	Next:    "Report the bug, and include the node's log.",
 	when:    []condition{{increase, `pulsemq_request_failures_total{code="INTERNAL"}`, 60, ">", 0}},
-}, {
+}, connectionLimit, {
 	Name: "NodeSlow", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s is slow",
 	Meaning: "the node's CPU, disk or network has been much slower than that of the other nodes",

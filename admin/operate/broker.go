@@ -150,6 +150,9 @@ func ListConnections(ctx context.Context, a *pulsemq.Admin,
 	for _, one := range responses {
 		list.Items = append(list.Items, one.document.Items...)
 		list.Total += one.document.Total
+		if one.err != nil {
+			list.Missing = append(list.Missing, fmt.Sprintf("node %d is not included: %s", one.NodeID, failureText(one.err)))
+		}
 	}
 	list.KeepBusiest(q.Limit)
 	return list, err

@@ -68,7 +68,7 @@ func (c *ClusterState) Info() ClusterInfo {
 	info := ClusterInfo{Cluster: c.ID, Nodes: len(c.Nodes), Partitions: len(c.Partitions),
 		Moving: len(c.Moves), Controller: c.Controller, Level: c.Level}
 	for _, n := range c.Nodes {
-		if n.Up {
+		if isRunning(&n) {
 			info.Up++
 		}
 	}
@@ -82,6 +82,7 @@ func (c *ClusterState) Info() ClusterInfo {
 			info.UnderReplicated++
 		}
 	}
+	info.Unavailable -= c.unchecked()
 	return info
 }
 
@@ -109,7 +110,7 @@ func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
 		} else if n.Voter {
 			role = "voter"
 		}
-		nodes = append(nodes, ClusterNode{n.ID, n.Address, n.Up, n.Leaders, n.Replicas,
+		nodes = append(nodes, ClusterNode{n.ID, n.Address, isRunning(&n), n.Leaders, n.Replicas,
 			n.State.String(), role, n.Rack, n.Maintenance, n.MissingListener})
 	}
 	return nodes
@@ -142,6 +143,8 @@ func (c *ClusterState) Health() ClusterHealth {
 			problem("node %d is waiting to be started with an empty data directory", n.ID)
 		case n.Address == "" && n.State == pulsemq.NodeActive:
 			problem("node %d has not joined yet", n.ID)
+		case n.Rejecting:
+			problem("%s", rejectionProblem(&n))
 		case n.Err != nil:
 			hint := ""
 			if n.Connected { // this is also true for a moment after a crash

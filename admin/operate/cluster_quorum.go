@@ -46,11 +46,11 @@ func (c *ClusterState) Quorum() Quorum {
 		if !n.Voter {
 			continue
 		}
-		v := Voter{Node: n.ID, Controller: n.ID == c.Controller, Up: n.Up, Rack: n.Rack, Epoch: n.MetadataEpoch}
+		v := Voter{Node: n.ID, Controller: n.ID == c.Controller, Up: isRunning(&n), Rack: n.Rack, Epoch: n.MetadataEpoch}
 		if v.Epoch != 0 {
 			v.Lag = newest - v.Epoch
 		}
-		if q.Voters = append(q.Voters, v); n.Up {
+		if q.Voters = append(q.Voters, v); v.Up {
 			up++
 			upInRack[n.Rack]++
 		}

@@ -55,7 +55,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	}
 	whole := v.OK
 	for _, f := range m.Findings {
-		if f.Severity == alert.Act && f.Scope != alert.Group && (whole || f.Alert != "NodeDown") {
+		if f.Severity == alert.Act && f.Scope != alert.Group && (whole || f.Alert != "NodeDown" && f.Alert != "ConnectionLimit") {
 			v.object("%s: %s.", f.Summary, f.Detail)
 		}
 	}

@@ -4,6 +4,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -39,6 +40,7 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{},
 				Threads: []report.Thread{},
 				Error:   failureText(one.err)}
+			one.document.AtConnectionLimit = errors.Is(one.err, pulsemq.ErrTooManyConnections)
 		}
 		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 		all = append(all, one.document)

@@ -26,8 +26,9 @@ func (q *ConnectionQuery) Matches(c *Connection) bool {
 
 // Connections lists the connections that match a query.
 type Connections struct {
-	Items []Connection `json:"items" doc:"The matching connections, busiest first."`
-	Total int          `json:"total" doc:"The number of matching connections, including those beyond the limit."`
+	Items   []Connection `json:"items" doc:"The matching connections, busiest first."`
+	Total   int          `json:"total" doc:"The number of matching connections, including those beyond the limit."`
+	Missing []string     `json:"missing,omitempty" doc:"The nodes that could not be asked, each with the reason."`
 }
 
 // KeepBusiest sorts the items and drops those beyond a limit.

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -72,6 +74,9 @@ type Node struct {
 	// MissingListener names a listener that the node lacks and at least half of the nodes have. Such a
 	// node leads only partitions that no other node can.
 	MissingListener string
+	// Rejecting is true if the node is running but refuses this client, as it does at a connection
+	// limit. Up is then false.
+	Rejecting bool
 }
 
 // PartitionReplicas describes a partition's replication state.
@@ -133,6 +138,11 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 			best = one.response
 		}
 	}
+	if d.Controller == 0 && slices.ContainsFunc(best.Nodes, func(n proto.ClusterNode) bool {
+		return n.NodeID == best.Controller && n.Heard && responses[n.NodeID].rejects(true)
+	}) {
+		d.Controller = best.Controller
+	}
 	d.Level, d.Balancing, d.Moves = best.Level, best.Balancing, movesOf(best.Moves)
 	d.Blocked = blockedOf(best.Blocked)
 	for _, n := range best.Nodes {
@@ -142,6 +152,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		if one := responses[n.NodeID]; one != nil { // otherwise it has only just joined
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err
+			node.Rejecting = one.rejects(n.Heard)
 			if one.err == nil {
 				node.MetadataEpoch = one.response.MetadataEpoch
 			}
@@ -206,6 +217,13 @@ type nodeResponse[R any] struct {
 	version  string
 	response R
 	err      error
+}
+
+// rejects reports whether a node has refused the connection because of a limit. A TLS listener just
+// closes it, which counts only if the other nodes hear from the node. The response may be nil.
+func (r *nodeResponse[R]) rejects(heard bool) bool {
+	return r != nil && (errors.Is(r.err, ErrTooManyConnections) ||
+		heard && r.version == "" && (errors.Is(r.err, io.EOF) || errors.Is(r.err, syscall.ECONNRESET)))
 }
 
 // askEach calls the given brokers, or else all of them, concurrently. It fails only if none responds.

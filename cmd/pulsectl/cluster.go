@@ -106,6 +106,8 @@ func nodeStateText(n *pulsemq.Node) string {
 	text := "down"
 	if n.Up {
 		text = "up"
+	} else if n.Rejecting {
+		text = "up,rejecting"
 	}
 	if n.State != pulsemq.NodeActive {
 		text += "," + n.State.String()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,9 @@ each follower's lag is shown in messages, bytes and seconds.`,
 		ValidArgsFunction: s.topicNames,
 		PreRun:            func(_ *cobra.Command, args []string) { filter.Topics = args },
 		RunE: s.showCluster(func(c *operate.ClusterState) error {
+			for _, text := range c.Rejections() {
+				fmt.Fprintln(s.err, "pulsectl:", printable(text))
+			}
 			list, err := c.ListPartitions(filter)
 			switch {
 			case err != nil:

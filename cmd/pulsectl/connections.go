@@ -34,6 +34,9 @@ errors returned to the client, except for leader changes and checks whether a to
 				if err != nil {
 					return err
 				}
+				for _, text := range list.Missing {
+					fmt.Fprintln(s.err, "pulsectl:", printable(text))
+				}
 				if more := list.Total - len(list.Items); more > 0 {
 					defer fmt.Fprintf(s.err, "pulsectl: %d more not shown; raise -n or filter with --match\n",
 						more)

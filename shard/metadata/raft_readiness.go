@@ -15,6 +15,7 @@ const (
 // The reasons why a node's metadata may be out of date.
 const (
 	staleDisk    = "its disk is not completing writes"
+	staleFull    = "its disk is full"
 	staleCluster = "it cannot reach a controller"
 )
 
@@ -101,6 +102,9 @@ func (rn *raftNode) checkStale() {
 	}
 	if rn.diskStalled() {
 		reason = staleDisk
+		if rn.service.store.WaitsForSpace() {
+			reason = staleFull
+		}
 	} else if rn.shard.Now-rn.controllerAt >= int64(staleAfter) {
 		reason = staleCluster
 	}

@@ -91,7 +91,7 @@ func (n *Node) Ticks() int {
 	if !clustered {
 		return 0
 	}
-	return len(n.Machines) + 1
+	return 2*len(n.Machines) + 1
 }
 
 // Timers returns the number of armed timers on all shards, not counting Ticks.

@@ -73,6 +73,7 @@ var scenarios = map[string][]series{
 	"ReplicationStalled":   {steady("replication_stalled_seconds", "", 30)},
 	"DiskStalled":          {steady("disk_stalled_shards", "", 1)},
 	"ClockSkew":            {steady("clock_skew_seconds", "", 3600)},
+	"ConnectionLimit":      {{1, "connections_refused_total", "", 0, 1, samples}},
 	"NodeSlow":             {steady("node_slow", "", 1), steady("node_slow_seconds", "cause=reads", 2)},
 	"UnderReplicated":      {steady("under_replicated_partitions", "", 1)},
 	"GroupWithoutMembers":  group("g", 0, 300, 5),

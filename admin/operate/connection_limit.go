@@ -1,0 +1,52 @@
+package operate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// rejectionProblem describes a node that is running, but rejects this client's connections.
+func rejectionProblem(n *pulsemq.Node) string {
+	reason := "check network.max-connections and network.max-connections-per-ip"
+	if e, ok := errors.AsType[*pulsemq.Error](n.Err); ok {
+		reason = e.Text
+	}
+	return fmt.Sprintf("node %d is running but rejects new connections (%s), so the partitions that it leads were not checked",
+		n.ID, reason)
+}
+
+// Rejections describes the nodes that are running, but reject this client's connections.
+func (c *ClusterState) Rejections() (problems []string) {
+	for _, n := range c.Nodes {
+		if n.Rejecting {
+			problems = append(problems, rejectionProblem(&n))
+		}
+	}
+	return problems
+}
+
+// unchecked returns how many partitions show no leader only because their leader rejects this client.
+func (c *ClusterState) unchecked() int {
+	led, leaderless := 0, 0
+	for _, n := range c.Nodes {
+		if n.Rejecting && n.Connected {
+			led += n.Leaders
+		}
+	}
+	for _, p := range c.Partitions {
+		if p.Leader != 0 || !slices.ContainsFunc(p.Replicas, func(id uint32) bool { return c.Node(id).Rejecting }) {
+			continue
+		}
+		running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint32) bool { return !c.Node(id).Connected })
+		if 2*len(running) > len(p.Replicas) {
+			leaderless++
+		}
+	}
+	return min(led, leaderless)
+}
+
+// isRunning reports whether a node takes part in the cluster, even if it has no room for this client.
+func isRunning(n *pulsemq.Node) bool { return n.Up || n.Rejecting && n.Connected }
