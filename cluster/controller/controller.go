@@ -75,6 +75,8 @@ type Actions struct {
 	Transfers []Transfer
 	// Lost lists the nodes whose downtime has just reached RebuildAfter.
 	Lost []core.NodeID
+	// These count the leaders that Commands replace without a transfer, by reason.
+	Down, Resigned, Overdue int
 }
 
 // Controller holds the metadata leader's view of the nodes, and its pending decisions.

@@ -50,7 +50,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 			return
 		}
 		c.election = nil
-		c.finishElection(now, m, e, leaderChange)
+		c.finishElection(now, m, e, leaderChange, o)
 		return
 	}
 	overdue := c.overdue(now, m)
@@ -148,7 +148,7 @@ func (c *Controller) canLead(node core.NodeID, a *cluster.LeaderAssignment, now 
 
 // finishElection assigns the best of the voters that responded.
 func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
-	leaderChange *leaderAssignments) {
+	leaderChange *leaderAssignments, o *Actions) {
 	leads := map[core.NodeID]int{}
 	for _, n := range m.Nodes() {
 		leads[n.ID] = n.Leaders
@@ -173,6 +173,14 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 			}
 		}
 		if best != nil {
+			switch {
+			case c.dead(a.Leader, now):
+				o.Down++
+			case c.lacksLeader(now, id, &a):
+				o.Resigned++
+			default:
+				o.Overdue++
+			}
 			leads[best.node]++
 			leaderChange.add(cluster.LeaderChange{Partition: id, Epoch: epoch + 1, Leader: best.node})
 		}

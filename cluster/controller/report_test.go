@@ -84,3 +84,19 @@ func TestOverdueEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowNodeLeadsOnlyIfNoOtherNodeCan(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.topic("orders", 30, 3)
+	w.until(10, "every partition is led", w.served)
+	w.c.Demoted = []core.NodeID{2}
+	w.until(10, "the slow node leads nothing", func() bool { return w.m.Node(2).Leaders == 0 })
+	w.apply(&cluster.BalanceSet{On: true})
+	for range 50 {
+		if w.step(); w.m.Node(2).Leaders > 0 {
+			t.Fatal("balancing gave leaders to the slow node")
+		}
+	}
+	w.nodes[1].ineligible, w.nodes[3].ineligible = true, true
+	w.until(10, "the slow node leads everything", func() bool { return w.m.Node(2).Leaders == 30 })
+}

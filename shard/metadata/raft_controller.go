@@ -216,7 +216,8 @@ func (rn *raftNode) execute(commands controller.Actions) {
 		}
 		rn.inFlight[token] = true
 		if c, ok := command.(*cluster.PartitionsAssignLeaders); ok {
-			rn.shard.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items))
+			rn.shard.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items),
+				"down", commands.Down, "resigned", commands.Resigned, "overdue", commands.Overdue)
 		}
 	}
 	for _, node := range commands.Lost {
