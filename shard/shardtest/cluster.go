@@ -85,8 +85,8 @@ func (n *Node) Depose(topic *core.Topic, number core.PartitionNumber) {
 	n.Configure(p.ID, &changed)
 }
 
-// Ticks returns the number of timers that are always armed. A cluster node has one for each shard's
-// replicas and one for Raft.
+// Ticks returns the number of timers that are always armed. A cluster node has one for Raft, and two for
+// each shard: its replicas and its health.
 func (n *Node) Ticks() int {
 	if !clustered {
 		return 0

@@ -30,8 +30,8 @@ func TestHealthNamesTheConnectionLimit(t *testing.T) {
 		}
 		full.AwaitLog("rejecting new connections")
 		want = fmt.Sprintf(want, full.ID)
-		if got := other.Ctl.Try(command); !regexp.MustCompile(want).MatchString(got.Text) {
-			t.Errorf("pulsectl %s printed %q, want %q", command, got.Text, want)
+		if got := other.Ctl.Try(command); !regexp.MustCompile(want).MatchString(got.Output + got.Stderr) {
+			t.Errorf("pulsectl %s printed %q, want %q", command, got.Output+got.Stderr, want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/health"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
@@ -121,6 +122,27 @@ func TestSlowNodeIsOnlyReportedIfDemotionIsOff(t *testing.T) {
 		fault.Slow(s.controller, health.CPU, 150e6)
 		if s.expectNoMoves(); s.controller.SlowCause != "cpu" {
 			t.Errorf("the node reports the cause %q, want cpu", s.controller.SlowCause)
+		}
+	})
+}
+
+func TestFullDiskIsNeitherStalledNorFailing(t *testing.T) {
+	withSlowScene(t, true, func(s slowScene) {
+		n := s.controller
+		s.Plan.FullDisk = true
+		s.Inject(n, &mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: -1, Err: core.ErrDiskFull})
+		total, free, _ := n.Files.Space()
+		n.Files.SetCapacity(total - free)
+		for range 40 {
+			s.Sleep(1e9)
+			for _, shard := range n.Step.Snapshots() {
+				if shard.StalledShards > 0 || shard.Store.Failures > 0 {
+					t.Fatalf("a shard reports %d stalls and %d failures", shard.StalledShards, shard.Store.Failures)
+				}
+			}
+		}
+		if s.leads(n) {
+			t.Error("the node has not noticed that its disk is full")
 		}
 	})
 }
