@@ -327,7 +327,7 @@ var keys = append([]Key{
 		"How long a node may be down before its replicas are rebuilt on other nodes. Set it longer than your longest planned maintenance. The controller's value applies, so use the same value on every node.",
 		func(c *Config) any { return &c.Cluster.RebuildAfter }},
 	{"cluster.demote-slow-nodes", "true", Domain{Kind: KindBool},
-		"Move leaders and the controller off a node that is much slower than the others. The alert NodeSlow fires either way. The controller's value applies, so use the same value on every node.",
+		"Move leaders and the controller off a node that is much slower than the others. If this is off, the alert NodeSlow still fires, except for a node that is only far away. The controller's value applies, so use the same value on every node.",
 		func(c *Config) any { return &c.Cluster.DemoteSlowNodes }},
 	{"cluster.suspect-timeout", "5m", Domain{Kind: KindDuration, Min: int64(time.Second),
 		Max: int64(30 * Day), Unlimited: true},

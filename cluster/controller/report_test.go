@@ -90,7 +90,9 @@ func TestSlowNodeLeadsOnlyIfNoOtherNodeCan(t *testing.T) {
 	w.topic("orders", 30, 3)
 	w.until(10, "every partition is led", w.served)
 	w.c.Demoted = []core.NodeID{2}
-	w.until(10, "the slow node leads nothing", func() bool { return w.m.Node(2).Leaders == 0 })
+	w.until(10, "the slow node leads nothing", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
+		return a.Leader != 2
+	})
 	w.apply(&cluster.BalanceSet{On: true})
 	for range 50 {
 		if w.step(); w.m.Node(2).Leaders > 0 {
@@ -98,5 +100,7 @@ func TestSlowNodeLeadsOnlyIfNoOtherNodeCan(t *testing.T) {
 		}
 	}
 	w.nodes[1].ineligible, w.nodes[3].ineligible = true, true
-	w.until(10, "the slow node leads everything", func() bool { return w.m.Node(2).Leaders == 30 })
+	w.until(10, "the slow node leads everything", func(_ *core.Topic, _ core.PartitionID, a *cluster.LeaderAssignment) bool {
+		return a.Leader == 2
+	})
 }

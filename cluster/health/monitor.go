@@ -31,6 +31,9 @@ func PeriodEnd(now int64) int64 { return (now/int64(Period) + 1) * int64(Period)
 
 // Monitor judges its node, and tracks the verdicts of the others.
 type Monitor struct {
+	// IgnoreDistance keeps a long round trip from making this node slow.
+	IgnoreDistance bool
+
 	self   core.NodeID
 	shards map[core.ShardID]receivedSample
 	peers  map[core.NodeID]*peer
@@ -194,7 +197,7 @@ func lowerMedian(list []time.Duration) time.Duration {
 func (m *Monitor) judge() Verdict {
 	for c := CPU; c <= Bandwidth; c++ {
 		own := m.last.Delays[c]
-		if own.Delay < floors[c] {
+		if own.Delay < floors[c] || c == Network && m.IgnoreDistance {
 			continue
 		}
 		var others []time.Duration

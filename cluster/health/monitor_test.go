@@ -141,6 +141,13 @@ func TestNodesAreJudgedAgainstTheirPeers(t *testing.T) {
 	}
 }
 
+func TestDistanceCanBeIntentional(t *testing.T) {
+	c := newTestCluster(t, 3)
+	c.distance, c.monitors[0].IgnoreDistance = regions("abb"), true
+	c.run(time.Minute)
+	c.expectDemoted()
+}
+
 func TestShortStallsDemoteNobody(t *testing.T) {
 	c := newTestCluster(t, 3)
 	for range 10 {

@@ -25,6 +25,7 @@ func (rn *raftNode) checkHealth() {
 		return
 	}
 	own, now, nodes := rn.shard.Options.Rules.Node, rn.shard.Now, rn.service.state.Nodes()
+	rn.monitor.IgnoreDistance = !rn.shard.Options.Cluster.DemoteSlowNodes
 	before := rn.monitor.Verdict().Cause
 	if rn.monitor.Tick(now, len(nodes)) {
 		for _, node := range rn.liveNodes() {

@@ -29,8 +29,10 @@ func withSlowScene(t *testing.T, demote bool, test func(slowScene)) {
 	c.OnStart = append(c.OnStart, func(n *world.Node, _ *loop.StepOptions) { n.Config.Cluster.DemoteSlowNodes = demote })
 	c.Heal()
 	c.StartNodes()
-	s := slowScene{Injector: fault.NewInjector(c, nil), topic: &client.Topic{Name: "orders", Factor: 3,
-		Level: proto.DurabilitySync, Partitions: make([]*client.History, 3)}}
+	s := slowScene{Injector: fault.NewInjector(c, nil), topic: &client.Topic{Owner: c, Name: "orders", Factor: 3,
+		Level: proto.DurabilitySync}}
+	s.topic.Resize(3)
+	c.Paces = []int64{200e6}
 	c.CreateAll(s.topic)
 	c.Admin.Retry(&proto.FenceGroupRequest{Group: "other"}, // creates the groups topic
 		func(m proto.Message, _ *proto.Error) bool { return m != nil })
