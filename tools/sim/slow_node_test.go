@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -29,10 +30,9 @@ func withSlowScene(t *testing.T, demote bool, test func(slowScene)) {
 	c.OnStart = append(c.OnStart, func(n *world.Node, _ *loop.StepOptions) { n.Config.Cluster.DemoteSlowNodes = demote })
 	c.Heal()
 	c.StartNodes()
-	s := slowScene{Injector: fault.NewInjector(c, nil), topic: &client.Topic{Owner: c, Name: "orders", Factor: 3,
-		Level: proto.DurabilitySync}}
+	s := slowScene{Injector: fault.NewInjector(c, nil), topic: c.NewReplicatedTopic()}
 	s.topic.Resize(3)
-	c.Paces = []int64{200e6}
+	c.Paces, c.WriteAfter = []int64{200e6}, math.MaxInt64
 	c.CreateAll(s.topic)
 	c.Admin.Retry(&proto.FenceGroupRequest{Group: "other"}, // creates the groups topic
 		func(m proto.Message, _ *proto.Error) bool { return m != nil })
@@ -46,10 +46,21 @@ func withSlowScene(t *testing.T, demote bool, test func(slowScene)) {
 	}
 }
 
-func (s slowScene) readFromStart() {
-	for _, h := range s.topic.Partitions {
-		s.NewConsumer(h).Follow()
-	}
+// readFromDisk starts consumers at the beginning of a node's partition, until its log has outgrown the
+// cache and a read is delayed.
+func (s slowScene) readFromDisk(n *world.Node, slowdown *fault.Slowdown) {
+	s.Await(3*world.HealTime, func() string {
+		for number, p := range s.NewestView().TopicByName(s.topic.Name).Partitions {
+			if h := s.topic.Partitions[number]; p.Leader == n.ID {
+				s.NewProducer(h)
+				s.NewConsumer(h).Follow()
+			}
+		}
+		if s.Until(s.Clock.Elapsed+10e9, func() bool { return slowdown.Hits() > 0 }) {
+			return ""
+		}
+		return "no read reaches the disk"
+	})
 }
 
 func (s slowScene) leads(n *world.Node) bool {
@@ -81,10 +92,13 @@ func TestSlowNodeLosesItsRolesUntilItRecovers(t *testing.T) {
 	}[:runs(1, 6)] {
 		t.Run(c.name, func(t *testing.T) {
 			withSlowScene(t, true, func(s slowScene) {
-				n, began := s.controller, s.Clock.Elapsed
+				n := s.controller
 				n.Blame(world.Never)
 				slowdown := fault.Slow(n, c.cause, c.delay)
-				s.readFromStart()
+				if c.cause == health.Reads {
+					s.readFromDisk(n, slowdown)
+				}
+				began := s.Clock.Elapsed
 				s.Await(fault.DemotionTime, func() string { return s.Demoted(n, c.cause) })
 				t.Logf("demoted after %.1f s", float64(s.Clock.Elapsed-began)/1e9)
 				if s.Until(s.Clock.Elapsed+45e9, func() bool { return n.SlowCause == "" }) {
@@ -107,11 +121,14 @@ func TestClusterThatIsSlowEverywhereMovesNothing(t *testing.T) {
 	for _, cause := range fault.SlowCauses[:runs(1, 4)] {
 		t.Run(cause.String(), func(t *testing.T) {
 			withSlowScene(t, true, func(s slowScene) {
+				var last *fault.Slowdown
 				for _, n := range s.Nodes {
-					fault.Slow(n, cause, 200e6)
+					last = fault.Slow(n, cause, 200e6)
 					s.Sleep(70e6)
 				}
-				s.NewConsumer(s.topic.Partitions[0]).Follow()
+				if cause == health.Reads {
+					s.readFromDisk(s.Nodes[2], last)
+				}
 				s.expectNoMoves()
 			})
 		})

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -52,6 +53,9 @@ func (s *Slowdown) stutter(pause int64) {
 	}
 }
 
+// Hits returns how many disk operations were delayed.
+func (s *Slowdown) Hits() int { return s.rule.Hits() }
+
 // End restores the node's speed.
 func (s *Slowdown) End() { s.ended, s.node.Lag, s.rule.Skip = true, 0, math.MaxInt }
 
@@ -75,6 +79,8 @@ func (c *Injector) lastingSlowness() {
 	if len(up) < health.NodesMin || slices.ContainsFunc(up, func(n *world.Node) bool { return n.SlowCause != "" }) {
 		return
 	}
+	c.eachWorkload(func(view *client.Cluster) { view.WriteAfter = math.MaxInt64 })
+	defer c.eachWorkload(func(view *client.Cluster) { view.AwaitWrites(world.HealTime, 1) })
 	cause, delay := world.Pick(c.World, SlowCauses...), c.slowDelay()
 	if c.Chance(4) {
 		for _, n := range up {
@@ -109,7 +115,7 @@ func (c *Injector) awaitDemotion(s *Slowdown, cause health.Cause, up []*world.No
 	problem := ""
 	for end := c.Clock.Elapsed + DemotionTime; c.Clock.Elapsed < end && c.Failed == nil; {
 		c.Sleep(1500e6)
-		if list := writers(); n.Life != life || cause == health.Reads && s.rule.Hits() == 0 ||
+		if list := writers(); n.Life != life || cause == health.Reads && s.Hits() == 0 ||
 			cause == health.Writes && (len(list) < health.NodesMin || !slices.Contains(list, n)) {
 			return
 		}
