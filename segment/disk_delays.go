@@ -19,12 +19,14 @@ type DiskDelays struct {
 type stopwatch struct {
 	running           bool
 	began, sum, count int64
+	latest            int64
 }
 
 func (w *stopwatch) start(now int64) { w.running, w.began = true, now }
 
 func (w *stopwatch) stop(now int64) {
-	w.running, w.sum, w.count = false, w.sum+max(1, now-w.began), w.count+1
+	w.latest = max(1, now-w.began)
+	w.running, w.sum, w.count = false, w.sum+w.latest, w.count+1
 }
 
 // take returns the mean since the last call. An operation that is still running counts with its age.
@@ -58,7 +60,8 @@ func (s *Store) TakeDiskDelays(now int64) DiskDelays {
 	total := n.JournalBytes + n.SegmentBytes + n.ReadBytes + n.CopiedBytes + n.CompactRead + n.CompactWritten
 	d := DiskDelays{Sync: cmp.Or(t.commits.take(now), t.segmentSync), Read: t.reads.take(now),
 		Probe: t.probes.take(now), Bytes: total - t.bytes}
-	t.segmentSync, t.bytes = 0, total
+	d.Read = max(d.Read, time.Duration(t.reads.latest)) // earlier, fast reads must not hide a change
+	t.segmentSync, t.reads.latest, t.bytes = 0, 0, total
 	return d
 }
 
@@ -71,17 +74,17 @@ func (s *Store) WaitsForSpace() bool {
 
 // readProbe opens a file that always exists, reads its first page and closes it.
 type readProbe struct {
-	*environment
-	op   core.DiskOp
-	file core.FileID // stays open for the next probe if the disk queue was full
-	slab *core.Slab
-	busy bool
+	*reads
+	op     core.DiskOp
+	file   core.FileID // stays open for the next probe if the disk queue was full
+	buffer *core.Slab
+	busy   bool
 }
 
 // ProbeRead times a small read for DiskDelays.Probe, unless one is in progress.
 func (s *Store) ProbeRead() {
 	p := &s.probe
-	switch p.environment = s.environment; {
+	switch p.reads = &s.reads; {
 	case p.busy || s.stopping:
 	case p.file == 0:
 		p.submit(core.DiskOp{Kind: core.DiskOpen, Path: format.IdentityPath})
@@ -96,13 +99,13 @@ func (p *readProbe) submit(op core.DiskOp) {
 }
 
 func (p *readProbe) read() {
-	if p.slab = p.ports.Slabs.Get(core.DiskAlignment); p.slab == nil {
+	if p.buffer = p.slab(core.DiskAlignment); p.buffer == nil {
 		return
 	}
-	if p.submit(core.DiskOp{Kind: core.DiskRead, File: p.file, Buf: p.slab.Bytes[:core.DiskAlignment]}); p.busy {
+	if p.submit(core.DiskOp{Kind: core.DiskRead, File: p.file, Buf: p.buffer.Bytes[:core.DiskAlignment]}); p.busy {
 		p.times.probes.start(p.ports.Clock.Monotonic())
 	} else {
-		p.slab.Release()
+		p.buffer.Release()
 	}
 }
 
@@ -114,7 +117,7 @@ func (p *readProbe) Complete(op *core.DiskOp) {
 		p.read()
 	case op.Kind == core.DiskRead:
 		p.times.probes.stop(p.ports.Clock.Monotonic())
-		p.slab.Release()
+		p.buffer.Release()
 		p.submit(core.DiskOp{Kind: core.DiskClose, File: p.file})
 	case op.Kind == core.DiskClose:
 		p.file = 0

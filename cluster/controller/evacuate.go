@@ -56,9 +56,9 @@ func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 		candidates := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
 			return !c.canLead(node, a, now) || ineligible(node)
 		})
-		if len(candidates) == 0 && c.nodes[a.Leader].Ineligible { // a slow leader is better than none
-			candidates = slices.DeleteFunc(slices.Clone(c.Demoted), func(node core.NodeID) bool {
-				return !slices.Contains(a.Voters, node) || !c.canLead(node, a, now) || c.nodes[node].Ineligible
+		if len(candidates) == 0 && c.nodes[a.Leader].Ineligible { // any leader is better than none
+			candidates = slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
+				return !c.canLead(node, a, now) || c.nodes[node].Ineligible
 			})
 		}
 		if len(candidates) > 0 {
