@@ -236,6 +236,22 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} had an internal error"
           description: "A client got an INTERNAL error in the last hour, which indicates a bug in the broker. Report the bug, and include the node's log."
+      - alert: PulseMQConnectionLimit
+        expr: |
+          sum by (job, instance) (increase(pulsemq_connections_refused_total[1m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} is rejecting new connections"
+          description: "The node has rejected connections in the last minute, because of network.max-connections or network.max-connections-per-ip. Look for a client that leaks connections with `pulsectl connections`, or raise the limit."
+      - alert: PulseMQNodeSlow
+        expr: |
+          sum by (job, instance) (pulsemq_node_slow) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} is slow"
+          description: "The node's CPU, disk or network has been much slower than that of the other nodes. Fix the cause on the node's machine. Unless cluster.demote-slow-nodes is off, its leaders move to other nodes, and return after it has recovered."
       - alert: PulseMQUnderReplicated
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m]) and pulsemq_under_replicated_partitions offset 1m) > 0

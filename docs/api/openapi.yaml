@@ -587,6 +587,11 @@ components:
           items:
             $ref: "#/components/schemas/Connection"
           type: array
+        missing:
+          description: The nodes that could not be asked, each with the reason.
+          items:
+            type: string
+          type: array
         total:
           description: The number of matching connections, including those beyond the limit.
           format: int64

@@ -179,6 +179,7 @@ export interface Connection {
 
 export interface Connections {
   items: Connection[];
+  missing?: string[];
   total: number;
 }
 
