@@ -207,6 +207,9 @@ func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Mo
 		return nil, proto.CodeInvalidRequest.Errorf(
 			"node %d has no replica of partition %d of topic %s: the leader must be one of %v",
 			r.NodeID, r.Partition, core.Quote(r.Topic), move.Voters)
+	case rules.Slow != nil && rules.Slow(move.Transferee):
+		return nil, proto.CodeInvalidRequest.Errorf(
+			"node %d is too slow to lead: fix the cause that pulsectl health shows, or choose another node", r.NodeID)
 	}
 	return []Move{move}, cmp.Or(m.available(move.Transferee, rules), m.checkMayLead(move.Transferee))
 }

@@ -243,7 +243,7 @@ func (rn *raftNode) execute(commands controller.Actions) {
 	for _, y := range commands.Transfers {
 		a, _ := rn.service.state.LeaderAssignment(y.Partition)
 		add(a.Leader, controller.Report{Kind: controller.ReportTransfer, Partition: y.Partition,
-			Epoch: y.Epoch.Epoch, Node: y.To, Forced: slices.Contains(rn.demoted(), a.Leader)})
+			Epoch: y.Epoch.Epoch, Node: y.To, Forced: rn.isDemoted(a.Leader)})
 	}
 	for i := range messages {
 		rn.shard.SendMessage(&messages[i])
@@ -265,7 +265,7 @@ func (rn *raftNode) handOver() bool {
 	voters := slices.Sorted(slices.Values(rn.group.Members().Voters))
 	at := slices.Index(voters, rn.group.Status().Leader)
 	for i := 1; i < len(voters); i++ {
-		if next := voters[(at+i)%len(voters)]; !rn.down(next) && !slices.Contains(rn.demoted(), next) {
+		if next := voters[(at+i)%len(voters)]; !rn.down(next) && !rn.isDemoted(next) {
 			rn.group.TransferLeadership(next)
 			return true
 		}

@@ -44,7 +44,7 @@ func (rn *raftNode) checkHealth() {
 		rn.shard.Ports.Log.Warn("this node is much slower than the other nodes", "cause", v.Cause.String(),
 			"delay", v.Delay.Round(time.Millisecond).String(), "others", v.PeerDelay.Round(time.Microsecond).String())
 	}
-	if rn.controller != nil && slices.Contains(rn.demoted(), own) && now >= rn.handOverAt {
+	if rn.controller != nil && rn.isDemoted(own) && now >= rn.handOverAt {
 		rn.handOverAt = now + handOverInterval
 		rn.handOver()
 	}
@@ -67,3 +67,5 @@ func (rn *raftNode) demoted() []core.NodeID {
 	}
 	return rn.monitor.Demoted()
 }
+
+func (rn *raftNode) isDemoted(node core.NodeID) bool { return slices.Contains(rn.demoted(), node) }

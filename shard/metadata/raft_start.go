@@ -33,6 +33,7 @@ func (rn *raftNode) open() error {
 	rn.peersHeardBy, rn.exited = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
 	rn.startCount++
 	options.Rules.Down, options.Rules.Usage = rn.down, cluster.Usage{}
+	options.Rules.Slow = rn.isDemoted
 	switch {
 	case rn.persisted.Snapshot.Index > 0:
 		rn.startGroup(rn.persisted)
