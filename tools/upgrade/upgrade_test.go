@@ -3,10 +3,8 @@ package upgrade
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,23 +15,14 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
-
-var releases = flag.String("releases", "", "the file that lists the releases to build")
 
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
 	return v
-}
-
-// release is a build of PulseMQ.
-type release struct {
-	dir   string     // contains pulsemq and pulsectl
-	level core.Level // the newest feature level that it reads
 }
 
 func TestFromEachReleaseAndBack(t *testing.T) {
@@ -46,35 +35,6 @@ func TestFromEachReleaseAndBack(t *testing.T) {
 			t.Run("replay", func(t *testing.T) { replayThroughAnUpgrade(t, old, current) })
 		}
 	})
-}
-
-// eachRelease runs a subtest for each earlier release.
-func eachRelease(t *testing.T, test func(t *testing.T, old, current release)) {
-	if *releases == "" {
-		t.Skip("it needs the repository's history: make upgrade-check")
-	}
-	current := release{processtest.Programs(t), core.LevelNewest}
-	for line := range strings.Lines(string(must(os.ReadFile(*releases)))) {
-		if fields := strings.Fields(line); fields[0] != "#" {
-			t.Run(fields[0], func(t *testing.T) {
-				t.Parallel()
-				test(t, release{build(t, fields[0]), core.Level(must(strconv.Atoi(fields[1])))}, current)
-			})
-		}
-	}
-}
-
-// build returns a directory with the programs of a commit. They never change, so later runs reuse them.
-func build(t *testing.T, commit string) string {
-	dir := filepath.Join(processtest.Programs(t), "release-"+commit)
-	const script = `[ -d "$3" ] && exit
-		git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
-		go build "$4" -o "$3.new/" ./cmd/pulsemq ./cmd/pulsectl && mv "$3.new" "$3"`
-	command := exec.Command("sh", "-c", script, "sh", commit, t.TempDir(), dir, process.QuickBuild)
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return dir
 }
 
 // fixture is one data directory and address, whichever release serves them.
