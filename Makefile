@@ -267,8 +267,12 @@ console-check: ## Lint the web console and test it in Chromium
 	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent check && npm test
 
 .PHONY: upgrade-check
-upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
+upgrade-check: ## Upgrade a data directory from each earlier release, roll it back, and run a sample of its tests
 	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
+
+.PHONY: compatibility
+compatibility: ## Run the scripts and SDK scenarios of earlier releases against this build: make compatibility ONLY=0.3/scripts
+	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -v -timeout 1h -run 'EarlierTests/$(ONLY)' ./tools/upgrade -releases releases.txt -all
 
 .PHONY: upgrade-cluster
 upgrade-cluster: ## Upgrade and roll back clusters under load, while nodes are killed and cut off: make upgrade-cluster SEED=7

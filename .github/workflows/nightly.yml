@@ -18,6 +18,8 @@ jobs:
       matrix:
         target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
+          - {target: compatibility}
+          - {target: sdks EARLIER=1 WHOLE=1}
           - {target: deploy-check, conda: true}
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}

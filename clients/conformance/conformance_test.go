@@ -15,7 +15,7 @@ import (
 
 func TestGoClientConforms(t *testing.T) {
 	processtest.Broker(t) // puts the test in the process layer
-	if err := conform("go", nil, "", false, false); err != nil {
+	if err := conform("go", nil, scenarios(), "", false, false); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -25,14 +25,19 @@ func main() {
 	only := flag.String("run", "", "run only the scenarios whose name matches")
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
+	dir := flag.String("scenarios", "", "run the scenarios in this directory instead of the built-in ones")
 	flag.Parse()
-	if err := conform(*sdk, flag.Args(), *only, *verbose, *write); err != nil {
+	all := scenarios()
+	if *dir != "" {
+		all = scenariosIn(os.DirFS(*dir))
+	}
+	if err := conform(*sdk, flag.Args(), all, *only, *verbose, *write); err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)
 		os.Exit(1)
 	}
 }
 
-func conform(sdk string, command []string, only string, verbose, write bool) error {
+func conform(sdk string, command []string, all []scenario, only string, verbose, write bool) error {
 	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
 		return fmt.Errorf("-sdk must be one of %v; every SDK except go needs an adapter command after --", sdks)
 	}
@@ -40,7 +45,7 @@ func conform(sdk string, command []string, only string, verbose, write bool) err
 	if err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(scenarios(), func(s scenario) bool {
+	chosen := slices.DeleteFunc(all, func(s scenario) bool {
 		return !pattern.MatchString(s.name)
 	})
 	if len(chosen) == 0 {

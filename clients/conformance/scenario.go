@@ -3,6 +3,7 @@ package main
 import (
 	"embed"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,12 +19,18 @@ type scenario struct {
 	steps       []string
 }
 
-// scenarios are all of them, in the order of their files, which are called NUMBER-AREA.txt.
-func scenarios() (all []scenario) {
-	files, _ := scenarioFiles.ReadDir("scenarios")
-	for _, file := range files {
-		text, _ := scenarioFiles.ReadFile("scenarios/" + file.Name())
-		_, area, _ := strings.Cut(strings.TrimSuffix(file.Name(), ".txt"), "-")
+// scenarios returns the built-in scenarios.
+func scenarios() []scenario {
+	dir, _ := fs.Sub(scenarioFiles, "scenarios")
+	return scenariosIn(dir)
+}
+
+// scenariosIn returns a directory's scenarios in the order of their files, which are named NUMBER-AREA.txt.
+func scenariosIn(dir fs.FS) (all []scenario) {
+	names, _ := fs.Glob(dir, "*.txt")
+	for _, name := range names {
+		text, _ := fs.ReadFile(dir, name)
+		_, area, _ := strings.Cut(strings.TrimSuffix(name, ".txt"), "-")
 		all = append(all, parseScenarios(area, string(text))...)
 	}
 	return all
