@@ -1,7 +1,7 @@
 // Writes dist/, which is committed so that building the broker needs Go alone. sources.sha256 lets
 // a Go test see that it was built from the sources beside it.
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { build } from "esbuild";
 
 await build({
@@ -12,6 +12,9 @@ await build({
   minify: true,
   format: "esm",
 });
+
+// Releases must include the license of the bundled library.
+copyFileSync("node_modules/lit-html/LICENSE", "lit-html.LICENSE");
 
 const hash = createHash("sha256");
 const sources = readdirSync("src", { recursive: true }).filter((name) => name.includes("."));

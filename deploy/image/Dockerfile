@@ -1,8 +1,9 @@
-# Contains only the two binaries and the public CA certificates. It has no shell and runs as non-root.
+# Contains only the two binaries, their licenses and the public CA certificates. It has no shell and runs as non-root.
 # deploy/image/context.sh prepares the build context. `make image` runs it and builds the image.
 FROM scratch
 COPY --chmod=0755 pulsemq pulsectl /bin/
 COPY --chmod=0644 ca-certificates.crt /ca-certificates.crt
+COPY --chmod=0644 LICENSE THIRD-PARTY-NOTICES /
 # A new volume inherits its owner from this directory.
 COPY --chown=65532:65532 empty /var/lib/pulsemq
 LABEL org.opencontainers.image.title=PulseMQ org.opencontainers.image.licenses=Apache-2.0

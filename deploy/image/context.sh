@@ -10,7 +10,8 @@ cd "$(dirname "$0")/../.."
 
 [ $# != 0 ] || CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o "$context/" \
 	./cmd/pulsemq ./cmd/pulsectl
-cp deploy/image/Dockerfile "$context/"
+cp deploy/image/Dockerfile LICENSE "$context/"
+deploy/packages/notices.sh "$context/THIRD-PARTY-NOTICES"
 for bundle in "${CA_BUNDLE:-}" /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt \
 	/etc/ssl/cert.pem; do
 	[ -f "$bundle" ] && exec cp "$bundle" "$context/ca-certificates.crt"

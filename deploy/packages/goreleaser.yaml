@@ -4,7 +4,7 @@ project_name: pulsemq
 dist: bin/release/binaries
 
 before:
-  hooks: [deploy/packages/manuals.sh]
+  hooks: [deploy/packages/manuals.sh, deploy/packages/notices.sh bin/THIRD-PARTY-NOTICES]
 
 snapshot:
   version_template: "{{ .Env.RELEASE }}-dev+{{ .ShortCommit }}"
@@ -30,7 +30,7 @@ archives:
   - name_template: "pulsemq_{{ .Os }}_{{ .Arch }}"
     allow_different_binary_count: true
     format_overrides: [{goos: windows, formats: [zip]}]
-    files: [LICENSE, {src: bin/share/*, dst: share}]
+    files: [LICENSE, {src: bin/THIRD-PARTY-NOTICES, strip_parent: true}, {src: bin/share/*, dst: share}]
 
 nfpms:
   - formats: [deb, rpm]
@@ -55,6 +55,7 @@ nfpms:
       - {src: bin/share/pulsectl.zsh, dst: /usr/share/zsh/vendor-completions/_pulsectl, packager: deb}
       - {src: bin/share/pulsectl.zsh, dst: /usr/share/zsh/site-functions/_pulsectl, packager: rpm}
       - {src: LICENSE, dst: /usr/share/doc/pulsemq/copyright}
+      - {src: bin/THIRD-PARTY-NOTICES, dst: /usr/share/doc/pulsemq/THIRD-PARTY-NOTICES}
 
 sboms:
   - artifacts: archive
