@@ -11,6 +11,7 @@
   </parent>
   <artifactId>pulsemq-spring-parent</artifactId>
   <packaging>pom</packaging>
+  <name>PulseMQ Spring Parent</name>
   <description>PulseMQ for Spring</description>
 
   <modules>

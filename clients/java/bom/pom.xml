@@ -10,6 +10,7 @@
   </parent>
   <artifactId>pulsemq-bom</artifactId>
   <packaging>pom</packaging>
+  <name>PulseMQ BOM</name>
   <description>One version for all artifacts of PulseMQ</description>
 
   <dependencyManagement>

@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-client</artifactId>
+  <name>PulseMQ Client</name>
   <description>Producer, consumers and administration</description>
 
   <properties>

@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-test</artifactId>
+  <name>PulseMQ Test Broker</name>
   <description>Runs a real broker process in tests</description>
 
   <properties>

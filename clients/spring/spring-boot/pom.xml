@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-spring-boot</artifactId>
+  <name>PulseMQ Spring Boot</name>
   <description>Auto-configuration, health and metrics</description>
 
   <properties>

@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-spring</artifactId>
+  <name>PulseMQ Spring</name>
   <description>MqTemplate and @MqListener</description>
 
   <properties>

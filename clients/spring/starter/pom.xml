@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-spring-boot-starter</artifactId>
+  <name>PulseMQ Spring Boot Starter</name>
   <description>The one dependency that an application needs</description>
 
   <properties>
@@ -37,4 +38,33 @@
       </exclusions>
     </dependency>
   </dependencies>
+
+  <build>
+    <plugins>
+      <!-- The starter has no code, but Maven Central requires these two jars. -->
+      <plugin>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>sources</id>
+            <goals>
+              <goal>jar</goal>
+            </goals>
+            <configuration>
+              <classifier>sources</classifier>
+            </configuration>
+          </execution>
+          <execution>
+            <id>javadoc</id>
+            <goals>
+              <goal>jar</goal>
+            </goals>
+            <configuration>
+              <classifier>javadoc</classifier>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -9,6 +9,7 @@
     <version>0.5.0</version>
   </parent>
   <artifactId>pulsemq-spring-boot-test</artifactId>
+  <name>PulseMQ Spring Boot Test</name>
   <description>@MqTest: listeners and template against a real broker</description>
 
   <properties>
