@@ -25,7 +25,7 @@
   </modules>
 
   <properties>
-    <spring-boot.version>4.0.10</spring-boot.version>
+    <spring-boot.version>${spring-boot3.version}</spring-boot.version>
     <spring-boot3.version>3.5.7</spring-boot3.version>
     <!-- Spring's classes name annotations of optional libraries; no processor claims them. -->
     <javac.lint>all,-classfile,-processing</javac.lint>
@@ -42,4 +42,21 @@
       </dependency>
     </dependencies>
   </dependencyManagement>
+
+  <profiles>
+    <!--
+      Maven always activates this profile, and an application's own version of Spring Boot overrides it.
+      Gradle picks the highest version instead, which would move a Boot 3 application to Boot 4. It
+      ignores profiles that depend on the JDK, so it sees the oldest supported version.
+    -->
+    <profile>
+      <id>spring-boot-4</id>
+      <activation>
+        <jdk>[1,)</jdk>
+      </activation>
+      <properties>
+        <spring-boot.version>4.0.10</spring-boot.version>
+      </properties>
+    </profile>
+  </profiles>
 </project>

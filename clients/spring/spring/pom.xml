@@ -37,6 +37,7 @@
     <dependency>
       <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
+      <version>3.1.8</version> <!-- Spring Boot 3 doesn't manage it. -->
     </dependency>
     <dependency>
       <groupId>io.micrometer</groupId>
