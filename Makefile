@@ -307,9 +307,10 @@ release: ## Build the binaries, packages, image, chart and SDKs into bin/release
 	@"$(ROOT)/deploy/release" $(ONLY)
 
 .PHONY: release-check
-release-check: ## Install everything in bin/release as a user would, and run the quick starts; needs root
+release-check: ## Install everything in bin/release as a user would, run the quick starts, and upload to mock registries; needs root
 	@"$(ROOT)/deploy/test/release"
 	@"$(ROOT)/clients/check-installs"
+	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -exec 'unshare --net' ./tools/publish -release "$(ROOT)/bin/release"
 
 .PHONY: clean
 clean: ## Remove build output, but not data directories

@@ -1,4 +1,4 @@
-# Publishes a release when a tag vX.Y.Z is pushed. CONTRIBUTING.md lists the variables and secrets.
+# Publishes a release when a tag vX.Y.Z is pushed. deploy/README.md lists the one-time setup.
 name: Release
 
 on:
@@ -18,10 +18,30 @@ jobs:
     env:
       IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
     steps:
+      - name: Check the setup before anything is published
+        env:
+          SETUP: |
+            the repository name pulsemq/pulsemq: ${{ github.repository == 'pulsemq/pulsemq' }}
+            IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY != '' }}
+            CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY != '' }}
+            IMAGE_USER: ${{ vars.IMAGE_USER != '' }}
+            MAVEN_PORTAL: ${{ vars.MAVEN_PORTAL != '' }}
+            MAVEN_USER: ${{ vars.MAVEN_USER != '' }}
+            NUGET_SOURCE: ${{ vars.NUGET_SOURCE != '' }}
+            IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN != '' }}
+            MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN != '' }}
+            MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY != '' }}
+            CARGO_TOKEN: ${{ secrets.CARGO_TOKEN != '' }}
+            NUGET_TOKEN: ${{ secrets.NUGET_TOKEN != '' }}
+        run: |
+          if grep ': false$' <<<"$SETUP"; then
+            echo "These are missing. See deploy/README.md." && exit 1
+          fi
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+        with: {go-version: 1.26.x, check-latest: true}
+      - run: make vulncheck MODULES=.
       - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends mmdebstrap debian-archive-keyring doxygen
@@ -40,63 +60,54 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [binaries, image, python, node, java, rust, dotnet]
+        part: [binaries, image, chart, python, node, java, rust, dotnet]
     steps:
       - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the other tags show whether this release is the latest
       - uses: actions/download-artifact@v4
         with: {name: release, path: bin/release}
 
       - if: matrix.part == 'binaries'
-        working-directory: bin/release/binaries
         env:
           GH_TOKEN: ${{ github.token }}
-        run: |
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." \
-            ./*.tar.gz ./*.zip ./*.deb ./*.rpm ./*.sbom.json SHA256SUMS ../chart/*.tgz
+        run: deploy/publish binaries
 
-      - if: matrix.part == 'image'
+      - if: matrix.part == 'image' || matrix.part == 'chart'
         env:
-          IMAGE: ${{ vars.IMAGE_REPOSITORY }}
-          REGISTRY_USER: ${{ vars.IMAGE_USER }}
-          REGISTRY_TOKEN: ${{ secrets.IMAGE_TOKEN }}
-        run: |
-          skopeo login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_TOKEN"
-          skopeo copy --all oci-archive:bin/release/image/pulsemq.tar "docker://$IMAGE:${GITHUB_REF_NAME#v}"
+          IMAGE_REPOSITORY: ${{ vars.IMAGE_REPOSITORY }}
+          CHART_REPOSITORY: ${{ vars.CHART_REPOSITORY }}
+          IMAGE_USER: ${{ vars.IMAGE_USER }}
+          IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN }}
+        run: deploy/publish ${{ matrix.part }}
 
       - if: matrix.part == 'python'
         uses: pypa/gh-action-pypi-publish@release/v1
-        with: {packages-dir: bin/release/python}
+        with: {packages-dir: bin/release/python, skip-existing: true}
 
       - if: matrix.part == 'node'
         uses: actions/setup-node@v4
         with: {node-version: 24} # its npm supports trusted publishing
       - if: matrix.part == 'node'
-        run: npm publish --access public ./bin/release/node/*.tgz
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: deploy/publish node
 
-      # Maven and Cargo can upload only what they package themselves.
-      - if: matrix.part == 'java'
-        uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: 17
-          server-id: releases
-          server-username: MAVEN_USER
-          server-password: MAVEN_TOKEN
       - if: matrix.part == 'java'
         env:
+          MAVEN_PORTAL: ${{ vars.MAVEN_PORTAL }}
           MAVEN_USER: ${{ vars.MAVEN_USER }}
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
-          MAVEN_REPOSITORY: ${{ vars.MAVEN_REPOSITORY }}
-        run: make release ONLY=java
+          MAVEN_SIGNING_KEY: ${{ secrets.MAVEN_SIGNING_KEY }}
+          MAVEN_SIGNING_PASSPHRASE: ${{ secrets.MAVEN_SIGNING_PASSPHRASE }}
+        run: deploy/publish java
 
       - if: matrix.part == 'rust'
-        working-directory: clients/rust
         env:
           CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_TOKEN }}
-        run: cargo publish --workspace --locked
+        run: deploy/publish rust
 
       - if: matrix.part == 'dotnet'
         env:
           NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
           NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
-        run: dotnet nuget push 'bin/release/dotnet/*.nupkg' --source "$NUGET_SOURCE" --api-key "$NUGET_TOKEN"
+        run: deploy/publish dotnet
