@@ -30,7 +30,7 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
       - if: matrix.conda
         uses: mamba-org/setup-micromamba@v2

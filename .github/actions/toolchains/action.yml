@@ -1,5 +1,5 @@
 name: Toolchains
-description: Installs the toolchains of the SDKs. The runner's image already has Rust and a C compiler.
+description: Installs the toolchains of the SDKs. The runner's image already has rustup and a C compiler.
 runs:
   using: composite
   steps:
@@ -11,3 +11,6 @@ runs:
       with: {distribution: temurin, java-version: 17, cache: maven}
     - uses: actions/setup-dotnet@v4
       with: {dotnet-version: 10.0.x}
+    # Clippy's warnings are errors, and each version of Rust adds some.
+    - shell: bash
+      run: rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt && rustup default 1.95.0
