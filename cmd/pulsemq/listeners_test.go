@@ -37,6 +37,9 @@ func TestTheComposeFilePublishesWhatItsListenersAdvertise(t *testing.T) {
 	if c.Network.AdvertisedHost != "pulsemq" || c.Kafka.AdvertisedHost != "pulsemq" || len(c.NamedListeners()) != 2 {
 		t.Errorf("want the service's name for containers and two listeners for the host, got %+v", c.Network)
 	}
+	if c.Admin.AllowedHosts != "pulsemq" {
+		t.Errorf("admin.allowed-hosts is %q, want the service's name for HTTP workers", c.Admin.AllowedHosts)
+	}
 	for _, l := range c.NamedListeners() {
 		if want := fmt.Sprintf("%s:%d:%d", l.AdvertisedHost, l.AdvertisedPort, l.Port); !slices.Contains(service.Ports, want) {
 			t.Errorf("the listener %s needs the port mapping %s", l.Name, want)
