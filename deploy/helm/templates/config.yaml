@@ -1,7 +1,8 @@
 {{- $name := include "pulsemq.name" . }}
 {{- $hosts := printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc,%[1]s.%[2]s.svc.cluster.local" $name .Release.Namespace }}
-{{- /* Pods share their CPUs, unless the host is set up as in values-low-latency.yaml. */}}
-{{- $config := dict "broker.node-id" "hostname" "broker.pin-threads" false "admin.allowed-hosts" $hosts }}
+{{- /* Pods share their CPUs, unless the host is set up as in values-low-latency.yaml. Optimizing for latency needs pinning. */}}
+{{- $pin := eq (toString (get (.Values.config | default dict) "broker.optimize-for")) "latency" }}
+{{- $config := dict "broker.node-id" "hostname" "broker.pin-threads" $pin "admin.allowed-hosts" $hosts }}
 {{- if gt (int .Values.replicas) 1 }}
   {{- /* Use at most three seeds, so that adding a node doesn't restart the others. */}}
   {{- $seeds := list }}
