@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,13 +37,13 @@ func (s *Server) ServeLocal(dataDir string) error {
 		_ = os.Remove(path) // left by a broker that was killed
 	}
 	address := path
-	if len(path) > socketPathBytesMax { // Linux has a short path for every open directory
-		dir, err := os.Open(dataDir)
+	if len(path) > socketPathBytesMax {
+		dir, release, err := shortPath(dataDir)
 		if err != nil {
 			return err
 		}
-		defer dir.Close()
-		address = fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), SocketName)
+		defer release()
+		address = filepath.Join(dir, SocketName)
 	}
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: address})
 	if err != nil {
@@ -56,6 +57,23 @@ func (s *Server) ServeLocal(dataDir string) error {
 	})
 	s.accept.running.Go(func() { s.acceptLocal(l) })
 	return os.Chmod(path, 0o600)
+}
+
+// shortPath returns a short path to a directory, which is valid until release is called. It uses procfs if
+// there is one, because /tmp may be read-only.
+func shortPath(dir string) (path string, release func(), err error) {
+	if _, err := os.Stat("/proc/self/fd"); err == nil {
+		f, err := os.Open(dir)
+		if err != nil {
+			return "", nil, err
+		}
+		return fmt.Sprint("/proc/self/fd/", f.Fd()), func() { f.Close() }, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return "", nil, err
+	}
+	link := "/tmp/pulsemq-" + rand.Text()
+	return link, func() { _ = os.Remove(link) }, os.Symlink(dir, link)
 }
 
 func (s *Server) acceptLocal(l *net.UnixListener) {

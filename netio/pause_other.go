@@ -1,4 +1,4 @@
-//go:build !linux || poll_opt
+//go:build !(linux || darwin) || poll_opt
 
 package netio
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/thread"
 	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
@@ -26,6 +27,9 @@ func layOutThreads(c *core.Config, log *slog.Logger) layout {
 	cpus := runtime.GOMAXPROCS(0) // unlike len(allowed), this reflects a quota
 	runtime.GOMAXPROCS(max(cpus, maxProcs(c, cpus)))
 	l := planLayout(c, config.ReadTopology(os.DirFS("/"), allowed), quota)
+	if !thread.CanPin {
+		l = layout{ample: l.ample}
+	}
 	if c.Broker.OptimizeFor == core.OptimizeLatency && l.reactors == nil {
 		log.Warn("broker.optimize-for=latency cannot keep threads spinning, because they are not pinned: that needs broker.pin-threads, no CPU quota below the number of CPUs, and a CPU for each shard and reactor",
 			"pin_threads", c.Broker.PinThreads, "cpu_quota", quota, "cpus", len(allowed))

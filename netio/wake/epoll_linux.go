@@ -4,7 +4,6 @@ package wake
 
 import (
 	"errors"
-	"reflect"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -18,26 +17,10 @@ import (
 // CanWait is true if Await itself waits for events, instead of leaving that to gnet.
 const CanWait = true
 
-// epollOf returns the epoll descriptor of a gnet event loop, which gnet does not export (ADR 5). It
-// returns -1 if the loop has no such field.
-func epollOf(loop any) int {
-	v := reflect.ValueOf(loop)
-	for _, field := range []string{"poller", "fd"} {
-		if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
-			return -1
-		}
-		v = v.FieldByName(field)
-	}
-	if !v.CanInt() {
-		return -1
-	}
-	return int(v.Int())
-}
-
-// checkEpoll verifies that epollOf finds the epoll instance in which the loop has registered
+// checkEpoll verifies that PollerOf finds the epoll instance in which the loop has registered
 // socket. Only that instance refuses to add the socket again.
 func checkEpoll(loop any, socket int) error {
-	if unix.EpollCtl(epollOf(loop), unix.EPOLL_CTL_ADD, socket, &unix.EpollEvent{}) != unix.EEXIST {
+	if unix.EpollCtl(PollerOf(loop), unix.EPOLL_CTL_ADD, socket, &unix.EpollEvent{}) != unix.EEXIST {
 		return errors.New("cannot find the event loop's epoll descriptor in this version of " +
 			"github.com/panjf2000/gnet; build PulseMQ with the version that its go.mod requires")
 	}
@@ -47,7 +30,7 @@ func checkEpoll(loop any, socket int) error {
 // Epoll returns the loop's epoll descriptor. Enroll has verified it.
 func (w *Waker) Epoll(loop gnet.EventLoop) int {
 	if w.epoll == 0 {
-		w.epoll = epollOf(loop)
+		w.epoll = PollerOf(loop)
 	}
 	return w.epoll
 }

@@ -17,6 +17,9 @@ var pinned = struct {
 	threads map[int]bool
 }{threads: map[int]bool{}}
 
+// CanPin is true if this platform supports Pin.
+const CanPin = true
+
 // Pin restricts the calling thread, which must be locked to its goroutine, to one CPU.
 func Pin(cpu int) error {
 	pinned.Lock()

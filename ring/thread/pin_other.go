@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// CanPin is true if this platform supports Pin.
+const CanPin = false
+
 // Pin fails where threads cannot be pinned.
 func Pin(int) error { return errors.ErrUnsupported }
 

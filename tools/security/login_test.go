@@ -247,9 +247,6 @@ func TestQuotasDelayAndLoseNothing(t *testing.T) {
 
 func TestSocketInADeepDirectory(t *testing.T) {
 	t.Parallel()
-	if _, err := os.Stat("/proc/self/fd"); err != nil {
-		t.Skip("this system has no short names for folders")
-	}
 	s := prepare(t)
 	s.Data = filepath.Join(s.dir, strings.Repeat("deep", 30), "data")
 	check(os.Mkdir(filepath.Dir(s.Data), 0o700))

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -54,15 +55,32 @@ type tlsConn struct{ *tls.Conn }
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
 func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, error) {
-	if len(path) > socketPathBytesMax { // Linux has a short path for any open directory
-		dir, err := os.Open(filepath.Dir(path))
+	if len(path) > socketPathBytesMax {
+		dir, release, err := shortPath(filepath.Dir(path))
 		if err != nil {
 			return nil, err
 		}
-		defer dir.Close()
-		path = fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path))
+		defer release()
+		path = filepath.Join(dir, filepath.Base(path))
 	}
 	return o.Dial(ctx, "unix", path)
+}
+
+// shortPath returns a short path to a directory, which is valid until release is called. It uses procfs if
+// there is one, because /tmp may be read-only.
+func shortPath(dir string) (path string, release func(), err error) {
+	if _, err := os.Stat("/proc/self/fd"); err == nil {
+		f, err := os.Open(dir)
+		if err != nil {
+			return "", nil, err
+		}
+		return fmt.Sprint("/proc/self/fd/", f.Fd()), func() { f.Close() }, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return "", nil, err
+	}
+	link := "/tmp/pulsemq-" + rand.Text()
+	return link, func() { _ = os.Remove(link) }, os.Symlink(dir, link)
 }
 
 // IsRejected reports whether a connection attempt failed because of its scheme, certificates or

@@ -1,4 +1,4 @@
-//go:build !poll_opt
+//go:build (linux || darwin) && !poll_opt
 
 package netio
 
@@ -36,7 +36,7 @@ func (s *pausing) Receive(b []byte) {
 	}
 }
 
-// A pause changes gnet's epoll registration, and survives gnet's own changes to it.
+// A pause changes gnet's epoll or kqueue registration, and survives gnet's own changes to it.
 func TestPauseStopsReading(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
