@@ -30,6 +30,11 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	topic.Replicas = int(c.Replicas)
 	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
 	m.adjustCoordinatorTopics()
+	if archive, ok := m.byName.get(core.ArchiveTopic(topic.ID)); ok {
+		if err := m.factorSet(&FactorSet{Topic: archive.ID, Replicas: c.Replicas}); err != nil {
+			return err
+		}
+	}
 	if scheduled, ok := m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
 		return m.factorSet(&FactorSet{Topic: scheduled.ID, Replicas: c.Replicas})
 	}

@@ -32,6 +32,9 @@ func levelOf(c Command) core.Level {
 		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {
 			return core.LevelQueues
 		}
+		if core.IsArchiveTopic(create.Name) {
+			return core.LevelOperations
+		}
 		if create.Name == core.TransactionsTopic {
 			return core.LevelTransactions
 		}

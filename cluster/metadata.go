@@ -78,6 +78,8 @@ type Change struct {
 	Deleted bool
 	// ScheduleTopic is the schedule topic that was deleted along with Topic, or nil.
 	ScheduleTopic *core.Topic
+	// ArchiveTopic is the same for the archive of its dead jobs.
+	ArchiveTopic *core.Topic
 	// Configured means that the topic's effective configuration may have changed.
 	Configured bool
 	// Tiered lists the dead-letter topics that the command has tiered along with their sources.
@@ -266,6 +268,9 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	for _, s := range c.Overrides {
 		topic.Overrides[s.Key] = s.Value
 	}
+	if err := m.inheritTiering(topic); err != nil {
+		return err
+	}
 	topic.Config = m.config(topic)
 	if err := m.deadLetterAllowed(topic.Name, core.TopicConfig{}, topic.Config); err != nil {
 		return err
@@ -303,6 +308,11 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 		m.adjustCoordinatorTopics()
 	}
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
+	if change.ArchiveTopic, ok = m.byName.get(core.ArchiveTopic(topic.ID)); ok {
+		if err := m.topicDelete(&TopicDelete{Topic: change.ArchiveTopic.ID}, new(Change)); err != nil {
+			return err
+		}
+	}
 	if change.ScheduleTopic, ok = m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
 		return m.topicDelete(&TopicDelete{Topic: change.ScheduleTopic.ID}, new(Change))
 	}
@@ -346,6 +356,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	}
 	m.topicPut(&topic, before.Config.Queue.DeadLetterTopic)
 	m.tierDeadLetterTopics(&topic, change)
+	m.tierArchive(&topic, change)
 	change.Topic, change.PartitionsBefore = &topic, len(before.Partitions)
 	change.Configured = topic.Config != before.Config
 	return nil

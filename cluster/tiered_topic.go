@@ -65,6 +65,7 @@ func (m *Metadata) tierUnlessSet(name string, change *Change) {
 	after.Config = m.config(&after)
 	m.topicPut(&after, before.Config.Queue.DeadLetterTopic)
 	change.Tiered = append(change.Tiered, &after)
+	m.tierArchive(&after, change)
 	m.tierUnlessSet(after.Config.Queue.DeadLetterTopic, change)
 }
 

@@ -168,7 +168,7 @@ func (p *appender) entry(r *mail.Request, b *port.Batch) *segment.Entry {
 // validate validates a batch against the topic's configuration.
 func (p *appender) validate(batch proto.Batch) *proto.Error {
 	m, config := p.Shard, &p.Topic.Config
-	if p.kind&kindsCoordinator != 0 {
+	if p.kind&kindsCoordinator != 0 || core.IsArchiveTopic(p.Topic.Name) {
 		return errInternalTopic(p.Topic)
 	}
 	if err := p.checkSize(batch); err != nil {

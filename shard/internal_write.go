@@ -25,16 +25,17 @@ type internalWrite struct {
 	partition *partition
 	bytes     int64 // counted against the shard's memory
 	records   int   // reported in the response
+	next      int64 // the offset after the batch if this is an archive, and otherwise 0
 
 	from      mail.Address // the sender
 	requestID uint64
 }
 
-// appendInternal handles mail.MessageAppendInternal.
+// appendInternal handles mail.MessageAppendInternal and mail.MessageRequeue.
 func (m *Machine) appendInternal(r *mail.Message) {
 	if p := m.addressee(r, kindData); p != nil {
 		if err := p.storeInternal(r); err != nil {
-			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
+			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code, Body: []byte(err.Text)})
 		}
 	}
 }
@@ -74,7 +75,9 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		}}); err != nil {
 		return appendError(err)
 	}
-	if !schedule.IsProducer(b.Producer) {
+	if core.IsArchiveTopic(p.Topic.Name) {
+		w.next = int64(b.Next())
+	} else if r.Kind != mail.MessageRequeue && !schedule.IsProducer(b.Producer) {
 		p.Stats.DeadLetters += b.Records - int64(len(b.Dropped))
 	}
 	w.bytes, w.records = b.Bytes, int(b.Span)
@@ -92,5 +95,5 @@ func (w *internalWrite) Failed(err *proto.Error) { w.respond(err.Code) }
 func (w *internalWrite) respond(code proto.Code) {
 	p := w.partition
 	p.acker.addPendingBytes(-w.bytes)
-	p.Shard.RespondToRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Code: code})
+	p.Shard.RespondToRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Owner: w.next, Code: code})
 }

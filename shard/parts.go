@@ -125,7 +125,7 @@ func (m *Machine) partTypes() []partType {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
 		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue},
-		messages: []mail.MessageKind{mail.MessageStartQueue},
+		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive},
 		service: port.Service{
 			Requests: requests{
 				mail.RequestUnlease:     m.queues.Unlease,

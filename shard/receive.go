@@ -77,7 +77,7 @@ func (m *Machine) Message(r *mail.Message) {
 	switch r.Kind {
 	case mail.MessageResponse:
 		m.OnResponse(r)
-	case mail.MessageAppendInternal:
+	case mail.MessageAppendInternal, mail.MessageRequeue:
 		m.appendInternal(r)
 	case mail.MessageScrubReplica:
 		m.replicas.scrub(r)

@@ -18,6 +18,9 @@ type trim struct {
 // trim moves the log start forward, and responds once the move is durable. It never deletes a part of
 // an open transaction, which could then commit without it.
 func (p *partition) trim(r *mail.Request) *proto.Error {
+	if core.IsArchiveTopic(p.Topic.Name) {
+		return errInternalTopic(p.Topic)
+	}
 	before := r.Offset
 	if before == -1 {
 		before = p.StableOffset()
@@ -52,7 +55,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 // trimEarly starts a trim on the followers that have no room to replicate it. This works even if the
 // leader does not serve yet. Like trim, it leaves open transactions alone.
 func (r *localReplica) trimEarly(before core.Offset) {
-	if r.log == nil || !r.log.AwaitsBacklog() || r.applied.kind != kindData {
+	if r.log == nil || !r.log.AwaitsBacklog() || r.applied.kind != kindData || core.IsArchiveTopic(r.applied.Topic.Name) {
 		return
 	}
 	stable := r.committedEnd()

@@ -364,8 +364,8 @@ var Table = []*Alert{down, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
-	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. Retention keeps them and all later messages, and a partition stops at about a million of them. Set dead.letter.topic on the topic or the group to move future failures out of the way.",
-	Next:    "Run them again with `pulsectl queue requeue %s`, or drop them with `pulsectl queue discard %s`. Until then they hold back retention. If failed jobs never matter, set retention.unfinished=delete on the topic.",
+	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They are kept beyond retention.ms. Set dead.letter.topic on the topic or the group to move future failures out of the way.",
+	Next:    "Run them again with `pulsectl queue requeue %s`, or drop them with `pulsectl queue discard %s`. Until then they use disk space. If failed jobs never matter, set retention.unfinished=delete on the topic.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {

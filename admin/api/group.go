@@ -104,6 +104,10 @@ func (a *API) groupRoutes() {
 		"Reset a group's offsets"), seekGroup)
 	route(a, all, operation("POST /groups/{group}/discard", "discardDead",
 		"Discard a queue group's permanently failed jobs"), discardDead)
+	route(a, all, operation("POST /groups/{group}/requeue", "requeueDead",
+		"Run a queue group's permanently failed jobs again"), requeueDead)
+	route(a, view, operation("GET /groups/{group}/dead", "listDeadJobs",
+		"List a queue group's oldest permanently failed jobs that are not in a dead-letter topic"), listDeadJobs)
 }
 
 func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], error) {
@@ -228,26 +232,4 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 	}
 	return Effect{Records: operate.Distance(moves), Moves: moves, Executed: b.Execute,
 		ResetEffect: operate.TotalEffect(effects)}, err
-}
-
-func discardDead(ctx context.Context, c *caller, in *struct {
-	GroupPath
-	Body Confirmation
-}) (Effect, error) {
-	effect := Effect{Executed: in.Body.Execute}
-	if _, err := c.Admin().DescribeGroup(ctx, in.Group); err != nil {
-		return effect, err
-	}
-	partitions, err := c.Admin().DescribeQueue(ctx, in.Group)
-	for _, p := range partitions {
-		dead := int(p.Dead)
-		if err = p.Err; err == nil && dead > 0 && effect.Executed {
-			dead, err = c.Admin().DiscardDead(ctx, in.Group, p.Topic, p.Partition, p.LowOffset,
-				p.HighOffset)
-		}
-		if effect.Records += int64(dead); err != nil {
-			break
-		}
-	}
-	return effect, err
 }

@@ -62,8 +62,8 @@ type QueuePartition struct {
 	Ready         uint64 // all jobs that wait for a worker or their key
 }
 
-// QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue and can still be
-// read from their topic.
+// QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue, and can be read from
+// their topic until retention deletes them there.
 type QueuePlace struct {
 	Base, Next int64
 	Attempt    int

@@ -80,6 +80,9 @@ func (n *names) forPrefix(text string) (permissions PermissionSet) {
 func (p *Permissions) On(resource proto.Resource, name string) PermissionSet {
 	if resource == proto.ResourceTopic {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
+		if core.IsArchiveTopic(name) {
+			name = "" // it could have any topic's jobs, so only a grant on all topics applies
+		}
 	}
 	n := &p.on[resource]
 	permissions := n.exact[name] | n.forPrefix(name)

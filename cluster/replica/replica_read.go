@@ -63,5 +63,8 @@ func (r *Replica) SizeBytes() int64 { return r.log.SizeBytes() }
 // TotalBytes returns the size of the log, including offloaded records.
 func (r *Replica) TotalBytes() int64 { return r.log.TotalBytes() }
 
+// TotalBytesFrom estimates how much of TotalBytes is at or after an offset.
+func (r *Replica) TotalBytesFrom(offset core.Offset) int64 { return r.log.TotalBytesFrom(offset) }
+
 // CorruptRanges returns the log's known corrupt ranges.
 func (r *Replica) CorruptRanges() []segment.CorruptRange { return r.log.CorruptRanges() }

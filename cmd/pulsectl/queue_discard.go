@@ -37,10 +37,10 @@ func newQueueDiscard(s *session) *cobra.Command {
 		Use:   "discard GROUP",
 		Short: "Discard a queue group's dead messages",
 		Long: `In a group without a dead-letter topic, a message is dead once it is rejected or runs out
-of retries. Retention keeps dead messages until you discard or requeue them.
+of retries. Dead messages are kept until you discard or requeue them.
 
 This command shows how many there are. Add --execute to make the group stop tracking them.
-The messages themselves stay in the topic.
+The messages themselves stay in the topic until retention deletes them.
 
 With --offset, the command fails if that message is not dead. A dry run can check this
 reliably only for messages that queue describe lists.`,
@@ -55,7 +55,10 @@ func newQueueRequeue(s *session) *cobra.Command {
 		Short: "Run a queue group's dead messages again",
 		Long: `In a group without a dead-letter topic, a message is dead once it is rejected or runs out
 of retries. This command shows how many there are. Add --execute to deliver them again,
-with all of their attempts. Other groups are not affected.
+with all of their attempts. Other queue groups are not affected.
+
+The broker archives a dead message once it is older than retention.ms, or if there are very
+many. Such a message returns with a new offset, so consumer groups read it again.
 
 To run a dead-lettered job again, use pulsectl dlq replay.`,
 		Example: `  pulsectl queue requeue mailer --execute

@@ -104,6 +104,9 @@ func (r *remoteParts) selectTopics(name, after string, permission proto.Right) *
 		if scheduled := s.reactor.View().TopicByName(proto.ScheduleTopic(name)); scheduled != nil {
 			r.add(scheduled)
 		}
+		if archive := s.reactor.View().TopicByName(core.ArchiveTopic(topic.ID)); archive != nil {
+			r.add(archive)
+		}
 		r.add(topic)
 		return nil
 	}
@@ -139,7 +142,7 @@ func (r *remoteParts) add(t *core.Topic) {
 	if name, ok := proto.ScheduledFor(t.Name); ok {
 		target := reactor.View().TopicByName(name)
 		topic.Enabled = target != nil && target.Config.Remote.Enabled
-	} else if core.TopicReserved(t.Name) {
+	} else if core.TopicReserved(t.Name) && !core.IsArchiveTopic(t.Name) {
 		topic.Enabled = false
 	}
 	for i := range t.Partitions {

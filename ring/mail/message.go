@@ -31,7 +31,8 @@ const (
 	// response has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
 	// MessageAppendInternal asks a partition to store a Batch of dead-lettered or scheduled
-	// messages. In the response, Records is the number of leading records that are durable.
+	// messages. In the response, Records is the number of leading records that are durable. An archive
+	// also returns the offset after the batch in Owner, unless the batch is a duplicate.
 	MessageAppendInternal MessageKind = 5
 	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
@@ -99,6 +100,19 @@ const MessageStartQueue MessageKind = 0x42
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.
 const MessageIsolate MessageKind = 0x43
+
+// Messages for the archive of a partition's dead jobs. They need core.LevelOperations.
+const (
+	// MessageReadArchive asks a partition of a core.ArchiveTopic for its batches from the offset in Body, a
+	// u64. The response has them in Body, and the offset after them in Owner.
+	MessageReadArchive MessageKind = 0x44
+	// MessageTrimArchive asks such a partition to delete its records below the offset in Body.
+	MessageTrimArchive MessageKind = 0x45
+	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
+	MessageCreateArchive MessageKind = 0x8182
+	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself.
+	MessageRequeue MessageKind = 0x8183
+)
 
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.

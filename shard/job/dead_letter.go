@@ -17,9 +17,23 @@ var deadLetterStates = map[proto.DeadLetterState]proto.JobState{
 	proto.DeadLetterStateDiscarded: proto.JobStateDiscarded,
 }
 
-// finished responds for a job that has left the window. If the job may have failed, the lookup
-// continues in the dead-letter topic. A message that the group's filter skips is never reported as done.
+// finished responds for a job that has left the window.
 func (l *lookup) finished(offset, timestamp int64, checksum uint32, skipped bool) {
+	l.Queue.FindArchived(l.body.Group, offset, func(job *proto.JobStatus, err *proto.Error) {
+		switch {
+		case err != nil:
+			l.Shard.Reject(&l.request, err)
+		case job != nil:
+			l.reply(result(*job))
+		default:
+			l.notArchived(offset, timestamp, checksum, skipped)
+		}
+	})
+}
+
+// notArchived continues the lookup in the dead-letter topic if the job may have failed. A message that the
+// group's filter skips is never reported as done.
+func (l *lookup) notArchived(offset, timestamp int64, checksum uint32, skipped bool) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
 		Timestamp: timestamp, Checksum: checksum, Skipped: skipped, Began: l.Shard.WallMillis()}
 	l.Failures, l.Since = l.Queue.FailuresAround(l.body.Group, offset)

@@ -289,3 +289,16 @@ func TestLookupUsesTheFilterThatItStartedWith(t *testing.T) {
 		t.Fatalf("the skipped message is %v, want outcome_unknown", job.State)
 	}
 }
+
+func TestAnArchivedJobIsStillDead(t *testing.T) {
+	n := shardtest.New(t, 2)
+	shardtest.ProduceN(n, n.Create("jobs", 1, "retention.ms", "1m").Partitions[0].ID, 1, 3, 10)
+	w := newWorker(n, 0)
+	w.Credit(3)
+	w.MustSettle(failure(proto.SettlementReject, 0, "no address"), shardtest.Outcome(proto.SettlementAck, 1, 1, 2),
+		failure(proto.SettlementReject, 2, "no name"))
+	for range 5 {
+		w.Wait(time.Minute)
+	}
+	wantJobs(n, "dead 1 no address/main.go:7", "deleted 0 /", "dead 1 no name/main.go:7")
+}

@@ -44,6 +44,8 @@ type Service struct {
 	remote  remoteControl
 	quota   *mail.Quota // of the request that is being handled; nil if it has none
 
+	archiveBusyUntil int64 // when the change of an archive topic times out; 0 if there is none
+
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
 	// in order to reject the data directory of a cluster node.
 	replayed  *raftNode
@@ -85,7 +87,13 @@ func (s *Service) Ready() bool { return s.ready }
 func (s *Service) Boot() error { return s.decider.boot() }
 
 // Message handles a message from the metadata service or the replicas of any node.
-func (s *Service) Message(m *mail.Message) { s.decider.receive(*m) }
+func (s *Service) Message(m *mail.Message) {
+	if m.Kind == mail.MessageCreateArchive {
+		s.createArchive(m)
+	} else {
+		s.decider.receive(*m)
+	}
+}
 
 // Run does one turn's work. It sends decided changes to the shards, one change at a time.
 func (s *Service) Run() {

@@ -41,6 +41,9 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 func (cs *Log) needsProgress(group string, committed int64) bool {
 	reached := committed
 	for _, w := range cs.Table.Windows(group) {
+		if len(w.Spans) > 0 {
+			return true
+		}
 		reached = max(reached, w.High())
 	}
 	return reached > int64(cs.Replica.LogStartOffset()) ||

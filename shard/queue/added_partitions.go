@@ -126,9 +126,9 @@ func (s *groupStarter) stop() {
 	}
 }
 
-// Message handles mail.MessageStartQueue. If the group has been deleted meanwhile, the progress log
+// startGroup handles mail.MessageStartQueue. If the group has been deleted meanwhile, the progress log
 // finds that out and deletes it here too.
-func (p *Partition) Message(r *mail.Message) {
+func (p *Partition) startGroup(r *mail.Message) {
 	b := &mail.Lease{Group: r.Group, Owner: r.Owner, Start: p.Replica.LogStartOffset()}
 	w := &startWrite{shard: p.shard, from: r.From, requestID: r.RequestID}
 	if err := p.leasable(b); err != nil {

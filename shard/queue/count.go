@@ -23,7 +23,7 @@ func (p *Partition) GroupStats(name string) (progress.QueueStats, bool) {
 
 // stats returns the group's statistics in the partition.
 func (q *queueGroup) stats() progress.QueueStats {
-	g := progress.QueueStats{QueueCounts: q.counts, Windows: 1}
+	g := progress.QueueStats{QueueCounts: q.counts, Windows: 1, DeadNow: q.spans().Jobs()}
 	q.countGaps()
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {

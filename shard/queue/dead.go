@@ -2,8 +2,8 @@ package queue
 
 import "github.com/pulsemq/pulsemq/shard/queue/window"
 
-// A job is dead if it has failed permanently and can't be dead-lettered. It stays in its window, and
-// keeps retention from deleting it, until an operator requeues or discards it (ADR 92).
+// A job is dead if it has failed permanently and can't be dead-lettered. It is kept until an operator
+// requeues or discards it: first in its window (ADR 92), and later in the archive (archiver.go).
 
 // discard queues the ops that settle the dead jobs in [from, next), and returns their number.
 func (v *level) discard(from, next int64) int64 {

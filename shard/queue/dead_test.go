@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
+func TestADeadJobIsRequeuedInPlace(t *testing.T) {
 	eachQueueKind(t, func(t *testing.T, settings ...string) {
-		n, id := shardtest.NewQueue(t, 10, append(settings, "retention.ms", "1m")...)
+		n, id := shardtest.NewQueue(t, 10, append(settings, "retention.ms", "10m")...)
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		w.Credit(10)
@@ -21,7 +21,6 @@ func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
 		w.Ack(1, 5, 10)
 		shardtest.PowerLoss(n)
 		pass(n, 5*time.Minute)
-		wantLogStart(n, id, "past the retention", 3)
 		if g := queueMetrics(n, id); g.DeadNow != 2 || g.Ready != 0 {
 			t.Errorf("got %+v, want 2 dead jobs", g)
 		}
@@ -43,7 +42,7 @@ func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
 		shardtest.WantRecords(t, "after a power loss", append(w.Credit(10), w.Wait(2*time.Second)...),
 			shardtest.Records(2, 3, 4))
 		w.Ack(2, 3, 4)
-		pass(n, 5*time.Minute)
+		pass(n, 10*time.Minute)
 		wantLogStart(n, id, "after the last ack", 10)
 	})
 }
@@ -65,9 +64,8 @@ func TestARequeuedJobWaitsForItsKey(t *testing.T) {
 	wantOffsets(t, "the second", w.Wait(time.Second), 2)
 }
 
-// Release 0.3 remembered 10,000 dead jobs. Now they stay until the window is out of capacity. The group
-// then stops and says so, unless the topic allows unfinished jobs to be deleted.
-func TestDeadJobsAreKeptUpToTheCapacity(t *testing.T) {
+// The dead jobs that don't fit in the window are archived, unless the topic allows them to be deleted.
+func TestDeadJobsBeyondTheCapacityDoNotStopTheGroup(t *testing.T) {
 	const capacity, jobs = 65_536, 80_000
 	for _, unfinished := range []string{"keep", "delete"} {
 		n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = capacity * 64 })
@@ -85,11 +83,15 @@ func TestDeadJobsAreKeptUpToTheCapacity(t *testing.T) {
 			w.MustSettle(ranges...)
 		}
 		d, g := w.Describe(), queueMetrics(n, id)
-		if unfinished == "keep" && (d.Dead != capacity || d.LowOffset != 0 || d.DeadPlaces[0].BaseOffset != 0 ||
-			d.WindowRecordsMax != 0 || g.WindowsFull != 1) ||
+		if unfinished == "keep" && (d.Dead != jobs || d.LowOffset != 0 || d.DeadPlaces[0].BaseOffset != 0 ||
+			d.HighOffset != jobs || g.WindowsFull != 0) ||
 			unfinished == "delete" && (d.HighOffset != jobs || d.Dead < capacity/2 || g.WindowsFull != 0) {
 			t.Errorf("%s: %d jobs are dead from %d to %d, and the metrics are %+v", unfinished, d.Dead, d.LowOffset,
 				d.HighOffset, g)
+		}
+		endDead(w, proto.SettlementRequeue, 0, jobs, int(d.Dead))
+		if after := w.Describe(); after.Dead != 0 || after.Ready != d.Dead {
+			t.Errorf("%s: after requeuing %d jobs, %d are dead and %d ready", unfinished, d.Dead, after.Dead, after.Ready)
 		}
 	}
 }

@@ -175,6 +175,12 @@ func (p *Partition) Start() {
 		q.writeDeadLetters()
 		q.enqueue() // a level may lag behind the others
 	}
+	for w := range p.Offsets.Table.AllWindows {
+		if w.Requeueable() > 0 || len(w.Spans) > 0 {
+			p.archive().checkAfter(0)
+			break
+		}
+	}
 	p.starter.proceed()
 }
 
@@ -183,6 +189,9 @@ func (p *Partition) LogAdvanced() {
 	for _, q := range p.list {
 		q.trim()
 		q.enqueue()
+	}
+	if p.archiver != nil {
+		p.archiver.logAdvanced()
 	}
 }
 

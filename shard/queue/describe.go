@@ -58,7 +58,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DeadLetteringNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
 		Ready: uint64(g.Ready), HasReady: true,
-		Blockers: q.blockers(g.DeadNow > 0),
+		Blockers: q.blockers(g.DeadNow > q.spans().Jobs()),
 		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
 			int(min(int64(r.RecordsMax), queueRetryingMax, g.Delayed))),
 	}
@@ -73,24 +73,29 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)
+	for _, span := range q.spans() {
+		d.LowOffset = min(d.LowOffset, span.Base)
+	}
 	d.LowOffset, d.HighOffset = p.reportable(d.LowOffset), p.reportable(d.HighOffset)
 	d.HighWatermark = int64(p.LagEnd(core.Offset(d.HighOffset)))
-	slices.SortFunc(ranges, func(a, b window.DeadRange) int { return cmp.Compare(a.Base, b.Base) })
-	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
+	d.DeadPlaces = append(d.DeadPlaces, q.listed.shown...)
+	for _, dead := range ranges {
 		d.DeadPlaces = append(d.DeadPlaces,
 			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
 				Attempt: uint32(dead.Attempts), Reason: cmp.Or(errorText(dead.Text), dead.Reason.String())})
 	}
+	slices.SortFunc(d.DeadPlaces, func(a, b proto.QueuePlace) int { return cmp.Compare(a.BaseOffset, b.BaseOffset) })
+	d.DeadPlaces = d.DeadPlaces[:min(len(d.DeadPlaces), deadRangesMax)]
 	return d
 }
 
 // blockers returns the oldest unsettled records in offset order. Dead records block nothing, so
 // they are not allowed to crowd out the others.
-func (q *queueGroup) blockers(anyDead bool) []proto.QueueBlocker {
+func (q *queueGroup) blockers(deadInWindows bool) []proto.QueueBlocker {
 	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
-	var dead []proto.QueueBlocker
-	if anyDead { // otherwise the search would visit every waiting job
-		dead = q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
+	dead := q.listed.blockers()
+	if deadInWindows { // otherwise the search would visit every waiting job
+		dead = append(dead, q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)...)
 	}
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)

@@ -24,7 +24,8 @@
 // entry. A record that fails permanently then goes to dead_letter_writer.go,
 // which asks a partition of the dead-letter topic to store it.
 //
-// Without a dead-letter topic, the record stays in the window (dead.go). An ack in a transaction holds
+// Without a dead-letter topic, the record stays in the window (dead.go) until it would hold something back,
+// and then moves to an archive (archiver.go). An ack in a transaction holds
 // the record until the transaction ends (reserve.go). Leases exist only in memory, except for those of
 // HTTP workers (hand_off.go).
 //

@@ -65,3 +65,11 @@ type Grant = grant
 
 var DeadLetterProducer = deadLetterProducer
 var NewDeadLetterWriter = newDeadLetterWriter
+
+func (x *queueGroup) ReadArchived(from int64, done func(proto.Batch, int64, *proto.Error)) {
+	x.readArchived(from, done)
+}
+
+func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
+	x.writeArchived(batch, done)
+}

@@ -165,6 +165,7 @@ func (q *queueGroup) windowsChanged() {
 		if v.shedding = false; int64(v.trimmed) <= v.window.Low() {
 			v.trimmed = 0
 		}
+		v.watchDead()
 	}
 	q.arm()
 	q.writeDeadLetters()
@@ -248,6 +249,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 	case w == nil && !q.started():
 		return
 	case w == nil:
+		q.forgetArchived()
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
@@ -255,6 +257,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 			core.Quote(q.name)))
 		q.dropDeparted()
 	default:
+		q.forgetArchived()
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()

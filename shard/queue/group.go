@@ -86,6 +86,10 @@ type queueGroup struct {
 	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
 
+	resets    int  // how often its windows have been reset or deleted
+	archiving bool // ops in flight change its spans
+	listed    archiveList
+
 	download  deliveryDownload
 	gaps      *gapCounter // nil until the partition has transactions or the group has a filter
 	drain     drain
@@ -173,6 +177,14 @@ func (q *queueGroup) hasDeadLetterTopic() bool {
 
 // started reports whether the group has windows in this partition.
 func (q *queueGroup) started() bool { return len(q.levels) > 0 }
+
+// high returns the highest offset that the group's windows have reached.
+func (q *queueGroup) high() (offset int64) {
+	for _, v := range q.levels {
+		offset = max(offset, v.window.High())
+	}
+	return offset
+}
 
 // enqueue is called after any change. It reports to the limiter, and schedules the group on its
 // shard if workers are waiting or it needs to scan.

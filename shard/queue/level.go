@@ -40,6 +40,7 @@ type level struct {
 	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
+	dead     deadJobs
 
 	stranded int // due retries that wait for a download, and so don't count toward queue.window.max
 }
@@ -76,10 +77,7 @@ func (q *queueGroup) addLevels() {
 		return
 	}
 	q.addingLevels = true
-	var since int64
-	for _, v := range q.levels {
-		since = max(since, v.window.High())
-	}
+	since := q.high()
 	for i := len(q.levels); i < q.config().Priorities; i++ {
 		q.ops = append(q.ops, window.Op{Kind: window.AddLevel, Level: uint8(i), Base: since,
 			Next: since, Identity: q.partition.queueIdentity(q.name) + uint64(i)})

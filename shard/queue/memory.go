@@ -15,6 +15,9 @@ func (p *Partition) memory() (bytes int) {
 	for w := range p.Offsets.Table.AllWindows {
 		bytes += w.MemoryBytes()
 	}
+	for _, q := range p.list {
+		bytes += q.listed.memory
+	}
 	return bytes + max(0, len(p.byName)-p.Offsets.Table.Queues())*window.MemoryBytesMin
 }
 

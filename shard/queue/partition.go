@@ -30,6 +30,7 @@ type Partition struct {
 	registered bool          // in Shard.partitions
 	awaitsView bool          // Start is postponed until there is metadata
 	starter    groupStarter
+	archiver   *archiver // nil until there are dead jobs
 
 	appended    bool        // in Shard.appended
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
@@ -88,6 +89,15 @@ func (p *Partition) Receive(r mail.Request) {
 	}
 }
 
+// Message handles a request from another partition.
+func (p *Partition) Message(r *mail.Message) {
+	if r.Kind == mail.MessageStartQueue {
+		p.startGroup(r)
+	} else {
+		p.serveArchive(r)
+	}
+}
+
 // Configured is called when the topic's settings change. It resumes blocked work, which a new
 // dead-letter topic, a larger window or a higher attempt limit may have unblocked.
 func (p *Partition) Configured() {
@@ -122,6 +132,9 @@ func (p *Partition) Stop(why *proto.Error) {
 	}
 	p.failPending(why)
 	p.starter.stop()
+	if p.archiver != nil {
+		p.archiver.stop(why)
+	}
 	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)
 		m.partitions, p.registered = slices.Delete(m.partitions, i, i+1), false

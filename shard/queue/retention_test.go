@@ -22,7 +22,7 @@ func pass(n *shardtest.Node, d time.Duration) {
 
 func wantLogStart(n *shardtest.Node, id core.PartitionID, when string, want core.Offset) {
 	n.T.Helper()
-	if got := n.Owner(id).Parts(id).Offsets.Replica.LogStartOffset(); got != want {
+	if got := n.Owner(id).Parts(id).Replica.LogStartOffset(); got != want {
 		n.T.Fatalf("%s: the log starts at %d, want %d", when, got, want)
 	}
 }

@@ -15,8 +15,9 @@ import (
 // settlement is a SETTLE request that is waiting for its outcomes to become durable.
 type settlement struct {
 	port.RequestTimeout
-	queue   *queueGroup
-	results []proto.SettledResult
+	queue    *queueGroup
+	results  []proto.SettledResult
+	archived []*archiveEnd // tasks that follow the outcomes in the windows
 }
 
 var settlements = port.NewPool[settlement]()
@@ -49,6 +50,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 	}
 	results := make([]proto.SettledResult, len(b.Ranges))
 	written := false
+	var archived []*archiveEnd
 	for i := range b.Ranges {
 		var n int64
 		failed := q.failed
@@ -61,9 +63,11 @@ func (p *Partition) settleNow(r *mail.Request) {
 		}
 		if results[i].Settled = uint32(n); mail.NeedsLease(b.Member, &b.Ranges[i]) {
 			reportLost(&results[i], &b.Ranges[i])
+		} else if t := q.planEnd(&b.Ranges[i], &results[i]); t != nil {
+			archived = append(archived, t)
 		}
 	}
-	if !written {
+	if !written && archived == nil {
 		if q.permits != nil {
 			q.permits.report() // leases may have been resumed
 		}
@@ -71,10 +75,14 @@ func (p *Partition) settleNow(r *mail.Request) {
 		return
 	}
 	st := settlements.Get(m.Shard)
-	st.queue, st.results = q, results
+	st.queue, st.results, st.archived = q, results, archived
 	m.StartTimeout(&st.RequestTimeout, r)
-	q.settles = append(q.settles, st)
 	p.settles += len(results)
+	if !written {
+		st.endArchived()
+		return
+	}
+	q.settles = append(q.settles, st)
 	q.markDirty()
 }
 
@@ -264,6 +272,9 @@ func (st *settlement) stored(stale bool) {
 		for i := range st.results {
 			st.results[i] = proto.SettledResult{Error: *progress.ErrLeasesEnded}
 		}
+	} else if len(st.archived) > 0 {
+		st.endArchived()
+		return
 	}
 	if st.Stop() {
 		m.respondToSettle(&st.Request, st.results)

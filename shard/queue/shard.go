@@ -25,7 +25,8 @@ type Shard struct {
 
 	counters []*gapCounter // those of filtered groups that have more to read; the first is reading
 
-	jobs int // unfinished jobs in all windows
+	jobs      int // unfinished jobs in all windows
+	archivers int // those that are running a task
 
 	Counts      progress.QueueCounts
 	DeadLetters DeadLetters

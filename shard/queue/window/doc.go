@@ -38,6 +38,8 @@
 //	15 hand off  as retry, then token u64, reason u8, member  leased until then, even after a restart (hand_off.go); until 0: a crash (alone.go)
 //	16 note keys log2 of words u8, length uvarint, u32 each   none; their keys' fingerprints join the filter (key_filter.go), which is cleared first at low; no records: removes it
 //	17 keep                                                   none; the window extends to their end
+//	18 archive                                                as settle, for dead records that are now in the archive
+//	19 set spans length uvarint, from, count uvarint, spans   their outcomes are unknown; replaces the spans in a range of the archive (archive_span.go)
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

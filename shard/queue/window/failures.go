@@ -49,9 +49,11 @@ func (f *Failures) find(offset int64) (int, bool) {
 	return i, i < len(f.ranges) && f.ranges[i].Base <= offset
 }
 
-// Apply counts the jobs that an op is about to fail or requeue in a window, at a time in milliseconds.
+// Apply counts the jobs that an op is about to fail, requeue or archive in a window, at a time in
+// milliseconds. An archived job no longer counts, because a lookup finds it.
 func (f *Failures) Apply(w *Window, op *Op, now int64) {
-	if op.Kind != MarkDeadLettering && op.Kind != MarkDead && op.Kind != Requeue {
+	fails := op.Kind == MarkDeadLettering || op.Kind == MarkDead
+	if !fails && op.Kind != Requeue && op.Kind != Archive {
 		return
 	}
 	if len(f.ranges) == 0 {
@@ -59,14 +61,14 @@ func (f *Failures) Apply(w *Window, op *Op, now int64) {
 	}
 	for offset := max(op.Base, f.unknownBelow); offset < op.Next && offset-op.Base < sparseSizeMax; offset++ {
 		switch i, found := f.find(offset); {
-		case op.Kind != Requeue && offset < w.High() && !w.Pending(offset): // it has ended before
-		case found && op.Kind == Requeue:
+		case fails && offset < w.High() && !w.Pending(offset): // it has ended before
+		case found && !fails:
 			if f.ranges[i].Jobs--; f.ranges[i].Jobs <= 0 {
 				f.ranges = slices.Delete(f.ranges, i, i+1)
 			}
 		case found:
 			f.ranges[i].Jobs++
-		case op.Kind != Requeue:
+		case fails:
 			if f.ranges = slices.Insert(f.ranges, i, FailureRange{offset, offset + 1, 1}); len(f.ranges) > failureRangesMax {
 				f.merge()
 			}
@@ -111,11 +113,10 @@ func (f *Failures) append(b []byte) []byte {
 }
 
 func (f *Failures) read(r *reader) {
-	after := func(n int64) int64 { return n + int64(r.uvarint(uint64(math.MaxInt64-n))) }
-	f.Since, f.unknownBelow = after(0), after(0)
+	f.Since, f.unknownBelow = r.after(0), r.after(0)
 	for n, next := r.uvarint(failureRangesMax), int64(0); n > 0; n-- {
-		base := after(next)
-		next = after(base)
-		f.ranges = append(f.ranges, FailureRange{base, next, after(0)})
+		base := r.after(next)
+		next = r.after(base)
+		f.ranges = append(f.ranges, FailureRange{base, next, r.after(0)})
 	}
 }

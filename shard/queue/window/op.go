@@ -50,6 +50,10 @@ const (
 	// Keep adds records to the window without changing them, so that they stay jobs whatever the group's
 	// filter is later. It needs core.LevelJobs.
 	Keep OpKind = 17
+	// Archive settles dead records that have been copied to the archive. It needs core.LevelOperations.
+	Archive OpKind = 18
+	// SetSpans changes Window.Spans (see ReplaceSpans). It needs core.LevelOperations.
+	SetSpans OpKind = 19
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -100,7 +104,7 @@ type Op struct {
 	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count; for NoteKeys: log2 of the filter's words
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
-	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints; for SetSpans: its fields
 	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token
 }
 
@@ -163,6 +167,8 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	case HandOff:
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(op.Attempts)), op.Time)
 		b = appendReason(binary.BigEndian.AppendUint64(b, op.Identity), NoReason, op.Text)
+	case SetSpans:
+		b = append(binary.AppendUvarint(b, uint64(len(op.Text))), op.Text...)
 	case NoteKeys:
 		b = append(binary.AppendUvarint(append(b, byte(op.Attempts)), uint64(len(op.Text))), op.Text...)
 	}
@@ -285,7 +291,12 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive:
+		case SetSpans:
+			op.Text = r.string(core.GatherFrameBytesMax)
+			if _, _, _, err := parseReplacement(op.Text); err != nil {
+				r.fail(err)
+			}
 		case Retry, Fail:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 			if op.Time = r.time(); op.Kind == Fail {

@@ -45,9 +45,13 @@ import (
 //
 //	since uvarint | unknown below uvarint | ranges uvarint | for each: gap before it, length and failed jobs as uvarints
 //
-// With keyFilterFlag, the snapshot ends with KeyFilter:
+// With keyFilterFlag, KeyFilter follows:
 //
 //	below uvarint | log2 of the number of words u8 | words u32
+//
+// From core.LevelOperations on, the flags may have spansFlag. A count and that many Spans follow, all as uvarints:
+//
+//	span  gap before it | length | jobs | base | next minus base
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -57,7 +61,8 @@ const (
 	partitionsFlag  = 8
 	failuresFlag    = 16
 	keyFilterFlag   = 32
-	allFlags        = 63
+	spansFlag       = 64
+	allFlags        = 127
 )
 
 // durable is the part of a record's state that a snapshot stores.
@@ -114,7 +119,7 @@ const (
 
 // Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
-	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes()
+	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes() + len(w.Spans)*ArchiveSpanBytes
 	if w.Sparse {
 		return bytes + w.entriesBytes() + partitionsBytes + failuresBytes + w.KeyFilter.Bytes()
 	}
@@ -161,6 +166,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	if w.KeyFilter.words != nil {
 		b = w.KeyFilter.append(b)
+	}
+	if len(w.Spans) > 0 {
+		b = w.Spans.append(b)
 	}
 	return b
 }
@@ -220,6 +228,9 @@ func (w *Window) flags() (flags byte) {
 	if w.KeyFilter.words != nil {
 		flags |= keyFilterFlag
 	}
+	if len(w.Spans) > 0 {
+		flags |= spansFlag
+	}
 	return flags
 }
 
@@ -260,6 +271,9 @@ func Restore(b []byte) (*Window, error) {
 		}
 		if flags&keyFilterFlag != 0 && sparse {
 			w.KeyFilter.read(&r, w.next)
+		}
+		if flags&spansFlag != 0 {
+			w.Spans = r.spans()
 		}
 	}
 	if len(r.b) > 0 {

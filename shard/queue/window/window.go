@@ -88,6 +88,9 @@ type Window struct {
 	// Failures covers all of the group's priority levels. Only the lowest level's sparse window has it.
 	Failures Failures
 
+	// Spans locates the archived jobs of all priority levels. Only the lowest level's window has them.
+	Spans ArchiveSpans
+
 	// KeyFilter is empty unless the window is sparse, and many records wait while keys matter.
 	KeyFilter KeyFilter
 
@@ -360,6 +363,12 @@ func (w *Window) Apply(op *Op, room int) {
 	case NoteKeys:
 		w.noteKeys(op)
 		return
+	case SetSpans:
+		w.setSpans(op)
+		return
+	case Archive:
+		w.Apply(&Op{Kind: Settle, Base: op.Base, Next: op.Next}, 0)
+		return
 	case Keep:
 		if op.Next > w.next {
 			w.tidy()
@@ -532,7 +541,7 @@ func (w *Window) Reset(offset int64) {
 	w.settleAll(w.next)
 	w.removeDead(w.Oldest(), w.Low())
 	w.Shrink()
-	w.next, w.KeyFilter = offset, KeyFilter{}
+	w.next, w.KeyFilter, w.Spans = offset, KeyFilter{}, nil
 	w.leaseDue, w.delayDue = never, never
 }
 

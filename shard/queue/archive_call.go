@@ -1,0 +1,111 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/binary"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// archiveCallTimeout keeps an unavailable archive from occupying one of the shard's archivers for long.
+const archiveCallTimeout = 5 * time.Second
+
+// archiveCall is an archiver's request to another partition. It is repeated while that one is overloaded.
+type archiveCall struct {
+	archiver *archiver
+	request  mail.Message
+	next     func(response *mail.Message)
+	deadline int64 // monotonic
+	rpc      port.RPC
+	timer    port.Timer
+}
+
+// send is a step that calls next with a successful response.
+func (c *archiveCall) send(request mail.Message, next func(*mail.Message)) {
+	c.request, c.next, c.deadline = request, next, c.archiver.partition.shard.Now+int64(archiveCallTimeout)
+	c.Expire()
+}
+
+// Expire sends the request, or fails the task at the deadline.
+func (c *archiveCall) Expire() {
+	m := c.archiver.partition.shard
+	if c.rpc.Cancel(); m.Now >= c.deadline {
+		c.fail(proto.CodePartitionUnavailable, "their archive does not respond; try again")
+		return
+	}
+	m.Wheel.Arm(&c.timer, c, c.deadline)
+	m.SendRPC(&c.rpc, c, &c.request)
+}
+
+// OnResponse continues the task. The Body of a failed response has the error's text.
+func (c *archiveCall) OnResponse(response *mail.Message) {
+	switch m, next := c.archiver.partition.shard, c.next; response.Code {
+	case proto.CodeNone:
+		if c.cancel(); c.archiver.continues(nil) {
+			next(response)
+		}
+	case proto.CodeOverloaded:
+		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
+	default:
+		c.fail(response.Code, cmp.Or(string(response.Body), "their archive is unavailable"))
+	}
+}
+
+func (c *archiveCall) fail(code proto.Code, text string) {
+	p := c.archiver.partition
+	c.cancel()
+	c.archiver.finish(code.Errorf("dead jobs in partition %d of topic %s: %s", p.Number, p.Topic.Name, text))
+}
+
+func (c *archiveCall) cancel() {
+	c.rpc.Cancel()
+	c.archiver.partition.shard.Wheel.Disarm(&c.timer)
+	c.request, c.next = mail.Message{}, nil
+}
+
+// target returns the ID of the partition's archive, or 0 if there is none yet.
+func (a *archiver) target() core.PartitionID {
+	p := a.partition
+	if t := p.shard.view().TopicByName(core.ArchiveTopic(p.Topic.ID)); t != nil && int(p.Number) < len(t.Partitions) {
+		return t.Partitions[p.Number].ID
+	}
+	return 0
+}
+
+// ask is a step that sends a request to the archive. It creates the archive if necessary.
+func (a *archiver) ask(request mail.Message, next func(*mail.Message)) {
+	if request.Partition = a.target(); request.Partition != 0 {
+		a.call.send(request, next)
+		return
+	}
+	p := a.partition
+	a.call.send(mail.Message{Kind: mail.MessageCreateArchive, To: p.shard.LocalAddress(core.MetadataPartition),
+		Topic: p.Topic}, func(*mail.Message) {
+		if a.target() == 0 { // the change is not visible yet
+			a.finish(errArchiveBusy)
+		} else {
+			a.ask(request, next)
+		}
+	})
+}
+
+// number gives a batch the next sequence numbers, so that a repeated request stores it once.
+func (a *archiver) number(batch proto.Batch) proto.Batch {
+	batch.SetProducer(int64(a.producer), 0, int32(a.sequence&0x7fffffff))
+	batch.MarkStored()
+	a.sequence += uint32(batch.Count())
+	return batch
+}
+
+// trim is a task that deletes the archive's records below an offset.
+func (a *archiver) trim(before int64) {
+	a.ask(mail.Message{Kind: mail.MessageTrimArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(before))},
+		func(*mail.Message) {
+			a.trimmed = before
+			a.finish(nil)
+		})
+}

@@ -1,0 +1,142 @@
+package queue
+
+import (
+	"math"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// archiveEnd is a task that requeues or discards the archived jobs in one range of a SETTLE. It continues
+// if the request times out.
+type archiveEnd struct {
+	*archiver
+	queue   *queueGroup
+	jobs    window.Range // original offsets
+	requeue bool
+	result  *proto.SettledResult
+
+	span window.ArchiveSpan // the stored span that is being read
+	kept window.ArchiveSpan // the part of span that has been read
+}
+
+// planEnd returns the task for a range's archived jobs, or nil if it can't have any.
+func (q *queueGroup) planEnd(r *proto.SettledRange, result *proto.SettledResult) *archiveEnd {
+	if r.Outcome != proto.SettlementRequeue && r.Outcome != proto.SettlementDiscard {
+		return nil
+	}
+	if _, found := q.spans().Find(r.BaseOffset, r.NextOffset); !found && !q.archiving {
+		return nil
+	}
+	return &archiveEnd{archiver: q.partition.archive(), queue: q, result: result,
+		jobs:    window.Range{Base: r.BaseOffset, Next: min(r.NextOffset, q.high())},
+		requeue: r.Outcome == proto.SettlementRequeue}
+}
+
+// endArchived runs the request's next task. A corrupt span doesn't keep it from the later ones.
+func (st *settlement) endArchived() {
+	t := st.archived[0]
+	t.add(t.queue, t.nextSpan, func(err *proto.Error) {
+		if err != nil && err == t.stopped {
+			st.fail(err)
+			return
+		}
+		if err != nil {
+			t.result.Error = *err
+		}
+		if err == nil || err.Code != proto.CodeCorruptRecord {
+			st.archived = st.archived[1:]
+		}
+		st.stored(false)
+	})
+}
+
+// nextSpan starts on the next span that may have some of the jobs.
+func (t *archiveEnd) nextSpan() {
+	span, found := t.queue.spans().From(t.span.To).Find(t.jobs.Base, t.jobs.Next)
+	if !found {
+		t.finish(nil)
+		return
+	}
+	t.span, t.kept = span, window.ArchiveSpan{From: span.From, To: span.From}
+	if !t.requeue && t.jobs.Base <= span.Base && span.Next <= t.jobs.Next {
+		t.replace(nil, span, t.nextSpan)
+	} else {
+		t.nextPage()
+	}
+}
+
+func (t *archiveEnd) nextPage() {
+	page := &archivePage{group: t.queue.name, from: t.kept.To, to: t.span.To}
+	if t.requeue {
+		page.requeue = t.jobs
+	}
+	t.read(page, func() { t.endPage(page) })
+}
+
+// endPage removes a page's jobs from the span. Requeued jobs are stored in the topic first, so that a
+// crash loses none.
+func (t *archiveEnd) endPage(page *archivePage) {
+	parts, ended := t.split(page)
+	rest := t.span
+	rest.From, rest.Jobs = t.kept.From, t.span.Jobs-ended.Jobs-parts.Jobs()
+	next := func() {
+		t.span = rest
+		t.nextPage()
+	}
+	if page.to == t.span.To || rest.Jobs <= t.kept.Jobs {
+		lost := rest.Jobs - t.kept.Jobs
+		if lost > 0 {
+			ended.Next = t.span.Next
+		}
+		rest, next = t.kept, func() {
+			t.queue.reportLostArchive(lost)
+			t.nextSpan()
+		}
+	}
+	if rest.Jobs > 0 {
+		parts = append(parts, rest)
+	}
+	switch p := t.partition; {
+	case rest == t.span:
+		next()
+	case !t.hasRoom(t.queue, (len(parts)-1)*window.ArchiveSpanBytes):
+	case page.batch == nil:
+		t.replace(parts, ended, next)
+	default:
+		t.call.send(mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID,
+			Batch: t.number(page.batch)}, func(*mail.Message) { t.replace(parts, ended, next) })
+	}
+}
+
+// split moves t.kept through a page. It returns the parts that are left before the jobs that end, and a
+// summary of those jobs.
+func (t *archiveEnd) split(page *archivePage) (parts window.ArchiveSpans, ended window.ArchiveSpan) {
+	for _, job := range page.jobs {
+		if job.Offset < t.jobs.Base || job.Offset >= t.jobs.Next {
+			t.kept.Add(job.Offset)
+			continue
+		}
+		if t.kept.To = job.at; t.kept.Jobs > 0 {
+			parts = append(parts, t.kept)
+		}
+		t.kept = window.ArchiveSpan{From: job.at + 1}
+		ended.Add(job.Offset)
+	}
+	t.kept.To = page.to
+	return parts, ended
+}
+
+// replace is a step that replaces t.span with what is left of it.
+func (t *archiveEnd) replace(parts window.ArchiveSpans, ended window.ArchiveSpan, next func()) {
+	t.clean.Base, t.spansEnd = t.clean.Next, max(t.spansEnd, t.span.To)
+	op := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts)
+	t.store(t.queue, []window.Op{op}, len(parts)-1, func() {
+		t.result.Settled = uint32(min(int64(t.result.Settled)+ended.Jobs, math.MaxUint32))
+		if ended.Next > 0 {
+			t.queue.listed.remove(ended.Base, ended.Next)
+		}
+		next()
+	})
+}

@@ -1,0 +1,125 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// listedBytesMax bounds how much of the archive is read to list a group's jobs.
+	listedBytesMax = 32 << 20
+
+	// listedRangeBytes is the memory of a listed range, without its reason.
+	listedRangeBytes = 40
+)
+
+// archiveList has a group's first archived jobs, so that DESCRIBE_QUEUE needs no I/O. Each leader reads it
+// in the background.
+type archiveList struct {
+	shown  []proto.QueuePlace // replaced by ranges when reading ends
+	ranges []proto.QueuePlace
+	next   int64 // the offset in the archive at which reading continues
+	bytes  int   // read so far
+	memory int
+}
+
+// listsMore reports whether the group's list lacks jobs that it has room for.
+func (q *queueGroup) listsMore() bool {
+	l := &q.listed
+	return len(l.ranges) < deadRangesMax && l.bytes < listedBytesMax && len(q.spans().From(l.next)) > 0
+}
+
+// list is a task that adds a page to a group's list.
+func (a *archiver) list(q *queueGroup) {
+	l := &q.listed
+	span := q.spans().From(l.next)[0]
+	page := &archivePage{group: q.name, from: max(l.next, span.From), to: span.To}
+	a.read(page, func() {
+		for i := range page.jobs {
+			l.add(&page.jobs[i])
+		}
+		if l.next, l.bytes = page.to, l.bytes+page.bytes; !q.listsMore() || len(l.ranges) > len(l.shown) {
+			l.shown = l.ranges
+		}
+		a.finish(nil)
+	})
+}
+
+func (l *archiveList) add(job *archivedJob) {
+	var last proto.QueuePlace
+	n, reason := len(l.ranges), cmp.Or(job.Text, job.Reason)
+	if n > 0 {
+		last = l.ranges[n-1]
+	}
+	switch {
+	case n > 0 && last.NextOffset == job.Offset && last.Attempt == job.Attempts && last.Reason == reason:
+		l.ranges[n-1].NextOffset++
+	case n < deadRangesMax:
+		if l.memory += listedRangeBytes; reason != last.Reason {
+			last.Reason, l.memory = strings.Clone(reason), l.memory+len(reason) // frees the stack trace
+		}
+		l.ranges = append(l.ranges, proto.QueuePlace{BaseOffset: job.Offset, NextOffset: job.Offset + 1,
+			Attempt: job.Attempts, Reason: last.Reason})
+	}
+}
+
+// remove hides the jobs in [base, next), and has the list read again.
+func (l *archiveList) remove(base, next int64) {
+	var shown []proto.QueuePlace
+	for _, r := range l.shown {
+		before, after := r, r
+		before.NextOffset, after.BaseOffset = min(r.NextOffset, base), max(r.BaseOffset, next)
+		shown = append(shown, before, after)
+	}
+	*l = archiveList{shown: slices.DeleteFunc(shown, func(r proto.QueuePlace) bool { return r.BaseOffset >= r.NextOffset })}
+}
+
+// blockers returns the first listed jobs.
+func (l *archiveList) blockers() (list []proto.QueueBlocker) {
+	for _, r := range l.shown {
+		for offset := r.BaseOffset; offset < r.NextOffset && len(list) < queueBlockersMax; offset++ {
+			list = append(list, proto.QueueBlocker{Offset: offset, Attempt: r.Attempt, UntilMs: -1,
+				State: proto.QueueRecordStateDead, Reason: r.Reason})
+		}
+	}
+	return list
+}
+
+// FindArchived calls done with the archived job at an offset, or with nil if the group has none there. It
+// may do so before it returns. Job must have accepted the group.
+func (p *Partition) FindArchived(group string, offset int64, done func(*proto.JobStatus, *proto.Error)) {
+	q := p.byName[group]
+	if _, found := q.spans().Find(offset, offset+1); !found {
+		done(nil, nil)
+		return
+	}
+	var job *proto.JobStatus
+	a := p.archive()
+	a.add(q, func() {
+		a.find(q, offset, 0, func(j *archivedJob) {
+			job = &proto.JobStatus{State: proto.JobStateDead, Partition: uint32(p.Number), Offset: offset,
+				UntilMs: -1, Attempts: j.Attempts, Reason: cmp.Or(j.Text, j.Reason), Stack: j.Stack}
+		})
+	}, func(err *proto.Error) { done(job, err) })
+}
+
+// find is a task that searches the archive for a job, starting at the archive offset from.
+func (a *archiver) find(q *queueGroup, offset, from int64, found func(*archivedJob)) {
+	span, more := q.spans().From(from).Find(offset, offset+1)
+	if !more {
+		a.finish(nil)
+		return
+	}
+	page := &archivePage{group: q.name, from: max(from, span.From), to: span.To}
+	a.read(page, func() {
+		if i := slices.IndexFunc(page.jobs, func(j archivedJob) bool { return j.Offset == offset }); i >= 0 {
+			found(&page.jobs[i])
+			a.finish(nil)
+		} else {
+			a.find(q, offset, page.to, found)
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package queue
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// archiveRequest is a request that a partition of a core.ArchiveTopic is handling.
+type archiveRequest struct {
+	partition *Partition
+	from      mail.Address
+	requestID uint64
+	read      segment.Read
+}
+
+// serveArchive handles mail.MessageReadArchive and mail.MessageTrimArchive.
+func (p *Partition) serveArchive(m *mail.Message) {
+	r := &archiveRequest{partition: p, from: m.From, requestID: m.RequestID}
+	if len(m.Body) != 8 || !core.IsArchiveTopic(p.Topic.Name) {
+		r.respond(mail.Message{Code: proto.CodeInvalidRequest})
+		return
+	}
+	switch offset := max(core.Offset(binary.BigEndian.Uint64(m.Body)), p.Replica.LogStartOffset()); {
+	case m.Kind == mail.MessageTrimArchive:
+		r.trim(offset)
+	case offset >= p.Replica.LogEndOffset() && p.Confirmations.Len() == 0:
+		// The caller will conclude that its jobs are lost, so a deposed leader must not respond.
+		p.Confirm(0, r)
+	case offset >= p.StableOffset(), !p.shard.HasReadMemory(queueGrantBytes):
+		r.respond(mail.Message{Code: proto.CodeOverloaded})
+	default:
+		p.shard.Memory.Responses += queueGrantBytes
+		r.read = segment.Read{Offset: offset, Limit: p.StableOffset(), BytesMax: queueGrantBytes,
+			RecordsMax: archiveRecordsMax, Owner: r, Internal: true}
+		p.Read(&r.read)
+	}
+}
+
+func (r *archiveRequest) trim(before core.Offset) {
+	if p := r.partition; p.Replica.LogStartOffset() < before && before <= p.StableOffset() {
+		if _, err := p.Replica.MoveLogStart(before); err != nil {
+			r.Failed(port.StorageError(err))
+			return
+		}
+	}
+	r.respond(mail.Message{})
+}
+
+// ReadDone responds with the batches.
+func (r *archiveRequest) ReadDone(read *segment.Read) {
+	switch p, d := r.partition, port.PendingDownload(read.Err); {
+	case d != nil && !p.Retired:
+		a := p.archive()
+		a.download.Await(d, a) // keeps the download going until the caller asks again
+		r.respond(mail.Message{Code: proto.CodeOverloaded})
+	case read.Err != nil:
+		r.Failed(p.ReadError(read))
+	case read.Next <= read.Offset:
+		r.respond(mail.Message{Code: proto.CodeOverloaded})
+	default:
+		r.respond(mail.Message{Owner: int64(read.Next), Body: bytes.Join(read.Slices, nil)})
+	}
+	read.Release()
+	r.partition.shard.Memory.Responses -= queueGrantBytes
+}
+
+// Committed responds that the archive has no more records.
+func (r *archiveRequest) Committed() { r.respond(mail.Message{Owner: math.MaxInt64}) }
+
+// Failed responds with an error.
+func (r *archiveRequest) Failed(err *proto.Error) {
+	r.respond(mail.Message{Code: err.Code, Body: []byte(err.Text)})
+}
+
+func (r *archiveRequest) respond(response mail.Message) {
+	r.partition.shard.RespondToRPC(r.from, r.requestID, response)
+}

@@ -1,0 +1,265 @@
+package queue_test
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// failJobs has a new worker run the jobs in [base, next). It rejects the given ones, acks the others and
+// disconnects.
+func failJobs(n *shardtest.Node, id core.PartitionID, base, next int64, dead ...int64) *shardtest.Worker {
+	w := n.Worker(id, 1)
+	w.Lease(core.Offset(base))
+	ranges := ackEach(w.Credit(uint32(next - base)))
+	for i := range ranges {
+		if r := &ranges[i]; slices.Contains(dead, r.BaseOffset) {
+			r.Outcome, r.Reason = proto.SettlementReject, fmt.Sprint("error ", r.BaseOffset)
+		}
+	}
+	slices.SortFunc(ranges, func(a, b proto.SettledRange) int { return int(a.BaseOffset - b.BaseOffset) })
+	w.MustSettle(ranges...)
+	w.Disconnect()
+	return w
+}
+
+// wantDead checks that exactly the given jobs from failJobs are counted and listed.
+func wantDead(w *shardtest.Worker, offsets ...int64) {
+	w.N.T.Helper()
+	var want []proto.QueuePlace
+	for _, o := range offsets {
+		want = append(want, proto.QueuePlace{BaseOffset: o, NextOffset: o + 1, Attempt: 1, Reason: fmt.Sprint("error ", o)})
+	}
+	if d := w.Describe(); !slices.Equal(d.DeadPlaces, want) || d.Dead != uint64(len(want)) ||
+		len(want) > 0 && (d.LowOffset != offsets[0] || d.Blockers[0].Offset != offsets[0]) {
+		w.N.T.Fatalf("got %+v, want the dead jobs %v", d, offsets)
+	}
+}
+
+func endDead(w *shardtest.Worker, outcome proto.Settlement, base, next int64, want int) {
+	w.N.T.Helper()
+	results, err := w.TrySettle(shardtest.Outcome(outcome, 0, base, next))
+	if err != nil || results[0].Error.Failed() || int(results[0].Settled) != want {
+		w.N.T.Fatalf("%v of [%d, %d): got %+v and %v, want %d jobs", outcome, base, next, results, err, want)
+	}
+}
+
+func archiveOf(n *shardtest.Node) *core.Topic {
+	return n.View.TopicByName(core.ArchiveTopic(n.View.TopicByName("jobs").ID))
+}
+
+func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		n, id := shardtest.NewQueue(t, 0, append(settings, "retention.ms", "1m")...)
+		produce(n, id, proto.CodecZstd, "cdefg")
+		produce(n, id, proto.CodecNone, "hAijk")
+		w := failJobs(n, id, 0, 10, 3, 4, 6)
+		shardtest.PowerLoss(n)
+		pass(n, 5*time.Minute)
+		wantLogStart(n, id, "past the retention", 10)
+		wantDead(w, 3, 4, 6)
+		shardtest.PowerLoss(n)
+		w.Wait(time.Second)
+		wantDead(w, 3, 4, 6)
+		if g := queueMetrics(n, id); g.DeadNow != 3 || g.Ready != 0 || g.Trimmed != 0 {
+			t.Errorf("got %+v, want 3 dead jobs and no lost ones", g)
+		}
+
+		endDead(w, proto.SettlementDiscard, 4, 6, 1)
+		wantDead(w, 3, 6)
+		endDead(w, proto.SettlementRequeue, 0, 10, 2)
+		shardtest.PowerLoss(n)
+		endDead(w, proto.SettlementRequeue, 0, 10, 0)
+		w.Lease(-1)
+		got := w.Credit(10)
+		if len(settings) > 0 { // the second job has kept its priority
+			slices.Reverse(got)
+		}
+		shardtest.WantRecords(t, "the requeued jobs", got, shardtest.Records(1, 10, 12))
+		wantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
+	})
+}
+
+func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "the test replaces the broker's view")
+	n, id := shardtest.NewQueue(t, 10, "retention.ms", "1m")
+	view := n.Owner(id).Ports.View
+	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelJobs} }
+	w := failJobs(n, id, 0, 10, 3)
+	pass(n, 5*time.Minute)
+	wantLogStart(n, id, "at level 9", 3)
+	n.Owner(id).Ports.View = view
+	pass(n, 5*time.Minute)
+	wantLogStart(n, id, "at level 10", 10)
+	wantDead(w, 3)
+}
+
+func TestAYoungerDeadJobKeepsItsOffset(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "10m")
+	produce(n, id, proto.CodecNone, "ab")
+	pass(n, 8*time.Minute)
+	produce(n, id, proto.CodecNone, "cd")
+	w := failJobs(n, id, 0, 4, 0, 3)
+	pass(n, 5*time.Minute)
+	wantDead(w, 0, 3)
+	endDead(w, proto.SettlementRequeue, 0, 4, 2)
+	w.Lease(-1)
+	wantOffsets(t, "the requeued jobs", w.Credit(9), 3, 4)
+}
+
+func TestDeadJobsDoNotFillTheQueue(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers")
+	var dead []int64
+	for range 3 {
+		base := int64(len(dead))
+		for range fillQueue(n, id) {
+			dead = append(dead, int64(len(dead)))
+		}
+		if int64(len(dead)) < base+10 {
+			t.Fatalf("with %d dead jobs, the queue accepts only %d more", base, int64(len(dead))-base)
+		}
+		w := failJobs(n, id, base, int64(len(dead)), dead...)
+		w.Wait(2 * time.Second)
+		wantDead(w, dead...)
+	}
+}
+
+func TestADeadJobOutlivesRetentionBySize(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
+	produce(n, id, proto.CodecNone, "a")
+	w := failJobs(n, id, 0, 1, 0)
+	failJobs(n, id, 1, 1+fillQueue(n, id)).Wait(2 * time.Second)
+	if pass(n, 2*time.Minute); n.Owner(id).Parts(id).Replica.LogStartOffset() == 0 {
+		t.Error("retention has deleted nothing")
+	}
+	wantDead(w, 0)
+}
+
+func TestArchivedJobsThroughRandomHistories(t *testing.T) {
+	for seed := range uint64(4) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		n, id := shardtest.NewQueue(t, 0, "retention.ms", "10s")
+		var dead []int64
+		var base, end int64
+		for range 25 {
+			shardtest.ProduceN(n, id, 4, 3, 1+random.IntN(60_000))
+			for range 12 {
+				if end++; random.IntN(3) > 0 {
+					dead = append(dead, end-1)
+				}
+			}
+			w := failJobs(n, id, base, end, dead...)
+			base = end
+			if random.IntN(2) == 0 {
+				n.Clock.Advance(20 * time.Second)
+				for range random.IntN(12) {
+					n.Turn()
+				}
+				shardtest.PowerLoss(n)
+			}
+			pass(n, 40*time.Second)
+			wantDead(w, dead...)
+			from := random.Int64N(end)
+			to, before := from+1+random.Int64N(20), len(dead)
+			dead = slices.DeleteFunc(dead, func(o int64) bool { return from <= o && o < to })
+			outcome := proto.SettlementDiscard
+			if random.IntN(2) == 0 {
+				outcome, end = proto.SettlementRequeue, end+int64(before-len(dead))
+			}
+			endDead(w, outcome, from, to, before-len(dead))
+			if wantDead(w, dead...); w.Describe().HighWatermark != end {
+				t.Fatalf("seed %d: got %+v, want %d messages", seed, w.Describe(), end)
+			}
+		}
+	}
+}
+
+func TestAJobThatIsDiscardedWhileItIsCopiedStaysDiscarded(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
+	produce(n, id, proto.CodecNone, "abc")
+	w := failJobs(n, id, 0, 3, 0)
+	pass(n, 2*time.Minute)
+	produce(n, id, proto.CodecNone, "abc")
+	failJobs(n, id, 3, 6, 3, 4)
+	for _, workers := range n.Workers {
+		workers.Held = true
+	}
+	pass(n, 2*time.Minute)
+	endDead(w, proto.SettlementDiscard, 3, 4, 1)
+	for _, workers := range n.Workers {
+		workers.Held = false
+	}
+	pass(n, 2*time.Minute)
+	if end := n.Owner(id).Parts(archiveOf(n).Partitions[0].ID).Replica.LogEndOffset(); end != 4 {
+		t.Fatalf("the archive has %d records, want 2 jobs and 2 obsolete copies", end)
+	}
+	wantDead(w, 0, 4)
+	endDead(w, proto.SettlementRequeue, 0, 6, 2)
+}
+
+func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
+	produce(n, id, proto.CodecNone, "abc")
+	w := failJobs(n, id, 0, 3, 1)
+	pass(n, 2*time.Minute)
+	archive := archiveOf(n).Partitions[0].ID
+	for _, r := range []mail.Request{n.ProduceBatch(archive, jobBatch(n, proto.CodecNone, "a")),
+		{Kind: mail.RequestTrim, Partition: archive, LeaderEpoch: -1, Offset: -1}} {
+		if err := n.One(r).Err; err == nil || !strings.Contains(err.Text, "is internal") {
+			t.Errorf("a client's change to the archive: got %v, want it rejected", err)
+		}
+	}
+
+	n.Admin(&proto.AlterTopicRequest{Name: "jobs", Partitions: 2})
+	added := n.View.TopicByName("jobs").Partitions[1].ID
+	produce(n, added, proto.CodecNone, "ab")
+	other := failJobs(n, added, 0, 2, 0)
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
+	pass(n, 5*time.Minute)
+	wantDead(w)
+	wantLogStart(n, archive, "the archive after a reset", 1)
+	wantDead(other, 0)
+	wantLogStart(n, added, "the added partition", 2)
+
+	name := archiveOf(n).Name
+	n.Admin(&proto.DeleteTopicRequest{Name: "jobs"})
+	if n.View.TopicByName(name) != nil || n.Owner(archive).Parts(archive).Partition != nil {
+		t.Error("the archive has outlived its topic")
+	}
+}
+
+func TestArchivedJobsCanBeCopiedToAnotherBroker(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m")
+	w := failJobs(n, id, 0, 5, 1, 2, 3)
+	pass(n, 2*time.Minute)
+	endDead(w, proto.SettlementDiscard, 2, 3, 1)
+	standby, to := shardtest.NewQueue(t, 5)
+	copied := failJobs(standby, to, 0, 5)
+	for from := int64(0); from < math.MaxInt64; standby.RunUntilIdle() {
+		n.Owner(id).Parts(id).Queue.ByName()["g"].ReadArchived(from, func(batch proto.Batch, next int64, err *proto.Error) {
+			if from = next; err != nil {
+				t.Fatal(err)
+			} else if batch == nil {
+				from = math.MaxInt64
+				return
+			}
+			standby.Owner(to).Parts(to).Queue.ByName()["g"].WriteArchived(batch, func(err *proto.Error) {
+				if err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+		n.RunUntilIdle()
+	}
+	wantDead(copied, 1, 3)
+	endDead(copied, proto.SettlementRequeue, 0, 5, 2)
+}
