@@ -91,6 +91,9 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 	if known {
 		maps.Copy(given, before.Overrides)
 	}
+	if slices.ContainsFunc(c.Set, func(s Setting) bool { return s.Key == "filter" && s.Value != given[s.Key] }) {
+		delete(given, "filter.backlog") // it was meant for the previous change
+	}
 	for _, s := range c.Set {
 		given[s.Key] = s.Value
 	}

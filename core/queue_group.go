@@ -27,6 +27,7 @@ type QueueGroup struct {
 // CountUnlimited or RateUnlimited.
 type QueueGroupConfig struct {
 	Filter         string // the text of a QueueFilter
+	FilterBacklog  int    // FilterBacklogKeep or FilterBacklogDrop
 	Paused         bool
 	Order          int // QueueOrderNone or QueueOrderKey
 	InFlightMax    int
@@ -45,6 +46,12 @@ type QueueGroupConfig struct {
 const (
 	QueueOrderNone = iota
 	QueueOrderKey
+)
+
+// What a change of a group's filter does to the waiting jobs that no longer match.
+const (
+	FilterBacklogKeep = iota
+	FilterBacklogDrop
 )
 
 // QueueGroupDefaults returns the configuration of a group without settings.
@@ -87,6 +94,9 @@ type QueueGroupKey struct {
 
 // Level returns the lowest feature level at which every node knows the key.
 func (k QueueGroupKey) Level() Level {
+	if k.Name == "filter.backlog" {
+		return LevelOperations
+	}
 	if k.Name == "filter" || k.OverridesTopic() {
 		return LevelJobs
 	}
@@ -181,6 +191,9 @@ var queueGroupKeys = []QueueGroupKey{
 	{"dead.letter.topic", deadLetterDomain,
 		"Topic that receives the jobs that have failed permanently in this group. It must exist and must not be compacted. If this is empty, the group has no dead-letter topic. By default, the topic's setting applies.",
 		func(c *QueueGroupConfig) any { return &c.Retry.deadLetterTopic }},
+	{"filter.backlog", Domain{Kind: KindChoice, Choices: []string{"keep", "drop"}},
+		"What happens to the waiting jobs that an earlier filter selected and the current one does not. With `keep`, they still run. With `drop`, the group skips them. The next change of `filter` resets this setting.",
+		func(c *QueueGroupConfig) any { return &c.FilterBacklog }},
 }
 
 // QueueGroupKeys returns the declarations in the order in which they are listed.

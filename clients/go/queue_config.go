@@ -8,7 +8,7 @@ import (
 
 // QueueChange lists the changes for [Admin.AlterQueue]. The settings are order, max.in.flight,
 // max.rate, key.max.in.flight, key.max.rate, paused, breaker.failure.percent, breaker.deliveries,
-// breaker.pause.ms and filter. A group can also override its topics' queue.max.deliveries,
+// breaker.pause.ms, filter and filter.backlog. A group can also override its topics' queue.max.deliveries,
 // queue.backoff.ms, queue.backoff.jitter.percent and dead.letter.topic.
 // [Admin.QueueConfig] returns a description of each.
 type QueueChange struct {

@@ -32,7 +32,7 @@ func (l *lookup) finished(offset, timestamp int64, checksum uint32, skipped bool
 }
 
 // notArchived continues the lookup in the dead-letter topic if the job may have failed. A message that the
-// group's filter skips is never reported as done.
+// group may have skipped is never reported as done.
 func (l *lookup) notArchived(offset, timestamp int64, checksum uint32, skipped bool) {
 	l.committedOffset = committedOffset{Step: stepDeadLetters, Partition: uint32(l.Number), Offset: offset,
 		Timestamp: timestamp, Checksum: checksum, Skipped: skipped, Began: l.Shard.WallMillis()}
@@ -49,7 +49,8 @@ func (l *lookup) withoutDeadLetter() proto.JobStatus {
 	if job.Partition, job.Offset = l.committedOffset.Partition, l.Offset; l.Timestamp < 0 {
 		job.State = proto.JobStateDeleted
 	} else if l.Skipped {
-		job.State, job.Reason = proto.JobStateOutcomeUnknown, "the message does not match the group's filter"
+		job.State = proto.JobStateOutcomeUnknown
+		job.Reason = "the message does not match the group's filter, may have been skipped by an earlier filter, or was replayed for another group"
 	} else if l.Found != l.Failures.Jobs {
 		job.State = proto.JobStateOutcomeUnknown
 	}

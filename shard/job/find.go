@@ -53,7 +53,7 @@ type committedOffset struct {
 	Offset    int64
 	Timestamp int64  // -1 if the job has been deleted
 	Checksum  uint32 // of its value
-	Skipped   bool   // the group's filter rejects it
+	Skipped   bool   // the group may have skipped it
 
 	// The job is done if the search finds other jobs' dead letters for all the failures around it.
 	Failures queue.FailureRange
@@ -155,11 +155,14 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 	var priority uint8
 	var timestamp int64
 	var checksum uint32
-	selected, selects := false, l.Queue.Selector(l.body.Group)
+	var selected, surely bool
+	selects := l.Queue.Selector(l.body.Group)
 	return l.scan(core.Offset(offset), 1, func(b proto.Batch, r *proto.Record) bool {
 		attributes, _ := proto.AttributesOf(r.Headers) // invalid ones have no effect
 		priority, timestamp, checksum = attributes.Priority, max(0, r.Timestamp), proto.CRC(r.Value)
-		selected = r.Offset == offset && selects(b, r)
+		if r.Offset == offset {
+			selected, surely = selects(b, r)
+		}
 		return r.Offset == offset
 	}, func(found bool, _ core.Offset) {
 		skipped := !selected && !l.Queue.HasJob(l.body.Group, offset)
@@ -169,7 +172,7 @@ func (l *lookup) readJob(offset int64) *proto.Error {
 		case !found:
 			l.reply(result(status(proto.JobStateUnknown)))
 		case skipped, job.State == proto.JobStateDone:
-			l.finished(offset, timestamp, checksum, skipped)
+			l.finished(offset, timestamp, checksum, !surely)
 		default:
 			l.reply(result(job))
 		}

@@ -260,6 +260,30 @@ func TestADuplicateDeadLetterDoesNotMakeAFailedJobDone(t *testing.T) {
 	wantJobs(n, "outcome_unknown 0 /")
 }
 
+const skipped = "outcome_unknown 0 the message does not match the group's filter, may have been skipped by an earlier filter, or was replayed for another group/"
+
+func TestLookupKnowsWhichFilterScannedAMessage(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("jobs", 1).Partitions[0].ID
+	w := newWorker(n, 0)
+	w.Disconnect()
+	var want []string
+	for i, filter := range []string{"key=other", "key=#", "key=other", "", "key=other"} {
+		n.Admin(&proto.AlterQueueRequest{Group: "g", Set: []proto.TopicConfig{{Key: "filter", Value: filter}}})
+		shardtest.ProduceN(n, id, 1, 1, 10)
+		if want = append(want, skipped); filter != "key=other" {
+			w.Lease(-1)
+			w.Credit(1)
+			w.Ack(1, int64(i), int64(i)+1)
+			w.Disconnect()
+			want[i] = "done 0 /"
+		}
+		wantJobs(n, want...)
+	}
+	shardtest.PowerLoss(n)
+	wantJobs(n, want...)
+}
+
 func TestMessageOutsideTheFilterIsNeitherReadyNorDone(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1).Partitions[0].ID
@@ -267,7 +291,7 @@ func TestMessageOutsideTheFilterIsNeitherReadyNorDone(t *testing.T) {
 		Set: []proto.TopicConfig{{Key: "filter", Value: "header.type=refund"}}}})
 	newWorker(n, 0)
 	shardtest.ProduceN(n, id, 1, 1, 10)
-	wantJobs(n, "outcome_unknown 0 the message does not match the group's filter/")
+	wantJobs(n, skipped)
 }
 
 // A worker goroutine that read the group's current filter would race with the shard.

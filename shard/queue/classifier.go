@@ -22,6 +22,8 @@ type run struct {
 	next int64
 	key  uint64 // a hash; 0 without a key, or where keys do not matter
 	kind runKind
+	// unmatched records are jobs only because they are in the window already.
+	unmatched bool
 	// expiresAt is in Unix milliseconds. It is 0 for records without a key or their own TTL.
 	expiresAt int64
 }
@@ -75,9 +77,9 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 	for records.Next() {
 		r := records.Record()
 		s.add(run{next: r.Offset, kind: runOther})
-		one := run{next: r.Offset + 1}
-		if s.selector != nil && !s.selects(b, r) || prioritized && s.levelOf(r) != s.level {
-			one.kind = runOther
+		one := run{next: r.Offset + 1, unmatched: s.selector != nil && !s.selects(b, r)}
+		if one.unmatched && r.Offset >= s.selectFrom || prioritized && s.levelOf(r) != s.level {
+			one.kind, one.unmatched = runOther, false
 		} else if s.keyed && len(r.Key) > 0 {
 			if one.key = keyHash(r.Key); b.HasAttributes() {
 				attributes, _ := proto.AttributesOf(r.Headers)
@@ -95,7 +97,7 @@ func (s *classifier) selects(b proto.Batch, r *proto.Record) bool {
 		s.sample.matched++
 		return true
 	}
-	return r.Offset < s.selectFrom
+	return false
 }
 
 // levelOf returns a record's level. It depends only on stored data, so exactly one level delivers a
@@ -112,7 +114,7 @@ func (s *classifier) levelOf(r *proto.Record) uint8 {
 func (s *classifier) add(r run) {
 	if n := len(s.runs); n > 0 {
 		if last := &s.runs[n-1]; r.next <= last.next ||
-			r.kind == last.kind && r.key == last.key && r.expiresAt == last.expiresAt {
+			r.kind == last.kind && r.key == last.key && r.expiresAt == last.expiresAt && r.unmatched == last.unmatched {
 			last.next = max(last.next, r.next)
 			return
 		}

@@ -35,7 +35,7 @@
 //	settings.go           the group's settings and retry policy, from the metadata
 //	level.go              a window for each priority level, and the round robin between them
 //	scan.go               reads ahead for keys, priorities and the filter (classifier.go)
-//	filter.go             which records are jobs for the group
+//	filter.go             which records are jobs for the group, also after a change (filter_change.go)
 //	permits.go            a partition's side of the group-wide limits
 //	breaker.go            a partition's side of the circuit breaker
 //	limiter.go            the coordinator's side of both; wraps package limit

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -24,19 +25,15 @@ const (
 
 // selector decides which records are jobs for a group. It is immutable, so worker goroutines may use it.
 type selector struct {
-	group  string
-	filter core.QueueFilter
+	group       string
+	filter      core.QueueFilter // the current one
+	history     []parsedFilter
+	othersUntil int64 // only the current filter applies from this offset on
 }
 
-// setFilter applies a filter to the records after the group's windows. The jobs in them stay jobs.
-func (q *queueGroup) setFilter(text string) {
-	filter, err := core.ParseQueueFilter(text)
-	core.Assert(err == nil, "the metadata validates filters")
-	q.selector, q.sample, q.gaps = nil, matchSample{}, nil
-	if filter != nil {
-		q.selector = &selector{group: q.name, filter: filter}
-	}
-	q.writeSkips()
+type parsedFilter struct {
+	window.Filter
+	filter core.QueueFilter
 }
 
 // addSkip settles offsets that the window has already passed. With a filter, it delays the write, because
@@ -62,13 +59,15 @@ func (q *queueGroup) writeSkips() {
 	}
 }
 
-// Selector returns a function that reports whether a group's current filter selects a record. Unlike the
-// group's state, the function may be used on a worker goroutine.
-func (p *Partition) Selector(group string) func(proto.Batch, *proto.Record) bool {
-	if q := p.byName[group]; q != nil && q.selector != nil {
-		return q.selector.selects
+// Selector returns a function that reports whether a group's filters select a record, and whether they surely
+// did when the group scanned it. Unlike the group's state, the function may be used on a worker goroutine. Job
+// must have accepted the group.
+func (p *Partition) Selector(group string) func(proto.Batch, *proto.Record) (selected, surely bool) {
+	s := p.byName[group].newSelector()
+	return func(b proto.Batch, r *proto.Record) (selected, surely bool) {
+		selected = s.selects(b, r)
+		return selected, selected && (len(s.history) == 0 || len(replayGroup(b, r)) > 0 || s.inHistory(r, r.Offset))
 	}
-	return func(proto.Batch, *proto.Record) bool { return true }
 }
 
 // HasJob reports whether a group's windows hold an unfinished job at an offset.
@@ -83,12 +82,27 @@ func (p *Partition) HasJob(group string, offset int64) bool {
 // selects reports whether a record is a job. A replayed dead letter is one for the group that it names,
 // even if that group's filter has changed.
 func (s *selector) selects(b proto.Batch, r *proto.Record) bool {
-	if b.HasAttributes() {
-		if only := proto.ReplayGroupOf(r.Headers); len(only) > 0 {
-			return string(only) == s.group
+	if only := replayGroup(b, r); len(only) > 0 {
+		return string(only) == s.group
+	}
+	return matches(s.filter, r) || r.Offset < s.othersUntil && s.inHistory(r, math.MaxInt64)
+}
+
+// inHistory reports whether a record is selected by a filter that was set before the group scanned an offset.
+func (s *selector) inHistory(r *proto.Record, scanned int64) bool {
+	for i := range s.history {
+		if f := &s.history[i]; f.From <= scanned && r.Offset < f.Until && matches(f.filter, r) {
+			return true
 		}
 	}
-	return matches(s.filter, r)
+	return false
+}
+
+func replayGroup(b proto.Batch, r *proto.Record) []byte {
+	if !b.HasAttributes() {
+		return nil
+	}
+	return proto.ReplayGroupOf(r.Headers)
 }
 
 func matches(filter core.QueueFilter, r *proto.Record) bool {
@@ -101,7 +115,7 @@ alternatives:
 		}
 		return true
 	}
-	return false
+	return len(filter) == 0
 }
 
 // matchesTerm treats a null key or header value as empty. Of several headers with one name, any may match.

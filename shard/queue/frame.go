@@ -167,6 +167,7 @@ func (q *queueGroup) windowsChanged() {
 		}
 		v.watchDead()
 	}
+	q.storeFilters()
 	q.arm()
 	q.writeDeadLetters()
 	q.enqueue()
@@ -245,6 +246,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 	case e.Kind == offsetstate.Queue:
 		if !q.started() {
 			q.loadLevels()
+			q.loadFilters()
 		}
 	case w == nil && !q.started():
 		return
@@ -253,6 +255,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
+		q.loadFilters()
 		q.failConsumers(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
 			core.Quote(q.name)))
 		q.dropDeparted()
@@ -261,6 +264,7 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
+		q.loadFilters()
 		q.levels[0].trimmed, q.levels[0].shedding, q.levels[0].notingKeys = 0, false, false
 		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.consumers) {

@@ -63,7 +63,8 @@ type queueGroup struct {
 	clock     port.DelayClock
 
 	settings      core.QueueGroupConfig
-	selector      *selector   // nil without a filter
+	selector      *selector // nil without a filter
+	filters       filterHistory
 	sample        matchSample // of the records that were last compared with the filter
 	skipsDue      int64       // when to write the delayed skips; 0 if there are none
 	permits       *permits    // nil without group-wide limits
@@ -125,6 +126,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	q.loadLevels()
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
 	q.configure(p.shard.settingsOf(group))
+	q.loadFilters()
 	p.byName[group] = q
 	p.list = append(p.list, q)
 	return q

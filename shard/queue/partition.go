@@ -35,6 +35,9 @@ type Partition struct {
 	appended    bool        // in Shard.appended
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
 	leasedEarly bool        // this turn's ops lease an uncommitted job
+
+	filtered  bool  // a group has a history of filters
+	appending int64 // during BatchAppended, the offsets of the batch
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.
@@ -103,6 +106,7 @@ func (p *Partition) Message(r *mail.Message) {
 func (p *Partition) Configured() {
 	for _, q := range p.list {
 		q.retryDeadLetters()
+		q.syncFilters() // a mirror may have been promoted
 	}
 	p.LogAdvanced()
 }

@@ -37,6 +37,8 @@ type scanner struct {
 	locksUntil  int64 // records below this may have held a key lock before the gate existed
 	unreadable  bool  // a read failed permanently; retried only for a worker
 	download    scanDownload
+
+	dropsBacklog bool // jobs that no longer match the filter are skipped, unless they have been delivered
 }
 
 // rescan rebuilds all state derived from keys, priorities and the filter.
@@ -169,7 +171,7 @@ func (s *scanner) admit() bool {
 			v.addSkip(o, w.High())
 		case s.isAhead() && v.ahead.filter.MayHave(r.key):
 			w.PassUnread()
-		case r.kind == runOwn:
+		case r.kind == runOwn && !(r.unmatched && s.dropsBacklog && w.Untouched(o)):
 			w.Admit(r.key, limits.Now)
 			v.noteExpiry(o, r.expiresAt)
 		case !w.Exclude():

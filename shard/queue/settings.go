@@ -52,6 +52,7 @@ func (m *Shard) RefreshSettings() {
 		p.starter.proceed()
 		for _, q := range p.list {
 			q.configure(m.settingsOf(q.name))
+			q.syncFilters()
 			if upgraded {
 				q.enqueue() // a full window may be compacted or made sparse now
 			}
@@ -70,11 +71,8 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 	if settings.Retry != q.settings.Retry {
 		q.retryDeadLetters()
 	}
-	before, newFilter := q.keyLimits(), settings.Filter != q.settings.Filter
-	if newFilter {
-		q.setFilter(settings.Filter)
-	}
-	if q.settings = settings; q.keyLimits() != before || newFilter {
+	before := q.keyLimits()
+	if q.settings = settings; q.keyLimits() != before {
 		q.rescan()
 	}
 	// Drop the current permits, because they were granted under the old settings.

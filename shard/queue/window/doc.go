@@ -40,6 +40,7 @@
 //	17 keep                                                   none; the window extends to their end
 //	18 archive                                                as settle, for dead records that are now in the archive
 //	19 set spans length uvarint, from, count uvarint, spans   their outcomes are unknown; replaces the spans in a range of the archive (archive_span.go)
+//	20 set filters length uvarint, filters                    none; replaces the history of filters (filters.go)
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

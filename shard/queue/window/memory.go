@@ -17,7 +17,8 @@ const (
 
 // MemoryBytes estimates the heap that a leader needs for the window.
 func (w *Window) MemoryBytes() int {
-	bytes := len(w.blocks)*blockMemoryBytes + len(w.deadRanges)*deadRangeMemoryBytes + 2*(w.TextBytes()+w.KeyFilter.Bytes()+len(w.Spans)*ArchiveSpanBytes)
+	bytes := len(w.blocks)*blockMemoryBytes + len(w.deadRanges)*deadRangeMemoryBytes + 2*(w.TextBytes()+w.KeyFilter.Bytes()+
+		w.Filters.Bytes()+len(w.Spans)*ArchiveSpanBytes)
 	if g := w.gate; g != nil {
 		bytes += len(w.blocks)*gateMemoryBytes + int(g.last)*keyMemoryBytes + len(g.backlogs)*backlogMemoryBytes +
 			g.waiting*waitingMemoryBytes

@@ -54,6 +54,8 @@ const (
 	Archive OpKind = 18
 	// SetSpans changes Window.Spans (see ReplaceSpans). It needs core.LevelOperations.
 	SetSpans OpKind = 19
+	// SetFilters replaces Window.Filters. It needs core.LevelOperations.
+	SetFilters OpKind = 20
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -104,7 +106,7 @@ type Op struct {
 	Attempts   uint16 // for Lease, Retry, Fail, Reserve and HandOff: the new attempt count; for NoteKeys: log2 of the filter's words
 	Base, Next int64
 	Time       int64  // for Retry and Fail: end of the delay in milliseconds, or 0; for HandOff: end of the lease
-	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints; for SetSpans: its fields
+	Text       string // for MarkDeadLettering, MarkDead and Fail: the worker's error text; for HandOff: the member ID; for NoteKeys: fingerprints; for SetSpans and SetFilters: their fields
 	Identity   uint64 // for Begin and AddLevel; for HandOff: the fencing token
 }
 
@@ -167,7 +169,7 @@ func (op *Op) Append(b []byte, previous int64) []byte {
 	case HandOff:
 		b = binary.AppendVarint(binary.AppendUvarint(b, uint64(op.Attempts)), op.Time)
 		b = appendReason(binary.BigEndian.AppendUint64(b, op.Identity), NoReason, op.Text)
-	case SetSpans:
+	case SetSpans, SetFilters:
 		b = append(binary.AppendUvarint(b, uint64(len(op.Text))), op.Text...)
 	case NoteKeys:
 		b = append(binary.AppendUvarint(append(b, byte(op.Attempts)), uint64(len(op.Text))), op.Text...)
@@ -292,6 +294,11 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive:
+		case SetFilters:
+			op.Text = r.string(core.GatherFrameBytesMax)
+			if _, err := ParseFilters(op.Text); err != nil {
+				r.fail(err)
+			}
 		case SetSpans:
 			op.Text = r.string(core.GatherFrameBytesMax)
 			if _, _, _, err := parseReplacement(op.Text); err != nil {

@@ -52,6 +52,10 @@ import (
 // From core.LevelOperations on, the flags may have spansFlag. A count and that many Spans follow, all as uvarints:
 //
 //	span  gap before it | length | jobs | base | next minus base
+//
+// With filtersFlag, the snapshot ends with a count and that many Filters:
+//
+//	filter  from uvarint | until uvarint | text: length uvarint, bytes
 
 const (
 	compactedRun    = 0x80 | Settled
@@ -62,7 +66,7 @@ const (
 	failuresFlag    = 16
 	keyFilterFlag   = 32
 	spansFlag       = 64
-	allFlags        = 127
+	filtersFlag     = 128
 )
 
 // durable is the part of a record's state that a snapshot stores.
@@ -119,7 +123,7 @@ const (
 
 // Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
-	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes() + len(w.Spans)*ArchiveSpanBytes
+	bytes := headerBytes + w.DeadRangeBytes() + w.TextBytes() + len(w.Spans)*ArchiveSpanBytes + w.Filters.Bytes()
 	if w.Sparse {
 		return bytes + w.entriesBytes() + partitionsBytes + failuresBytes + w.KeyFilter.Bytes()
 	}
@@ -169,6 +173,9 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	if len(w.Spans) > 0 {
 		b = w.Spans.append(b)
+	}
+	if len(w.Filters) > 0 {
+		b = w.Filters.append(b)
 	}
 	return b
 }
@@ -231,6 +238,9 @@ func (w *Window) flags() (flags byte) {
 	if len(w.Spans) > 0 {
 		flags |= spansFlag
 	}
+	if len(w.Filters) > 0 {
+		flags |= filtersFlag
+	}
 	return flags
 }
 
@@ -255,7 +265,7 @@ func Restore(b []byte) (*Window, error) {
 	if r.err == nil && len(r.b) > 0 {
 		w.decodeDeadRanges(&r)
 	}
-	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= allFlags {
+	if len(r.b) > 0 && r.b[0] != 0 {
 		flags := r.u8()
 		if w.BreakerOpen = flags&breakerOpenFlag != 0; flags&lastErrorsFlag != 0 {
 			w.readLastErrors(&r)
@@ -274,6 +284,9 @@ func Restore(b []byte) (*Window, error) {
 		}
 		if flags&spansFlag != 0 {
 			w.Spans = r.spans()
+		}
+		if flags&filtersFlag != 0 {
+			w.Filters = r.filters()
 		}
 	}
 	if len(r.b) > 0 {

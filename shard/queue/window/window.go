@@ -91,6 +91,9 @@ type Window struct {
 	// Spans locates the archived jobs of all priority levels. Only the lowest level's window has them.
 	Spans ArchiveSpans
 
+	// Filters is empty unless this is the lowest level's window, and the group has had a filter.
+	Filters Filters
+
 	// KeyFilter is empty unless the window is sparse, and many records wait while keys matter.
 	KeyFilter KeyFilter
 
@@ -366,6 +369,9 @@ func (w *Window) Apply(op *Op, room int) {
 	case SetSpans:
 		w.setSpans(op)
 		return
+	case SetFilters:
+		w.Filters, _ = ParseFilters(op.Text) // Parse has validated it
+		return
 	case Archive:
 		w.Apply(&Op{Kind: Settle, Base: op.Base, Next: op.Next}, 0)
 		return
@@ -541,7 +547,7 @@ func (w *Window) Reset(offset int64) {
 	w.settleAll(w.next)
 	w.removeDead(w.Oldest(), w.Low())
 	w.Shrink()
-	w.next, w.KeyFilter, w.Spans = offset, KeyFilter{}, nil
+	w.next, w.KeyFilter, w.Spans, w.Filters = offset, KeyFilter{}, nil, nil
 	w.leaseDue, w.delayDue = never, never
 }
 

@@ -1,0 +1,121 @@
+package queue
+
+import (
+	"math"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// A filter that is replaced still selects jobs among the records that were already in the log. Each
+// partition stores the filters with their offsets (ADR 116).
+
+// filterHistory is a group's filters in one partition.
+type filterHistory struct {
+	list       window.Filters // takes effect before it is stored
+	written    window.Filters // the window's list once the ops in flight are stored
+	applied    string         // the setting that the selector was made for
+	unfiltered bool           // the group was last seen without a filter or a history
+}
+
+// loadFilters is called when the group's windows are new to it.
+func (q *queueGroup) loadFilters() {
+	if q.filters = (filterHistory{}); q.started() {
+		q.filters.list, q.filters.written = q.levels[0].window.Filters, q.levels[0].window.Filters
+	}
+	q.applyFilters()
+	q.syncFilters()
+}
+
+// syncFilters follows a change of the group's filter. A mirror's history comes from its source instead.
+func (q *queueGroup) syncFilters() {
+	p, h := q.partition, &q.filters
+	list, drops := h.list, false
+	stores := q.started() && !p.Retired && !p.shard.Stopping && !p.Topic.Config.Mirror &&
+		p.shard.levelEnabled(core.LevelOperations)
+	if stores {
+		list = q.changedFilters()
+		h.unfiltered, drops = len(list) == 0, len(list) > 1 && q.settings.FilterBacklog == core.FilterBacklogDrop
+	}
+	if h.applied != q.settings.Filter || !slices.Equal(list, h.list) {
+		h.list = list
+		q.applyFilters()
+		for _, v := range q.levels {
+			if v.scanner != nil {
+				v.scanner.dropsBacklog = drops
+			}
+		}
+		q.enqueue()
+	}
+	if stores {
+		q.storeFilters()
+	}
+}
+
+// changedFilters returns the history that the group's settings call for.
+func (q *queueGroup) changedFilters() window.Filters {
+	p, list, text, low := q.partition, q.filters.list, q.settings.Filter, int64(math.MaxInt64)
+	for _, v := range q.levels {
+		low = min(low, v.window.Low())
+	}
+	if q.filters.unfiltered && text != "" && q.hasRun() {
+		list = window.Filters{{Until: math.MaxInt64}}
+	}
+	switch n := len(list); {
+	case n == 0 && text == "":
+	case n == 0 && q.filters.unfiltered: // the queue is still being set up
+		list = window.Filters{{Text: text, Until: math.MaxInt64}}
+	case n == 0 || list[n-1].Text != text:
+		list = list.Change(text, low, q.high(), int64(p.Replica.LogEndOffset())-p.appending)
+	}
+	if q.settings.FilterBacklog == core.FilterBacklogDrop {
+		list = list.DropBacklog(low)
+	}
+	return list
+}
+
+// hasRun reports whether the group has workers, or has reached any job since it started or was reset.
+func (q *queueGroup) hasRun() bool {
+	return len(q.consumers) > 0 || q.levels[0].window.Failures.Around(q.high()-1).Jobs >= 0
+}
+
+// storeFilters writes the history if it has changed. Without room, it is called again after the next write.
+func (q *queueGroup) storeFilters() {
+	h := &q.filters
+	if growth := h.list.Bytes() - h.written.Bytes(); !slices.Equal(h.list, h.written) && q.hasRoom(growth) {
+		h.written = h.list
+		q.storeAtomically([]window.Op{h.list.Op()}, growth, func(*proto.Error) {}) // loadFilters follows a failure
+	}
+}
+
+// applyFilters applies the filters to the records after the group's windows. The jobs in them stay jobs.
+func (q *queueGroup) applyFilters() {
+	before := q.selector
+	q.partition.filtered = q.partition.filtered || len(q.filters.list) > 0
+	if q.selector, q.filters.applied = nil, q.settings.Filter; q.settings.Filter != "" {
+		q.selector = q.newSelector()
+	}
+	if q.selector != before {
+		q.sample, q.gaps = matchSample{}, nil
+		q.writeSkips()
+		q.rescan()
+	}
+}
+
+func (q *queueGroup) newSelector() *selector {
+	parse := func(text string) core.QueueFilter {
+		filter, err := core.ParseQueueFilter(text)
+		core.Assert(err == nil, "filters are validated before they are stored")
+		return filter
+	}
+	s := &selector{group: q.name, filter: parse(q.settings.Filter)}
+	for _, f := range q.filters.list {
+		s.history = append(s.history, parsedFilter{f, parse(f.Text)})
+		if f.Text != q.settings.Filter {
+			s.othersUntil = max(s.othersUntil, f.Until)
+		}
+	}
+	return s
+}

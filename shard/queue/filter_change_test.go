@@ -1,0 +1,100 @@
+package queue_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// runAll acks every job, and counts the jobs by their characters in log.
+func runAll(w *shardtest.Worker, log string) map[byte]int {
+	counts := map[byte]int{}
+	w.Lease(-1)
+	for got := w.Credit(uint32(len(log))); len(got) > 0; got = w.Wait(time.Second) {
+		for _, d := range got {
+			counts[log[d.Offset]]++
+		}
+		w.MustSettle(ackEach(got)...)
+	}
+	return counts
+}
+
+func TestChangedFilterKeepsItsWholeBacklog(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		for _, restart := range []bool{false, true} {
+			n, id, w := idleQueue(t, "key=a", settings...)
+			backlog := strings.Repeat("ax", 3000) + "b"
+			produce(n, id, proto.CodecNone, backlog)
+			alter(n, "filter=key=b")
+			produce(n, id, proto.CodecNone, "ab")
+			alter(n, "filter=key=c")
+			if restart {
+				shardtest.PowerLoss(n)
+			}
+			produce(n, id, proto.CodecNone, "abc")
+			if ready := queueMetrics(n, id).Ready; ready < 3003 {
+				t.Errorf("%d jobs are ready, want at least 3003", ready)
+			}
+			if got := runAll(w, backlog+"ababc"); got['a'] != 3000 || got['b'] != 2 || got['c'] != 1 || got['x'] != 0 {
+				t.Errorf("got %v, want 3000 a, 2 b and 1 c", got)
+			}
+		}
+	})
+}
+
+func TestOperatorDropsTheOldFiltersBacklog(t *testing.T) {
+	for _, changes := range [][]string{{"filter=key=b filter.backlog=drop"}, {"filter=key=b", "filter.backlog=drop"}} {
+		n, id, w := idleQueue(t, "key=a or key=b")
+		backlog := strings.Repeat("ab", 2000)
+		produce(n, id, proto.CodecNone, backlog)
+		w.Lease(-1)
+		w.Credit(1)
+		w.Disconnect()
+		for _, change := range changes {
+			alter(n, strings.Fields(change)...)
+		}
+		if got := runAll(w, backlog); got['a'] != 1 || got['b'] != 2000 {
+			t.Errorf("%v: got %v, want every b and only the a that had started", changes, got)
+		}
+		w.Disconnect()
+		produce(n, id, proto.CodecNone, backlog)
+		alter(n, "filter=key=c")
+		if got := runAll(w, backlog+backlog); got['b'] != 2000 {
+			t.Errorf("%v: got %v, want the next change to keep every b", changes, got)
+		}
+	}
+}
+
+func TestFirstFilterKeepsTheBacklogOfAGroupThatHasRun(t *testing.T) {
+	for finished, want := range []int{0, 2999} {
+		n, id, w := idleQueue(t, "")
+		backlog := strings.Repeat("a", 3000)
+		if produce(n, id, proto.CodecNone, backlog); finished > 0 {
+			failJobs(n, id, 0, 1)
+		}
+		shardtest.PowerLoss(n)
+		alter(n, "filter=key=b")
+		if got := runAll(w, backlog)['a']; got != want {
+			t.Errorf("after %d finished jobs, %d more have run, want %d", finished, got, want)
+		}
+	}
+}
+
+func TestManyFilterChangesDropNoJob(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a", "queue.window.max", "10")
+	log := strings.Repeat("a", 100)
+	produce(n, id, proto.CodecNone, log)
+	for i := range 50 {
+		alter(n, fmt.Sprint("filter=key=b or key=", i))
+		produce(n, id, proto.CodecNone, "b")
+		log += "b"
+	}
+	shardtest.PowerLoss(n)
+	if got := runAll(w, log); got['a'] != 100 || got['b'] != 50 {
+		t.Errorf("got %v, want 100 a and 50 b", got)
+	}
+}
