@@ -336,6 +336,9 @@ type QueuePartition struct {
 	Ready uint64
 	// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. (Tag 7; omitted if 0.)
 	HasReady bool
+	// Unfinished records that may have crashed their workers. Each worker gets one of them at a time. (Tag 8;
+	// omitted if 0.)
+	Suspects uint64
 }
 
 // size is the number of bytes that append writes.
@@ -381,6 +384,10 @@ func (m *QueuePartition) size() int {
 		tags++
 		n += sizeTag(7, 1)
 	}
+	if m.Suspects != 0 {
+		tags++
+		n += sizeTag(8, 8)
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -421,6 +428,9 @@ func (m *QueuePartition) append(b []byte) []byte {
 		tags++
 	}
 	if m.HasReady {
+		tags++
+	}
+	if m.Suspects != 0 {
 		tags++
 	}
 	b = binary.AppendUvarint(b, tags)
@@ -464,6 +474,10 @@ func (m *QueuePartition) append(b []byte) []byte {
 		b = appendTag(b, 7, 1)
 		b = appendBool(b, m.HasReady)
 	}
+	if m.Suspects != 0 {
+		b = appendTag(b, 8, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Suspects))
+	}
 	return b
 }
 
@@ -495,6 +509,7 @@ func (m *QueuePartition) decode(r *reader) {
 	m.Retrying = m.Retrying[:0]
 	m.Ready = 0
 	m.HasReady = false
+	m.Suspects = 0
 	tags := r.tags("queue_partition")
 	for tags.next(r) {
 		switch tags.tag {
@@ -522,6 +537,8 @@ func (m *QueuePartition) decode(r *reader) {
 			m.Ready = r.u64("queue_partition.ready")
 		case 7:
 			m.HasReady = r.bool("queue_partition.has_ready")
+		case 8:
+			m.Suspects = r.u64("queue_partition.suspects")
 		default:
 			tags.skip(r)
 		}

@@ -67,6 +67,7 @@ type Queue struct {
 	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
 	Unfinished *int64 `json:"unfinished,omitempty" doc:"Jobs that are ready, in flight, waiting for a retry or being dead-lettered. Scale workers on this number. It is absent if a partition could not be counted."`
 	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
+	Suspects   uint64 `json:"suspects,omitempty" doc:"Unfinished jobs that may have crashed their workers. Each worker runs one of them at a time, alongside other jobs."`
 }
 
 // Blocker is an unfinished job.
@@ -174,6 +175,7 @@ func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, erro
 		q.DeadLettering += p.Dying
 		q.Dead += p.Dead
 		q.KeyWaiting += p.KeyWaiting
+		q.Suspects += p.Suspects
 		if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
 			q.Hold = p.Hold.String()
 		}

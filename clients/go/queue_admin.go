@@ -60,6 +60,7 @@ type QueuePartition struct {
 	Hold          QueueHold
 	KeyWaiting    uint64 // jobs in the window that wait for their key's order or rate limit
 	Ready         uint64 // all jobs that wait for a worker or their key
+	Suspects      uint64 // jobs that may have crashed their workers; each worker runs one at a time
 }
 
 // QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue, and can be read from
@@ -115,7 +116,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		HighOffset: r.HighOffset, HighWatermark: r.HighWatermark,
 		Available: r.Available, Leased: r.Leased, Delayed: r.Delayed, Dying: r.Dying, Dead: r.Dead,
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
-		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready,
+		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting, Ready: r.Ready, Suspects: r.Suspects,
 	}
 	if !r.HasReady { // Available includes only as many new jobs as the window has room for
 		room := max(0, int64(p.WindowMax)-int64(p.Window))

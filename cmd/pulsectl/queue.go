@@ -55,6 +55,7 @@ type queuePartition struct {
 	DeadRanges    []deadRange    `json:"dead_places,omitempty"`
 	KeyWaiting    uint64         `json:"key_waiting,omitempty"`
 	Hold          string         `json:"hold,omitempty"`
+	Suspects      uint64         `json:"suspects,omitempty"`
 }
 
 // deadRange is an offset range [base, next) with dead records that the group has moved past.
@@ -86,7 +87,7 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 	for _, p := range found {
 		one := queuePartition{group, p.Topic, p.Partition, p.LowOffset, p.HighOffset,
 			p.HighWatermark, p.Available, p.Leased, p.Delayed, p.Dying, p.Dead,
-			p.Window, p.WindowMax, []queueBlocker{}, nil, p.KeyWaiting, ""}
+			p.Window, p.WindowMax, []queueBlocker{}, nil, p.KeyWaiting, "", p.Suspects}
 		if p.Hold != pulsemq.QueueHoldNone {
 			one.Hold = p.Hold.String()
 		}
@@ -239,12 +240,16 @@ var holdSentences = map[string]string{
 
 // queueHolds explains why available records are not being delivered.
 func (s *session) queueHolds(list []queuePartition) {
-	said, waiting := map[string]bool{"": true}, uint64(0)
+	said, waiting, suspects := map[string]bool{"": true}, uint64(0), uint64(0)
 	for _, p := range list {
+		suspects += p.Suspects
 		if waiting += p.KeyWaiting; !said[p.Hold] {
 			said[p.Hold] = true
 			fmt.Fprintf(s.out, "\n%s\n", cmp.Or(holdSentences[p.Hold], p.Hold))
 		}
+	}
+	if suspects > 0 {
+		fmt.Fprintf(s.out, "\nJobs that may have crashed their workers: %d. Each worker runs one of them at a time, alongside other jobs.\n", suspects)
 	}
 	if waiting > 0 {
 		fmt.Fprintf(s.out, "\nMessages blocked by per-key ordering or limits: %d.\n", waiting)

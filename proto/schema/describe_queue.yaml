@@ -45,6 +45,7 @@ structs:
       - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by retrying_max and by the size of the response.'}
       - {tag: 4, name: ready, type: u64, doc: 'All records that are waiting for a worker or for their key, excluding the offset gaps that the broker has found. With priorities, it is an upper bound. Valid only if has_ready is set.'}
       - {tag: 7, name: has_ready, type: bool, doc: 'True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.'}
+      - {tag: 8, name: suspects, type: u64, doc: 'Unfinished records that may have crashed their workers. Each worker gets one of them at a time.'}
   - name: queue_place
     doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.
     fields:

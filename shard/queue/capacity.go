@@ -32,7 +32,9 @@ const (
 func (v *level) windowMax() int {
 	q, w := v.queue, v.window
 	limit, capacity := q.config().WindowMax+v.stranded, v.capacity()
-	if waiting := w.KeyWaiting(); !w.Sparse && waiting > 0 && q.settings.LimitsKeys() {
+	if w.Sparse {
+		limit += w.ReadyAlone() // they wait for each other, not for a worker
+	} else if waiting := w.KeyWaiting(); waiting > 0 && q.settings.LimitsKeys() {
 		limit = max(limit, min(limit+slotsPerWaitingJob*waiting, core.QueueWindowMax,
 			w.Records()+capacity-roomForOtherGroups))
 	}

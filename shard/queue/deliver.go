@@ -109,12 +109,15 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
-	if v = s.takesAlone(); v != nil {
+	suspects := s.takesAlone()
+	v, turn := s.nextLevel(below, suspects)
+	if v != nil && v == suspects {
 		if span, changed = s.claimAlone(v); span.Records > 0 || changed {
 			return v, span, changed
 		}
+		v, turn = s.nextLevel(below, nil)
 	}
-	v, turn := s.nextLevel(below)
+	s.subscription.hadSuspect = false
 	if v == nil {
 		return nil, span, false
 	}

@@ -69,6 +69,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
 		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
 		d.Available += uint64(c.Ready)
+		d.Suspects += uint64(w.Suspects())
 		unread = max(unread, int64(c.Unadmitted)+min(v.newRecords(), v.jobsAfterWindow()))
 		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}

@@ -31,7 +31,7 @@
 //
 // # Which record is next
 //
-//	isolate.go            runs a job alone after crashes, one partition at a time (isolate_turn.go)
+//	isolate.go            keeps suspected poison jobs apart, one partition at a time (isolate_turn.go)
 //	settings.go           the group's settings and retry policy, from the metadata
 //	level.go              a window for each priority level, and the round robin between them
 //	scan.go               reads ahead for keys, priorities and the filter (classifier.go)

@@ -24,9 +24,9 @@ func TestLastAttemptAfterACrashRunsAlone(t *testing.T) {
 		w.Lease(-1)
 		wantOffsets(t, "the first suspect", w.Credit(10), 0)
 		w.Ack(2, 0, 1)
-		wantOffsets(t, "the second suspect", w.Wait(time.Second), 1)
+		wantOffsets(t, "the second suspect", w.Wait(100*time.Millisecond), 1)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 1, 2))
-		wantOffsets(t, "the third suspect", w.Wait(time.Second), 2)
+		wantOffsets(t, "the third suspect", w.Wait(100*time.Millisecond), 2)
 		other := n.Worker(id, 3)
 		other.Lease(-1)
 		wantOffsets(t, "another worker continues, with the nacked job's extra attempt", other.Credit(10), 1, 3, 4)
@@ -60,11 +60,14 @@ func TestJobsRunAloneAfterTwoCrashes(t *testing.T) {
 		w.Disconnect()
 		w = n.Worker(id, 4)
 		w.Lease(-1)
-		wantOffsets(t, "the other suspect goes first", w.Credit(10), 1)
+		wantOffsets(t, "ordinary jobs go first", w.Credit(10), 2, 3, 4)
+		w.Ack(2, 2, 3)
+		w.Ack(1, 3, 5)
+		wantOffsets(t, "then the other suspect", w.Wait(time.Second), 1)
 		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 1, 2))
-		wantOffsets(t, "the poison job again", w.Wait(time.Second), 0)
-		w.Ack(4, 0, 1)
-		wantOffsets(t, "a nacked job is no suspect", w.Wait(time.Second), 1, 2, 3, 4)
+		if got, d := w.Wait(20*time.Second), w.Describe(); len(got) != 2 || d.Suspects != 1 {
+			t.Fatalf("got %v and %d suspects, want both jobs, of which the nacked one is no suspect", got, d.Suspects)
+		}
 	}
 }
 
@@ -143,7 +146,7 @@ func TestALastAttemptWaitsForTheCoordinatorForOneLeaseTimeout(t *testing.T) {
 	wantOffsets(t, "after the timeout", w.Wait(2*time.Second), 0)
 }
 
-// A busy worker is drained for a last attempt, but a slow job delays that only by one lease timeout.
+// A busy worker is drained for a last attempt, but a slow job delays that only by a second.
 func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.ack.timeout.ms", "10s")
@@ -156,29 +159,54 @@ func TestWorkerIsDrainedForALastAttempt(t *testing.T) {
 		extend := shardtest.Outcome(proto.SettlementExtend, 1, 1, 2)
 		extend.DelayMs = 3600_000
 		w.MustSettle(extend)
-		wantOffsets(t, "while it drains", append(w.Credit(10), w.Wait(9*time.Second)...))
-		wait := 2 * time.Second
-		if !slow {
-			w.Ack(1, 1, 2)
-			wait = 100 * time.Millisecond
+		wantOffsets(t, "while it drains", append(w.Credit(10), w.Wait(500*time.Millisecond)...))
+		if slow {
+			wantOffsets(t, "after the quiet period", w.Wait(time.Second), 0, 2, 3, 4)
+			continue
 		}
-		wantOffsets(t, "the last attempt", w.Wait(wait), 0)
+		w.Ack(1, 1, 2)
+		wantOffsets(t, "the last attempt", w.Wait(100*time.Millisecond), 0)
 		w.Ack(2, 0, 1)
 		wantOffsets(t, "the rest", w.Wait(time.Second), 2, 3, 4)
 	}
 }
 
-func TestASlowLastAttemptRunsAloneForOneLeaseTimeout(t *testing.T) {
-	n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.ack.timeout.ms", "10s")
-	crashWith(t, n.Worker(id, 1), 1)
+// The suspects fill the window, and are more than a scanner reads ahead.
+func TestSuspectsDoNotHoldBackOtherJobs(t *testing.T) {
+	eachQueueKind(t, func(t *testing.T, settings ...string) {
+		const suspects = 1100
+		n, id := shardtest.NewQueue(t, suspects+5, append(settings, "queue.max.deliveries", "2",
+			"queue.ack.timeout.ms", "10s", "queue.window.max", "1100")...)
+		crashWith(t, n.Worker(id, 1), suspects)
+		w := n.Worker(id, 2)
+		w.Lease(-1)
+		wantOffsets(t, "the first suspect", w.Credit(10), 0)
+		extend := shardtest.Outcome(proto.SettlementExtend, 2, 0, 1)
+		extend.DelayMs = 3600_000
+		w.MustSettle(extend)
+		wantOffsets(t, "the other jobs", w.Wait(1100*time.Millisecond), suspects, suspects+1, suspects+2, suspects+3, suspects+4)
+		w.Ack(1, suspects, suspects+5)
+		if d := w.Describe(); d.Suspects != suspects {
+			t.Errorf("got %d suspects, want %d", d.Suspects, suspects)
+		}
+		wantOffsets(t, "while the first suspect runs", w.Wait(8*time.Second))
+		wantOffsets(t, "after a lease timeout", w.Wait(2*time.Second), 1)
+	})
+}
+
+func TestSuspectsFollowPrioritiesAndTakeTurnsWithOtherJobs(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 5, "queue.max.deliveries", "2", "queue.priorities", "2")
+	crashWith(t, n.Worker(id, 1), 3)
+	produce(n, id, proto.CodecNone, "11")
 	w := n.Worker(id, 2)
 	w.Lease(-1)
-	wantOffsets(t, "the last attempt", w.Credit(10), 0)
-	extend := shardtest.Outcome(proto.SettlementExtend, 2, 0, 1)
-	extend.DelayMs = 3600_000
-	w.MustSettle(extend)
-	wantOffsets(t, "while it runs alone", w.Wait(9*time.Second))
-	wantOffsets(t, "after the timeout", w.Wait(2*time.Second), 1, 2, 3, 4)
+	var order []shardtest.Delivered
+	for range 7 {
+		got := append(w.Credit(1), w.Wait(1500*time.Millisecond)...)
+		w.MustSettle(ackEach(got)...)
+		order = append(order, got...)
+	}
+	wantOffsets(t, "a worker that runs one job at a time", order, 5, 6, 0, 3, 1, 4, 2)
 }
 
 // Otherwise two shards would keep taking the worker's credit from each other.
@@ -191,7 +219,7 @@ func TestAnIsolatedWorkerAsksForNoCredit(t *testing.T) {
 	w.More = 0
 	recall := w.Request(mail.RequestLeaseRecall)
 	n.Send(&recall)
-	if w.Wait(time.Second); w.Recalled != 9 || w.More != 0 {
+	if w.Wait(500 * time.Millisecond); w.Recalled != 9 || w.More != 0 {
 		t.Fatalf("the shard returned %d credit and asked for more %d times, want 9 and 0", w.Recalled, w.More)
 	}
 	w.Ack(2, 0, 1)

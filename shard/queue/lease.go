@@ -398,6 +398,7 @@ func (s *consumer) end(abandon bool) {
 // abandonLeases ends the leases of a consumer, which may itself have ended earlier.
 func (s *consumer) abandonLeases() {
 	q := s.queue
+	s.noteCrash()
 	for _, v := range q.levels {
 		marks := v.window.AbandonLeases(s.holder, q.shard().Now, q.attemptsMax(), q.backoff, int64(disconnectGrace))
 		if !q.partition.Retired && !q.shard().Stopping {
@@ -475,8 +476,7 @@ func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 
 // claimable reports whether any record can be leased to the consumer now.
 func (s *consumer) claimable() bool {
-	return s.queue.claimable() && !s.isolated() &&
-		(slices.ContainsFunc(s.queue.levels, s.claimableAt) || s.takesAlone() != nil)
+	return s.queue.claimable() && !s.isolated() && (s.hasOrdinaryJobs() || s.takesAlone() != nil)
 }
 
 func (s *consumer) claimableAt(v *level) bool {

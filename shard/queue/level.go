@@ -108,8 +108,8 @@ func (q *queueGroup) searching() bool {
 
 // nextLevel returns the level for the consumer's next delivery and how many records it may deliver
 // before another level's turn, or nil if no level has records. It is a weighted round robin in
-// which the highest level goes first.
-func (s *consumer) nextLevel(attemptsBelow int) (next *level, records int64) {
+// which the highest level goes first. suspects is the result of takesAlone.
+func (s *consumer) nextLevel(attemptsBelow int, suspects *level) (next *level, records int64) {
 	levels := s.queue.levels
 	if len(levels) == 1 {
 		return levels[0], math.MaxInt64
@@ -117,7 +117,7 @@ func (s *consumer) nextLevel(attemptsBelow int) (next *level, records int64) {
 	var highest *level
 	competing := 0
 	for _, v := range levels {
-		if s.claimableAt(v) && (attemptsBelow == 0 || v.leastAttempts() < attemptsBelow) {
+		if v == suspects || s.claimableAt(v) && (attemptsBelow == 0 || v.leastAttempts() < attemptsBelow) {
 			if highest, competing = v, competing+1; v.served < v.quantum() {
 				next = v
 			}

@@ -190,7 +190,7 @@ func (s *scanner) wants(offset int64) bool {
 	if len(q.consumers) == 0 && (!s.admitsWithoutConsumers() || !q.needsSweep() && w.KeyWaiting() >= readAheadRecords) {
 		return s.level.lagsOtherLevels()
 	}
-	return w.Ready()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
+	return w.Ready()-w.ReadyAlone()-s.level.stranded < readAheadRecords || offset < s.locksUntil || s.download.returned ||
 		s.level.ahead != nil && !s.isAhead() && offset < s.level.ahead.next
 }
 

@@ -45,6 +45,16 @@ func (w *Window) setAlone(i slot, alone bool) {
 // ReadyAlone returns the number of ready records that must run alone.
 func (w *Window) ReadyAlone() int { return w.readyAlone }
 
+// Suspects returns the number of unfinished records that must run alone.
+func (w *Window) Suspects() (records int) {
+	for i := range w.all(classAlone) {
+		if !w.peek(i).state.ended() {
+			records++
+		}
+	}
+	return records
+}
+
 // NextAlone returns the offset of such a record that the limits don't pass over. The search starts after
 // the last record that crashed its worker again, so that the others get their turns first.
 func (w *Window) NextAlone(limits *ClaimLimits) (offset int64, found bool) {

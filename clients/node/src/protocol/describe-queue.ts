@@ -210,6 +210,11 @@ export interface QueuePartition {
   ready?: bigint;
   /** True from release 0.4 on. It distinguishes a ready count of 0 from a missing one. */
   hasReady?: boolean;
+  /**
+   * Unfinished records that may have crashed their workers. Each worker gets one of them at a
+   * time.
+   */
+  suspects?: bigint;
 }
 
 export function readQueuePartition(r: Reader): QueuePartition {
@@ -248,6 +253,9 @@ export function readQueuePartition(r: Reader): QueuePartition {
         return true;
       case 7:
         m.hasReady = r.bool('queue_partition.has_ready');
+        return true;
+      case 8:
+        m.suspects = r.u64('queue_partition.suspects');
         return true;
       default:
         return false;
@@ -312,6 +320,12 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
   if (hasReady === true) {
     tags.add(7, (t) => {
       t.bool(hasReady);
+    });
+  }
+  const suspects = m.suspects;
+  if (suspects !== undefined && suspects !== 0n) {
+    tags.add(8, (t) => {
+      t.u64(suspects);
     });
   }
   w.tags(tags);

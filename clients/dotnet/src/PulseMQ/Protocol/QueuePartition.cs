@@ -98,6 +98,12 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// </summary>
     public bool HasReady { get; set; }
 
+    /// <summary>
+    /// Unfinished records that may have crashed their workers. Each worker gets one of them at a
+    /// time.
+    /// </summary>
+    public ulong Suspects { get; set; }
+
     /// <inheritdoc/>
     public static QueuePartition Read(Reader r)
     {
@@ -139,6 +145,9 @@ public sealed record QueuePartition : IStructure<QueuePartition>
                     break;
                 case 7:
                     m.HasReady = r.Bool("queue_partition.has_ready");
+                    break;
+                case 8:
+                    m.Suspects = r.U64("queue_partition.suspects");
                     break;
                 default:
                     r.Skip();
@@ -189,6 +198,10 @@ public sealed record QueuePartition : IStructure<QueuePartition>
         if (HasReady)
         {
             tags.Add(7, t => t.Bool(HasReady));
+        }
+        if (Suspects != 0)
+        {
+            tags.Add(8, t => t.U64(Suspects));
         }
         w.Tags(tags);
     }

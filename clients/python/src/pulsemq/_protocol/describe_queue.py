@@ -216,6 +216,8 @@ class QueuePartition(Structure):
         only if has_ready is set.
     has_ready: True from release 0.4 on. It distinguishes a ready count of 0 from a
         missing one.
+    suspects: Unfinished records that may have crashed their workers. Each worker gets
+        one of them at a time.
     """
 
     __slots__ = (
@@ -239,6 +241,7 @@ class QueuePartition(Structure):
         "retrying",
         "ready",
         "has_ready",
+        "suspects",
     )
 
     def __init__(
@@ -263,6 +266,7 @@ class QueuePartition(Structure):
         retrying: list[QueueBlocker] | None = None,
         ready: int = 0,
         has_ready: bool = False,
+        suspects: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -284,6 +288,7 @@ class QueuePartition(Structure):
         self.retrying = retrying
         self.ready = ready
         self.has_ready = has_ready
+        self.suspects = suspects
 
     @classmethod
     def read(cls, r: Reader) -> QueuePartition:
@@ -308,6 +313,7 @@ class QueuePartition(Structure):
         retrying: list[QueueBlocker] | None = None
         ready: int = 0
         has_ready: bool = False
+        suspects: int = 0
         for tag in r.tags("queue_partition"):
             if tag == 0:
                 dead_places = [QueuePlace.read(r) for _ in range(r.count("queue_partition.dead_places", 22))]
@@ -321,6 +327,8 @@ class QueuePartition(Structure):
                 ready = r.one(_L5, "queue_partition.ready")
             elif tag == 7:
                 has_ready = r.bool("queue_partition.has_ready")
+            elif tag == 8:
+                suspects = r.one(_L5, "queue_partition.suspects")
             else:
                 r.skip_value()
         return cls(
@@ -344,6 +352,7 @@ class QueuePartition(Structure):
             retrying,
             ready,
             has_ready,
+            suspects,
         )
 
     def write(self, b: bytearray) -> None:
@@ -393,6 +402,10 @@ class QueuePartition(Structure):
             value = bytearray()
             value.append(self.has_ready)
             tags.add(7, value)
+        if self.suspects:
+            value = bytearray()
+            value += _L5.pack(self.suspects)
+            tags.add(8, value)
         tags.end(b)
 
 

@@ -200,6 +200,9 @@ pub struct QueuePartition {
     pub ready: u64,
     /// True from release 0.4 on. It distinguishes a ready count of 0 from a missing one.
     pub has_ready: bool,
+    /// Unfinished records that may have crashed their workers. Each worker gets one of them at a
+    /// time.
+    pub suspects: u64,
 }
 
 impl Structure for QueuePartition {
@@ -229,6 +232,7 @@ impl Structure for QueuePartition {
                 3 => m.retrying = r.list("queue_partition.retrying", 24, QueueBlocker::read)?,
                 4 => m.ready = r.u64("queue_partition.ready")?,
                 7 => m.has_ready = r.bool("queue_partition.has_ready")?,
+                8 => m.suspects = r.u64("queue_partition.suspects")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -269,6 +273,9 @@ impl Structure for QueuePartition {
         }
         if self.has_ready {
             tags.add(7, |b| b.put_number(u8::from(self.has_ready)));
+        }
+        if self.suspects != u64::default() {
+            tags.add(8, |b| b.put_number(self.suspects));
         }
         b.put_tags(&tags);
     }

@@ -43,6 +43,8 @@ import java.util.UUID;
  *     if has_ready is set.
  * @param hasReady True from release 0.4 on. It distinguishes a ready count of 0 from a
  *     missing one.
+ * @param suspects Unfinished records that may have crashed their workers. Each worker gets
+ *     one of them at a time.
  */
 public record QueuePartition(
     UUID topicId,
@@ -64,7 +66,8 @@ public record QueuePartition(
     long keyWaiting,
     List<QueueBlocker> retrying,
     long ready,
-    boolean hasReady) {
+    boolean hasReady,
+    long suspects) {
   /** Omits the tagged fields. */
   public QueuePartition(
       UUID topicId,
@@ -81,7 +84,7 @@ public record QueuePartition(
       long windowRecords,
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of(), 0, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of(), 0, false, 0);
   }
 
   /** Omits the tagged fields after {@code deadPlaces}. */
@@ -101,7 +104,7 @@ public record QueuePartition(
       long windowRecordsMax,
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of(), 0, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, 0, 0, List.of(), 0, false, 0);
   }
 
   /** Omits the tagged fields after {@code hold}. */
@@ -122,7 +125,7 @@ public record QueuePartition(
       List<QueueBlocker> blockers,
       List<QueuePlace> deadPlaces,
       int hold) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of(), 0, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, 0, List.of(), 0, false, 0);
   }
 
   /** Omits the tagged fields after {@code keyWaiting}. */
@@ -144,7 +147,7 @@ public record QueuePartition(
       List<QueuePlace> deadPlaces,
       int hold,
       long keyWaiting) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of(), 0, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, List.of(), 0, false, 0);
   }
 
   /** Omits the tagged fields after {@code retrying}. */
@@ -167,7 +170,7 @@ public record QueuePartition(
       int hold,
       long keyWaiting,
       List<QueueBlocker> retrying) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, 0, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, 0, false, 0);
   }
 
   /** Omits the tagged fields after {@code ready}. */
@@ -191,37 +194,67 @@ public record QueuePartition(
       long keyWaiting,
       List<QueueBlocker> retrying,
       long ready) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, false);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, false, 0);
+  }
+
+  /** Omits the tagged fields after {@code hasReady}. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers,
+      List<QueuePlace> deadPlaces,
+      int hold,
+      long keyWaiting,
+      List<QueueBlocker> retrying,
+      long ready,
+      boolean hasReady) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withHold(int hold) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withKeyWaiting(long keyWaiting) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withRetrying(List<QueueBlocker> retrying) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withReady(long ready) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withHasReady(boolean hasReady) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public QueuePartition withSuspects(long suspects) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -246,6 +279,7 @@ public record QueuePartition(
     List<QueueBlocker> retrying = List.of();
     long ready = 0;
     boolean hasReady = false;
+    long suspects = 0;
     for (Reader.TaggedFields tags = r.tags("queue_partition"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> deadPlaces = r.list("queue_partition.dead_places", 22, () -> QueuePlace.read(r));
@@ -254,10 +288,11 @@ public record QueuePartition(
         case 3 -> retrying = r.list("queue_partition.retrying", 24, () -> QueueBlocker.read(r));
         case 4 -> ready = r.u64("queue_partition.ready");
         case 7 -> hasReady = r.bool("queue_partition.has_ready");
+        case 8 -> suspects = r.u64("queue_partition.suspects");
         default -> tags.skip();
       }
     }
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying, ready, hasReady, suspects);
   }
 
   /** Writes the structure. */
@@ -294,6 +329,9 @@ public record QueuePartition(
     }
     if (hasReady) {
       tags.add(7, t -> t.bool(hasReady));
+    }
+    if (suspects != 0) {
+      tags.add(8, t -> t.u64(suspects));
     }
     w.tags(tags);
   }
