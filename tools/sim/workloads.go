@@ -48,6 +48,7 @@ var workloadKinds = []workloadKind{
 	{"requests", world.ClocksChecked, adapt(requests.New)},
 	{"scheduled", world.ClocksChecked, adapt(scheduled.New)},
 	{"jobs", world.ClocksChecked, adapt(jobs.New)},
+	{"triage", world.ClocksChecked, adapt(jobs.NewTriage)},
 	{"replays", world.ClocksIgnored, adapt(replays.New)},
 	{"order", world.ClocksDelayJobs, adapt(order.New)},
 	{"mirror", world.ClocksIgnored, adapt(mirror.New)},

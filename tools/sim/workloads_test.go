@@ -46,6 +46,10 @@ func TestJobsAreNeitherLostNorRerun(t *testing.T) {
 	checkWorkload(t, "jobs", 3, 1, append(jobs.Events.Counters, client.CountSettled)...)
 }
 
+func TestDeadJobsFilterChangesAndSuspects(t *testing.T) {
+	checkWorkload(t, "triage", 2, 2, jobs.TriageEvents.Counters...)
+}
+
 func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	checkWorkload(t, "replays", 2, 2, replays.Events.Counters...)
 }

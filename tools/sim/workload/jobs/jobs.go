@@ -1,4 +1,5 @@
-// Package jobs checks idle queue groups, retention, replays and snoozes.
+// Package jobs checks idle queue groups, retention, replays and snoozes (Run), and dead jobs, filter
+// changes and suspected poison jobs (Triage).
 package jobs
 
 import (
@@ -84,10 +85,11 @@ func (j *Run) Recover() {
 // Check shows that delays, last errors and retries all survive a kill, and so does both groups' progress.
 func (j *Run) Check() {
 	j.busy.stopWorker()
-	j.KillOne(j.victim())
+	j.busy.work = nil
+	j.KillOne(j.busy.victim())
 	j.busy.checkRetrying()
 	j.busy.retryAll()
-	j.KillOne(j.victim())
+	j.KillOne(j.busy.victim())
 	j.Sleep(jobIdleTime)
 	for _, g := range []*jobGroup{j.busy, j.idle} {
 		g.startWorker()
@@ -138,28 +140,9 @@ func (j *Run) nextBatch() *client.Outgoing {
 	}}
 }
 
-// victim returns the partition's leader or any node.
-func (j *Run) victim() *world.Node {
-	if list := j.Admin.Leaders[j.log.Topic.Name]; len(list) > 0 && list[0].Leader != 0 && j.Chance(2) {
-		return j.Nodes[list[0].Leader-1]
-	}
-	return world.Pick(j.World, j.Nodes...)
-}
-
-// awaitLeader repeats a request to the partition's leader, and waits until done accepts the response.
-func (j *Run) awaitLeader(what string, request proto.Message, done func(proto.Message) bool) {
-	j.AskLeader(j.log, request, done)
-	j.Await(world.HealTime, func() string {
-		if j.Changes > 0 {
-			return what
-		}
-		return ""
-	})
-}
-
 // awaitRetention shows that it was only the unfinished jobs that kept the log.
 func (j *Run) awaitRetention() {
-	j.awaitLeader("retention deletes finished jobs", &proto.ListOffsetsRequest{
+	j.busy.awaitLeader("retention deletes finished jobs", &proto.ListOffsetsRequest{
 		Items: []proto.ListOffsetsItem{{TopicID: j.log.Topic.ID, LeaderEpoch: -1,
 			Kind: proto.OffsetKindEarliest}}}, func(m proto.Message) bool {
 		item := m.(*proto.ListOffsetsResponse).Items[0]

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -12,18 +11,11 @@ import (
 
 // jobGroup is a queue group of a jobRun, with one worker at a time.
 type jobGroup struct {
-	*client.Client
+	*group
 	run    *Run
-	name   string
 	jobs   map[int]*jobState // by number
 	parked []*jobState       // in the order in which their delays were confirmed
 	work   []*jobDelivery    // not yet settled
-
-	workers int                 // workers started so far
-	member  *client.GroupMember // nil without a worker
-	owner   int64
-	on      *client.Conn // nil without a subscription
-	started bool         // the worker's LEASE was answered
 }
 
 // jobState is what a group has done with a job. A job is parked, by a long nack or snooze, at most
@@ -44,104 +36,9 @@ type jobDelivery struct {
 }
 
 func (j *Run) newGroup(name string) *jobGroup {
-	g := &jobGroup{Client: j.NewClient(name), run: j, name: name, jobs: map[int]*jobState{}}
-	g.Leased = g.take
+	g := &jobGroup{run: j, jobs: map[int]*jobState{}}
+	g.group = newGroup(j.log, name, g.delivered, g.settle)
 	return g
-}
-
-func (g *jobGroup) startWorker() {
-	g.workers++
-	t := g.run.log.Topic
-	m := &client.GroupMember{Client: g.NewClient("member"), Topic: t, Version: -1,
-		Assigned: func(epochs []int64) { g.owner = epochs[0] },
-		Join: proto.JoinGroupRequest{Group: g.name, Kind: proto.GroupKindQueue,
-			MemberID: fmt.Sprint("m", g.workers), SessionTimeoutMs: jobSessionMillis,
-			RebalanceTimeoutMs: jobSessionMillis, Topics: []string{t.Name}}}
-	g.member, g.owner, g.started = m, 0, false
-	g.Every(60e6, func() bool {
-		if g.member == m {
-			m.Beat()
-			g.settle()
-			g.lease()
-		}
-		return g.member == m
-	})
-	g.Await(world.HealTime, func() string {
-		if !g.started {
-			return fmt.Sprintf("group %s leases nothing; last error: %v", g.name, g.run.log.LastError)
-		}
-		return ""
-	})
-}
-
-// stopWorker leaves the group, which starts the time after which an empty group may expire.
-func (g *jobGroup) stopWorker() {
-	m, left, asking := g.member, false, false
-	if g.member, g.work = nil, nil; g.on != nil {
-		g.on.Abandon()
-	}
-	g.Await(world.HealTime, func() string {
-		if left {
-			return ""
-		}
-		if p := m.Coordinator(g.name); p != nil && !asking && !m.Busy {
-			asking = true
-			p.Request(&proto.LeaveGroupRequest{Group: g.name, MemberID: m.Join.MemberID,
-				MemberEpoch: m.Epoch}, func(response proto.Message, e *proto.Error) {
-				asking, left = false, response != nil || e != nil && e.Code == proto.CodeUnknownMember
-				m.Refresh(client.GroupsTopic)
-			})
-		}
-		return "the worker of group " + g.name + " does not leave"
-	})
-}
-
-// lease subscribes from offset 0. A group that was forgotten would therefore rerun its jobs, or be
-// told that they are gone.
-func (g *jobGroup) lease() {
-	if g.on != nil || g.owner == 0 {
-		return
-	}
-	p := g.LeaderOf(g.run.log)
-	if p == nil {
-		return
-	}
-	g.on, p.Gone = p, func() { p.Gone, g.on = nil, nil }
-	p.Request(&proto.LeaseRequest{Group: g.name, MemberID: g.member.Join.MemberID, CreditRecords: 1 << 20,
-		Add: []proto.LeasePartition{{TopicID: g.run.log.Topic.ID, LeaderEpoch: -1,
-			OwnerEpoch: g.owner}}}, func(m proto.Message, e *proto.Error) {
-		if r, ok := m.(*proto.LeaseResponse); !ok {
-			g.unsubscribe(e)
-		} else if len(r.Errors) > 0 {
-			g.unsubscribe(&r.Errors[0].Error)
-		} else {
-			g.started = true
-		}
-	})
-}
-
-func (g *jobGroup) unsubscribe(e *proto.Error) {
-	if g.on != nil {
-		g.HandleError(g.run.log, "a worker of group "+g.name, e)
-		g.on.Abandon()
-	}
-}
-
-func (g *jobGroup) take(_ *client.Conn, _ uint64, m *proto.LeasedPush) {
-	if m.Error != nil {
-		g.unsubscribe(m.Error)
-		return
-	}
-	log := g.run.log
-	log.EachBatch(m.Batches, func(b proto.Batch) {
-		log.EachRecord(b, func(r *proto.Record) {
-			for _, lease := range m.Leases {
-				if lease.BaseOffset <= r.Offset && r.Offset < lease.NextOffset {
-					g.delivered(int(binary.BigEndian.Uint64(r.Value)), r.Offset, lease.Attempt)
-				}
-			}
-		})
-	})
 }
 
 func (g *jobGroup) delivered(number int, offset int64, attempt uint32) {
@@ -200,11 +97,6 @@ func (g *jobGroup) settle() {
 	}
 }
 
-func (g *jobGroup) request(member string, r proto.SettledRange) *proto.SettleRequest {
-	return &proto.SettleRequest{Group: g.name, MemberID: member, TopicID: g.run.log.Topic.ID,
-		Ranges: []proto.SettledRange{r}}
-}
-
 // retrySome is an operator who retries a parked job now and then, while there are faults.
 func (g *jobGroup) retrySome() bool {
 	if p := g.Admin.LeaderOf(g.run.log); p != nil && len(g.parked) > 0 && !g.Healed {
@@ -221,22 +113,9 @@ func (g *jobGroup) retryAll() {
 	for _, job := range g.parked {
 		job.retrySent = true
 	}
-	g.run.awaitLeader("the operator retries all jobs", g.request("", proto.SettledRange{
+	g.awaitLeader("the operator retries all jobs", g.request("", proto.SettledRange{
 		NextOffset: g.run.log.End + 1, Outcome: proto.SettlementRetry}),
 		func(proto.Message) bool { return true })
-}
-
-// describe asks for the group's state until accept returns true.
-func (g *jobGroup) describe(what string, from int64, accept func(*proto.QueuePartition) bool) {
-	g.run.awaitLeader(what, &proto.DescribeQueueRequest{Group: g.name, RetryingFrom: from,
-		RetryingMax: 100, Items: []proto.TopicPartition{{TopicID: g.run.log.Topic.ID}}},
-		func(m proto.Message) bool {
-			q := &m.(*proto.DescribeQueueResponse).Items[0]
-			if q.Error.Failed() {
-				g.Admin.HandleError(g.run.log, what, &q.Error)
-			}
-			return !q.Error.Failed() && accept(q)
-		})
 }
 
 // checkRetrying checks that each parked job is listed with its attempts and its last error.
