@@ -210,7 +210,7 @@ func (a *API) reserveResponse(ctx context.Context, c *caller, op *huma.Operation
 	case "leaseJobs", "produce": // see affordable; a produce response is covered by the charge for its body
 		return func() {}, nil
 	case "listTopics", "listGroups", "listQueues", "listReaders", "listReplicas", "listDeadLetterTopics",
-		"listTransactions", "getCluster", "getRemote":
+		"listDeadJobs", "listTransactions", "getCluster", "getRemote":
 		free, cost = &a.lists, 2*a.options.Pool.ListingBytes() // as the client decodes it, and as it is returned
 	default:
 		if op.Method == http.MethodGet {

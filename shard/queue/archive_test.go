@@ -18,7 +18,10 @@ import (
 // failJobs has a new worker run the jobs in [base, next). It rejects the given ones, acks the others and
 // disconnects.
 func failJobs(n *shardtest.Node, id core.PartitionID, base, next int64, dead ...int64) *shardtest.Worker {
-	w := n.Worker(id, 1)
+	return failJobsOf(n.Worker(id, 1), base, next, dead...)
+}
+
+func failJobsOf(w *shardtest.Worker, base, next int64, dead ...int64) *shardtest.Worker {
 	w.Lease(core.Offset(base))
 	ranges := ackEach(w.Credit(uint32(next - base)))
 	for i := range ranges {
@@ -114,6 +117,27 @@ func TestAYoungerDeadJobKeepsItsOffset(t *testing.T) {
 	endDead(w, proto.SettlementRequeue, 0, 4, 2)
 	w.Lease(-1)
 	wantOffsets(t, "the requeued jobs", w.Credit(9), 3, 4)
+}
+
+func TestGroupsShareAnArchive(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
+	w, other := n.Worker(id, 1), n.Worker(id, 2)
+	other.Group = "other"
+	for base := int64(0); base < 6; base += 2 {
+		produce(n, id, proto.CodecNone, "ab")
+		failJobsOf(w, base, base+2, base)
+		failJobsOf(other, base, base+2, base, base+1)
+		pass(n, 3*time.Minute)
+	}
+	if spans := n.Owner(id).Parts(id).Offsets.Table.Window("g").Spans; len(spans) != 1 {
+		t.Errorf("got %+v, want one span for all three moves", spans)
+	}
+	wantDead(w, 0, 2, 4)
+	endDead(w, proto.SettlementRequeue, 0, 6, 3)
+	shardtest.PowerLoss(n)
+	other.Lease(-1)
+	wantOffsets(t, "the other group", append(other.Credit(9), other.Wait(time.Second)...))
+	wantDead(other, 0, 1, 2, 3, 4, 5)
 }
 
 func TestDeadJobsDoNotFillTheQueue(t *testing.T) {

@@ -17,10 +17,11 @@ type Delivered struct {
 	Attempt uint32
 }
 
-// Worker is a member of queue group "g" on a connection of its own.
+// Worker is a member of a queue group on a connection of its own.
 type Worker struct {
 	N        *Node
 	Name     string
+	Group    string // "g" by default
 	Conn     mail.ConnRef
 	ID       core.PartitionID
 	Got      []Delivered
@@ -39,7 +40,7 @@ const LeaseID = 77
 // Worker returns the worker for a connection slot.
 func (n *Node) Worker(id core.PartitionID, slot uint32) *Worker {
 	return &Worker{N: n, Name: fmt.Sprint("m", slot), Conn: mail.ConnRef{Slot: slot, Serial: 1},
-		ID: id}
+		ID: id, Group: "g"}
 }
 
 // Request returns a request on the worker's connection.
@@ -121,7 +122,7 @@ func (w *Worker) RunUntilIdle() []mail.Response {
 func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestLease)
-	r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: owner, Start: start}
+	r.Body = &mail.Lease{Group: w.Group, Member: w.Name, Owner: owner, Start: start}
 	w.N.Send(&r)
 	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Kind != mail.ResponseLease {
@@ -173,7 +174,7 @@ func (w *Worker) Wait(d time.Duration) []Delivered {
 func (w *Worker) TrySettle(ranges ...proto.SettledRange) ([]proto.SettledResult, *proto.Error) {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestSettle)
-	r.ID, r.Body = 5, &mail.Settle{Group: "g", Member: w.Name, Ranges: ranges}
+	r.ID, r.Body = 5, &mail.Settle{Group: w.Group, Member: w.Name, Ranges: ranges}
 	w.N.Send(&r)
 	others := w.RunUntilIdle()
 	if len(others) != 1 {
@@ -221,7 +222,7 @@ func (w *Worker) Disconnect() {
 func (w *Worker) Describe() proto.QueuePartition {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestQueue)
-	r.ID, r.Body = 6, "g"
+	r.ID, r.Body = 6, w.Group
 	w.N.Send(&r)
 	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Err != nil {
@@ -240,7 +241,7 @@ func (w *Worker) WantState(low, high int64, available, leased, delayed, dead uin
 			d.LowOffset, d.HighOffset, d.Available, d.Leased, d.Delayed, d.Dead+d.Dying, low, high,
 			available, leased, delayed, dead)
 	}
-	if s, _ := w.N.Owner(w.ID).Parts(w.ID).Offsets.Table.Get("g"); s.Offset != low &&
+	if s, _ := w.N.Owner(w.ID).Parts(w.ID).Offsets.Table.Get(w.Group); s.Offset != low &&
 		dead == 0 || s.Offset < low {
 		// The committed offset may skip past dead records.
 		w.N.T.Fatalf("the committed offset is %d, low is %d", s.Offset, low)

@@ -101,6 +101,27 @@ var queues = []mutant{
 		Tests: []string{"TestJobsAreNeitherLostNorRerun"},
 	},
 	{
+		Name:  "triage-archive",
+		Rule:  "A dead job does not hold back retention.",
+		Find:  "if move := v.nextMove(); move != nil {",
+		Put:   "if move := v.nextMove(); move != nil && move.urgent {",
+		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
+	},
+	{
+		Name:  "triage-filter",
+		Rule:  "A replaced filter still selects its backlog.",
+		Find:  "r.Offset < s.othersUntil &&",
+		Put:   "false &&",
+		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
+	},
+	{
+		Name:  "triage-suspects",
+		Rule:  "A suspect does not hold back other jobs.",
+		Find:  "return s.quiet() && (l.runsAlone() ||",
+		Put:   "return (l.runsAlone() ||",
+		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
+	},
+	{
 		Name:  "jobs-replay",
 		Rule:  "A replayed job goes to one group.",
 		Find:  "len(only) > 0 && string(only) != q.name",
