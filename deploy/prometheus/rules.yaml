@@ -316,7 +316,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
-          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP`, or drop them with `pulsectl queue discard GROUP`. Until then they hold back retention. If failed jobs never matter, set retention.unfinished=delete on the topic."
+          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP`, or drop them with `pulsectl queue discard GROUP`. Until then they use disk space. If failed jobs never matter, set retention.unfinished=delete on the topic."
       - alert: PulseMQGroupSkipsTopics
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_group_topics_left_out[1m]) and pulsemq_group_topics_left_out offset 1m) > 0

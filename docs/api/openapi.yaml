@@ -650,6 +650,36 @@ components:
         - next
         - text
       type: object
+    DeadJobs:
+      additionalProperties: false
+      properties:
+        attempt:
+          format: int64
+          type: integer
+        base:
+          description: The offset of the first job.
+          format: int64
+          type: integer
+        next:
+          description: The offset after the last job.
+          format: int64
+          type: integer
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        reason:
+          type: string
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - base
+        - next
+        - attempt
+        - reason
+      type: object
     DeadLetterTopic:
       additionalProperties: false
       properties:
@@ -1349,6 +1379,19 @@ components:
         items:
           items:
             $ref: "#/components/schemas/ClusterPartition"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
+    ListDeadJobs:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/DeadJobs"
           type: array
         next:
           description: Pass this as the after parameter to get the next page. Absent on the last page.
@@ -2310,6 +2353,11 @@ components:
         ready:
           description: "All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."
           format: int64
+          type: integer
+        suspects:
+          description: Unfinished jobs that may have crashed their workers. Each worker runs one of them at a time, alongside other jobs.
+          format: int64
+          minimum: 0
           type: integer
         unfinished:
           description: Jobs that are ready, in flight, waiting for a retry or being dead-lettered. Scale workers on this number. It is absent if a partition could not be counted.
@@ -4532,6 +4580,54 @@ paths:
       summary: Dead-letter jobs that are waiting for a retry
       tags:
         - groups
+  /api/v1/groups/{group}/dead:
+    get:
+      operationId: listDeadJobs
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - description: List only items whose name contains this text.
+          explode: false
+          in: query
+          name: match
+          schema:
+            description: List only items whose name contains this text.
+            type: string
+        - description: The value of the next field in the previous page.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of the next field in the previous page.
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListDeadJobs"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List a queue group's oldest permanently failed jobs that are not in a dead-letter topic
+      tags:
+        - groups
   /api/v1/groups/{group}/discard:
     post:
       operationId: discardDead
@@ -4692,6 +4788,37 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Pause a queue group
+      tags:
+        - groups
+  /api/v1/groups/{group}/requeue:
+    post:
+      operationId: requeueDead
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Effect"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Run a queue group's permanently failed jobs again
       tags:
         - groups
   /api/v1/groups/{group}/resume:

@@ -201,6 +201,15 @@ export interface Damage {
   text: string;
 }
 
+export interface DeadJobs {
+  attempt: number;
+  base: number;
+  next: number;
+  partition: number;
+  reason: string;
+  topic: string;
+}
+
 export interface DeadLetterTopic {
   discarded?: number;
   maybe_replayed?: number;
@@ -423,6 +432,11 @@ export interface ListBroker {
 
 export interface ListClusterPartition {
   items: ClusterPartition[];
+  next?: string;
+}
+
+export interface ListDeadJobs {
+  items: DeadJobs[];
   next?: string;
 }
 
@@ -730,6 +744,7 @@ export interface Queue {
   key_waiting: number;
   leased: number;
   ready: number;
+  suspects?: number;
   unfinished?: number;
 }
 
@@ -1252,6 +1267,10 @@ export interface Operations {
     input: { body: RetrySelection; group: string };
     output: EndedRetries;
   };
+  listDeadJobs: {
+    input: { after?: string; group: string; limit?: number; match?: string };
+    output: ListDeadJobs;
+  };
   discardDead: {
     input: { body: Confirmation; group: string };
     output: Effect;
@@ -1271,6 +1290,10 @@ export interface Operations {
   pauseQueue: {
     input: { group: string };
     output: undefined;
+  };
+  requeueDead: {
+    input: { body: Confirmation; group: string };
+    output: Effect;
   };
   resumeQueue: {
     input: { group: string };
@@ -1532,11 +1555,13 @@ export const routes = {
   getGroup: ["GET", "/api/v1/groups/{group}"],
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
   cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
+  listDeadJobs: ["GET", "/api/v1/groups/{group}/dead"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
   findJobById: ["GET", "/api/v1/groups/{group}/jobs/{topic}/id/{id}"],
   findJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
+  requeueDead: ["POST", "/api/v1/groups/{group}/requeue"],
   resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],
   listRetries: ["GET", "/api/v1/groups/{group}/retries"],
   retryNow: ["POST", "/api/v1/groups/{group}/retry"],
