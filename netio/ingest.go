@@ -342,6 +342,11 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 	if in.named != nil { // it may be a replayed job, which the shard checks
 		room = proto.ReplayRoomBytes
 	}
+	if name, scheduled := proto.ScheduledFor(topic.Name); scheduled && size > limit {
+		if target := in.conn.reactor.View().TopicByName(name); target != nil { // the scheduler checks each message
+			limit, room = max(limit, int(target.Config.MessageBytesMax)), proto.ScheduleRoomBytes
+		}
+	}
 	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size > node &&
 		node < limit+room {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),

@@ -12,6 +12,10 @@ const (
 	CancelMatchesMax = 1_000
 	CancelBytesMax   = 64 << 10
 
+	// ScheduleRoomBytes is how far a scheduled message may exceed max.message.bytes as it is sent. It covers
+	// the headers that the broker removes before the delivery.
+	ScheduleRoomBytes = 128
+
 	scheduleTopicPrefix = "__pulsemq.scheduled."
 )
 

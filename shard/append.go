@@ -197,9 +197,9 @@ func (p *appender) validate(batch proto.Batch) *proto.Error {
 	return nil
 }
 
-// checkSize enforces max.message.bytes.
+// checkSize enforces max.message.bytes. A scheduler enforces that of its destination topic instead.
 func (p *appender) checkSize(batch proto.Batch) *proto.Error {
-	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
+	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) && p.kind != kindSchedule &&
 		(int64(len(batch)) > int64(limit)+proto.ReplayRoomBytes || !batch.IsReplay()) {
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.TopicLabel(), limit)

@@ -291,6 +291,10 @@ func (p *Producer) checkSize(t *producerTopic, r *proto.Record, size int) error 
 	if limits == nil {
 		return nil
 	}
+	const produceFrameRoom = 4 << 10
+	if _, scheduled := proto.ScheduledFor(t.name); scheduled && size+produceFrameRoom <= int(limits.FrameBytesMax) {
+		return nil // the broker checks its size without the scheduling headers, against the topic's own limit
+	}
 	var b proto.BatchBuilder
 	if bytes := b.BytesWith(r); bytes > int(limits.BatchBytesMax) {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(limits.BatchBytesMax),

@@ -47,7 +47,7 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 		return proto.CodeInvalidRequest.Errorf("a request to cancel all messages cannot also list keys or IDs (%d given)",
 			len(matches))
 	}
-	if err := requireSafeguards(w, "canceling all scheduled messages"); err != nil {
+	if err := requireLevel(w, core.LevelSafeguards, "canceling all scheduled messages"); err != nil {
 		return err
 	}
 	if w.table.Cancels.Bytes+state.CancelBytesExtra > cancelBytesMax {
@@ -58,13 +58,13 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 	return submit(w, r, ops, &proto.CancelScheduledResponse{})
 }
 
-// requireSafeguards rejects a feature that release 0.2 could not read, until the upgrade is final.
-func requireSafeguards(w *writer, feature string) *proto.Error {
-	if view := w.Shard.Ports.View(); view != nil && view.Level() >= core.LevelSafeguards {
+// requireLevel rejects a feature that an earlier release could not read, until the upgrade is final.
+func requireLevel(w *writer, level core.Level, feature string) *proto.Error {
+	if view := w.Shard.Ports.View(); view != nil && view.Level() >= level {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf("%s needs feature %v: run pulsectl upgrade finalize first",
-		feature, core.LevelSafeguards)
+		feature, level)
 }
 
 func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.Error {
@@ -80,7 +80,7 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 			&proto.AlterScheduleResponse{Existed: w.table.Schedule(s.Name) != nil, NextDueMs: -1})
 	}
 	if syntax := cron.NewSyntax(s.Cron); syntax != "" {
-		if err := requireSafeguards(w, syntax); err != nil {
+		if err := requireLevel(w, core.LevelSafeguards, syntax); err != nil {
 			return err
 		}
 	}

@@ -66,6 +66,11 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 		if err := checkDeliverable(c, target, messageBytesMax); err != nil {
 			return err
 		}
+		if len(batch) > largeMessageBytes {
+			if err := in.reserveLarge(c); err != nil {
+				return err
+			}
+		}
 	}
 	in.unread.Push(u)
 	in.unreadBytes += u.bytes

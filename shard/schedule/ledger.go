@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
@@ -38,4 +39,19 @@ func tableMemory(t *state.Table) int {
 func (w *writer) reserve(bytes int) *proto.Error {
 	buffers := int(w.shared.memtableBytes + w.shared.blocks.bytes)
 	return w.ReserveState(port.Schedules, bytes, port.Headroom(tableMemory(w.table))-buffers)
+}
+
+// reserveLarge admits a message above largeMessageBytes. Each topic keeps its next message in memory, so the
+// limits for sorting and reading don't bound those.
+func (w *writer) reserveLarge(c *content) *proto.Error {
+	var alone proto.BatchBuilder
+	size := alone.BytesWith(&c.Record)
+	if size <= largeMessageBytes {
+		return nil
+	}
+	if err := requireLevel(w, core.LevelOperations, "a scheduled message above 1 MiB"); err != nil {
+		err.Code, err.Limit = proto.CodeBatchTooLarge, largeMessageBytes
+		return err
+	}
+	return w.Shard.Ledger.Reserve(port.Schedules, size, 0)
 }

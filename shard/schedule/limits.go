@@ -9,9 +9,13 @@ import (
 // User-visible limits. All are per topic.
 const (
 	delayMax        = 366 * 24 * time.Hour
-	messageBytesMax = 1 << 20 // each run has a block in memory, and a block at least one message
 	waitingBytesMax = 24 << 30
 	cancelBytesMax  = 4 << 20
+
+	// messageBytesMax leaves room for the smaller messages that share a block, a batch or a page with it.
+	messageBytesMax = core.BatchBytesMax - 1<<20
+	// A message above largeMessageBytes needs core.LevelOperations, and room in the shard's ledger.
+	largeMessageBytes = 1 << 20
 
 	schedulesMax         = 1_000
 	scheduleNameBytesMax = 128

@@ -1,0 +1,63 @@
+package schedule_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// largestValue returns the value of a record that fills a batch of the given size.
+func largestValue(size int) string {
+	var b proto.BatchBuilder
+	overhead := b.BytesWith(&proto.Record{Value: make([]byte, size-100)}) - (size - 100)
+	return strings.Repeat("v", size-overhead)
+}
+
+func TestTheLargestMessageOfATopicCanBeDelayed(t *testing.T) {
+	for _, limit := range []core.Size{core.MiB, 15 * core.MiB} {
+		n := newNode(t, 4<<20, 1, "max.message.bytes", limit.String())
+		want := []string{strings.Repeat("s", 100<<10), largestValue(int(limit)), "last"}
+		shardtest.WantCode(t, n.One(n.produceRequest(record("", want[1]+"v", after(time.Minute)))).Err,
+			proto.CodeBatchTooLarge)
+		for _, value := range want {
+			n.schedule(record("", value, after(time.Minute)))
+			n.RunUntilIdle()
+		}
+		if got := n.listed(); !slices.Equal(got, want) {
+			t.Errorf("with a limit of %v, %d messages are listed, want all 3 unchanged", limit, len(got))
+		}
+		n.crash(1, time.Hour)
+		n.pass(time.Second)
+		id := n.topic.Partitions[0].ID
+		got := n.delivered()[:2] // a fetch ends with a large batch
+		rest := n.One(n.FetchRequest(id, 2)).Batches
+		for _, r := range shardtest.RecordsIn(t, rest) {
+			got = append(got, string(r.Value))
+		}
+		n.ReturnBatches(id, rest)
+		if !slices.Equal(got, want) {
+			t.Errorf("with a limit of %v, %d messages were delivered, want all 3 unchanged", limit, len(got))
+		}
+	}
+}
+
+// previousLevel is the metadata of a cluster whose upgrade has not been finalized.
+type previousLevel struct{ core.View }
+
+func (previousLevel) Level() core.Level { return core.LevelOperations - 1 }
+
+func (n *node) usePreviousLevel() {
+	n.Owner(n.id).Ports.View = func() core.View { return previousLevel{n.View} }
+}
+
+func TestALargeMessageNeedsItsFeatureLevel(t *testing.T) {
+	n := newNode(t, 4<<20, 1, "max.message.bytes", "4MiB")
+	n.usePreviousLevel()
+	shardtest.WantCode(t, n.One(n.produceRequest(record("", largestValue(2<<20), after(time.Minute)))).Err,
+		proto.CodeBatchTooLarge)
+}
