@@ -179,8 +179,8 @@ func (m *CancelScheduledResponse) Decode(b []byte) error {
 	return r.finish("CANCEL_SCHEDULED response")
 }
 
-// EarlyDelivery is the message to deliver now. If several pending messages have its key or ID, the request fails
-// with INVALID_REQUEST.
+// EarlyDelivery is the message to deliver now. If several pending messages have its key or ID and its due time,
+// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be unique.
 type EarlyDelivery struct {
 	// The message's key or ID.
 	Message ScheduledMatch
@@ -214,7 +214,7 @@ func (m *EarlyDelivery) decode(r *reader) {
 type ScheduledMatch struct {
 	// True to match the mq-id header, false to match the key.
 	ByID bool
-	// The key or ID. Must not be empty.
+	// The key or ID. It can be empty only to deliver a message that has neither.
 	Value []byte
 }
 

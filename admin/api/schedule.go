@@ -65,13 +65,13 @@ type Cancel struct {
 	KeyBase64 []byte `json:"key_base64,omitempty"`
 	ID        string `json:"id,omitempty"`
 	All       bool   `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages. Cron schedules are kept."`
+	Count     bool   `json:"count,omitempty" doc:"Count the matches just before canceling them, as a dry run does."`
 	Confirmation
 }
 
-// Cancelled is the response to a Cancel. Only a dry run counts the matches, which requires the
-// consume permission.
+// Cancelled is the response to a Cancel. Counting the matches requires the consume permission.
 type Cancelled struct {
-	Count    *CancelCount `json:"count,omitempty" doc:"The number of matching messages. Only a dry run returns it."`
+	Count    *CancelCount `json:"count,omitempty" doc:"The number of matching messages. It is returned by a dry run, or if count was set."`
 	Executed bool         `json:"executed"`
 }
 
@@ -143,42 +143,66 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	case b.All && key+b.ID != "", !b.All && (key == "") == (b.ID == ""),
 		b.Key != "" && b.KeyBase64 != nil:
 		return Cancelled{}, operate.Inputf("set exactly one of these fields: key, key_base64, id, all")
-	case b.All && b.Execute:
-		return Cancelled{Executed: true}, c.Admin().CancelAllScheduled(ctx, in.Topic)
-	case b.All:
-		d, err := c.Admin().DescribeScheduled(ctx, in.Topic, 0, nil)
-		return Cancelled{Count: &CancelCount{int(d.Waiting), int(d.Waiting), true}}, err
-	case b.Execute && key != "":
-		return Cancelled{Executed: true}, c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
-	case b.Execute:
-		return Cancelled{Executed: true}, c.Admin().CancelByID(ctx, in.Topic, b.ID)
 	}
-	count, _, err := a.findScheduled(ctx, c, in.Topic, key, b.ID, countTime)
-	return Cancelled{Count: &count}, err
+	done := Cancelled{Executed: b.Execute}
+	var err error
+	switch {
+	case b.Execute && !b.Count:
+	case b.All:
+		var d pulsemq.Scheduled
+		d, err = c.Admin().DescribeScheduled(ctx, in.Topic, 0, nil)
+		done.Count = &CancelCount{int(d.Waiting), int(d.Waiting), true}
+	default:
+		done.Count = new(CancelCount)
+		*done.Count, _, err = a.findScheduled(ctx, c, in.Topic, scheduledMatch{key: key, id: b.ID}, countTime)
+	}
+	switch {
+	case err != nil || !b.Execute:
+		return done, err
+	case b.All:
+		return done, c.Admin().CancelAllScheduled(ctx, in.Topic)
+	case key != "":
+		return done, c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
+	}
+	return done, c.Admin().CancelByID(ctx, in.Topic, b.ID)
 }
 
-// findScheduled counts the scheduled messages that have a key or, if that is empty, an ID. It also
-// returns the last of them.
-func (a *API) findScheduled(ctx context.Context, c *caller, topic, key, id string,
+// scheduledMatch selects the scheduled messages that have a key, or an ID, or neither.
+type scheduledMatch struct {
+	key, id string
+	due     time.Time // zero for any time
+}
+
+func (s scheduledMatch) matches(m *pulsemq.Message) bool {
+	switch {
+	case !s.due.IsZero() && !s.due.Equal(m.DeliverAt):
+		return false
+	case s.key != "":
+		return string(m.Key) == s.key
+	}
+	return m.ID == s.id && (s.id != "" || len(m.Key) == 0)
+}
+
+// findScheduled counts the scheduled messages that match, and also returns the last of them.
+func (a *API) findScheduled(ctx context.Context, c *caller, topic string, wanted scheduledMatch,
 	limit time.Duration) (count CancelCount, last pulsemq.Message, _ error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return count, last, err
 	}
 	defer a.reads.leave(c.principal)
-	var cursor []byte
-	for end := time.Now().Add(limit); !count.Complete && time.Now().Before(end); {
-		page, err := c.Admin().DescribeScheduled(ctx, topic, math.MaxInt32, cursor)
-		if err != nil {
-			return count, last, err
+	var end time.Time
+	count.Complete = true
+	err := operate.EachScheduled(ctx, c.Admin(), topic, func(m *pulsemq.Message) bool {
+		if count.Looked == 0 { // waiting for a leader doesn't count
+			end = time.Now().Add(limit)
 		}
-		for _, m := range page.Messages {
-			if count.Looked++; key != "" && string(m.Key) == key || key == "" && m.ID == id {
-				count.Matches, last = count.Matches+1, m
-			}
+		if count.Looked++; wanted.matches(m) {
+			count.Matches, last = count.Matches+1, *m
 		}
-		cursor, count.Complete = page.Cursor, len(page.Cursor) == 0
-	}
-	return count, last, nil
+		count.Complete = time.Now().Before(end)
+		return count.Complete && (wanted.due.IsZero() || !m.DeliverAt.After(wanted.due))
+	})
+	return count, last, err
 }
 
 func scheduleOf(s *pulsemq.Schedule) Schedule {

@@ -17,11 +17,12 @@ func errNotScheduled() error {
 	return problemf(http.StatusNotFound, "no scheduled message has this key or ID; it may have been delivered or canceled")
 }
 
-// EarlyDelivery names one scheduled message by exactly one of key, key_base64 and id.
+// EarlyDelivery names one scheduled message by one of key, key_base64 and id, by its due time, or by both.
 type EarlyDelivery struct {
-	Key       string `json:"key,omitempty"`
-	KeyBase64 []byte `json:"key_base64,omitempty"`
-	ID        string `json:"id,omitempty"`
+	Key       string    `json:"key,omitempty"`
+	KeyBase64 []byte    `json:"key_base64,omitempty"`
+	ID        string    `json:"id,omitempty"`
+	Due       time.Time `json:"due,omitzero" required:"false" doc:"The message's deliver_at, as listed. It selects among messages that share a key or ID, or have neither."`
 	Confirmation
 }
 
@@ -38,17 +39,17 @@ func (a *API) runScheduled(ctx context.Context, c *caller, in *struct {
 }) (none DeliveredEarly, _ error) {
 	b := &in.Body
 	key := cmp.Or(b.Key, string(b.KeyBase64))
-	if (key == "") == (b.ID == "") || b.Key != "" && b.KeyBase64 != nil {
-		return none, operate.Inputf("set exactly one of these fields: key, key_base64, id")
+	if key != "" && b.ID != "" || key+b.ID == "" && b.Due.IsZero() || b.Key != "" && b.KeyBase64 != nil {
+		return none, operate.Inputf("set exactly one of these fields: key, key_base64, id (or only due, if the message has none of them)")
 	}
-	count, m, err := a.findScheduled(ctx, c, in.Topic, key, b.ID, runScanTime)
+	count, m, err := a.findScheduled(ctx, c, in.Topic, scheduledMatch{key, b.ID, b.Due}, runScanTime)
 	done := DeliveredEarly{m.DeliverAt.UTC(), b.Execute}
 	switch {
 	case err != nil:
 		return none, err
 	case count.Matches > 1:
 		return none, problemf(http.StatusConflict,
-			"%d scheduled messages have this key or ID, and only a message with a unique one can run now", count.Matches)
+			"%d scheduled messages match, but only one can run now: it must differ from the others in its key, ID or due time", count.Matches)
 	case !count.Complete:
 		return none, problemf(http.StatusConflict,
 			"the topic has too many scheduled messages to search in %v: cancel the message and send it again", runScanTime)

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"fmt"
 	"testing"
+	"time"
 )
 
 func TestMessagesHaveIDsExpiryPrioritiesAndDelays(t *testing.T) {
@@ -72,4 +74,21 @@ func TestAScheduledMessageRunsNowAndOthersStayScheduled(t *testing.T) {
 	u.await("GET /topics/t/messages?from=start",
 		`200 .*"now".*"key":"shared","value":"a".*"mq-priority","value":"2".*"value":"b".*"looked":3,`, `200 "looked":[12],`)
 	u.expect("GET /topics/t/scheduled", `200 {"items":\[{[^}]*"id":"sent"[^}]*},{[^}]*"stays"[^}]*}\]}`)
+}
+
+func TestADueTimeSelectsTheMessageToRunAndACancelCountsOnRequest(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","partitions":1}`, "201")
+	u.expect(`POST /topics/t/messages {"messages":[{"key":"k","delay_seconds":3000},
+		{"key":"k","value":"a","delay_seconds":4000},{"value":"b","delay_seconds":4000}]}`, "200")
+	listed := decode[List[NewMessage]](u, "GET /topics/t/scheduled").Items
+	for i, key := range []string{"k", ""} {
+		run := fmt.Sprintf(`POST /topics/t/scheduled/run {"key":%q,"due":%q,"execute":true}`, key,
+			listed[i+1].DeliverAt.Format(time.RFC3339Nano))
+		u.expect(run, `200 .*"executed":true`)
+		u.expect(run, "404")
+	}
+	const cancel = `POST /topics/t/scheduled/cancel {"key":"k","count":true,"execute":true}`
+	u.expect(cancel, `200 {"count":{"matches":1,"looked":1,"complete":true},"executed":true`)
+	u.expect(cancel, `200 {"count":{"matches":0,`)
 }

@@ -144,7 +144,7 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 
 func newScheduledCancel(s *session) *cobra.Command {
 	var keys, ids []string
-	var all bool
+	var all, count bool
 	c := change{atOnce: true}
 	cmd := s.onTopic(&cobra.Command{
 		Use:   "cancel TOPIC",
@@ -152,9 +152,9 @@ func newScheduledCancel(s *session) *cobra.Command {
 		Long: `Cancels the matching messages that are already scheduled and not yet due. Messages that
 you schedule later with the same key or ID are not affected.
 
-The broker does not report whether anything matched. Use --dry-run to list the matches
-without canceling them. A dry run reads all scheduled messages and must finish within
---timeout.
+--count reports how many messages matched just before the cancellation, and --dry-run lists
+them without canceling them. Both read all scheduled messages, need the consume permission
+and must finish within --timeout. A Celery task's key is its task ID.
 
 --all counts the topic's scheduled messages, and cancels them if you add --execute. It does
 not affect cron schedules, and it needs the manage permission and feature level 5.`,
@@ -170,10 +170,22 @@ not affect cron schedules, and it needs the manage permission and feature level 
 		if slices.Contains(keys, "") || slices.Contains(ids, "") { // check before canceling any
 			return pulsemq.ErrInvalidRequest.Errorf("--key and --id must not be empty")
 		}
+		matches := func(m *pulsemq.Message) bool {
+			return slices.Contains(keys, string(m.Key)) || slices.Contains(ids, m.ID)
+		}
 		if c.dryRun {
-			return s.listWaiting(ctx, a, topic, math.MaxInt, func(m *pulsemq.Message) bool {
-				return slices.Contains(keys, string(m.Key)) || slices.Contains(ids, m.ID)
-			})
+			return s.listWaiting(ctx, a, topic, math.MaxInt, matches)
+		}
+		var matched int64
+		if count {
+			if err := operate.EachScheduled(ctx, a, topic, func(m *pulsemq.Message) bool {
+				if matches(m) {
+					matched++
+				}
+				return true
+			}); err != nil {
+				return fmt.Errorf("count the matches: %w; nothing was canceled", err)
+			}
 		}
 		var raw [][]byte
 		for _, key := range keys {
@@ -186,7 +198,15 @@ not affect cron schedules, and it needs the manage permission and feature level 
 			return err
 		}
 		if s.output == outputJSON {
-			return printJSON(s, map[string]any{"topic": topic, "keys": len(keys), "ids": len(ids)})
+			result := map[string]any{"topic": topic, "keys": len(keys), "ids": len(ids)}
+			if count {
+				result["messages"] = matched
+			}
+			return printJSON(s, result)
+		}
+		if count {
+			_, err := fmt.Fprintf(s.out, "Canceled %s.\n", counted(matched, "scheduled message"))
+			return err
 		}
 		var targets []string
 		for _, key := range keys {
@@ -196,13 +216,14 @@ not affect cron schedules, and it needs the manage permission and feature level 
 			targets = append(targets, "ID "+core.Quote(id))
 		}
 		_, err := fmt.Fprintf(s.out,
-			"Cancel recorded for %s.\nThe broker does not report whether anything matched. To see the matches first, use --dry-run.\n",
+			"Cancel recorded for %s.\nThe broker does not report whether anything matched. To find out, use --count or --dry-run.\n",
 			strings.Join(targets, ", "))
 		return err
 	})
 	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "cancel messages with this key (repeatable)")
 	cmd.Flags().StringArrayVar(&ids, "id", nil, "cancel messages with this ID (repeatable)")
 	cmd.Flags().BoolVar(&all, "all", false, "cancel all of the topic's scheduled messages")
+	cmd.Flags().BoolVar(&count, "count", false, "report how many messages matched")
 	c.flags(cmd)
 	cmd.Flags().Lookup("execute").Usage = "apply the change (needed only with --all)"
 	cmd.MarkFlagsOneRequired("key", "id", "all")

@@ -23,7 +23,7 @@ response:
     - {tag: 0, name: delivered, type: bool, doc: 'For `deliver`, true if the message was found and is now on its way to the topic.'}
 structs:
   - name: early_delivery
-    doc: The message to deliver now. If several pending messages have its key or ID, the request fails with INVALID_REQUEST.
+    doc: The message to deliver now. If several pending messages have its key or ID and its due time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be unique.
     fields:
       - {name: message, type: scheduled_match, doc: 'The message''s key or ID.'}
       - {name: due_ms, type: i64, doc: 'Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from delivering a newer message with the same key.'}
@@ -31,4 +31,4 @@ structs:
     doc: A key or an ID.
     fields:
       - {name: by_id, type: bool, doc: 'True to match the mq-id header, false to match the key.'}
-      - {name: value, type: bytes, doc: 'The key or ID. Must not be empty.'}
+      - {name: value, type: bytes, doc: 'The key or ID. It can be empty only to deliver a message that has neither.'}

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -16,30 +17,39 @@ import (
 // earlyDelivery is the state of one such request.
 type earlyDelivery struct {
 	proto.EarlyDelivery
+	exact   bool // the due time helps to identify the message, which is then canceled by its offset
 	matches int
 	found   message // a copy of the last match
 }
 
 // deliverEarly starts the search for a message.
 func (l *lister) deliverEarly(r *mail.Request, body *proto.CancelScheduledRequest) *proto.Error {
-	if size := len(body.Deliver.Message.Value); body.All || len(body.Matches) > 0 || size == 0 ||
-		size > proto.CancelBytesMax {
-		return proto.CodeInvalidRequest.Errorf("a request to deliver a message needs a key or ID of 1 to %d bytes, and cannot also cancel messages",
+	size := len(body.Deliver.Message.Value)
+	if body.All || len(body.Matches) > 0 || size > proto.CancelBytesMax {
+		return proto.CodeInvalidRequest.Errorf("a request to deliver a message can have a key or ID of up to %d bytes, and cannot also cancel messages",
 			proto.CancelBytesMax)
 	}
-	return l.push(r, &page{messagesMax: 1, early: &earlyDelivery{EarlyDelivery: *body.Deliver},
-		runs: cursors{writer: l.writer, after: state.Start}})
+	e, after := &earlyDelivery{EarlyDelivery: *body.Deliver}, state.Start
+	if err := requireLevel(l.writer, core.LevelOperations, "delivering a message without a key or ID early"); err == nil {
+		e.exact, after = true, state.Position{Due: e.DueMs - 1, Offset: math.MaxInt64}
+	} else if size == 0 {
+		return err
+	}
+	return l.push(r, &page{messagesMax: 1, early: e, runs: cursors{writer: l.writer, after: after}})
 }
 
-// check examines a message, and reports whether the search continues. A cancellation applies to a key or
-// ID, so the search must rule out a second match.
+// check examines a message, and reports whether the search continues. It must rule out a second match.
+// An empty key or ID matches only the messages that have neither.
 func (e *earlyDelivery) check(m message, c *content) bool {
+	if e.exact && m.Due > e.DueMs {
+		return false
+	}
 	c.decode(m)
 	name := c.Key
 	if e.Message.ByID {
 		name = c.id()
 	}
-	if bytes.Equal(name, e.Message.Value) {
+	if bytes.Equal(name, e.Message.Value) && (len(name) > 0 || len(c.Key)+len(c.id()) == 0) {
 		e.matches, e.found = e.matches+1, message{m.Position, bytes.Clone(m.body)}
 	}
 	return e.matches < 2
@@ -71,7 +81,11 @@ func (r *releaser) takeEarly(now int64) {
 		r.content.decode(e.found)
 		r.content.Timestamp = max(0, now)
 		r.stage.add(&r.content)
-		r.change.ops.Cancel(e.Message, e.found.Offset+1)
+		if e.exact {
+			r.change.ops.CancelOne(e.found.Offset)
+		} else {
+			r.change.ops.Cancel(e.Message, e.found.Offset+1)
+		}
 		response.Delivered, r.change.request = true, &p.request
 	}
 }

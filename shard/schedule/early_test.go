@@ -69,3 +69,38 @@ func TestAnEarlyDeliveryHappensOnceThroughACrash(t *testing.T) {
 		t.Errorf("%d messages were early and %d on time, want crashes on both sides of the commit", early, onTime)
 	}
 }
+
+func TestTheDueTimeIdentifiesAMessageWithoutAUniqueKey(t *testing.T) {
+	for _, key := range []string{"shared", ""} {
+		n := newNode(t, 4<<10, 1)
+		due := n.now() + time.Hour.Milliseconds()
+		for i := range int64(200) {
+			n.schedule(record(key, fmt.Sprint(i), proto.Attributes{DeliverAt: due + i}))
+		}
+		n.schedule(record("", "named", proto.Attributes{DeliverAt: due + 50, ID: []byte("id")}))
+		for _, i := range []int64{50, 50, 199} {
+			n.must(n.deliverEarly(key, due+i))
+		}
+		n.crash(1, time.Second)
+		n.pass(time.Minute)
+		same(t, "delivered early", n.delivered(), []string{"50", "199"})
+		n.pass(2 * time.Hour)
+		if got := n.delivered(); len(got) != 201 || len(slices.Compact(slices.Sorted(slices.Values(got)))) != 201 {
+			t.Errorf("delivered %v, want each of the 201 messages once", got)
+		}
+	}
+}
+
+func TestAnEarlyDeliveryNeedsAUniqueKeyUntilTheUpgradeIsFinal(t *testing.T) {
+	n := newNode(t, 4<<10, 1)
+	n.usePreviousLevel()
+	due := n.now() + time.Hour.Milliseconds()
+	for i, key := range []string{"", "shared", "shared", "unique"} {
+		n.schedule(record(key, key, proto.Attributes{DeliverAt: due + int64(i)}))
+	}
+	shardtest.WantCode(t, n.One(n.deliverEarly("", due)).Err, proto.CodeInvalidRequest)
+	shardtest.WantCode(t, n.One(n.deliverEarly("shared", due+2)).Err, proto.CodeInvalidRequest)
+	n.must(n.deliverEarly("unique", due+3))
+	same(t, "delivered early", n.delivered(), []string{"unique"})
+	same(t, "listed", n.listed(), []string{"", "shared", "shared"})
+}

@@ -12,9 +12,10 @@ const CancelBytesExtra = 16
 
 // The ways in which a cancellation matches messages.
 const (
-	byKey = 0
-	byID  = 1
-	byAll = 2 // every message; it needs core.LevelSafeguards
+	byKey    = 0
+	byID     = 1
+	byAll    = 2 // every message; it needs core.LevelSafeguards
+	byOffset = 3 // only the last message below the offset; it needs core.LevelOperations
 )
 
 // cancel matches the messages with a given key or ID that were produced below an offset.
@@ -26,9 +27,10 @@ type cancel struct {
 
 // Cancels holds the cancellations whose messages may still be in the log.
 type Cancels struct {
-	Bytes int
-	list  []cancel                  // oldest first
-	below [3]map[string]core.Offset // the highest offset of a cancellation, by match type and value
+	Bytes   int
+	list    []cancel                  // oldest first
+	below   [3]map[string]core.Offset // the highest offset of a cancellation, by match type and value
+	offsets map[core.Offset]bool      // the messages that are canceled by offset
 }
 
 // Len returns the number of cancellations.
@@ -37,7 +39,7 @@ func (c *Cancels) Len() int { return len(c.list) }
 // Has reports whether a message is canceled.
 func (c *Cancels) Has(offset core.Offset, key, id []byte) bool {
 	return offset < c.below[byKey][string(key)] || offset < c.below[byID][string(id)] ||
-		offset < c.below[byAll][""]
+		offset < c.below[byAll][""] || c.offsets[offset]
 }
 
 // Below returns how many cancellations, counting from the oldest, apply only to messages before
@@ -50,12 +52,19 @@ func (c *Cancels) Below(offset core.Offset) int {
 }
 
 func (c *Cancels) add(x cancel) {
+	c.list = append(c.list, x)
+	c.Bytes += CancelBytesExtra + len(x.value)
+	if x.by == byOffset {
+		if c.offsets == nil {
+			c.offsets = make(map[core.Offset]bool)
+		}
+		c.offsets[x.below-1] = true
+		return
+	}
 	if c.below[x.by] == nil {
 		c.below[x.by] = make(map[string]core.Offset)
 	}
 	c.below[x.by][x.value] = max(c.below[x.by][x.value], x.below)
-	c.list = append(c.list, x)
-	c.Bytes += CancelBytesExtra + len(x.value)
 }
 
 // forget drops the oldest cancellations. It rebuilds the maps, since Go maps never shrink.

@@ -14,7 +14,7 @@
 //	5 stage        offset, partition, count, due
 //	6 delivered    offset
 //	7 sequence     sequence
-//	8 cancel       below, 0 for a key, 1 for an ID or 2 for all      the key or ID
+//	8 cancel       below, 0 (key), 1 (ID), 2 (all) or 3 (below-1)    the key or ID
 //	9 forget       count
 //	10 set                                                           an ALTER_SCHEDULE request
 //	11 recur       due, next due                                     the schedule's name

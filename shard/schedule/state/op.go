@@ -86,6 +86,9 @@ func (o *Ops) Cancel(m proto.ScheduledMatch, below core.Offset) {
 // CancelAll cancels every message that was produced below an offset.
 func (o *Ops) CancelAll(below core.Offset) { o.add(opCancel, "", int64(below), byAll) }
 
+// CancelOne cancels the message that was produced at an offset.
+func (o *Ops) CancelOne(offset core.Offset) { o.add(opCancel, "", int64(offset)+1, byOffset) }
+
 // Forget drops the oldest cancellations.
 func (o *Ops) Forget(count int) { o.add(opForget, "", int64(count)) }
 

@@ -76,7 +76,7 @@ func (t *Table) apply(x *op) error {
 	case opSequence:
 		t.Sequence = n[0]
 	case opCancel:
-		if n[1] > byAll {
+		if n[1] > byOffset {
 			return errOp
 		}
 		t.Cancels.add(cancel{n[1], string(x.text), offset(0)})

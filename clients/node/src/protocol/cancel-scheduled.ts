@@ -100,8 +100,9 @@ export function writeCancelScheduledResponse(w: Writer, m: CancelScheduledRespon
 }
 
 /**
- * The message to deliver now. If several pending messages have its key or ID, the request fails
- * with INVALID_REQUEST.
+ * The message to deliver now. If several pending messages have its key or ID and its due time,
+ * the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
+ * unique.
  */
 export interface EarlyDelivery {
   /** The message's key or ID. */
@@ -132,7 +133,7 @@ export function writeEarlyDelivery(w: Writer, m: EarlyDelivery): void {
 export interface ScheduledMatch {
   /** True to match the mq-id header, false to match the key. */
   byId: boolean;
-  /** The key or ID. Must not be empty. */
+  /** The key or ID. It can be empty only to deliver a message that has neither. */
   value: Uint8Array;
 }
 

@@ -5,8 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The message to deliver now. If several pending messages have its key or ID, the request fails
-/// with INVALID_REQUEST.
+/// The message to deliver now. If several pending messages have its key or ID and its due time,
+/// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
+/// unique.
 /// </summary>
 public sealed record EarlyDelivery : IStructure<EarlyDelivery>
 {

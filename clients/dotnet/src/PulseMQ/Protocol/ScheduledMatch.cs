@@ -10,7 +10,9 @@ public sealed record ScheduledMatch : IStructure<ScheduledMatch>
     /// <summary>True to match the mq-id header, false to match the key.</summary>
     public required bool ById { get; init; }
 
-    /// <summary>The key or ID. Must not be empty.</summary>
+    /// <summary>
+    /// The key or ID. It can be empty only to deliver a message that has neither.
+    /// </summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 
     /// <inheritdoc/>

@@ -128,8 +128,9 @@ class CancelScheduledResponse(Message):
 
 
 class EarlyDelivery(Structure):
-    """The message to deliver now. If several pending messages have its key or ID, the request
-    fails with INVALID_REQUEST.
+    """The message to deliver now. If several pending messages have its key or ID and its due
+    time, the request fails with INVALID_REQUEST. Below feature level 10, the key or ID
+    alone must be unique.
 
     message: The message's key or ID.
     due_ms: Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from
@@ -166,7 +167,7 @@ class ScheduledMatch(Structure):
     """A key or an ID.
 
     by_id: True to match the mq-id header, false to match the key.
-    value: The key or ID. Must not be empty.
+    value: The key or ID. It can be empty only to deliver a message that has neither.
     """
 
     __slots__ = (

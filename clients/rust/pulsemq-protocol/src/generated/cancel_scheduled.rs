@@ -105,8 +105,9 @@ impl Message for CancelScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// The message to deliver now. If several pending messages have its key or ID, the request fails
-/// with INVALID_REQUEST.
+/// The message to deliver now. If several pending messages have its key or ID and its due time,
+/// the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
+/// unique.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EarlyDelivery {
     /// The message's key or ID.
@@ -138,7 +139,7 @@ impl Structure for EarlyDelivery {
 pub struct ScheduledMatch {
     /// True to match the mq-id header, false to match the key.
     pub by_id: bool,
-    /// The key or ID. Must not be empty.
+    /// The key or ID. It can be empty only to deliver a message that has neither.
     pub value: Bytes,
 }
 

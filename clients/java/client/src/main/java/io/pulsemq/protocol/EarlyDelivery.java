@@ -5,8 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The message to deliver now. If several pending messages have its key or ID, the request fails
- * with INVALID_REQUEST.
+ * The message to deliver now. If several pending messages have its key or ID and its due time,
+ * the request fails with INVALID_REQUEST. Below feature level 10, the key or ID alone must be
+ * unique.
  *
  * @param message The message's key or ID.
  * @param dueMs Its due time, from DESCRIBE_SCHEDULED. This keeps a retried request from
