@@ -188,6 +188,7 @@ type TopicsConfig struct {
 	ValidateCompressed bool
 	TimestampType      TimestampType
 	TimestampAheadMax  time.Duration
+	QueueBackoff       Backoff
 }
 
 // RetentionConfig is how long records are kept by default.
@@ -395,7 +396,7 @@ func (c *Config) TopicDefaults() TopicConfig {
 		Timestamp:           c.Topics.TimestampType,
 		TimestampAheadMax:   c.Topics.TimestampAheadMax,
 		CompressionValidate: c.Topics.ValidateCompressed,
-		Queue:               queueDefaults(),
+		Queue:               queueDefaults(c.Topics.QueueBackoff),
 		Message:             messageDefaults(),
 		Remote:              c.Remote.Topics,
 	}

@@ -371,6 +371,9 @@ var keys = append([]Key{
 	{"topics.timestamp-ahead-max", "1h", timestampAheadDomain,
 		"How far a producer's timestamp may be ahead of the broker's clock. Default for the topic setting message.timestamp.ahead.max.ms.",
 		func(c *Config) any { return &c.Topics.TimestampAheadMax }},
+	{"topics.queue-backoff", "0s", Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax)},
+		"Delays before a failed job is retried, such as `1s,10s,1m,5m`. Default for the topic setting queue.backoff.ms.",
+		func(c *Config) any { return &c.Topics.QueueBackoff }},
 
 	{"retention.ms", "7d", inMillis(retentionTimeDomain),
 		"How long messages are kept. Default for the topic setting retention.ms.",

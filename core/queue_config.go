@@ -1,7 +1,9 @@
 package core
 
 import (
+	"fmt"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -24,6 +26,11 @@ const (
 
 	// QueuePrioritiesMax bounds the priority levels of a topic: a group keeps a window for each.
 	QueuePrioritiesMax = 4
+
+	// QueueErrorBytesMax bounds the text that is kept of a nack's reason until the next attempt.
+	QueueErrorBytesMax = 256
+
+	groupListBytesMax = 1024
 )
 
 // Topics and queue groups share the domains of a retry policy.
@@ -43,6 +50,31 @@ type QueueConfig struct {
 	Attempts        QueueAttempts
 	Priorities      int    // levels
 	DeadLetterTopic string // "" when there is none
+	Groups          string // comma-separated; "" allows every group
+	ErrorBytesMax   int    // of the last error of a job that waits for a retry
+}
+
+// MayStart reports whether a queue group may start to consume the topic.
+func (c *QueueConfig) MayStart(group string) bool {
+	for name := range strings.SplitSeq(c.Groups, ",") {
+		if strings.TrimSpace(name) == group {
+			return true
+		}
+	}
+	return c.Groups == ""
+}
+
+// groupListProblem returns the reason why text is not a valid list of groups, or "".
+func groupListProblem(text string) string {
+	if len(text) > groupListBytesMax {
+		return fmt.Sprintf("must be at most %d bytes", groupListBytesMax)
+	}
+	for name := range strings.SplitSeq(text, ",") {
+		if problem := GroupNameProblem(strings.TrimSpace(name)); problem != "" && text != "" {
+			return problem
+		}
+	}
+	return ""
 }
 
 // QueueAttempts selects when a delivery attempt is recorded on disk.
@@ -60,10 +92,10 @@ var queueAttempts = []string{"durable", "relaxed"}
 // String returns the value as it is written in the configuration.
 func (a QueueAttempts) String() string { return queueAttempts[a] }
 
-// queueDefaults returns a topic's default queue settings. They have no broker-level keys.
-func queueDefaults() QueueConfig {
+// queueDefaults returns a topic's default queue settings.
+func queueDefaults(backoff Backoff) QueueConfig {
 	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,
-		Priorities: 1}
+		Backoff: backoff, Priorities: 1, ErrorBytesMax: QueueErrorBytesMax}
 }
 
 // deadLetterProblem returns the reason why text is not a valid dead-letter topic name, or "". It

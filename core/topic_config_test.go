@@ -47,6 +47,7 @@ func TestTopicDefaultsComeFromTheirBrokerKeys(t *testing.T) {
 		"topics.timestamp-type=append":    "message.timestamp.type",
 		"topics.timestamp-ahead-max=14m":  "message.timestamp.ahead.max.ms",
 		"topics.validate-compressed=true": "compression.validate",
+		"topics.queue-backoff=1s,1m":      "queue.backoff.ms",
 		"producer.overload=delay":         "producer.overload",
 	} {
 		brokerKey, value, _ := strings.Cut(setting, "=")

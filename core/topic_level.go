@@ -21,6 +21,9 @@ var topicKeyLevels = map[string]Level{
 	"local.retention.bytes":   LevelTiering,
 	"remote.restore.point.ms": LevelTiering,
 
+	"queue.groups":          LevelOperations,
+	"queue.error.max.bytes": LevelOperations,
+
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,
 

@@ -55,6 +55,10 @@ const (
 	TopicConfigQueueAttempts = "queue.attempts"
 	// Number of priority levels for queue groups.
 	TopicConfigQueuePriorities = "queue.priorities"
+	// Comma-separated queue groups that may start on the topic. Empty allows all.
+	TopicConfigQueueGroups = "queue.groups"
+	// How much of its last error a job keeps while it waits for a retry.
+	TopicConfigQueueErrorMaxBytes = "queue.error.max.bytes"
 	// The topic to which queue groups send records that have failed permanently. Empty means none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
 	// Records expire this long after they are stored, and are then no longer delivered. May be unlimited.

@@ -169,6 +169,9 @@ func (t *Topic) loadingSettings() map[string]string {
 	if t.Settings["message.ttl.ms"] != "" {
 		settings["message.ttl.ms"] = "unlimited"
 	}
+	if t.Settings["queue.groups"] != "" { // a group may be older than the list
+		settings["queue.groups"] = ""
+	}
 	return settings
 }
 

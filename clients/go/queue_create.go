@@ -193,6 +193,9 @@ func (a *Admin) startQueueGroup(ctx context.Context, group string,
 		}
 		worker.mu.Lock()
 		err = cmp.Or(worker.fatal, err)
+		if i := slices.IndexFunc(worker.reported, func(e *PartitionError) bool { return e.Stopped }); i >= 0 {
+			err = worker.reported[i]
+		}
 		worker.mu.Unlock()
 		started = 0
 		for _, p := range partitions {

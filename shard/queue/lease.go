@@ -68,7 +68,10 @@ func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.E
 // Lease adds a partition to a lease subscription, and starts the group there if needed.
 func (p *Partition) Lease(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Lease)
-	err := p.leasable(b)
+	err := p.checkListed(b.Group)
+	if err == nil {
+		err = p.leasable(b)
+	}
 	if err == nil {
 		err = push.Reserve(m.Shard)
 	}

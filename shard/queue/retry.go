@@ -9,13 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-const (
-	// lastErrorBytesMax bounds the text that is kept of a nack's reason until the next attempt.
-	lastErrorBytesMax = 256
-
-	// jitteredMax keeps a jittered delay below the longest one that a window accepts.
-	jitteredMax = int64((core.QueueBackoffMax - time.Second) / time.Millisecond)
-)
+// jitteredMax keeps a jittered delay below the longest one that a window accepts.
+const jitteredMax = int64((core.QueueBackoffMax - time.Second) / time.Millisecond)
 
 // delayTime returns the current time on the clock that measures delays, in milliseconds.
 func (q *queueGroup) delayTime() int64 { return q.clock.At(q.shard().Now) }
@@ -30,8 +25,8 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
 	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
-		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > lastErrorBytesMax {
-			op.Text = strings.ToValidUTF8(op.Text[:lastErrorBytesMax], "") + "…"
+		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > topic.ErrorBytesMax {
+			op.Text = strings.ToValidUTF8(op.Text[:topic.ErrorBytesMax], "") + "…"
 		}
 	}
 	for offset := base; offset < end; offset++ {

@@ -52,7 +52,8 @@ var Config = core.TopicConfig{
 	SegmentBytes: 64 * core.MiB, SegmentTime: time.Hour,
 	CompactionLagMax: core.DurationUnlimited, TombstoneRetention: core.Day,
 	MessageBytesMax: core.MiB, TimestampAheadMax: time.Hour,
-	Queue: core.QueueConfig{WindowMax: 1000, AckTimeout: 30 * time.Second, DeliveriesMax: 3},
+	Queue: core.QueueConfig{WindowMax: 1000, AckTimeout: 30 * time.Second, DeliveriesMax: 3,
+		ErrorBytesMax: core.QueueErrorBytesMax},
 	Remote: core.TopicRemoteConfig{LocalRetentionTime: 6 * time.Hour, LocalRetentionBytes: core.SizeUnlimited,
 		RestorePointTime: 5 * time.Minute},
 }
