@@ -93,8 +93,8 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 func (c *Client) ClusterID() string { return c.cluster.ID() }
 
 // Close closes all connections and any of the client's producers and consumers that are still open.
-// Producers get one second to flush, and their remaining messages fail with [ErrClosed]. To wait
-// longer, call [Producer.Close] first. Group consumers commit and leave their groups within about a
+// Producers get one second to flush ([ClientFlushTimeout]). Their remaining messages fail with
+// [ErrClosed], and a warning counts them. Group consumers commit and leave their groups within about a
 // second, or five if the broker is slow.
 // Open transactions abort, and those that are committing return [ErrOutcomeUnknown].
 //

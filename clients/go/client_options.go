@@ -23,6 +23,7 @@ type clientConfig struct {
 	decompress     decompressor          // nil for the built-in one
 	dialTimeout    time.Duration
 	requestTimeout time.Duration
+	flushTimeout   time.Duration
 	keepalive      time.Duration
 	keepaliveFixed bool // chosen by the application
 	reconnectMin   time.Duration
@@ -38,6 +39,7 @@ func clientConfigDefault() clientConfig {
 		name:           "pulsemq-go",
 		dialTimeout:    5 * time.Second,
 		requestTimeout: 30 * time.Second,
+		flushTimeout:   time.Second,
 		keepalive:      3 * time.Second,
 		reconnectMin:   50 * time.Millisecond,
 		reconnectMax:   2 * time.Second,
@@ -71,6 +73,12 @@ func ClientDialTimeout(d time.Duration) ClientOption {
 // 30 seconds.
 func ClientRequestTimeout(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.requestTimeout = d }
+}
+
+// ClientFlushTimeout sets how long [Client.Close] waits for the messages of producers that are still open.
+// The default is 1 second.
+func ClientFlushTimeout(d time.Duration) ClientOption {
+	return func(c *clientConfig) { c.flushTimeout = d }
 }
 
 // ClientKeepalive sets how long a connection may be silent before the client pings the broker. The
@@ -134,7 +142,7 @@ func (c *clientConfig) validate() error {
 	}{
 		{"ClientDialTimeout", c.dialTimeout}, {"ClientRequestTimeout", c.requestTimeout},
 		{"ClientKeepalive", c.keepalive}, {"ClientReconnect min", c.reconnectMin},
-		{"ClientMetadataAge", c.metadataAge},
+		{"ClientMetadataAge", c.metadataAge}, {"ClientFlushTimeout", c.flushTimeout},
 	} {
 		if d.value < time.Millisecond {
 			faults = append(faults, fmt.Errorf("%s is %v; it must be at least 1ms", d.option, d.value))

@@ -429,17 +429,18 @@ func (p *Producer) Close(ctx context.Context) error {
 	}
 }
 
-// abandonFlushTime is how long Client.Close lets an open producer flush.
-const abandonFlushTime = time.Second
-
 // abandon closes the producer after a brief flush, when its client is closed. A Close that is already
 // running keeps its own deadline.
 func (p *Producer) abandon() {
 	if p.beginClose() {
-		ctx, cancel := context.WithTimeout(context.Background(), abandonFlushTime)
+		ctx, cancel := context.WithTimeout(context.Background(), p.client.config.flushTimeout)
 		defer cancel()
 		if p.outstanding() > 0 {
 			_ = p.Flush(ctx) // what is left fails with ErrClosed
+		}
+		if left := p.outstanding(); left > 0 {
+			p.client.config.warn("the client was closed with unacknowledged messages; close the producer first, or raise ClientFlushTimeout",
+				"messages", left)
 		}
 		p.endClose(ErrClosed)
 	}
