@@ -47,7 +47,7 @@ func everyRequest() map[string]string {
 
 // showRecords are the routes that show what records hold.
 var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons", "listScheduled",
-	"getSchedule", "countKeys", "listDeadLetters"}
+	"getSchedule", "countKeys", "listDeadLetters", "searchJob"}
 
 func TestReadOnlyPortHidesRecordsAndRejectsChanges(t *testing.T) {
 	t.Parallel()

@@ -99,13 +99,13 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 
 func (a *API) countReasons(ctx context.Context, c *caller, in *struct {
 	TopicPath
-	By string `query:"by" enum:"text,shape" default:"text" doc:"Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs."`
+	By string `query:"by" enum:"text,shape,task" default:"text" doc:"Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs. With task, they are grouped by shape and by the task header."`
 }) (operate.Reasons, error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return operate.Reasons{}, err
 	}
 	defer a.reads.leave(c.principal)
-	return operate.CountReasons(ctx, c.Client, in.Topic, in.By == "shape")
+	return operate.CountReasons(ctx, c.Client, in.Topic, in.By)
 }
 
 func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {

@@ -2,16 +2,22 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
+
+// jobSearchTime limits each of the three steps of a search.
+const jobSearchTime = time.Second
 
 func (a *API) findJobRoutes() {
 	route(a, view, operation("GET /groups/{group}/jobs/{topic}/{partition}/{offset}", "findJob",
 		"Look up a job's state, attempts and last error"), findJob)
 	route(a, view, operation("GET /groups/{group}/jobs/{topic}/id/{id}", "findJobById",
 		"Look up a job by its message ID"), findJobByID)
+	route(a, all, operation("GET /groups/{group}/jobs/{topic}/search/{id}", "searchJob",
+		"Search the messages for a job with a task ID or an old message ID"), a.searchJob)
 }
 
 func findJob(ctx context.Context, c *caller, in *struct {
@@ -30,4 +36,16 @@ func findJobByID(ctx context.Context, c *caller, in *struct {
 	ID string `path:"id"`
 }) (operate.JobStatus, error) {
 	return operate.FindJob(ctx, c.Admin(), pulsemq.JobQuery{Group: in.Group, Topic: in.Topic, ID: in.ID})
+}
+
+func (a *API) searchJob(ctx context.Context, c *caller, in *struct {
+	GroupPath
+	TopicPath
+	ID string `path:"id"`
+}) (operate.JobStatus, error) {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
+		return operate.JobStatus{}, err
+	}
+	defer a.reads.leave(c.principal)
+	return operate.SearchJob(ctx, c.Client, pulsemq.JobQuery{Group: in.Group, Topic: in.Topic, ID: in.ID}, jobSearchTime)
 }

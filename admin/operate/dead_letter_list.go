@@ -19,6 +19,8 @@ type ListedLetter struct {
 	Origin   *JobRef `json:"origin,omitempty"`
 	Group    string  `json:"group,omitempty"`
 	ID       string  `json:"id,omitempty"`
+	Task     string  `json:"task,omitempty" doc:"The task header, such as the name of a Celery task."`
+	TaskID   string  `json:"task_id,omitempty" doc:"The task_id header."`
 	Attempts uint32  `json:"attempts,omitempty"`
 	Reason   string  `json:"reason,omitempty"`
 	Text     string  `json:"text,omitempty" doc:"The error text that the worker reported."`
@@ -62,6 +64,7 @@ func listed(l *DeadLetter, position string) ListedLetter {
 		one.Origin, one.Attempts = &JobRef{cut(p.Topic), p.Partition, p.Offset}, p.Attempts
 		one.Group, one.ID, one.Reason, one.Text = cut(p.Group), cut(l.ID()), cut(p.Reason), cut(p.Text)
 		one.Stack = cut(p.Stack)
+		one.Task, one.TaskID = TaskOf(l.Headers)
 	}
 	return one
 }

@@ -23,6 +23,7 @@ type Reason struct {
 	Reason      string    `json:"reason"`
 	Text        string    `json:"text" doc:"The error text that the worker reported. With by=shape, this is one example."`
 	Shape       string    `json:"shape,omitempty" doc:"With by=shape, the text with * for each address, number and ID. Use it as the shape filter."`
+	Task        string    `json:"task,omitempty" doc:"With by=task, the task header. Use it as the task filter."`
 	DeadLetters int64     `json:"letters"`
 	First       time.Time `json:"first"`
 	Newest      time.Time `json:"newest"`
@@ -39,8 +40,9 @@ type Reasons struct {
 	Looked  int64    `json:"looked" doc:"The number of messages sampled, from the newest 20,000."`
 }
 
-// CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
-func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape bool) (Reasons, error) {
+// CountReasons counts the failure reasons of the newest messages in a dead-letter topic. It groups them
+// by "text", by "shape", or by shape and "task".
+func CountReasons(ctx context.Context, c *pulsemq.Client, topic, by string) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
 	partitions, err := ReadDeadLetterStates(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
@@ -53,7 +55,10 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string, byShape 
 		if l.Foreign == nil {
 			p, at := &l.Provenance, jsonTime(l.Timestamp)
 			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
-			if byShape {
+			if by == "task" {
+				key.Task = l.field("task")
+			}
+			if by != "text" {
 				key.Text, key.Shape = "", l.field("shape")
 			}
 			if _, known := positions[key]; !known {

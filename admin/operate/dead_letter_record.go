@@ -46,7 +46,7 @@ type DeadLetterFilter struct{ name, value string }
 
 // deadLetterFields lists the fields that a filter can use, in addition to header.NAME.
 var deadLetterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
-	"id", "text", "shape", "state", messageFilter}
+	"id", "text", "shape", "state", messageFilter, "task"}
 
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
@@ -114,6 +114,9 @@ func (l *DeadLetter) field(name string) string {
 		return strconv.FormatInt(p.Offset, 10)
 	case "id":
 		return l.ID()
+	case "task":
+		name, _ := TaskOf(l.Headers)
+		return name
 	case "group":
 		return p.Group
 	case "text":

@@ -23,6 +23,10 @@ type JobStatus struct {
 	Error      string     `json:"error,omitempty" doc:"The last error."`
 	Stack      string     `json:"stack,omitempty" doc:"The stack trace of the last error."`
 	DeadLetter *JobRef    `json:"dead_letter,omitempty" doc:"The position of the dead-lettered message."`
+
+	Task       string `json:"task,omitempty" doc:"The job's task header, if a search found the job."`
+	Key        string `json:"key,omitempty" doc:"The key of a scheduled job that a search found. Use it to run or cancel the job."`
+	Incomplete string `json:"incomplete,omitempty" doc:"The messages that a search had no time for. A newer retry of the task may be among them."`
 }
 
 // FindJob looks up a job in the group that q names.

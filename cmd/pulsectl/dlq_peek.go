@@ -221,9 +221,9 @@ func (p *peekPrinter) print(l *operate.DeadLetter) error {
 			reason += ": " + o.Text
 		}
 	}
-	p.rows = append(p.rows, []string{fmt.Sprintf("%d@%d", l.Partition, l.Offset),
+	p.rows = append(p.rows, withTask([]string{fmt.Sprintf("%d@%d", l.Partition, l.Offset),
 		l.Timestamp.UTC().Format(time.RFC3339),
-		origin, group, attempts, cell([]byte(reason)), cell(l.Key), cell(l.Value), l.State.String()})
+		origin, group, attempts, cell([]byte(reason)), cell(l.Key), cell(l.Value), l.State.String()}, l.Headers))
 	return nil
 }
 
@@ -231,7 +231,7 @@ func (p *peekPrinter) finish() error {
 	if p.session.output == outputJSON {
 		return p.lines.flush()
 	}
-	return p.session.table([]string{"MESSAGE", "FAILED AT", "ORIGIN", "GROUP", "ATTEMPTS", "REASON", "KEY",
+	return p.session.taskTable([]string{"MESSAGE", "FAILED AT", "ORIGIN", "GROUP", "ATTEMPTS", "REASON", "KEY",
 		"VALUE", "STATE"}, p.rows)
 }
 

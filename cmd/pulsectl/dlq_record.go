@@ -12,6 +12,7 @@ must match. NAME is one of:
   text                      the error text that follows the reason
   key                       the message key
   id                        the message ID
+  task                      the name of a Celery task
   state                     waiting, replayed or discarded
   header.NAME               a message header`
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -32,8 +33,9 @@ func newQueueJob(s *session) *cobra.Command {
 The state is "outcome unknown" if the job will not run again, but the broker cannot tell
 whether it succeeded, for example because dead letters have been deleted.
 
-The broker knows a job's ID while the job is scheduled, and for the topic's dedup.window.ms
-after that.`,
+--id takes a message ID or a Celery task ID. To find a task ID, or a message ID that is older
+than the topic's dedup.window.ms, the command reads messages, which needs the consume
+permission. Raise --timeout to search further back.`,
 		Example: "  pulsectl queue job emails/0@17\n  pulsectl queue job emails --id welcome-ada --group senders",
 		Args:    oneArgument("JOB"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,18 +49,23 @@ after that.`,
 				return usagef("%q: name the job either as TOPIC/PARTITION@OFFSET, such as emails/0@17, or as TOPIC --id ID",
 					args[0])
 			}
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				return s.printJob(ctx, a, q)
-			})
+			client, err := s.connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			ctx, cancel := context.WithTimeout(cmd.Context(), s.timeout)
+			defer cancel()
+			return s.printJob(ctx, client, q)
 		},
 	}
-	cmd.Flags().StringVar(&q.ID, "id", "", "the job's message ID")
+	cmd.Flags().StringVar(&q.ID, "id", "", "the job's message ID or task ID")
 	cmd.Flags().StringVarP(&q.Group, "group", "g", "", "show only this queue group (default: all)")
 	return cmd
 }
 
-func (s *session) printJob(ctx context.Context, a *pulsemq.Admin, q pulsemq.JobQuery) error {
-	groups := []string{q.Group}
+func (s *session) printJob(ctx context.Context, client *pulsemq.Client, q pulsemq.JobQuery) error {
+	a, groups := client.Admin(), []string{q.Group}
 	if _, err := a.DescribeTopic(ctx, q.Topic); err != nil {
 		return err
 	} else if q.Group != "" {
@@ -72,12 +79,20 @@ func (s *session) printJob(ctx context.Context, a *pulsemq.Admin, q pulsemq.JobQ
 			q.Topic)
 	}
 	var jobs []operate.JobStatus
+	var notFound error
+	stepTime := s.timeout / time.Duration(4*len(groups)) // a search has three steps
 	for _, q.Group = range groups {
-		job, err := operate.FindJob(ctx, a, q)
-		if err != nil {
+		switch job, err := operate.SearchJob(ctx, client, q, stepTime); {
+		case errors.Is(err, operate.ErrNoJob): // another group may have its dead letter
+			notFound = err
+		case err != nil:
 			return err
+		default:
+			jobs = append(jobs, job)
 		}
-		jobs = append(jobs, job)
+	}
+	if len(jobs) == 0 {
+		return notFound
 	}
 	if s.output == outputJSON {
 		return printJSON(s, jobs...)
@@ -102,6 +117,8 @@ func jobText(job *operate.JobStatus) string {
 	}
 	line("group", job.Group)
 	line("state", strings.ReplaceAll(job.State, "_", " "))
+	line("task", job.Task)
+	line("not searched", job.Incomplete)
 	if job.Attempts > 0 {
 		line("attempts", strconv.Itoa(job.Attempts))
 	}

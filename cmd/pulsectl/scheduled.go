@@ -125,8 +125,8 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 			if count--; s.output == outputJSON {
 				lines = append(lines, newWaitingJSON(&m, m.DeliverAt))
 			} else {
-				rows = append(rows, []string{dueText(m.DeliverAt), cellText(m.Key),
-					cellText([]byte(m.ID)), cellText(m.Value)})
+				rows = append(rows, withTask([]string{dueText(m.DeliverAt), cellText(m.Key),
+					cellText([]byte(m.ID)), cellText(m.Value)}, m.Headers))
 			}
 		}
 		if err := printJSON(s, lines...); err != nil {
@@ -139,7 +139,7 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 	if s.output == outputJSON {
 		return nil
 	}
-	return s.table([]string{"DUE", "KEY", "ID", "VALUE"}, rows)
+	return s.taskTable([]string{"DUE", "KEY", "ID", "VALUE"}, rows)
 }
 
 func newScheduledCancel(s *session) *cobra.Command {

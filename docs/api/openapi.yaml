@@ -247,6 +247,9 @@ components:
         all:
           description: Cancel all of the topic's scheduled messages. Cron schedules are kept.
           type: boolean
+        count:
+          description: Count the matches just before canceling them, as a dry run does.
+          type: boolean
         execute:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
@@ -280,7 +283,7 @@ components:
       properties:
         count:
           $ref: "#/components/schemas/CancelCount"
-          description: The number of matching messages. Only a dry run returns it.
+          description: The number of matching messages. It is returned by a dry run, or if count was set.
         executed:
           type: boolean
       required:
@@ -741,6 +744,10 @@ components:
     EarlyDelivery:
       additionalProperties: false
       properties:
+        due:
+          description: The message's deliver_at, as listed. It selects among messages that share a key or ID, or have neither.
+          format: date-time
+          type: string
         execute:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
@@ -1197,9 +1204,15 @@ components:
           type: string
         group:
           type: string
+        incomplete:
+          description: The messages that a search had no time for. A newer retry of the task may be among them.
+          type: string
         job:
           $ref: "#/components/schemas/JobRef"
           description: Absent while the job is scheduled.
+        key:
+          description: The key of a scheduled job that a search found. Use it to run or cancel the job.
+          type: string
         stack:
           description: The stack trace of the last error.
           type: string
@@ -1216,6 +1229,9 @@ components:
             - replayed
             - discarded
             - outcome_unknown
+          type: string
+        task:
+          description: The job's task header, if a search found the job.
           type: string
         until:
           description: When the job is due, or when its lease ends.
@@ -1630,6 +1646,12 @@ components:
             - waiting
             - replayed
             - discarded
+          type: string
+        task:
+          description: The task header, such as the name of a Celery task.
+          type: string
+        task_id:
+          description: The task_id header.
           type: string
         text:
           description: The error text that the worker reported.
@@ -2566,6 +2588,9 @@ components:
           type: integer
         shape:
           description: With by=shape, the text with * for each address, number and ID. Use it as the shape filter.
+          type: string
+        task:
+          description: With by=task, the task header. Use it as the task filter.
           type: string
         text:
           description: The error text that the worker reported. With by=shape, this is one example.
@@ -4238,16 +4263,17 @@ paths:
           required: true
           schema:
             type: string
-        - description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs.
+        - description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs. With task, they are grouped by shape and by the task header.
           explode: false
           in: query
           name: by
           schema:
             default: text
-            description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs.
+            description: Group errors by their exact text, or by their shape, which ignores addresses, numbers and IDs. With task, they are grouped by shape and by the task header.
             enum:
               - text
               - shape
+              - task
             type: string
       responses:
         "200":
@@ -4692,6 +4718,41 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Look up a job by its message ID
+      tags:
+        - groups
+  /api/v1/groups/{group}/jobs/{topic}/search/{id}:
+    get:
+      operationId: searchJob
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/JobStatus"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Search the messages for a job with a task ID or an old message ID
       tags:
         - groups
   /api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}:

@@ -74,6 +74,7 @@ export interface Broker {
 
 export interface Cancel {
   all?: boolean;
+  count?: boolean;
   execute?: boolean;
   id?: string;
   key?: string;
@@ -231,6 +232,7 @@ export interface DeliveredEarly {
 }
 
 export interface EarlyDelivery {
+  due?: string;
   execute?: boolean;
   id?: string;
   key?: string;
@@ -382,9 +384,12 @@ export interface JobStatus {
   dead_letter?: JobRef;
   error?: string;
   group: string;
+  incomplete?: string;
   job?: JobRef;
+  key?: string;
   stack?: string;
   state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted" | "replayed" | "discarded" | "outcome_unknown";
+  task?: string;
   until?: string;
   worker?: string;
 }
@@ -527,6 +532,8 @@ export interface ListedLetter {
   reason?: string;
   stack?: string;
   state: "waiting" | "replayed" | "discarded";
+  task?: string;
+  task_id?: string;
   text?: string;
 }
 
@@ -804,6 +811,7 @@ export interface Reason {
   reason: string;
   replayed?: number;
   shape?: string;
+  task?: string;
   text: string;
   topic: string;
 }
@@ -1228,7 +1236,7 @@ export interface Operations {
     output: ListDeadLetterTopic;
   };
   countReasons: {
-    input: { by?: "text" | "shape"; topic: string };
+    input: { by?: "text" | "shape" | "task"; topic: string };
     output: Reasons;
   };
   discardDeadLetters: {
@@ -1276,6 +1284,10 @@ export interface Operations {
     output: Effect;
   };
   findJobById: {
+    input: { group: string; id: string; topic: string };
+    output: JobStatus;
+  };
+  searchJob: {
     input: { group: string; id: string; topic: string };
     output: JobStatus;
   };
@@ -1558,6 +1570,7 @@ export const routes = {
   listDeadJobs: ["GET", "/api/v1/groups/{group}/dead"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
   findJobById: ["GET", "/api/v1/groups/{group}/jobs/{topic}/id/{id}"],
+  searchJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/search/{id}"],
   findJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
