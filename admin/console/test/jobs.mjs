@@ -109,5 +109,74 @@ export function failedJobTests() {
     await page.route(/api\/v1\/overview/, (route) => route.fulfill({ json: overview }));
     await go("queues");
     await page.getByRole("row", { name: /^reminders on reminders 0 2 .*Failing 28% of/ }).waitFor();
+
+    Object.assign(jobs, { retrying: 8, acks: 0, failures: 0 });
+    await see("Waiting to retry");
+    const alert = { scope: "group", subject: "reminders", alarm: "JobsFailing", page: "" };
+    overview.findings = ["act", "watch"].map((severity) => ({ ...alert, severity }));
+    await see("Every job fails");
+    for (const width of [1200, 1366, 1460]) {
+      await page.setViewportSize({ width, height: 900 });
+      const find = await page.getByRole("button", { name: /^Find/ }).boundingBox();
+      assert.ok(find.y < find.height, `the Find button wraps at ${width} pixels`);
+    }
+  });
+
+  test("tasks are listed by name, replayed by name, and found, run and canceled by ID", async (t) => {
+    const broker = await startBroker();
+    await broker.post("queues", { name: "celery", partitions: 1 });
+    const task = (name, id, delay_seconds) => ({
+      key: id,
+      value: "[17]",
+      delay_seconds,
+      headers: Object.entries({ task: name, task_id: id }).map(([key, value]) => ({ key, value })),
+    });
+    const failing = [task("shop.charge", "t-1"), task("shop.ship", "t-2"), { value: "plain" }];
+    const delayed = [task("shop.remind", "t-3", 3600), task("shop.expire", "t-4", 3600)];
+    const messages = [...failing, ...delayed, { value: "unnamed", delay_seconds: 3600 }];
+    await broker.post("topics/celery/messages", { messages });
+    for (const _ of failing) {
+      const lease = { topic: "celery", max: 1, wait_seconds: 30 };
+      const [{ receipt }] = (await broker.post("groups/celery/lease", lease)).items;
+      const jobs = [{ receipt, outcome: "reject", reason: "TimeoutError()" }];
+      await broker.post("groups/celery/settle", { jobs });
+    }
+    const { page, go, see, press, accessible } = await open(t, broker.url);
+    const row = (name) => page.getByRole("row", { name });
+    const confirm = (name) => page.getByRole("dialog").getByRole("button", { name }).click();
+    await go("dead-letters");
+    await see("3 waiting, 0 replayed, 0 discarded · 3 failure reasons");
+    await row(/shop.charge t-1 .*TimeoutError/).waitFor();
+    await accessible();
+    for (const [name, counts] of [
+      [/^TimeoutError\(\) rejected celery/, "2 waiting, 1 replayed"],
+      [/^TimeoutError\(\) rejected shop.ship/, "1 waiting, 2 replayed"],
+    ]) {
+      await row(name).getByRole("button", { name: "Replay these" }).click();
+      await confirm("Replay");
+      await see(counts);
+    }
+    await go("queues?job=t-1");
+    for (const text of [/^\s*Failed\s*$/, "Task shop.charge", "TimeoutError()"]) await see(text);
+
+    await go("topics/celery/scheduled");
+    await row(/shop.remind t-3/).waitFor();
+    await row(/unnamed/)
+      .getByRole("button", { name: "Run now" })
+      .click();
+    await confirm("Run now");
+    await row(/unnamed/).waitFor({ state: "detached" });
+    for (const [id, button, confirmation, outcome] of [
+      ["t-3", "Run now", "Run now", /^\s*Ready\s*$/],
+      ["t-4", "Cancel", "Cancel messages", "This job is no longer scheduled."],
+    ]) {
+      await go(`queues?job=${id}`);
+      await see(`Job ${id}`);
+      await press(button);
+      await confirm(confirmation);
+      await see(outcome);
+    }
+    await go("topics/celery/scheduled");
+    await see("No scheduled messages.");
   });
 }

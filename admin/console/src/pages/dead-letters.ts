@@ -8,7 +8,7 @@ import { may } from "../permissions";
 import type { ListedLetter, Reason, Replay, ReplayTarget } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { clock, counted, descending, exact } from "../words";
-import { brief, errorWithStack, jobLink } from "./message";
+import { brief, errorWithStack, jobLink, taskColumn } from "./message";
 import { messageHref } from "./messages";
 
 type Filters = Record<string, string>;
@@ -63,11 +63,12 @@ function listHref(topic: string, query: Filters): string {
 }
 
 function reasonTable(topic: string, reasons: Reason[], buttons: Buttons): TemplateResult {
-  const filters = ({ topic, group, reason, shape = "" }: Reason): Filters => ({
+  const filters = ({ topic, group, reason, shape = "", task = "" }: Reason): Filters => ({
     topic,
     group,
     reason,
     shape,
+    task,
   });
   const waiting = (r: Reason): number => r.letters - (r.replayed ?? 0) - (r.discarded ?? 0);
   const title = (r: Reason): TemplateResult =>
@@ -76,6 +77,7 @@ function reasonTable(topic: string, reasons: Reason[], buttons: Buttons): Templa
   const key = (r: Reason): string => JSON.stringify(filters(r));
   return table(descending(reasons, waiting), key, "No dead-lettered messages.", [
     ["Reason", title, "prose"],
+    ...taskColumn(reasons, (r) => r.task),
     ["Group", (r) => link("queues", r.group, `on ${r.topic}`)],
     ["Waiting", (r) => exact(waiting(r)), "number"],
     ["Replayed", (r) => exact(r.replayed ?? 0), "number"],
@@ -91,7 +93,8 @@ function letterTable(topic: string, letters: ListedLetter[], buttons: Buttons): 
     html`<a href=${messageHref(topic, m.partition, m.offset)}>${clock(m.time)}</a>`;
   return table(letters, (l) => l.position, "No matching messages.", [
     ["Job", (l) => l.origin && jobLink(l.group ?? "", l.origin)],
-    ["ID", (l) => l.id && brief(l.id, undefined, 36)],
+    ...taskColumn(letters, (l) => l.task),
+    ["ID", (l) => (l.id || l.task_id) && brief(l.id || l.task_id, undefined, 36)],
     ["State", (l) => (l.state === "waiting" ? flagged("watch", states.waiting) : states[l.state])],
     ["Failed at", failedAt],
     ["Attempts", (l) => l.attempts, "number"],
@@ -136,7 +139,7 @@ export function deadLettersPage(route: Route): Page {
     const topics = (await call("listDeadLetterTopics", {})).items;
     topic ||= descending(topics, (t) => t.waiting ?? t.records)[0]?.topic ?? "";
     if (!topic) return { topics };
-    const reasons = await ifAllowed(call("countReasons", { topic, by: "shape" }));
+    const reasons = await ifAllowed(call("countReasons", { topic, by: "task" }));
     return { topics, reasons, letters: await ifAllowed(readPage(topic, query)) };
   };
   let load = cached(15, read);
@@ -211,7 +214,7 @@ export function deadLettersPage(route: Route): Page {
     );
     const selection = filters.shape || filters.reason || filters.message;
     const aside = selection
-      ? html`Only ${code(selection)} · <a href=${listHref(topic, { state })}>Clear filter</a>`
+      ? html`Only ${code(selection)}${filters.task && html` in ${code(filters.task)}`} · <a href=${listHref(topic, { state })}>Clear filter</a>`
       : html`<a href=${href(["topics", topic, "messages"])}>Search payloads</a>`;
     const pages = html`<p class="row">
       ${after && html`<a href=${listHref(topic, { ...filters, state })}>First page</a>`}

@@ -20,6 +20,9 @@ function failedShare({ jobs }: GroupActivity): number {
 
 type Status =
   | "Failing"
+  | "Every job fails"
+  | "Has failed jobs"
+  | "Waiting to retry"
   | "Keeping up"
   | "Catching up"
   | "Falling behind"
@@ -32,15 +35,24 @@ type Status =
   | "Throttled"
   | "Idle";
 
+/** A queue can be without a backlog because its jobs have failed. */
+function failureStatus(g: GroupActivity): Status | undefined {
+  const alarms = alertsOf("group", g.name).map((f) => f.alarm);
+  if (failedShare(g) >= failingShare) return "Failing";
+  if (alarms.includes("JobsFailing")) return "Every job fails";
+  if (alarms.includes("DeadRecords")) return "Has failed jobs";
+  const onlyRetries = g.jobs?.retrying && g.jobs.ready + g.jobs.in_flight + g.jobs.acks === 0;
+  return onlyRetries ? "Waiting to retry" : undefined;
+}
+
 export function statusOf(g: GroupActivity): Status {
   if (g.paused) return "Paused";
   if (g.breaker_open) return "Circuit breaker open";
   if (g.members === 0 && g.lag === 0) return "Idle";
   if (g.members === 0) return g.queue ? "No workers" : "No consumers";
-  const failing = failedShare(g) >= failingShare;
-  if (g.lag_seconds < keepsUpSeconds) return failing ? "Failing" : "Keeping up";
+  if (g.lag_seconds < keepsUpSeconds) return failureStatus(g) ?? "Keeping up";
   if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds)
-    return failing ? "Failing" : "Has old jobs";
+    return failureStatus(g) ?? "Has old jobs";
   if (g.limited && g.growth >= 0) return "Throttled";
   if (g.growth === 0) return "Not catching up";
   return g.growth > 0 ? "Falling behind" : "Catching up";

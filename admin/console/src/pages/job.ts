@@ -6,9 +6,9 @@ import { may } from "../permissions";
 import type { JobRef, JobStatus, Message } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { clock } from "../words";
-import { jobName, messageDetail, readMessage } from "./message";
+import { brief, header, jobName, messageDetail, readMessage } from "./message";
 import { retryButtons } from "./retries";
-import { runNow } from "./scheduled";
+import { cancel, runNow } from "./scheduled";
 
 const states: Record<JobStatus["state"], string> = {
   scheduled: "Scheduled",
@@ -51,24 +51,15 @@ async function allSources(): Promise<Source[]> {
   return sources;
 }
 
-/** The broker knows an ID only for dedup.window.ms, so this searches a topic's newest messages. */
-async function searchForId(topic: string, id: string): Promise<JobRef | undefined> {
-  if (id.includes('"')) return undefined; // a filter can't contain one
-  const filter = `header:"mq-id=${id}"`;
-  const [m] = (await ifFound(call("searchMessages", { topic, filter, limit: 1 })))?.items ?? [];
-  return m && { topic, partition: m.partition, offset: m.offset };
-}
-
 async function lookUp(sources: Source[], name: string, left: AbortSignal): Promise<Found[]> {
   const [, topic, partition, offset] = name.match(/^([\w.-]+)\/(\d+)@(\d+)$/) ?? [];
-  const at = (group: string, job?: JobRef) => job && call("findJob", { group, ...job });
   const ways: ((s: Source) => Promise<JobStatus | undefined>)[] = [
     async (s) =>
       s.topic === topic
-        ? at(s.group, { topic, partition: Number(partition), offset: Number(offset) })
+        ? call("findJob", { ...s, partition: Number(partition), offset: Number(offset) })
         : undefined,
     (s) => call("findJobById", { ...s, id: name }),
-    async (s) => at(s.group, await searchForId(s.topic, name)),
+    (s) => call("searchJob", { ...s, id: name }),
   ];
   const found: Found[] = [];
   for (const way of ways) {
@@ -90,8 +81,12 @@ function deadLetterLink({ topic, partition, offset }: JobRef): TemplateResult {
 
 function details(j: Found, id: string): TemplateResult {
   const mayRun = may("produce", "topic", j.topic) && may("consume", "topic", j.topic);
+  const waiting = j.state === "scheduled" && mayRun;
+  const which = j.key ? { key: j.key } : { id };
+  const task = j.task ?? header(j.message, "task");
   const actions = [
-    action("Run now", () => runNow(j.topic, { id }), j.state === "scheduled" && mayRun),
+    action("Run now", () => runNow(j.topic, { ...which, due: j.until }), waiting),
+    action("Cancel", () => cancel(j.topic, which), waiting, "danger"),
     j.state === "retrying" && j.job ? retryButtons(j.group, j.job) : nothing,
     j.dead_letter && deadLetterLink(j.dead_letter),
   ];
@@ -99,6 +94,8 @@ function details(j: Found, id: string): TemplateResult {
   return html`<section class="job">
     <div class="row"><h2>${link("queues", j.group, j.job ? jobName(j.job) : j.topic)}</h2>
       <span class="right">${actions}</span></div>
+    ${task && html`<p>Task ${brief(task)}</p>`}
+    ${j.incomplete && html`<p class="notice">The search skipped ${j.incomplete}, so there may be a newer retry.</p>`}
     ${figures([
       ["State", states[j.state]],
       j.attempts > 0 && ["Attempts", String(j.attempts)],
@@ -119,13 +116,20 @@ export function jobPage(route: Route): Page {
   });
   const load = cached(4, async () => lookUp(await sources(), name, route.left));
   let found: Found[] | undefined;
+  let missing = false;
   return async () => {
     // A lookup can read a whole topic, so only an unfinished job is looked up again.
     if (!found || found.some((j) => unfinished.includes(j.state))) {
       const latest = await load();
-      if (!found || latest.length > 0) found = latest; // an ID is unknown while its job comes due
+      // An ID is unknown while its job comes due, and after a cancellation.
+      missing = found !== undefined && latest.length === 0;
+      if (!found || !missing) found = latest;
     }
     const jobs = found;
+    if (missing && jobs.every((j) => j.state === "scheduled")) {
+      return () => html`${heading(`Job ${name}`)}
+        <p>This job is no longer scheduled. It was canceled, or is on its way to the queue.</p>`;
+    }
     const none = html`<p>No job was found at this position, or with this ID among the scheduled and
       recent messages. To find an older job, enter its position as TOPIC/PARTITION@OFFSET.</p>`;
     return () =>

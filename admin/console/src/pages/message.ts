@@ -3,6 +3,7 @@
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, url } from "../api";
 import { code } from "../code";
+import type { Column } from "../parts";
 import type { JobRef, Message } from "../schema";
 import { href, redraw, state } from "../state";
 import { bytes } from "../words";
@@ -25,6 +26,15 @@ export function jobLink(group: string, job: JobRef): TemplateResult {
 export async function readMessage(job: JobRef): Promise<Message | undefined> {
   const query = { topic: job.topic, partition: job.partition, from: `${job.offset}`, limit: 1 };
   return (await call("searchMessages", query)).items.find((m) => m.offset === job.offset);
+}
+
+export function header(m: Pick<Message, "headers"> | undefined, key: string): string | undefined {
+  return m?.headers?.find((h) => h.key === key)?.value;
+}
+
+/** A column for the names of tasks, such as Celery's. It is left out if no row has one. */
+export function taskColumn<T>(rows: T[], task: (row: T) => string | undefined): Column<T>[] {
+  return rows.some(task) ? [["Task", (row) => task(row) && brief(task(row), undefined, 60)]] : [];
 }
 
 export function errorWithStack(error?: string, stack?: string): unknown {
@@ -67,7 +77,7 @@ function hex(m: Message): string {
 }
 
 function traceLink(m: Message): unknown {
-  const parent = m.headers?.find((h) => h.key === "traceparent")?.value;
+  const parent = header(m, "traceparent");
   const id = parent?.match(/^[0-9a-f]{2}-([0-9a-f]{32})-/)?.[1];
   const to = id && state.session?.trace_url?.replaceAll("{trace}", id);
   return to ? html` · <a href=${to} target="_blank" rel="noreferrer">View trace</a>` : nothing;

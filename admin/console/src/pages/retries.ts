@@ -7,7 +7,7 @@ import { may } from "../permissions";
 import type { JobRef, Message } from "../schema";
 import { redraw, type View } from "../state";
 import { clock, counted } from "../words";
-import { brief, jobLink, jobName, readMessage } from "./message";
+import { brief, header, jobLink, jobName, readMessage, taskColumn } from "./message";
 
 const listed = 50;
 
@@ -72,7 +72,7 @@ class Payloads {
 export function retriesSection(group: string): () => Promise<View> {
   const payloads = new Payloads();
   const id = (job: JobRef): unknown => {
-    const text = payloads.get(job)?.headers?.find((h) => h.key === "mq-id")?.value;
+    const text = header(payloads.get(job), "mq-id") ?? header(payloads.get(job), "task_id");
     return text && brief(text, undefined, 36);
   };
   const payload = (job: JobRef): unknown => {
@@ -91,6 +91,7 @@ export function retriesSection(group: string): () => Promise<View> {
           missing && html`<p class="notice act">This list is incomplete: ${missing}</p>`,
           table(items, jobName, "No jobs are waiting for a retry.", [
             ["Job", (j) => jobLink(group, j)],
+            ...taskColumn(items, (j) => header(payloads.get(j), "task")),
             ["ID", id],
             ["Attempts", (j) => j.attempts, "number"],
             ["Next attempt", (j) => clock(j.due)],

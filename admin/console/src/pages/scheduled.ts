@@ -10,10 +10,10 @@ import { may } from "../permissions";
 import type { Cancel, EarlyDelivery, NewMessage, Schedule, Topic } from "../schema";
 import { href, type Route, type View } from "../state";
 import { bytes, clock, counted, exact, reason } from "../words";
-import { brief } from "./message";
+import { brief, header, taskColumn } from "./message";
 import { contentFields, contentOf, send } from "./send";
 
-function cancel(topic: string, which: Cancel): Promise<void> {
+export function cancel(topic: string, which: Cancel): Promise<void> {
   const named = which.id
     ? html`ID ${brief(which.id)}`
     : html`key ${brief(which.key, which.key_base64)}`;
@@ -57,14 +57,15 @@ function askCancel(topic: string): void {
 
 function messageTable(topic: string, messages: NewMessage[]): TemplateResult {
   const mayProduce = may("produce", "topic", topic);
-  const buttons = ({ id, key, key_base64 }: NewMessage): TemplateResult => {
-    if (!(id || key || key_base64)) return html`<small>No key or ID</small>`;
+  const buttons = ({ id, key, key_base64, deliver_at }: NewMessage): TemplateResult => {
+    const named = Boolean(id || key || key_base64);
     const which = id ? { id } : { key, key_base64 };
-    return html`${action("Run now", () => runNow(topic, which), mayProduce)}
-      ${action("Cancel", () => cancel(topic, which), mayProduce, "danger")}`;
+    return html`${action("Run now", () => runNow(topic, { ...which, due: deliver_at }), mayProduce)}
+      ${action("Cancel", () => cancel(topic, which), mayProduce && named, "danger")}`;
   };
   return table(messages, (m) => messages.indexOf(m), "No scheduled messages.", [
     ["Due", (m) => m.deliver_at && clock(m.deliver_at)],
+    ...taskColumn(messages, (m) => header(m, "task")),
     ["Key", (m) => brief(m.key, m.key_base64, 24)],
     ["ID", (m) => m.id && brief(m.id, undefined, 24)],
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
