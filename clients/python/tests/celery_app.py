@@ -74,6 +74,11 @@ def reject_until_fixed(name: str) -> None:
     note(name)
 
 
+def decline(order: int) -> None:
+    raise ValueError(f"card declined for order {order}")
+
+
 for function in (note, hold, now, spawn, reject_until_fixed):
     app.task(function, name=function.__name__)
 app.task(fail_once, name="fail_once", bind=True)
+app.task(decline, name="decline", acks_on_failure_or_timeout=False)

@@ -10,8 +10,10 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+import urllib.request
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -162,6 +164,52 @@ def test_a_rejected_task_can_be_replayed(site: Deployment) -> None:
     site.await_note("fixed")
 
 
+def test_a_worker_is_listed_by_its_node_name(site: Deployment) -> None:
+    assert [m.client_name for m in site.admin.describe_group("celery").members] == ["main@test"]
+
+
+def test_remote_control_works_without_the_application(site: Deployment) -> None:
+    options = ["--config", "pulsemq.kombu", "-b", site.app.conf.broker_url]
+    ping = ["inspect", "ping", "--destination=main@test", f"--timeout={WAIT}"]
+    assert b"pong" in subprocess.check_output([sys.executable, "-m", "celery", *options, *ping])
+
+
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_failed_task_is_found_by_its_id_with_its_name_and_error(
+    broker: Broker, tmp_path: Path, pulsectl: Callable[..., str], pool: str
+) -> None:
+    with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
+        site.start("worker", "-c", "1", "-P", pool, "--without-mingle")
+        errors = {
+            "decline": "ValueError('card declined for order 17')\n  decline (celery_app.py:",
+            "reject_until_fixed": "not fixed yet",
+            "missing": "NotRegistered('missing')",
+        }
+        ids = {name: site.app.send_task(name, ["17"]).id for name in errors}
+        eventually(lambda: site.admin.offsets("celery.dead") == [3], "three dead letters")
+        site.await_acks()
+        for name, error in errors.items():
+            job = pulsectl("--brokers", broker.address, "queue", "job", "celery", "--id", ids[name])
+            assert f"state: dead\ntask: {name}\n" in job
+            assert error in job
+
+
+def test_run_now_runs_a_task_whose_eta_has_no_time_zone(broker: Broker, tmp_path: Path) -> None:
+    with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
+        site.start("worker", "--pool=solo", "--without-mingle")
+        site.app.conf.timezone = "Asia/Tokyo"
+        eta = datetime.now(UTC).replace(microsecond=0) + timedelta(hours=1)
+        result = site.app.send_task("note", ["early"], eta=eta.replace(tzinfo=None))
+        assert [r.due for r in site.admin.scheduler("celery").describe().records] == [eta]
+        request = urllib.request.Request(
+            f"http://{broker.admin_address}/api/v1/topics/celery/scheduled/run",
+            json.dumps({"key": result.id, "execute": True}).encode(),
+            {"Content-Type": "application/json"},
+        )
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
+        assert result.get(WAIT) == "early"
+
+
 def test_finished_greenlets_keep_no_descriptors_fetches_or_results(site: Deployment) -> None:
     program = subprocess.run(
         [sys.executable, Path(__file__).with_name("gevent_requests.py"), "60"],
@@ -219,6 +267,8 @@ def test_the_example_in_the_manual(shared_broker: Broker, tmp_path: Path) -> Non
         finally:
             worker.kill()
     assert (sent.stdout.decode(), sent.stderr) == (printed, b"")
+    settings = [sys.executable, "-c", "import tasks; print(tasks.app.conf.humanize())"]
+    assert b"mq://" in subprocess.check_output(settings, cwd=tmp_path, timeout=WAIT)
 
 
 class Node(Broker):

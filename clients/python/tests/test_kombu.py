@@ -341,6 +341,109 @@ def test_an_outage_drops_events_but_fails_commands(
             producer.publish("revoke", exchange="celery.pidbox", timeout=0.1)
 
 
+@pytest.mark.parametrize(
+    ("settings", "options"),
+    [
+        ({}, {"retry": False}),
+        ({}, {"retry": False, "queue": "undeclared"}),
+        ({}, {"retry_policy": {"max_retries": 1}}),
+        ({"task_publish_retry": False}, {}),
+        ({"task_publish_retry_policy": {"max_retries": 1, "interval_start": 0}}, {}),
+    ],
+)
+def test_retry_settings_end_a_publish_during_an_outage(
+    broker: Broker, settings: dict[str, Any], options: dict[str, Any]
+) -> None:
+    with Celery(broker=f"mq://{broker.address}", set_as_current=False) as app:
+        app.conf.update(settings)
+        with app.connection() as connection:
+            app.send_task("before", connection=connection)
+            kill_and_await_disconnect(broker, connection)
+            with pytest.raises(OperationalError, match="no broker could be reached") as failure:
+                app.send_task("refused", connection=connection, **options)
+    assert "timed out" not in str(failure.value)
+
+
+def kill_and_await_disconnect(broker: Broker, connection: Any) -> None:
+    dialer = connection.connection.session()._host.client._cluster.dialer
+    broker.kill()
+    eventually(lambda: not dialer.connections(), "the client to notice the outage")
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [{}, {"task_publish_retry": False, "broker_transport_options": {"delivery_timeout": WAIT}}],
+)
+def test_a_publish_waits_for_a_restart_by_default_or_with_a_delivery_timeout(
+    broker: Broker, settings: dict[str, Any]
+) -> None:
+    with Celery(broker=f"mq://{broker.address}", set_as_current=False) as app:
+        app.conf.update(settings)
+        with app.connection() as connection, ThreadPoolExecutor(1) as thread:
+            app.send_task("before", connection=connection)
+            producer = connection.connection.session()._host._producer
+            kill_and_await_disconnect(broker, connection)
+            sent = thread.submit(app.send_task, "during", connection=connection)
+            eventually(lambda: producer._held > 0, "the task to be buffered")
+            broker.start()
+            sent.result(WAIT)
+            assert connection.default_channel.queue_purge("celery") == 2
+
+
+def test_an_unroutable_mandatory_message_goes_to_on_return(connection: Any) -> None:
+    returned: list[Any] = []
+    producer = connection.Producer(on_return=lambda *arguments: returned.append(arguments))
+    producer.publish("lost", routing_key="nowhere", mandatory=True)
+    ((error, exchange, key, message),) = returned
+    assert (type(error), exchange, key, message.payload) == (NotFound, "", "nowhere", "lost")
+
+
+def test_a_private_queues_ttl_does_not_depend_on_the_senders_clock(
+    connection: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    events = Exchange("events", "fanout")
+    prompt, late = [declare(connection, n, events, exclusive=True, message_ttl=600) for n in "ab"]
+    monkeypatch.setattr("pulsemq.producer.time_ns", lambda: time.time_ns() - 3600 * 10**9)
+    connection.Producer().publish("heartbeat", exchange=events)
+    assert [m.payload for m in receive(connection, [prompt], 1)] == ["heartbeat"]
+    monkeypatch.setattr("pulsemq.kombu._private_queue.time", lambda: time.time() + 601)
+    assert late.get() is None
+
+
+def test_a_message_that_outlives_its_queues_ttl_is_dead_lettered(
+    connection: Any, native: pulsemq.sync.Client
+) -> None:
+    queue = declare(connection, "q", message_ttl=0.001)
+    connection.Producer().publish("stale", routing_key="q")
+    (letter,) = native.consumer(f"{topic_of(queue)}.dead").poll(timeout=WAIT)
+    assert dict(letter.headers)["mq-reason"] == b"expired"
+
+
+@pytest.mark.parametrize(
+    ("times", "kept"),
+    [
+        ({"eta": "2030-01-01T14:00:00+00:00"}, False),
+        ({"eta": "2030-01-01T00:00:00+00:00"}, True),
+        ({"eta": "2030-01-01T14:00:00+00:00", "expires": "2030-01-01T00:00:00+00:00"}, True),
+        ({"eta": "2030-01-01T14:00:00"}, True),  # from release 0.4
+    ],
+)
+def test_only_an_early_delivery_removes_the_eta(times: dict[str, str], kept: bool) -> None:
+    headers = Envelope(b"", None, None, {"task": "t", **times}, {}).record_headers()
+    delivered = datetime(2030, 1, 1, tzinfo=UTC).timestamp() * 1000
+    record: Any = SimpleNamespace(key=b"id", value=b"", headers=headers, timestamp=delivered)
+    assert Envelope.of(record, "q").headers["eta"] == (times["eta"] if kept else None)
+
+
+def test_a_large_task_can_be_delayed(url: str) -> None:
+    options = {"queue_config": {"max.message.bytes": "4MiB"}}
+    with Celery(broker=url, broker_transport_options=options, set_as_current=False) as app:
+        app.send_task("upload", ["x" * 3_000_000], countdown=1)
+        with app.connection() as connection:
+            (message,) = receive(connection, [Queue("celery")], 1)
+    assert len(message.payload[0][0]) == 3_000_000
+
+
 def test_a_token_file_is_read_for_each_login(tmp_path: Path) -> None:
     file = tmp_path / "token"
     given = Connection("mq://a", transport_options={"token_file": str(file)})

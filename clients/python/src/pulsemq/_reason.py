@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import traceback
 from collections.abc import Callable
+from types import TracebackType
 
 _REASON_BYTES_MAX = 1024
 
@@ -22,11 +23,11 @@ def cut(text: str, size: int = _REASON_BYTES_MAX) -> str:
     return text.encode(errors="replace")[:size].decode(errors="ignore")
 
 
-def reason_for(error: BaseException) -> str:
+def reason_for(error: BaseException, calls: TracebackType | None = None) -> str:
     """Return a failed job's error, and as many of the application's innermost calls as fit."""
     text, trace = text_of(error, repr), ""
     header = cut(text, _REASON_BYTES_MAX // 2) + "\nStack trace:"
-    for frame, number in reversed(list(traceback.walk_tb(error.__traceback__))):
+    for frame, number in reversed(list(traceback.walk_tb(calls or error.__traceback__))):
         if not str(frame.f_globals.get("__name__")).startswith("pulsemq."):
             code = frame.f_code
             line = cut(f"\n{code.co_name} ({os.path.basename(code.co_filename)}:{number})")

@@ -32,6 +32,7 @@ class Broker:
 
     Attributes:
         address: The host:port to pass to connect.
+        admin_address: The host:port of the HTTP API.
     """
 
     def __init__(self, *settings: str, program: str | os.PathLike[str] | None = None) -> None:
@@ -62,7 +63,8 @@ class Broker:
         while self._process.poll() is None and time.monotonic() < deadline:
             for line in log.read_bytes().split(b"\n")[:-1]:
                 if b'"ready"' in line:
-                    self.address = json.loads(line)["address"]
+                    ready = json.loads(line)
+                    self.address, self.admin_address = ready["address"], ready.get("admin", "")
                     return
             time.sleep(0.01)
         self.kill()

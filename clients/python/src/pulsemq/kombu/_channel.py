@@ -6,11 +6,12 @@ import asyncio
 import re
 import uuid
 import weakref
+from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from amqp.exceptions import ChannelError, RecoverableConnectionError
+from amqp.exceptions import ChannelError, NotFound, RecoverableConnectionError
 from amqp.protocol import queue_declare_ok_t
 from kombu.message import Message
 from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
@@ -18,6 +19,7 @@ from kombu.transport.base import StdChannel, to_rabbitmq_queue_arguments
 from pulsemq._tasks import log
 from pulsemq.errors import DeliveryTimeout, Error
 from pulsemq.kombu._caller import Caller
+from pulsemq.kombu._celery import publish_retries
 from pulsemq.kombu._dispatcher import Consumer, Delivery, Dispatcher
 from pulsemq.kombu._envelope import Envelope
 from pulsemq.kombu._errors import translate
@@ -56,6 +58,22 @@ def _call_if_alive(method: weakref.WeakMethod[Any], *arguments: object) -> bool:
     return bool(alive and alive(*arguments))
 
 
+async def _unless_unreachable(work: Callable[[VirtualHost], Awaitable[T]], host: VirtualHost) -> T:
+    await host.client._cluster.any()  # which raises if no broker is reachable
+    return await work(host)
+
+
+async def _publish_within(
+    seconds: float, work: Callable[[VirtualHost], Awaitable[T]], host: VirtualHost
+) -> T:
+    try:
+        async with asyncio.timeout(seconds):
+            return await work(host)
+    except TimeoutError:
+        text = f"the publish timed out after {seconds} s; the message may still be stored"
+        raise DeliveryTimeout(text) from None
+
+
 class Channel(StdChannel):  # type: ignore[misc]
     """Blocks until the broker has made each change, so nowait has no effect. Acks don't block."""
 
@@ -63,6 +81,7 @@ class Channel(StdChannel):  # type: ignore[misc]
         self.connection: Connection | None = connection  # None once the channel is closed
         self.channel_id = channel_id
         self.no_ack_consumers: set[str] = set()
+        self.events: defaultdict[str, set[Callable[..., object]]] = defaultdict(set)
         self._consumers: dict[str, Consumer] = {}
         self._callbacks: dict[str, Any] = {}  # by consumer tag
         # The session refers to the dispatcher, which must not keep an abandoned channel alive.
@@ -85,8 +104,23 @@ class Channel(StdChannel):  # type: ignore[misc]
             self.connection.require_own_process()
         return self.connection
 
-    def _run(self, work: Callable[[VirtualHost], Awaitable[T]], *, consuming: bool = False) -> T:
-        return self._open(consuming=consuming).session().run(work)
+    def _run(
+        self,
+        work: Callable[[VirtualHost], Awaitable[T]],
+        *,
+        consuming: bool = False,
+        timeout: float | None = None,
+    ) -> T:
+        """Wait for work, also through an outage, unless a task's retry settings say otherwise."""
+        connection = self._open(consuming=consuming)
+        retries = "default" if connection.settings.delivery_timeout_given else publish_retries()
+        if retries != "default":
+            work = partial(_unless_unreachable, work)
+        if retries == "off":  # a retry after this timeout could store the task twice
+            timeout = timeout or connection.settings.connect_timeout
+        if timeout:
+            work = partial(_publish_within, timeout, work)
+        return connection.session().run(work)
 
     def _post(self, function: Callable[..., None], *arguments: object) -> None:
         self._open(consuming=True).session().loop.post(partial(function, *arguments))
@@ -182,23 +216,22 @@ class Channel(StdChannel):  # type: ignore[misc]
         During an outage, a notification is dropped unless it is mandatory.
         """
         message.exchange, message.routing_key = exchange or "", routing_key or ""
+        message.add_time_zones()
         headers, seconds = message.record_headers(), confirm_timeout or timeout
         # A worker sends notifications from its event loop, which an outage must not block for long.
         if urgent := message.is_notification:
             seconds = seconds or _NOTIFICATION_TIMEOUT
 
-        async def publish(host: VirtualHost) -> None:
-            try:
-                async with asyncio.timeout(seconds):
-                    if urgent:
-                        await host.client._cluster.any()  # which raises if no broker is reachable
-                    await host.publish(message, headers, mandatory)
-            except TimeoutError:
-                text = f"the publish timed out after {seconds} s; the message may still be stored"
-                raise DeliveryTimeout(text) from None
+        def publish(host: VirtualHost) -> Awaitable[None]:
+            return host.publish(message, headers, mandatory)
 
         try:
-            self._run(publish if seconds else lambda v: v.publish(message, headers, mandatory))
+            self._run(partial(_unless_unreachable, publish) if urgent else publish, timeout=seconds)
+        except NotFound as e:
+            if not self.events["basic_return"]:
+                raise
+            for on_return in list(self.events["basic_return"]):
+                on_return(e, exchange, routing_key, self._message(message))
         except RecoverableConnectionError as e:
             # Celery would retry a heartbeat or a reply until the outage ends.
             outage = isinstance(e.__cause__, Error) and e.__cause__.retriable
@@ -230,7 +263,8 @@ class Channel(StdChannel):  # type: ignore[misc]
         # Under gevent, Celery's drainer can deliver a message before this call returns.
         self._callbacks[tag] = callback
         try:
-            self._run(lambda host: self._dispatcher.consume(host, consumer), consuming=True)
+            name = self._open().worker_name
+            self._run(lambda host: self._dispatcher.consume(host, consumer, name), consuming=True)
         except BaseException:
             del self._callbacks[tag]
             raise
@@ -253,6 +287,11 @@ class Channel(StdChannel):  # type: ignore[misc]
     def basic_ack(self, delivery_tag: int, multiple: bool = False) -> None:
         self._post(self._dispatcher.settle, delivery_tag, "ack", multiple)
 
+    def note_failure(self, delivery_tag: int, error: str) -> None:
+        """Set the error that the broker stores if this message is rejected or requeued."""
+        if not self.closed:
+            self._post(self._dispatcher.note_failure, delivery_tag, error)
+
     def basic_reject(self, delivery_tag: int, requeue: bool = False) -> None:
         """Dead-letter a message, or return it to its queue, which counts as an attempt."""
         self._post(self._dispatcher.settle, delivery_tag, "requeue" if requeue else "reject")
@@ -272,15 +311,17 @@ class Channel(StdChannel):  # type: ignore[misc]
             "delivery_tag": delivery.tag,
             "consumer_tag": delivery.consumer and delivery.consumer.tag,
         }
+        return self._message(found, delivery_tag=delivery.tag, delivery_info=info)
+
+    def _message(self, found: Envelope, **delivery: object) -> Message:
         return Message(
             body=found.body,
-            delivery_tag=delivery.tag,
             content_type=found.content_type,
             content_encoding=found.content_encoding,
-            delivery_info=info,
             properties=found.properties,
             headers=found.headers,
             channel=self,
+            **delivery,
         )
 
     def _deliver(self, delivery: Delivery) -> bool:

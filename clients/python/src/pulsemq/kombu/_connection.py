@@ -32,9 +32,9 @@ class Connection:
 
     def __init__(self, client: Any) -> None:
         self.client = client  # the kombu.Connection
-        self._settings = Settings.of(client)
+        self.settings = Settings.of(client)
         self._process = os.getpid()
-        self._session = Session.acquire(self._settings)
+        self._session = Session.acquire(self.settings)
         try:
             self._session.check()
             self.inbox = Inbox()
@@ -44,6 +44,7 @@ class Connection:
         self.channels: set[Channel] = set()
         self.dispatchers: set[Dispatcher] = set()  # of the open channels
         self.owner = object()  # identifies the connection's exclusive queues
+        self.worker_name = ""  # the node name of the Celery worker that consumes on it
         self.closed = False
         self._channel_ids = itertools.count(1)
         self._hub: Any = None
@@ -63,7 +64,7 @@ class Connection:
 
     def session(self) -> Session:
         if self._session.process != os.getpid():
-            self._session = Session.acquire(self._settings)
+            self._session = Session.acquire(self.settings)
         return self._session
 
     def channel(self) -> Channel:

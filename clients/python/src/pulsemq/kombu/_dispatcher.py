@@ -95,6 +95,7 @@ class Delivery:
     taken: Taken
     consumer: Consumer | None
     seen: bool = False  # the application has it
+    error: str = ""  # why its task failed
 
 
 class Dispatcher:
@@ -150,6 +151,10 @@ class Dispatcher:
         self._unacked[delivery.tag] = delivery
         return delivery
 
+    def note_failure(self, tag: int, error: str) -> None:
+        if delivery := self._unacked.get(tag):
+            delivery.error = error
+
     def settle(self, tag: int, outcome: Outcome, multiple: bool = False) -> None:
         for each in [t for t in self._unacked if t <= tag] if multiple else [tag]:
             self._settle(each, outcome)
@@ -162,18 +167,18 @@ class Dispatcher:
                 self._prefetched -= not consumer.no_ack
             if outcome == "requeue":
                 self._requeued.add(delivery.queue)
-            delivery.taken.settle(outcome)
+            delivery.taken.settle(outcome, delivery.error)
 
     def settle_all(self, outcome: Outcome, selected: Callable[[Delivery], bool]) -> None:
         for delivery in reversed([d for d in self._unacked.values() if selected(d)]):
             self._settle(delivery.tag, outcome)
         self.dispatch()
 
-    async def consume(self, host: VirtualHost, consumer: Consumer) -> None:
+    async def consume(self, host: VirtualHost, consumer: Consumer, worker_name: str) -> None:
         if consumer.queue not in host.private:
             await host.count(consumer.queue)  # which raises if there is no such queue
             self.used_work_queue = True
-        consumer.source = host.subscribe(consumer.queue, consumer)
+        consumer.source = host.subscribe(consumer.queue, consumer, worker_name)
         self._consumers.appendleft(consumer)
         self.dispatch()
 

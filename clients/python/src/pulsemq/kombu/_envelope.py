@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from kombu.utils import json
@@ -18,7 +18,6 @@ PRIORITY_LEVELS = 4
 MAX_PRIORITY_DEFAULT = 9
 
 _HEADER = "kombu"
-_EARLIEST_ZONE = timezone(timedelta(hours=14))
 
 
 @dataclass
@@ -40,6 +39,8 @@ class Envelope:
         with contextlib.suppress(KeyError, TypeError, ValueError, RecursionError):
             found = cls(body, **json.loads(dict(record.headers)[_HEADER]))
             if isinstance(found.headers, dict) and isinstance(found.properties, dict):
+                if found._is_early(record):
+                    found.headers["eta"] = None
                 return found
         properties = {"record_headers": dict(record.headers)}
         return cls(body, "application/data", "binary", {}, properties, "", queue)
@@ -54,7 +55,7 @@ class Envelope:
             encoded = json.dumps(fields)
         headers = {_HEADER: encoded.encode()}
         if self.is_task:
-            # These copies let an operator filter dead letters. The transport never reads them.
+            # These copies let an operator find and filter tasks. The transport never reads them.
             headers["task"] = str(self.headers["task"]).encode(errors="replace")
             headers["task_id"] = str(self.headers.get("id", "")).encode(errors="replace")
         return headers
@@ -80,13 +81,31 @@ class Envelope:
             return {}
         return {"ttl": max(int(milliseconds), 1) / 1000}
 
+    def add_time_zones(self) -> None:
+        """Mark a task's times as UTC if they have no zone, which is how a worker reads them."""
+        for name in ("eta", "expires") if self.is_task else ():
+            if (time := _time(self.headers.get(name))) and not time.tzinfo:
+                self.headers[name] = time.replace(tzinfo=UTC).isoformat()
+
     def schedule(self) -> SendOptions:
         """Return when a Celery task is due. Its ID becomes the key, so that it can be canceled."""
-        eta = _time(self.headers.get("eta")) if self.is_task else None
-        if not eta or eta <= datetime.now(UTC):
+        due = self._due()
+        if not due or due <= datetime.now(UTC):
             return {}
-        expires = _time(self.headers.get("expires"))
-        return {"deliver_at": min(eta, expires or eta), "key": str(self.headers.get("id"))}
+        return {"deliver_at": due, "key": str(self.headers.get("id"))}
+
+    def _due(self) -> datetime | None:
+        eta = _time(self.headers.get("eta")) if self.is_task else None
+        if not eta:
+            return None
+        expires = _time(self.headers.get("expires")) or eta
+        # Release 0.4 sends times without a zone, and has the worker wait for their last hours.
+        return min(eta, expires) if eta.tzinfo and expires.tzinfo else None
+
+    def _is_early(self, record: Record) -> bool:
+        """Whether an operator has used "Run now". A delayed message's timestamp is its delivery."""
+        due = self._due() if record.key else None
+        return due is not None and record.timestamp < int(due.timestamp() * 1000)
 
     def level(self, max_priority: int, reverse: bool) -> int:
         """Spread the priorities from 0 to max_priority over the broker's levels."""
@@ -105,13 +124,8 @@ def _storable(name: str, value: object) -> bool:
 
 
 def _time(text: Any) -> datetime | None:
-    """Parse a time in a task's header. The worker reports one that is invalid.
-
-    A time without a zone is in the application's zone, which a transport doesn't know. It is read
-    as early as possible, and the worker waits for the remainder.
-    """
+    """Parse a time in a task's header. The worker reports one that is invalid."""
     try:
-        time = datetime.fromisoformat(text)
+        return datetime.fromisoformat(text) if text else None
     except (TypeError, ValueError):
         return None
-    return time if time.tzinfo else time.replace(tzinfo=_EARLIEST_ZONE)

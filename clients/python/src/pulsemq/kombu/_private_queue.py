@@ -38,6 +38,21 @@ class Feed:
     def __init__(self, cursor: Cursor, exchange_type: str) -> None:
         self.cursor, self._type = cursor, exchange_type
         self.keys: set[str] = set()
+        self._caught_up = time()  # when the cursor was last at the end
+        self._earliest = self._caught_up  # when the records of the last read can have been stored
+
+    async def read(self, wait: float = 0) -> list[Record]:
+        began = monotonic()
+        records = await self.cursor.read(wait)
+        # A long poll returns as soon as there is a record.
+        self._earliest = self._caught_up + min(monotonic() - began, wait)
+        if self.cursor.at_end:
+            self._caught_up = time()
+        return records
+
+    def stored_ms(self, record: Record) -> float:
+        """Return when a record was stored by this host's clock, even if its sender's is wrong."""
+        return min(max(record.timestamp, self._earliest * 1000), time() * 1000)
 
     def wants(self, record: Record) -> bool:
         return self.matches((record.key or b"").decode(errors="replace"))
@@ -47,7 +62,7 @@ class Feed:
 
     async def poll(self, receive: Receiver) -> None:
         """Wait for records and pass them on. The caller repeats this while it has room."""
-        receive(await self.cursor.read(FETCH_WAIT))
+        receive(await self.read(FETCH_WAIT))
 
 
 class ReplyFeed(Feed):
@@ -73,7 +88,8 @@ class PrivateQueue:
         self.feeds: dict[str, Feed] = {}  # by exchange
         self.subscriptions: list[PrivateSubscription] = []
         self.used = monotonic()
-        self._buffer: deque[tuple[Record, bool]] = deque()  # with whether it was requeued
+        # Each record is buffered with the time it was stored, and whether it was requeued.
+        self._buffer: deque[tuple[Record, float, bool]] = deque()
         self._readers: dict[Feed, asyncio.Task[None]] = {}
         self._drained = Signal()
 
@@ -88,15 +104,15 @@ class PrivateQueue:
     def take(self) -> Taken | None:
         self._drained.notify()
         while self._buffer:
-            record, requeued = self._buffer.popleft()
+            record, stored_ms, requeued = self._buffer.popleft()
             expires = float(dict(record.headers).get("mq-expires-at") or math.inf)
-            if time() * 1000 <= min(expires, record.timestamp + self._ttl_ms):
-                return Taken(record, requeued, partial(self._settle, record))
+            if time() * 1000 <= min(expires, stored_ms + self._ttl_ms):
+                return Taken(record, requeued, partial(self._settle, record, stored_ms))
         return None
 
-    def _settle(self, record: Record, outcome: Outcome) -> None:
+    def _settle(self, record: Record, stored_ms: float, outcome: Outcome, _error: str) -> None:
         if outcome in ("requeue", "release"):
-            self._buffer.appendleft((record, True))
+            self._buffer.appendleft((record, stored_ms, True))
             self.announce()
 
     def announce(self) -> None:
@@ -113,7 +129,7 @@ class PrivateQueue:
         """Read until the buffer is full or has every stored message, and return its length."""
         for feed in list(self.feeds.values()):
             while len(self._buffer) < _BUFFERED_MAX:
-                self._receive(feed, await feed.cursor.read())
+                self._receive(feed, await feed.read())
                 if feed.cursor.at_end:
                     break
         return len(self._buffer)
@@ -129,7 +145,7 @@ class PrivateQueue:
                 return count
 
     def _receive(self, feed: Feed, records: list[Record]) -> bool:
-        if wanted := [(r, False) for r in records if feed.wants(r)]:
+        if wanted := [(r, feed.stored_ms(r), False) for r in records if feed.wants(r)]:
             self._buffer += wanted
             if self._prioritized:
                 self._buffer = deque(sorted(self._buffer, key=lambda entry: -_level(entry[0])))

@@ -89,6 +89,7 @@ class Settings:
     queue_config: tuple[tuple[str, str], ...]
     reverse_priorities: bool
     delivery_timeout: float
+    delivery_timeout_given: bool = field(compare=False)
     connect_timeout: float = field(compare=False)
 
     @classmethod
@@ -114,6 +115,7 @@ class Settings:
             queue_config=tuple((k, str(v)) for k, v in options.get("queue_config", {}).items()),
             reverse_priorities=bool(options.get("reverse_priorities")),
             delivery_timeout=delivery_timeout,
+            delivery_timeout_given="delivery_timeout" in options,
             connect_timeout=connection.connect_timeout or _CONNECT_TIMEOUT,
         )
 

@@ -17,7 +17,7 @@ class Taken(NamedTuple):
 
     record: Record
     redelivered: bool
-    settle: Callable[[Outcome], None]
+    settle: Callable[[Outcome, str], None]  # with the error, if it is known
 
 
 class Demand(Protocol):

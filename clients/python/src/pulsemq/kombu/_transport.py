@@ -11,24 +11,11 @@ from amqp.exceptions import ChannelError, ConnectionError, RecoverableConnection
 from kombu.transport import base
 
 from pulsemq._address import PORT_DEFAULT
+from pulsemq.kombu._celery import DRIVER_TYPE, extend_worker
 from pulsemq.kombu._channel import Channel
 from pulsemq.kombu._connection import Connection
 from pulsemq.kombu._routing import EXCHANGE_TYPES
 from pulsemq.kombu._settings import apply_url, hosts_of
-
-_DRIVER_TYPE = "pulsemq"
-
-
-def _enable_mingle_and_gossip() -> None:
-    """Add this transport to Celery's lists of those that can broadcast.
-
-    Without mingle, a new worker would not learn which tasks are revoked. Posing as amqp or redis
-    would also turn on Celery's workarounds for those brokers.
-    """
-    for name in ("Mingle", "Gossip"):
-        module = sys.modules.get(f"celery.worker.consumer.{name.lower()}")
-        if step := getattr(module, name, None):
-            step.compatible_transports = {*step.compatible_transports, _DRIVER_TYPE}
 
 
 class Transport(base.Transport):  # type: ignore[misc]
@@ -36,7 +23,7 @@ class Transport(base.Transport):  # type: ignore[misc]
 
     Channel = Channel
 
-    driver_type = _DRIVER_TYPE
+    driver_type = DRIVER_TYPE
     driver_name = "pulsemq-client"
     default_port = PORT_DEFAULT
     can_parse_url = True
@@ -52,7 +39,7 @@ class Transport(base.Transport):  # type: ignore[misc]
     def __init__(self, client: Any, **options: object) -> None:
         super().__init__(client, **options)
         apply_url(client)
-        _enable_mingle_and_gossip()
+        extend_worker()
 
     @property
     def default_connection_params(self) -> dict[str, object]:

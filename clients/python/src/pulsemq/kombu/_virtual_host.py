@@ -112,6 +112,7 @@ class VirtualHost:
             config = dict(self._settings.queue_config)
             if (ttl := arguments.get("x-message-ttl")) is not None:
                 config["message.ttl.ms"] = str(max(int(ttl), 1))
+                config.setdefault("queue.expired", "dead-letter")
             if (limit := arguments.get("x-delivery-limit")) is not None:
                 config["queue.max.deliveries"] = str(limit + 1) if limit >= 0 else "unlimited"
             await queue.create(config)
@@ -220,10 +221,10 @@ class VirtualHost:
         await self.work_queue(name).delete()
         return ready
 
-    def subscribe(self, name: str, demand: Demand) -> Source:
+    def subscribe(self, name: str, demand: Demand, worker_name: str = "") -> Source:
         if private := self.private.get(name):
             return PrivateSubscription(private, demand)
-        return WorkSubscription(self.client._cluster, self._names.queue(name), demand)
+        return WorkSubscription(self.client._cluster, self._names.queue(name), demand, worker_name)
 
     def unsubscribe(self, name: str, source: Source) -> None:
         source.stop()

@@ -19,6 +19,7 @@ from pulsemq._protocol.describe_queue import (
 )
 from pulsemq._protocol.settle import Settlement
 from pulsemq._protocol.shared import TopicPartition
+from pulsemq._reason import cut
 from pulsemq._tasks import Signal, log, spawn
 from pulsemq.client import Client
 from pulsemq.errors import Code, Refused
@@ -45,6 +46,8 @@ _SETTLEMENTS = {
 
 # A queue that delivers nothing within this many seconds of its turn is considered empty.
 _TURN_WAIT = 0.05
+
+_NAME_BYTES_MAX = 255
 
 
 class WorkQueue:
@@ -142,14 +145,16 @@ class WorkSubscription(QueueConsumer):
     Celery's time limits decide how long a task may run.
     """
 
-    def __init__(self, cluster: Cluster, topic: str, demand: Demand) -> None:
+    def __init__(self, cluster: Cluster, topic: str, demand: Demand, worker_name: str) -> None:
         super().__init__(cluster, topic, (topic,), handle_timeout=math.inf)
         self._demand, self._taken = demand, 0
-        self._finished: list[tuple[QueueMessage, Outcome]] = []
+        self._finished: list[tuple[QueueMessage, Outcome, str]] = []
         self._empty = False  # until the next job arrives
         self._turn: asyncio.TimerHandle | None = None
         self._arrived = _Callback(self._on_arrival)
         self._member.outage_max = None  # with a new member ID, the running tasks would run again
+        if worker_name:
+            self._member._join.client_name = cut(worker_name, _NAME_BYTES_MAX)
         self._member.start()
         self._ticker = spawn(self._tick())
 
@@ -191,17 +196,19 @@ class WorkSubscription(QueueConsumer):
         self._taken += 1
         return Taken(job.record, job.attempt > 1, partial(self._finish, job))
 
-    def _finish(self, job: QueueMessage, outcome: Outcome) -> None:
+    def _finish(self, job: QueueMessage, outcome: Outcome, error: str) -> None:
         self._taken -= 1
-        self._finished.append((job, outcome))
+        self._finished.append((job, outcome, error))
         # While tasks are short, acks wait for the next tick, because requests cost CPU time.
         if outcome != "ack" or len(self._finished) > self._ahead() // 2:
             self._send_outcomes()
 
     def _send_outcomes(self) -> None:
         finished, self._finished = self._finished, []
-        for job, outcome in finished:
+        for job, outcome, error in finished:
             how, delay, reason = _SETTLEMENTS[outcome]
+            if error and outcome in ("reject", "requeue"):
+                reason = error
             job._settle(how, self._report, delay, reason)
 
     def _grant(self) -> None:

@@ -1,0 +1,105 @@
+"""What the transport needs from Celery and can't get through Kombu (ADR 118).
+
+Every use of Celery's internals is in this module. Connections to other brokers are not affected.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import sys
+from collections.abc import Callable
+from typing import Any, Literal
+
+from pulsemq._reason import reason_for, text_of
+from pulsemq._tasks import log
+
+DRIVER_TYPE = "pulsemq"
+
+Retries = Literal["default", "custom", "off"]
+
+_observers: set[Callable[..., None]] = set()
+
+
+def publish_retries() -> Retries:
+    """Return the retry settings of the task that the calling thread is sending, if there is one.
+
+    Neither Kombu nor a signal passes on retry=False, so this reads the arguments of Celery's call.
+    """
+    frame = inspect.currentframe()
+    while frame and not (
+        frame.f_code.co_name == "send_task_message"
+        and frame.f_globals.get("__name__") == "celery.app.amqp"
+    ):
+        frame = frame.f_back
+    if not frame:
+        return "default"
+    call = frame.f_locals
+    default = sys.modules["celery.app.defaults"].DEFAULTS["task_publish_retry_policy"]
+    configured, given = call.get("default_policy") or default, call.get("retry_policy") or {}
+    if not call.get("retry", True) or {**configured, **given}.get("max_retries") == 0:
+        return "off"
+    return "custom" if given or configured != default else "default"
+
+
+def extend_worker() -> None:
+    """Hook into the worker's classes, if this process has loaded them."""
+    # Without mingle, a new worker would not learn which tasks are revoked. Posing as amqp or redis
+    # would also turn on Celery's workarounds for those brokers.
+    for step in (_loaded("consumer.mingle", "Mingle"), _loaded("consumer.gossip", "Gossip")):
+        if step:
+            step.compatible_transports = {*step.compatible_transports, DRIVER_TYPE}
+    consumer = _loaded("consumer.consumer", "Consumer")
+    _observe(consumer, "on_unknown_task", _on_unknown_task)
+    _observe(consumer, "on_invalid_task", _on_invalid_task)
+    _observe(_loaded("request", "Request"), "on_failure", _on_failure)
+    _observe(_loaded("consumer.tasks", "Tasks"), "start", _on_start)
+
+
+def _loaded(module: str, name: str) -> Any:
+    return getattr(sys.modules.get(f"celery.worker.{module}"), name, None)
+
+
+def _observe(cls: Any, name: str, observer: Callable[..., None]) -> None:
+    """Call a function before a method, with the same arguments."""
+    method = getattr(cls, name, None)
+    if not method or observer in _observers:
+        return
+    _observers.add(observer)
+
+    @functools.wraps(method)
+    def observed(*arguments: object, **options: object) -> object:
+        try:
+            observer(*arguments, **options)
+        except Exception:  # a change in Celery must not keep a task from being acked or rejected
+            log.warning("cannot read the arguments of Celery's %s", name, exc_info=True)
+        return method(*arguments, **options)
+
+    setattr(cls, name, observed)
+
+
+def _on_start(_step: object, consumer: Any) -> None:
+    if consumer.connection.transport.driver_type == DRIVER_TYPE:
+        consumer.connection.connection.worker_name = consumer.hostname
+
+
+def _on_unknown_task(_consumer: object, _body: object, message: Any, error: KeyError) -> None:
+    _note_failure(message, f"NotRegistered({error})")
+
+
+def _on_invalid_task(_consumer: object, _body: object, message: Any, error: Exception) -> None:
+    _note_failure(message, text_of(error, repr))
+
+
+def _on_failure(request: Any, exc_info: Any, *_: object, **__: object) -> None:
+    if request.acknowledged:
+        return
+    error = exc_info.exception
+    if type(error).__name__ == "ExceptionWithTraceback":  # unless it came from another process
+        error = error.exc
+    _note_failure(request.message, reason_for(error, exc_info.tb))
+
+
+def _note_failure(message: Any, reason: str) -> None:
+    if note := getattr(message.channel, "note_failure", None):
+        note(message.delivery_tag, reason)
