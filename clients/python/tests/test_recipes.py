@@ -65,3 +65,24 @@ def test_django_worker_process(broker: Broker) -> None:
     with running(broker, "django_app.py"), pulsemq.sync.connect(broker.address) as client:
         client.admin.create_queue("emails")
         client.producer("emails").send({"to": "anna"})
+
+
+def test_the_django_example_for_celery(broker: Broker, tmp_path: Path) -> None:
+    page = (Path(__file__).parents[3] / "docs/celery.md").read_text()
+    (tmp_path / "shop").mkdir()
+    for name, text in {
+        "__init__": "from .celery import app",
+        "celery": page.split("```python\n")[2].split("```")[0],
+        "settings": f"""INSTALLED_APPS = ["shop"]
+CELERY_BROKER_URL = "mq://{broker.address}"
+CELERY_RESULT_BACKEND = 'rpc://'""",
+        "tasks": "import celery\n@celery.shared_task\ndef add(x, y): return x + y",
+    }.items():
+        (tmp_path / "shop" / f"{name}.py").write_text(text)
+    call = "from shop.tasks import add; print(add.delay(2, 3).get(60))"
+    command = [sys.executable, "-m", "celery", "-A", "shop", "worker", "--pool=solo"]
+    with subprocess.Popen(command, cwd=tmp_path) as worker:
+        try:
+            assert subprocess.check_output([sys.executable, "-c", call], cwd=tmp_path) == b"5\n"
+        finally:
+            worker.kill()
