@@ -51,6 +51,10 @@ const (
 	CommandCancelScheduled      Command = 80
 	CommandDescribeScheduled    Command = 81
 	CommandAlterSchedule        Command = 82
+	CommandExportJobs           Command = 84
+	CommandImportJobs           Command = 85
+	CommandExportScheduled      Command = 86
+	CommandImportScheduled      Command = 87
 	CommandAlterQueue           Command = 88
 	CommandDescribeQueueConfig  Command = 89
 	CommandInitTransaction      Command = 90
@@ -109,6 +113,10 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandCancelScheduled, Name: "CANCEL_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeScheduled, Name: "DESCRIBE_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterSchedule, Name: "ALTER_SCHEDULE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandExportJobs, Name: "EXPORT_JOBS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandImportJobs, Name: "IMPORT_JOBS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandExportScheduled, Name: "EXPORT_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandImportScheduled, Name: "IMPORT_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterQueue, Name: "ALTER_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueueConfig, Name: "DESCRIBE_QUEUE_CONFIG", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandInitTransaction, Name: "INIT_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -214,6 +222,14 @@ func commandName(c Command) string {
 		return "DESCRIBE_SCHEDULED"
 	case CommandAlterSchedule:
 		return "ALTER_SCHEDULE"
+	case CommandExportJobs:
+		return "EXPORT_JOBS"
+	case CommandImportJobs:
+		return "IMPORT_JOBS"
+	case CommandExportScheduled:
+		return "EXPORT_SCHEDULED"
+	case CommandImportScheduled:
+		return "IMPORT_SCHEDULED"
 	case CommandAlterQueue:
 		return "ALTER_QUEUE"
 	case CommandDescribeQueueConfig:
@@ -325,6 +341,14 @@ func NewRequest(c Command) Message {
 		return new(DescribeScheduledRequest)
 	case CommandAlterSchedule:
 		return new(AlterScheduleRequest)
+	case CommandExportJobs:
+		return new(ExportJobsRequest)
+	case CommandImportJobs:
+		return new(ImportJobsRequest)
+	case CommandExportScheduled:
+		return new(ExportScheduledRequest)
+	case CommandImportScheduled:
+		return new(ImportScheduledRequest)
 	case CommandAlterQueue:
 		return new(AlterQueueRequest)
 	case CommandDescribeQueueConfig:
@@ -432,6 +456,14 @@ func NewResponse(c Command) Message {
 		return new(DescribeScheduledResponse)
 	case CommandAlterSchedule:
 		return new(AlterScheduleResponse)
+	case CommandExportJobs:
+		return new(ExportJobsResponse)
+	case CommandImportJobs:
+		return new(ImportJobsResponse)
+	case CommandExportScheduled:
+		return new(ExportScheduledResponse)
+	case CommandImportScheduled:
+		return new(ImportScheduledResponse)
 	case CommandAlterQueue:
 		return new(AlterQueueResponse)
 	case CommandDescribeQueueConfig:

@@ -826,6 +826,184 @@ func (m *RecurringSchedule) decode(r *reader) {
 	r.skipTags("recurring_schedule")
 }
 
+// ScheduledPosition is a scheduled message's place in delivery order. The zero value is before all messages.
+type ScheduledPosition struct {
+	// When the message is due, in Unix milliseconds.
+	DueMs int64
+	// The offset at which it was produced to the schedule topic.
+	Offset int64
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledPosition) size() int {
+	n := 17 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledPosition) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.DueMs))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Offset))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledPosition) decode(r *reader) {
+	m.DueMs = int64(r.u64("scheduled_position.due_ms"))
+	m.Offset = int64(r.u64("scheduled_position.offset"))
+	r.skipTags("scheduled_position")
+}
+
+// ScheduledSelection is the scheduled messages in a range of offsets that come after a position.
+type ScheduledSelection struct {
+	// The first offset.
+	FromOffset int64
+	// The offset after the last one.
+	BelowOffset int64
+	// The position.
+	After ScheduledPosition
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledSelection) size() int {
+	n := 17 // fixed fields and the count of tags
+	n += m.After.size()
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledSelection) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.FromOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.BelowOffset))
+	b = m.After.append(b)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledSelection) decode(r *reader) {
+	m.FromOffset = int64(r.u64("scheduled_selection.from_offset"))
+	m.BelowOffset = int64(r.u64("scheduled_selection.below_offset"))
+	m.After.decode(r)
+	r.skipTags("scheduled_selection")
+}
+
+// ScheduledMark is the scheduled messages below an offset that come at or before a position.
+type ScheduledMark struct {
+	// The offset.
+	BelowOffset int64
+	// The position.
+	UpTo ScheduledPosition
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledMark) size() int {
+	n := 9 // fixed fields and the count of tags
+	n += m.UpTo.size()
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledMark) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.BelowOffset))
+	b = m.UpTo.append(b)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledMark) decode(r *reader) {
+	m.BelowOffset = int64(r.u64("scheduled_mark.below_offset"))
+	m.UpTo.decode(r)
+	r.skipTags("scheduled_mark")
+}
+
+// JobLayout determines which of a partition's messages are jobs at each of a queue group's priority levels.
+type JobLayout struct {
+	// The offset at which each level was added. It is 0 for the lowest.
+	Levels []int64
+}
+
+// size is the number of bytes that append writes.
+func (m *JobLayout) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Levels)))
+	n += 8 * len(m.Levels)
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *JobLayout) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(m.Levels)))
+	for i := range m.Levels {
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Levels[i]))
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *JobLayout) decode(r *reader) {
+	m.Levels = grow(m.Levels, r.count("job_layout.levels", 8))
+	for i := range m.Levels {
+		m.Levels[i] = int64(r.u64("job_layout.levels"))
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("job_layout")
+}
+
+// JobRange consecutive jobs that have the same state.
+type JobRange struct {
+	// The priority level.
+	Level uint8
+	// Offset of the first job.
+	BaseOffset int64
+	// The offset after the last job.
+	NextOffset int64
+	// The state.
+	State JobRangeState
+	// Number of attempts that each job has used.
+	Attempts uint16
+	// When the retry delay ends, in Unix milliseconds, or 0 if there is none.
+	UntilMs int64
+	// For dead jobs, the broker's code for the kind of failure.
+	Reason uint8
+	// The worker's last error. May be empty.
+	Text []byte
+}
+
+// size is the number of bytes that append writes.
+func (m *JobRange) size() int {
+	n := 30 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Text))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *JobRange) append(b []byte) []byte {
+	b = append(b, byte(m.Level))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.BaseOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.NextOffset))
+	b = append(b, byte(m.State))
+	b = binary.BigEndian.AppendUint16(b, uint16(m.Attempts))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.UntilMs))
+	b = append(b, byte(m.Reason))
+	b = appendBytes(b, m.Text)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *JobRange) decode(r *reader) {
+	m.Level = r.u8("job_range.level")
+	m.BaseOffset = int64(r.u64("job_range.base_offset"))
+	m.NextOffset = int64(r.u64("job_range.next_offset"))
+	m.State = JobRangeState(r.u8("job_range.state"))
+	m.Attempts = r.u16("job_range.attempts")
+	m.UntilMs = int64(r.u64("job_range.until_ms"))
+	m.Reason = r.u8("job_range.reason")
+	m.Text = r.bytes("job_range.text")
+	r.skipTags("job_range")
+}
+
 // TransactionRef identifies a transaction.
 type TransactionRef struct {
 	// The name from INIT_TRANSACTION.

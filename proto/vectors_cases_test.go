@@ -388,6 +388,25 @@ func frameCases() []frameCase {
 			&MarkDeadLettersRequest{TopicID: vectorTopic, Partition: 3, Ranges: vectorDeadLetters, Again: true,
 				Transaction: &TransactionRef{Name: "n", ProducerID: 9, ProducerEpoch: 1}}},
 		{"mark_dead_letters.json", "mark dead letters response", 51, &MarkDeadLettersResponse{Marked: vectorDeadLetters}},
+		{"export_jobs.json", "export jobs request", 84,
+			&ExportJobsRequest{Group: "mailer", TopicID: vectorTopic, Partition: 3, Level: 1, FromOffset: 5}},
+		{"export_jobs.json", "export jobs response", 84,
+			&ExportJobsResponse{Identity: 9, OwnerEpoch: 2, Layout: vectorLayout, Ranges: vectorJobs, NextOffset: 20, More: true}},
+		{"import_jobs.json", "import jobs request", 85,
+			&ImportJobsRequest{Group: "mailer", TopicID: vectorTopic, Partition: 3, OwnerEpoch: 2, Layout: vectorLayout, Ranges: vectorJobs}},
+		{"import_jobs.json", "import jobs response", 85, &ImportJobsResponse{Imported: 2}},
+		{"export_scheduled.json", "export scheduled request", 86,
+			&ExportScheduledRequest{TopicID: vectorTopic, Selection: vectorSelection, PositionsOnly: true}},
+		{"export_scheduled.json", "export scheduled response", 86,
+			&ExportScheduledResponse{Block: []byte{1, 2}, Positions: []ScheduledPosition{vectorPosition}, More: true,
+				Last: vectorPosition, EndOffset: 20, CancelVersion: 4, Released: []ScheduledMark{{BelowOffset: 9, UpTo: vectorPosition}},
+				Schedules: []RecurringSchedule{{Name: "report", Cron: "@daily"}}, TransitFrom: 18, TransitEnd: 21, Copy: vectorSelection}},
+		{"import_scheduled.json", "import scheduled request", 87,
+			&ImportScheduledRequest{TopicID: vectorTopic, SourceID: vectorTopic, Canceled: []ScheduledPosition{vectorPosition},
+				Released: []ScheduledMark{{BelowOffset: 9, UpTo: vectorPosition}}, Schedules: []RecurringSchedule{{Name: "report", Cron: "@daily"}},
+				Page: &ScheduledPage{Selection: vectorSelection, More: true, Last: vectorPosition, BlockBytes: 9, BlockChecksum: 7,
+					PieceStart: 4, Piece: []byte{1, 2}}}},
+		{"import_scheduled.json", "import scheduled response", 87, &ImportScheduledResponse{}},
 		{"describe_group.json", "describe group request", 26,
 			&DescribeGroupRequest{Group: "billing"}},
 		{"describe_group.json", "describe group response", 26,
@@ -702,3 +721,11 @@ var vectorCoverage = &Coverage{Topics: []CoveredTopic{{TopicID: vectorTopic, Par
 
 var vectorDeadLetters = []DeadLetterRange{{BaseOffset: 7, NextOffset: 9, State: DeadLetterStateReplayed},
 	{BaseOffset: 12, NextOffset: 13, State: DeadLetterStateDiscarded}}
+
+var (
+	vectorLayout = JobLayout{Levels: []int64{0, 4}}
+	vectorJobs   = []JobRange{{Level: 1, BaseOffset: 5, NextOffset: 7, Attempts: 2, UntilMs: 1_700_000_000_000, Text: []byte("busy")},
+		{Level: 1, BaseOffset: 9, NextOffset: 10, State: JobRangeStateDead, Attempts: 1, Reason: 4, Text: []byte("invalid")}}
+	vectorPosition  = ScheduledPosition{DueMs: 1_700_000_000_000, Offset: 7}
+	vectorSelection = ScheduledSelection{FromOffset: 5, BelowOffset: 20, After: vectorPosition}
+)

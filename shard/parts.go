@@ -124,7 +124,7 @@ func (m *Machine) partTypes() []partType {
 	}, {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
-		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue},
+		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue, mail.RequestCopyJobs},
 		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive},
 		service: port.Service{
 			Requests: requests{

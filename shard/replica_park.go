@@ -97,7 +97,7 @@ func (s *replicas) reconfirmLeaders() {
 // replaced.
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
-		q.Kind == mail.RequestSchedule ||
+		q.Kind == mail.RequestSchedule || q.Kind == mail.RequestCopyJobs ||
 		q.Kind == mail.RequestGroup && r.serving.kind == kindGroups &&
 			r.serving.coordinator().NeedsConfirmation(q) ||
 		q.Kind == mail.RequestGroupOffset && q.Body.(*mail.CommittedOffset).Op != mail.OffsetCommit)

@@ -74,7 +74,11 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// For the same reason, read scheduled messages before end offsets.
+	// For the same reason, read the states of dead letters and the scheduled messages before end offsets.
+	deadLetters, err := j.deadLettersByTopic(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var scheduled map[pulsemq.TopicID]Scheduled
 	queues, err := j.queueSettings(ctx)
 	if err == nil {
@@ -105,9 +109,17 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		if t.Time, t.Scheduled = began, scheduled[d.ID]; !outdated { // a group's output may be in a skipped topic
 			t.Groups = groups[d.ID]
 		}
+		earlier := t.Partitions
 		s, err := j.backUpTopic(ctx, t, m.progress(t), &d, leftOut[d.Name])
 		if err != nil {
 			return done, fmt.Errorf("topic %s: %w", d.Name, err)
+		}
+		for i := range t.Partitions {
+			if t.Partitions[i].DeadLetters = nil; !outdated {
+				t.Partitions[i].DeadLetters = deadLetters[d.ID][uint32(i)]
+			} else if i < len(earlier) { // a replayed job may be in a skipped topic
+				t.Partitions[i].DeadLetters = earlier[i].DeadLetters
+			}
 		}
 		if summaries = append(summaries, s); together {
 			copies = append(copies, t)
@@ -204,9 +216,13 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 			if committed[o.TopicID] == nil {
 				committed[o.TopicID] = map[uint32]int64{}
 				byTopic[o.TopicID] = append(byTopic[o.TopicID],
-					Group{g.Group, g.Kind == pulsemq.GroupQueue, committed[o.TopicID]})
+					Group{Name: g.Group, Queue: g.Kind == pulsemq.GroupQueue, Committed: committed[o.TopicID],
+						Jobs: map[uint32][]byte{}})
 			}
 			committed[o.TopicID][o.Partition] = o.Committed
+			if list := byTopic[o.TopicID]; err == nil && g.Kind == pulsemq.GroupQueue && o.Topic != "" {
+				err = j.readJobs(ctx, &list[len(list)-1], o.Topic, o.Partition)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", g.Group, err)
@@ -247,9 +263,6 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, from Progress, d *pulse
 		}
 		missed += n
 		w.Next = p.HighWatermark
-		if t.Partitions[i].DeadLetters, err = j.readDeadLetters(ctx, d.Name, p.Number); err != nil {
-			return Summary{}, err
-		}
 	}
 	s := t.summary()
 	s.Copied, s.Missed = s.Records-before, missed
@@ -278,6 +291,9 @@ func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
 		return nil, consumer.AssignPartition(ctx, topic, p.Number, pulsemq.StartOffset(from))
 	})
+	priorities := priorityCheck{read: func(offset int64) ([]byte, error) {
+		return j.readBatches(ctx, &cut{topic: topic, number: p.Number}, offset)
+	}}
 	for missed = from - w.Next; err == nil; {
 		var records []pulsemq.Record
 		records, err = within(ctx, j, consumer.Poll)
@@ -290,7 +306,10 @@ func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 				return missed, nil
 			}
 			j.Copied.Add(1)
-			err = w.add(&records[i])
+			var inert bool
+			if inert, err = priorities.inert(&records[i]); err == nil {
+				err = w.add(&records[i], inert)
+			}
 		}
 	}
 	if errors.Is(err, pulsemq.ErrEndOfLog) {

@@ -108,7 +108,7 @@ func TestLeftOutRecordsHaveTheirOwnBatches(t *testing.T) {
 	name, p := filepath.Join(t.TempDir(), "0.batches"), &topic.Partitions[0]
 	w, err := newWriter(name, p)
 	for offset := int64(0); offset < 5 && err == nil; offset++ {
-		err = w.add(&pulsemq.Record{Offset: offset, Timestamp: time.UnixMilli(1)})
+		err = w.add(&pulsemq.Record{Offset: offset, Timestamp: time.UnixMilli(1)}, false)
 	}
 	var bases []int64
 	if err == nil {

@@ -11,6 +11,21 @@ import (
 // markRangesMax is the most ranges that MARK_DEAD_LETTERS accepts.
 const markRangesMax = 1000
 
+// deadLettersByTopic returns the states of dead letters by topic and partition.
+func (j *Job) deadLettersByTopic(ctx context.Context) (map[pulsemq.TopicID]map[uint32][]DeadLetters, error) {
+	all := map[pulsemq.TopicID]map[uint32][]DeadLetters{}
+	topics, err := j.describe(ctx)
+	for _, d := range topics {
+		all[d.ID] = map[uint32][]DeadLetters{}
+		for _, p := range d.Partitions {
+			if all[d.ID][p.Number], err = j.readDeadLetters(ctx, d.Name, p.Number); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return all, err
+}
+
 // readDeadLetters returns a partition's replayed and discarded messages. Below feature level 9, the replays'
 // groups have that information.
 func (j *Job) readDeadLetters(ctx context.Context, topic string, partition uint32) (ranges []DeadLetters, _ error) {

@@ -76,13 +76,17 @@ func newWriter(name string, p *Partition) (*writer, error) {
 	return w, nil
 }
 
-func (w *writer) add(r *pulsemq.Record) error {
+// add appends a record. If inert is set, its headers are known to have no effect.
+func (w *writer) add(r *pulsemq.Record, inert bool) error {
 	// A restore could not send proto.NoTimestamp.
 	record := proto.Record{Timestamp: max(0, r.Timestamp.UnixMilli()), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, proto.Header{Key: []byte(h.Key), Value: h.Value})
 	}
 	count, kind := w.builder.Count(), kindOf(record.Headers)
+	if inert {
+		kind = attributesInert
+	}
 	if r.Offset != w.base+int64(count) || count == batchRecords ||
 		w.builder.BytesWith(&record) > batchBytes ||
 		kind|w.kind == attributesActive|attributesInert || w.LeftOut.contain(r.Offset) != w.LeftOut.contain(w.base) {

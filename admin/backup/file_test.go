@@ -23,7 +23,7 @@ func TestOnlyReplayedJobsAreRestrictedToTheirGroup(t *testing.T) {
 		{id, group, reason}, {group}, {group, reason}, {id, group},
 	} {
 		r := pulsemq.Record{Offset: int64(i), Timestamp: time.UnixMilli(1), Headers: headers}
-		if err := w.add(&r); err != nil {
+		if err := w.add(&r, false); err != nil {
 			t.Fatal(err)
 		}
 	}

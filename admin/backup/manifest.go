@@ -21,6 +21,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 )
 
 // Format is the version of the directory layout. Later releases read all earlier versions. A backup
@@ -56,6 +58,8 @@ type Topic struct {
 	Partitions []Partition       `json:"partitions"`
 	Groups     []Group           `json:"groups"`
 	Scheduled  Scheduled         `json:"scheduled,omitzero"`
+
+	warning string // for the Summary of a restore
 }
 
 // Partition describes a file.
@@ -87,6 +91,11 @@ type Group struct {
 	Name      string           `json:"name"`
 	Queue     bool             `json:"queue"`
 	Committed map[uint32]int64 `json:"committed"` // by partition
+	// Jobs has the encoded states of a queue group's jobs, by partition. A release before 0.5 ignores them,
+	// and restores Committed.
+	Jobs map[uint32][]byte `json:"jobs,omitempty"`
+
+	states map[uint32]*jobstate.State // Jobs, decoded for a restore
 }
 
 // Summary is the result of backing up or restoring one topic.
@@ -99,11 +108,13 @@ type Summary struct {
 
 	Scheduled int64 `json:"scheduled,omitempty"` // messages that are not due yet
 	Schedules int   `json:"schedules,omitempty"`
+
+	Warning string `json:"warning,omitempty"` // what a restore had to leave out
 }
 
 func (t *Topic) summary() Summary {
 	s := Summary{Topic: t.Name, Groups: len(t.Groups), Scheduled: t.Scheduled.File.Records,
-		Schedules: len(t.Scheduled.Schedules)}
+		Schedules: len(t.Scheduled.Schedules), Warning: t.warning}
 	for _, p := range t.Partitions {
 		s.Records += p.Records - p.LeftOutRecords
 	}

@@ -50,7 +50,7 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	})
 	pass := func(proto.Batch) error { return ctx.Err() }
 	for _, t := range m.Topics {
-		if t.Scheduled.Run > 0 {
+		if err = t.decodeJobs(); err == nil && t.Scheduled.Run > 0 {
 			err = readBatches(t.Scheduled.file(j.Dir, t.ID), &t.Scheduled.File, pass)
 		}
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
@@ -196,8 +196,13 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	for i := 0; i < len(t.Partitions) && err == nil; i++ {
 		err = j.restorePartition(ctx, t, uint32(i))
 	}
+	if err == nil && t.hasJobs() {
+		err = j.prepareImport(ctx, t, &final)
+	}
 	for i := 0; i < len(t.Groups) && err == nil; i++ {
-		err = j.restoreGroup(ctx, t.Name, t.Groups[i])
+		if err = j.restoreGroup(ctx, t.Name, t.Groups[i]); err == nil {
+			err = j.restoreJobs(ctx, t, t.Groups[i])
+		}
 	}
 	if err != nil {
 		return err
@@ -214,7 +219,7 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 // restorePartition restores a partition and translates committed offsets. Restored offsets start at
 // 0 and have no gaps, so a committed offset becomes the number of records before it.
 func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
-	positions, next := make([]int64, len(t.Groups)), int64(0)
+	moved, next := renumbering{}, int64(0)
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
 	err := readBatches(t.file(j.Dir, int(number)), &t.Partitions[number],
 		func(b proto.Batch) error {
@@ -222,9 +227,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 				return nil
 			}
 			count := int64(b.Count())
-			for i, g := range t.Groups {
-				positions[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)
-			}
+			moved.add(b.BaseOffset(), next, count)
 			states.add(b.BaseOffset(), next, count)
 			b.SetBaseOffset(0)
 			base, err := within(ctx, j, func(ctx context.Context) (int64, error) {
@@ -245,9 +248,12 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 			j.Copied.Add(count)
 			return err
 		})
-	for i, g := range t.Groups {
-		if _, has := g.Committed[number]; has {
-			g.Committed[number] = positions[i]
+	for _, g := range t.Groups {
+		if offset, has := g.Committed[number]; has {
+			g.Committed[number] = moved.translate(offset)
+		}
+		if s := g.states[number]; s != nil {
+			s.Renumber(moved.translate)
 		}
 	}
 	if err != nil {
@@ -266,6 +272,9 @@ func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 		if err != nil {
 			return err
 		}
+	}
+	for number, s := range g.states {
+		g.Committed[number] = s.Start()
 	}
 	return j.Client.Admin().SeekGroup(ctx, g.Name, topic, g.Committed, false)
 }

@@ -153,7 +153,7 @@ func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicD
 			r.Offset = w.Next
 			w.Next++
 			j.Copied.Add(1)
-			err = w.add(r)
+			err = w.add(r, false)
 		}
 		if err != nil || len(page.Cursor) == 0 {
 			break

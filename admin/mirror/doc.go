@@ -10,8 +10,8 @@
 //	  write the groups' pending offsets          fetch its partitions
 //	  read the groups' offsets  (groups.go)      for each partition (partition.go)
 //	  create and update topics  (topics.go)        compare the logs after a failure (tail.go)
-//	  read the high watermarks                     convert the batches             (batches.go)
-//	                                               write them to the destination   (write.go)
+//	  read the queues' states  (standby.go)        convert the batches             (batches.go)
+//	  read the high watermarks                     write them to the destination   (write.go)
 //	  store the problems      (problems.go)
 //
 // The order of a round matters. Whatever an application wrote before it committed an offset lies

@@ -13,6 +13,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 const (
@@ -38,6 +39,10 @@ type checkpoint struct {
 	// provisional is set if its offsets are copied although they aren't safe. overtaken is set if that has
 	// happened to a later checkpoint.
 	provisional, overtaken bool
+
+	// These were read after the groups and before the watermarks (standby.go).
+	deadLetters map[*partition][]proto.DeadLetterRange
+	scheduled   map[*topic]*proto.ImportScheduledRequest
 }
 
 // stoppedTopic returns the name of a topic whose messages can't be copied, or "". Any group may have
@@ -142,6 +147,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if g.queue && !g.share && len(commits) > 0 && (all || len(previous[g.name]) == 0) {
 			settingsErr = m.copyQueueSettings(ctx, g.name, commits, confirm)
 		}
+		withJobs := g.takeJobs(commits)
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
 				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)
@@ -149,6 +155,11 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 					break
 				}
 			}
+		}
+		if err == nil && !c.provisional {
+			var ahead int
+			ahead, err = m.copyJobs(ctx, c, g, withJobs, previous[g.name], confirm)
+			result.Ahead += ahead
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -166,7 +177,9 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		return nil
 	})
-	m.copied = current
+	if m.copied = current; !c.provisional {
+		err = cmp.Or(err, m.writeStates(ctx, c, confirm))
+	}
 	return results, err
 }
 

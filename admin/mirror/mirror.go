@@ -52,7 +52,9 @@ type Mirror struct {
 	buffered             atomic.Int64  // bytes that have been fetched but not written
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 
-	warnOfACLs sync.Once
+	warnOfACLs, warnOfRelease sync.Once
+
+	standby standby
 
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
@@ -84,7 +86,8 @@ type Mirror struct {
 func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
 	return &Mirror{source: source, admin: admin, options: o,
 		writers: make(chan struct{}, writersMax), positioners: make(chan struct{}, positionersMax),
-		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{}}
+		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{},
+		standby: standby{deadLetterTopics: map[string]bool{}, oldBrokers: map[int32]bool{}}}
 }
 
 // Run mirrors until ctx is done. It fails only if it cannot reach the source at the start. Later
@@ -130,7 +133,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		return err == nil
 	}
 	if all {
-		m.checkGroups, m.namePartitions = true, false
+		m.checkGroups, m.namePartitions, m.standby.checked = true, false, false
 		m.cannotStore.Store(false)
 	}
 	m.heldRounds++
@@ -151,6 +154,8 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	}
 	updateErr := m.updateTopics(ctx, all)
 	updated := report("cannot update the topics; retrying", updateErr)
+	listed := updated || errors.As(updateErr, &topicError{})
+	complete := listed && report("cannot copy the state of the queues; retrying", m.readStates(ctx, c)) && updated
 	if m.pending != nil && m.outdated(m.pending) {
 		m.pending = nil
 	}
@@ -160,7 +165,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	if err != nil && ctx.Err() == nil { // the partition reports its own problem
 		m.warn("cannot read the source's high watermarks; retrying", err)
 	}
-	if held && (updated || errors.As(updateErr, &topicError{})) {
+	if held && listed {
 		provisional := *c
 		provisional.provisional = true
 		if m.writeOffsets(ctx, &provisional); m.pending != nil {
@@ -170,7 +175,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	if topic := m.stoppedTopic(); topic != "" {
 		m.pending = nil
 		m.warn("the groups' offsets are provisional, because their output may be missing", errStopped, "topic", topic)
-	} else if m.pending == nil && reading && updated && m.completeWatermarks(c) {
+	} else if m.pending == nil && reading && complete && m.completeWatermarks(c) {
 		m.pending = c
 	}
 	m.findLateWrites(ctx)

@@ -35,8 +35,8 @@ type Obstacle struct {
 }
 
 // findObstacles reads a checkpoint, and returns the reasons why it is not the source's final state or
-// has not been copied yet.
-func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *quietWatch) (*checkpoint,
+// has not been copied yet. Only a final checkpoint has the states of the queues.
+func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *quietWatch, final bool) (*checkpoint,
 	[]Obstacle, error) {
 	// The groups' states are read before their offsets, so the last member's commit is included.
 	m.namePartitions = false // the final offsets must include those of new partitions
@@ -48,6 +48,12 @@ func (m *Mirror) findObstacles(ctx context.Context, o PromoteOptions, watch *qui
 		return nil, nil, err
 	}
 	c := &checkpoint{groups: groups}
+	if final {
+		m.standby.checked = false
+		if err := m.readStates(ctx, c); err != nil {
+			return nil, nil, err
+		}
+	}
 	if c.watermarks, err = m.readWatermarks(ctx); err != nil {
 		return nil, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -46,6 +47,10 @@ type partition struct {
 	stopped  bool  // the error is permanent
 	failures int
 	retryAt  time.Time
+
+	// The source's states when they were last copied.
+	jobs        map[string]*jobstate.State // by group
+	deadLetters []pulsemq.DeadLetterRange
 }
 
 // permanent marks an error that a retry cannot fix.

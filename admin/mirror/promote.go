@@ -90,11 +90,11 @@ func (m *Mirror) Plan(ctx context.Context, o PromoteOptions) (*Promotion, error)
 		return nil, err
 	}
 	watch := &quietWatch{}
-	if _, _, err := m.findObstacles(ctx, o, watch); err != nil {
+	if _, _, err := m.findObstacles(ctx, o, watch, false); err != nil {
 		return nil, err
 	}
 	sleep(ctx, m.options.Interval)
-	c, obstacles, err := m.findObstacles(ctx, o, watch)
+	c, obstacles, err := m.findObstacles(ctx, o, watch, false)
 	if err != nil {
 		return nil, err
 	}
@@ -154,12 +154,12 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 	watch := &quietWatch{period: o.Quiet}
 	for deadline := time.Now().Add(o.Wait); ; sleep(ctx, m.options.Interval) {
 		m.assign(ctx)
-		c, obstacles, failure := m.findObstacles(ctx, o, watch)
+		c, obstacles, failure := m.findObstacles(ctx, o, watch, false)
 		if failure == nil && len(obstacles) == 0 {
 			// The source's settings may have changed during the wait, or a running mirror may have
 			// stored a divergence. That check takes time, so the source is then read once more.
 			if failure = m.updateTopics(ctx, true); failure == nil {
-				c, obstacles, failure = m.findObstacles(ctx, o, watch)
+				c, obstacles, failure = m.findObstacles(ctx, o, watch, true)
 			}
 		}
 		p, err := m.promotion()

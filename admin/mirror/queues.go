@@ -63,6 +63,7 @@ func (m *Mirror) copyQueueSettings(ctx context.Context, group string, commits ma
 	if err != nil {
 		return fmt.Errorf("cannot read its settings at the source: %w", err)
 	}
+	m.noteDeadLetterTopic(source[keyDeadLetter])
 	stored, err := m.admin.QueueConfig(ctx, group)
 	if err != nil {
 		return fmt.Errorf("cannot copy its settings: %w", err)

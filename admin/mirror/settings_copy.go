@@ -19,6 +19,7 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		return err
 	}
 	t.tombstones = tombstoneRetention(source)
+	m.noteDeadLetterTopic(source[keyDeadLetter])
 	if m.mode != modeRun && !t.stored.hasChoices {
 		return nil // a difference may come from the flags of mirror run
 	}

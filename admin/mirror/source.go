@@ -83,6 +83,9 @@ func (s *Source) settings(ctx context.Context, topic string) (map[string]string,
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the topic's settings at the source (DescribeConfigs): %w", err)
 	}
+	if _, has := settings[keyDeadLetter]; has {
+		s.isPulseMQ.Store(true)
+	}
 	return settings, nil
 }
 

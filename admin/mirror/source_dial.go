@@ -11,6 +11,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,6 +43,8 @@ var Mechanisms = []string{"scram-sha-256", "scram-sha-512", "plain"}
 type Source struct {
 	client *kgo.Client
 	seeds  []string
+
+	isPulseMQ atomic.Bool // known once a topic's settings have been read
 }
 
 // NewSource validates the configuration and returns a client, which connects on first use.
@@ -71,7 +74,7 @@ func NewSource(c SourceConfig) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Source{client, seeds}, nil
+	return &Source{client: client, seeds: seeds}, nil
 }
 
 // Close closes the connections.

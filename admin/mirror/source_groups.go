@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 )
 
 // These limit the size of a request and its response.
@@ -24,6 +26,8 @@ type sourceGroup struct {
 	share   bool   // one of Kafka's share groups
 	commits map[partitionKey]commit
 	err     error // why some or all commits are missing
+
+	jobs map[partitionKey]*jobstate.State // where the source has them, they replace the commits
 }
 
 // commit is a group's committed offset in one partition.

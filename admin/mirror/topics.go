@@ -23,6 +23,8 @@ type topic struct {
 	stale atomic.Bool // the destination's topic must be checked in the next round
 	lossy atomic.Bool // compaction or a TTL removes records from the destination
 
+	scheduled scheduledCopy // only the rounds use it
+
 	// Mirror.mu guards the rest.
 	state      State
 	problem    error        // the reason for the state

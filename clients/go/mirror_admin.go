@@ -167,3 +167,37 @@ func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets [
 	}
 	return a.seek(ctx, group, commits, false)
 }
+
+// CallLeader sends a request of the native protocol to a partition's leader, and decodes its response. The
+// request function gets the topic's ID. It is called again for each retry, so the request must be idempotent.
+func (a *Admin) CallLeader(ctx context.Context, topic string, partition uint32,
+	request func(TopicID) proto.Message, response proto.Message) error {
+	return a.client.txWrite(ctx, partKey{topic, partition}, func(live *conn.Conn, t *cluster.Topic) error {
+		raw, err := conn.Call[rawResponse](ctx, live, request(t.ID))
+		if err != nil {
+			return err
+		}
+		return response.Decode(raw.payload)
+	})
+}
+
+// rawResponse keeps a response's payload. Only its Decode method may be called.
+type rawResponse struct {
+	proto.Message
+	payload []byte
+}
+
+func (r *rawResponse) Decode(payload []byte) error {
+	r.payload = payload
+	return nil
+}
+
+// CanImport reports whether the cluster accepts the states of jobs and scheduled messages from another
+// cluster. That needs feature level 10.
+func (a *Admin) CanImport(ctx context.Context) (bool, error) {
+	_, err := ask[proto.ImportScheduledResponse](ctx, a, &proto.ImportScheduledRequest{})
+	if errors.Is(err, ErrUnknownCommand) || errors.Is(err, ErrUnsupportedVersion) {
+		return false, nil
+	}
+	return err == nil, err
+}

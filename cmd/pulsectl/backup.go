@@ -17,8 +17,9 @@ func newBackup(s *session) *cobra.Command {
 		Use:   "backup DIR [TOPIC...]",
 		Short: "Back up topics to a directory while the cluster is running",
 		Long: `Backs up topics (all of them by default) up to their current end. The backup includes
-messages, topic settings, scheduled messages, cron schedules, committed offsets and queue
-group settings. With --users, it also includes users, their password hashes and grants.
+messages, topic settings, scheduled messages, cron schedules, committed offsets, and queue
+groups with their jobs' states. With --users, it also includes users,
+their password hashes and grants.
 
 A later backup to the same directory copies only what is new. The MISSED column counts
 offsets that were corrupt, or were deleted between two backups.`,
@@ -131,6 +132,9 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 	err = errors.Join(err, s.table([]string{"TOPIC", "MESSAGES", "COPIED", "MISSED", "GROUPS"},
 		rows))
 	for _, t := range done {
+		if t.Warning != "" {
+			fmt.Fprintf(s.err, "warning: topic %s: %s\n", printable(t.Topic), printable(t.Warning))
+		}
 		if t.Scheduled > 0 || t.Schedules > 0 {
 			fmt.Fprintf(s.out, "%s: also includes %s and %s\n", printable(t.Topic),
 				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "cron schedule"))

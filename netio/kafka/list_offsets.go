@@ -19,6 +19,10 @@ const (
 
 // listOffsets handles ListOffsets, with one part per partition.
 func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
+	if encoded := exportOf(m); encoded != nil {
+		s.export(encoded)
+		return
+	}
 	l := &listOffsetsParts{session: s, response: kmsg.NewPtrListOffsetsResponse(),
 		uncommitted: m.IsolationLevel == readUncommitted}
 	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))

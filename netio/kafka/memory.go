@@ -129,7 +129,7 @@ func listsState(m kmsg.Request) bool {
 	return a == apiListGroups || a == apiDescribeGroups || a == apiDescribeConsumerGroups ||
 		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs ||
 		a == apiDeleteACLs || a == apiDescribeProducers || a == apiDescribeTransactions ||
-		a == apiListTransactions
+		a == apiListTransactions || exportOf(m) != nil
 }
 
 // canDecode reports whether the memory budget has room to decode the connection's oldest request.

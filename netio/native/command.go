@@ -55,6 +55,10 @@ func (s *session) handle(p []byte) {
 		s.schedule(h.RequestID, &proto.DescribeScheduledRequest{}, p)
 	case proto.CommandAlterSchedule:
 		s.schedule(h.RequestID, &proto.AlterScheduleRequest{}, p)
+	case proto.CommandExportScheduled:
+		s.schedule(h.RequestID, &proto.ExportScheduledRequest{}, p)
+	case proto.CommandImportScheduled:
+		s.schedule(h.RequestID, &proto.ImportScheduledRequest{}, p)
 	case proto.CommandCommitOffset:
 		s.commitOffset(h.RequestID, p)
 	case proto.CommandFetchOffsets:
@@ -76,6 +80,10 @@ func (s *session) handle(p []byte) {
 		s.describeDeadLetters(h.RequestID, p)
 	case proto.CommandMarkDeadLetters:
 		s.markDeadLetters(h.RequestID, p)
+	case proto.CommandExportJobs:
+		s.exportJobs(h.RequestID, p)
+	case proto.CommandImportJobs:
+		s.importJobs(h.RequestID, p)
 	case proto.CommandFindJob:
 		s.findJob(h.RequestID, p)
 	case proto.CommandDescribeQueueConfig:

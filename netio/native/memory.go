@@ -117,6 +117,8 @@ func (s *session) reserveSmall(p []byte) bool {
 	case proto.CommandListGroups, proto.CommandDescribeGroup, proto.CommandDescribeTransactions,
 		proto.CommandDescribeReplicas:
 		items += min(s.reactor.ListingBytes(), pageBytesMax) / itemBytes
+	case proto.CommandExportJobs, proto.CommandExportScheduled:
+		items += pageBytesMax / itemBytes
 	}
 	if !s.reserveItems(entry, items) {
 		s.rejectUnread(netio.ErrOverloaded)

@@ -31,6 +31,18 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		if topicID = m.TopicID; m.MessagesMax > 0 {
 			also = proto.RightConsume
 		}
+	case *proto.ExportScheduledRequest:
+		topicID = m.TopicID
+	case *proto.ImportScheduledRequest:
+		if e := s.checkImportLevel(); e != nil {
+			s.reject(id, e)
+			return
+		}
+		if topicID, also = m.TopicID, proto.RightProduce; topicID == (core.TopicID{}) {
+			s.endPending(id)
+			s.push(id, &proto.ImportScheduledResponse{})
+			return
+		}
 	case *proto.AlterScheduleRequest:
 		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; !m.Remove {
 			also = proto.RightProduce

@@ -38,6 +38,10 @@ access:
   - {command: DESCRIBE_DEAD_LETTERS, topic: see}
   - {command: MARK_DEAD_LETTERS, topic: manage, doc: '`consume` on the topic is enough with `manage` on the groups `dlq-replay.TOPIC.*`.'}
   - {command: FIND_JOB, group: see, topic: see, doc: 'Looking up a finished job also needs `see` on the dead-letter topic.'}
+  - {command: EXPORT_JOBS, group: see, topic: see}
+  - {command: IMPORT_JOBS, group: manage, topic: manage}
+  - {command: EXPORT_SCHEDULED, topic: consume}
+  - {command: IMPORT_SCHEDULED, topic: manage, doc: 'It also needs `produce`.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: ALTER_QUEUE, group: manage, doc: 'If the request names a dead.letter.topic, it also needs `produce` on that topic, and `consume` or `manage` on all topics.'}
   - {command: FENCE_GROUP, group: manage}

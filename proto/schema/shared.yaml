@@ -118,6 +118,37 @@ structs:
       - {name: time_zone, type: string, doc: 'An IANA time zone name. Empty means UTC.'}
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
       - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.'}
+  - name: scheduled_position
+    doc: A scheduled message's place in delivery order. The zero value is before all messages.
+    fields:
+      - {name: due_ms, type: i64, doc: 'When the message is due, in Unix milliseconds.'}
+      - {name: offset, type: i64, doc: 'The offset at which it was produced to the schedule topic.'}
+  - name: scheduled_selection
+    doc: The scheduled messages in a range of offsets that come after a position.
+    fields:
+      - {name: from_offset, type: i64, doc: 'The first offset.'}
+      - {name: below_offset, type: i64, doc: 'The offset after the last one.'}
+      - {name: after, type: scheduled_position, doc: 'The position.'}
+  - name: scheduled_mark
+    doc: The scheduled messages below an offset that come at or before a position.
+    fields:
+      - {name: below_offset, type: i64, doc: 'The offset.'}
+      - {name: up_to, type: scheduled_position, doc: 'The position.'}
+  - name: job_layout
+    doc: Determines which of a partition's messages are jobs at each of a queue group's priority levels.
+    fields:
+      - {name: levels, type: '[]i64', doc: 'The offset at which each level was added. It is 0 for the lowest.'}
+  - name: job_range
+    doc: Consecutive jobs that have the same state.
+    fields:
+      - {name: level, type: u8, doc: 'The priority level.'}
+      - {name: base_offset, type: i64, doc: 'Offset of the first job.'}
+      - {name: next_offset, type: i64, doc: 'The offset after the last job.'}
+      - {name: state, type: job_range_state, doc: 'The state.'}
+      - {name: attempts, type: u16, doc: 'Number of attempts that each job has used.'}
+      - {name: until_ms, type: i64, doc: 'When the retry delay ends, in Unix milliseconds, or 0 if there is none.'}
+      - {name: reason, type: u8, doc: 'For dead jobs, the broker''s code for the kind of failure.'}
+      - {name: text, type: bytes, doc: 'The worker''s last error. May be empty.'}
   - name: transaction_ref
     doc: Identifies a transaction.
     fields:

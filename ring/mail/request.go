@@ -37,6 +37,8 @@ const (
 	RequestSchedule
 	// RequestFindJob carries a *proto.FindJobRequest in Body. It is answered by ResponseAdmin.
 	RequestFindJob
+	// RequestCopyJobs carries EXPORT_JOBS or IMPORT_JOBS in Body. It is answered by ResponseAdmin.
+	RequestCopyJobs
 	// RequestAdmin carries a decoded proto command for the metadata shard: to create, delete or
 	// alter a topic, or to allocate a producer ID. A *proto.MetadataRequest in Body creates the
 	// named topics that do not exist (topics.auto-create). Its response has no Body, and the result

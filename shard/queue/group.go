@@ -72,6 +72,7 @@ type queueGroup struct {
 	breakerOpen   bool        // as last reported by the limiter
 	breakerStored bool        // the window's value once the ops in flight are stored
 	addingLevels  bool        // AddLevel ops are in flight
+	importing     bool        // the entry of an IMPORT_JOBS is in flight
 	makingSparse  bool        // a MakeSparse op has been written
 	failed        int64       // jobs passed to failPermanently
 	searchUntil   int64       // see searching; 0 when the search is over
@@ -209,7 +210,7 @@ func (q *queueGroup) enqueue() {
 func (q *queueGroup) onHold() bool {
 	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
-		q.partition.Offsets.ChangeWaits(q.name)
+		q.partition.Offsets.ChangeWaits(q.name) || q.importing
 }
 
 // claimable reports whether any record can be leased now.

@@ -73,7 +73,7 @@ func (q *queueGroup) lacksLevels() bool {
 
 // addLevels writes ops for the topic's priority levels that the group does not have yet.
 func (q *queueGroup) addLevels() {
-	if q.addingLevels {
+	if q.addingLevels || q.importing {
 		return
 	}
 	q.addingLevels = true

@@ -87,6 +87,8 @@ func (p *Partition) Receive(r mail.Request) {
 		p.Lease(&r)
 	case mail.RequestSettle:
 		p.Settle(&r)
+	case mail.RequestCopyJobs:
+		p.copyJobs(&r)
 	default:
 		p.Describe(&r)
 	}

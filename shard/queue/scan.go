@@ -84,7 +84,7 @@ func (q *queueGroup) recoveringLocks() bool {
 // needsScan reports whether the group reads ahead. It does so even while its workers are busy, so
 // that an urgent record has been found by the time a worker is free.
 func (q *queueGroup) needsScan() bool {
-	return q.levels[0].scanner != nil &&
+	return q.levels[0].scanner != nil && !q.passive() &&
 		(len(q.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
 }
 
@@ -93,11 +93,10 @@ func (v *level) scansWithoutConsumers() bool {
 	return v.lagsOtherLevels() || v.scanner.admitsWithoutConsumers()
 }
 
-// admitsWithoutConsumers reports whether jobs must be found although nobody can take them. A mirror
-// skips nothing by itself, because the source's group may have a different filter by now.
+// admitsWithoutConsumers reports whether jobs must be found although nobody can take them.
 func (s *scanner) admitsWithoutConsumers() bool {
 	q := s.level.queue
-	return (q.selector != nil && !q.partition.Topic.Config.Mirror || q.needsSweep()) && !s.unreadable
+	return (q.selector != nil || q.needsSweep()) && !s.unreadable
 }
 
 // lagsOtherLevels reports whether this priority level has yet to scan past records that other

@@ -31,7 +31,7 @@ type sweeper struct {
 func (q *queueGroup) needsSweep() bool {
 	p := q.partition
 	return len(q.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
-		!q.settings.Paused && !p.Retired && !p.awaitsView && !q.shard().Stopping &&
+		!q.settings.Paused && !q.passive() && !p.Retired && !p.awaitsView && !q.shard().Stopping &&
 		slices.ContainsFunc(q.levels, func(v *level) bool {
 			return v.window.Low() < int64(p.RecordsEnd())
 		})

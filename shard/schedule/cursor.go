@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
@@ -89,6 +90,7 @@ type cursors struct {
 	*writer
 	list  []*cursor
 	after state.Position // blocks that end at or before this position are skipped
+	from  core.Offset    // blocks below this offset are skipped
 }
 
 // refresh starts a step. It adds cursors for runs that have none, and updates all cursors for
@@ -96,7 +98,7 @@ type cursors struct {
 func (s *cursors) refresh(runs []*state.Run) {
 	s.list = slices.DeleteFunc(s.list, func(c *cursor) bool { return len(c.run.Blocks) == 0 })
 	for _, r := range runs[min(len(s.list), len(runs)):] { // the table keeps its runs in order
-		s.list = append(s.list, &cursor{run: r, reader: reader{writer: s.writer}})
+		s.list = append(s.list, &cursor{run: r, location: state.Location{Block: s.from}, reader: reader{writer: s.writer}})
 	}
 	for _, c := range s.list {
 		if first := c.run.First(); c.location.Before(first) {

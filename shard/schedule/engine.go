@@ -19,13 +19,14 @@ type engine struct {
 	releaser  releaser
 	outbox    outbox
 	lister    lister
+	importer  importer
 	blocks    blockAccount
 	trimAt    int64 // monotonic
 }
 
 func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	w, now := newWriter(shared, p, table), p.Shard.Now
-	e := &engine{writer: w, blocks: blockAccount{writer: w}}
+	e := &engine{writer: w, blocks: blockAccount{writer: w}, importer: importer{writer: w}}
 	runs := cursors{writer: w, after: state.Start}
 	e.intake = intake{writer: w, memtable: memtable{shared: shared}, reader: reader{writer: w},
 		next: table.Sorted.Floor(), startEnd: p.Replica.LogEndOffset()}
@@ -51,6 +52,7 @@ func (e *engine) run() {
 		e.wakeIn(retryWait)
 		return
 	}
+	e.importer.run(target)
 	e.outbox.run(target)
 	written := e.write()
 	if written && e.flusher.into == 0 {

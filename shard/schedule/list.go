@@ -35,9 +35,10 @@ type page struct {
 	// The page keeps its own copy of the memtable. Otherwise a flush could move messages into a
 	// part of a run that the cursors have already passed, and the page would miss them.
 	memtable *memtable
-	// A listing has neither of these.
+	// A listing has none of these.
 	search *search
 	early  *earlyDelivery
+	export *export
 }
 
 func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest) *proto.Error {
@@ -84,6 +85,12 @@ func (l *lister) run(stalled bool) {
 		if p.early != nil {
 			l.pages.Pop()
 			l.searched, p.memtable, p.runs = p, nil, cursors{}
+			l.wake()
+			return
+		}
+		if p.export != nil {
+			p.response, p.memtable, p.runs = &p.export.response, nil, cursors{}
+			l.respondCommitted(&l.pages.Pop().request)
 			l.wake()
 			return
 		}
@@ -160,6 +167,10 @@ func (p *page) add(m message) bool {
 	if p.early != nil {
 		p.runs.after = m.Position
 		return p.early.check(m, &p.runs.content)
+	}
+	if p.export != nil {
+		p.runs.after = m.Position
+		return p.export.check(m)
 	}
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due

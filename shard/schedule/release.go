@@ -58,6 +58,12 @@ func (r *releaser) mayStage(target *core.Topic) bool {
 }
 
 func (r *releaser) run(target *core.Topic) {
+	if r.table.Standby() { // it only drops the messages that the source has delivered
+		r.refresh(r.table.Runs)
+		r.take(state.Start.Due)
+		r.consume()
+		return
+	}
 	if !r.mayStage(target) {
 		return
 	}

@@ -55,6 +55,9 @@ func (s *Scheduler) Receive(r mail.Request) {
 func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 	switch body := r.Body.(type) {
 	case *proto.CancelScheduledRequest:
+		if err := s.engine.importer.checkCancel(); err != nil {
+			return err
+		}
 		if body.Deliver != nil {
 			return s.engine.lister.deliverEarly(r, body)
 		}
@@ -64,6 +67,10 @@ func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 		return cancel(s.engine.writer, r, body.Matches)
 	case *proto.AlterScheduleRequest:
 		return alter(s.engine.writer, *r, body)
+	case *proto.ExportScheduledRequest:
+		return s.engine.lister.export(r, body)
+	case *proto.ImportScheduledRequest:
+		return s.engine.importer.receive(r, body)
 	case *proto.DescribeScheduledRequest:
 		return s.engine.lister.describe(r, body)
 	}
@@ -97,6 +104,9 @@ func (s *Scheduler) Stats() Stats {
 	}
 	stats.Messages, stats.Bytes = s.engine.lister.waiting()
 	stats.MemoryBytes = s.engine.intake.memtable.bytes + s.engine.blocks.held.bytes
+	if s.Table.Standby() { // its messages are not late
+		return stats
+	}
 	now := s.partition.Shard.WallMillis()
 	oldest := min(now, s.engine.releaser.next)
 	for _, staged := range s.Table.Outbox {

@@ -30,6 +30,7 @@ type writer struct {
 	builder        proto.BatchBuilder
 	content        content // scratch space, used by one call at a time
 	runID          int64   // the highest run ID in use
+	cancelVersion  int64   // rises with each cancellation, and differs between engines
 }
 
 // frame is an appended frame of ops that is not committed yet.
@@ -72,7 +73,7 @@ type record struct {
 
 func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
 	w := &writer{Partition: p, task: task{shared: shared}, table: table,
-		committedEnd: p.Replica.LogEndOffset()}
+		committedEnd: p.Replica.LogEndOffset(), cancelVersion: p.Shard.Wall}
 	for _, r := range table.Runs {
 		w.runID = max(w.runID, r.ID)
 	}
@@ -176,7 +177,11 @@ func (w *writer) appendOps(ops state.Ops, r *request) error {
 	if err != nil {
 		return err
 	}
+	cancels := w.table.Cancels.Len()
 	core.Assert(w.table.Apply(ops) == nil, "operations that were just encoded must be readable")
+	if w.table.Cancels.Len() > cancels {
+		w.cancelVersion++
+	}
 	w.appendedBytes += int64(len(ops))
 	w.Commits.Wait(index, port.CommitDurable,
 		&frame{w, w.Replica.LogEndOffset(), w.appendedBytes, r})

@@ -3,6 +3,13 @@ package main
 // mirroring holds the rules that keep a mirror identical to its source.
 var mirroring = []mutant{
 	{
+		Name:  "standby-delivers-nothing",
+		Rule:  "A standby keeps its scheduled messages until it is promoted.",
+		Find:  "if r.table.Standby() {",
+		Put:   "if false {",
+		Tests: []string{"TestAStandbyDeliversNothingUntilItIsPromoted"},
+	},
+	{
 		Name:  "mirror-only-at-log-end",
 		Rule:  "A mirrored batch is stored only at its own base offset.",
 		Find:  "!b.Duplicate && b.Base != end {",

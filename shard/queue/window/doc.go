@@ -41,6 +41,7 @@
 //	18 archive                                                as settle, for dead records that are now in the archive
 //	19 set spans length uvarint, from, count uvarint, spans   their outcomes are unknown; replaces the spans in a range of the archive (archive_span.go)
 //	20 set filters length uvarint, filters                    none; replaces the history of filters (filters.go)
+//	24 import                                                 none; whether the jobs up to their end have failed is unknown (failures.go)
 //
 // An op that does not apply to a record's state is ignored. A settled record stays settled.
 //

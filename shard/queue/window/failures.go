@@ -52,6 +52,9 @@ func (f *Failures) find(offset int64) (int, bool) {
 // Apply counts the jobs that an op is about to fail, requeue or archive in a window, at a time in
 // milliseconds. An archived job no longer counts, because a lookup finds it.
 func (f *Failures) Apply(w *Window, op *Op, now int64) {
+	if op.Kind == Import {
+		f.unknownBelow = max(f.unknownBelow, op.Next)
+	}
 	fails := op.Kind == MarkDeadLettering || op.Kind == MarkDead
 	if !fails && op.Kind != Requeue && op.Kind != Archive {
 		return

@@ -56,6 +56,9 @@ const (
 	SetSpans OpKind = 19
 	// SetFilters replaces Window.Filters. It needs core.LevelOperations.
 	SetFilters OpKind = 20
+	// Import notes that the records' states come from another cluster, so Failures doesn't know which of them
+	// have failed. It needs core.LevelOperations.
+	Import OpKind = 24
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -293,7 +296,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive, Import:
 		case SetFilters:
 			op.Text = r.string(core.GatherFrameBytesMax)
 			if _, err := ParseFilters(op.Text); err != nil {

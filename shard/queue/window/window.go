@@ -355,7 +355,7 @@ func (w *Window) passDead() {
 // not fit is dropped.
 func (w *Window) Apply(op *Op, room int) {
 	switch op.Kind {
-	case Begin, AddLevel:
+	case Begin, AddLevel, Import:
 		return
 	case Compact:
 		w.compact(w.low)

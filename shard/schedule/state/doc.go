@@ -19,4 +19,5 @@
 //	10 set                                                           an ALTER_SCHEDULE request
 //	11 recur       due, next due                                     the schedule's name
 //	12 index       offset, partition, count, due, index, last due
+//	13 copy        from, below, due, offset                          the source's topic ID
 package state

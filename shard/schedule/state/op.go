@@ -22,11 +22,12 @@ const (
 	opSet
 	opRecur
 	opStageIndex // it needs core.LevelJobs
+	opCopy       // it needs core.LevelOperations
 )
 
 // opNumbers is the count of numeric fields in each kind of op.
 var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
-	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6}
+	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6, opCopy: 4}
 
 // Staged is a batch of due messages stored in the log, ready to send to a partition of the topic. If
 // Index is set, it stands for several consecutive batches of that partition, the first at Offset.

@@ -21,6 +21,7 @@ type Table struct {
 	Sequence         int64
 	Cancels          Cancels
 	Schedules        []*Recurring // sorted by name
+	Copy             Copy
 }
 
 // Recurring is a recurring schedule. Message.DueMs is its next due time.
@@ -84,6 +85,8 @@ func (t *Table) apply(x *op) error {
 		t.Cancels.forget(n[0])
 	case opSet:
 		return t.set(x.text)
+	case opCopy:
+		return t.setCopy(x)
 	case opRecur:
 		if s := t.Schedule(string(x.text)); s != nil && s.Message.DueMs == n[0] {
 			s.Message.DueMs = n[1]
@@ -182,6 +185,9 @@ func (t *Table) Snapshot(b []byte) []byte {
 	}
 	for _, s := range t.Schedules {
 		o.Set(s.RecurringSchedule, false)
+	}
+	if t.Standby() {
+		o.Copy(t.Copy)
 	}
 	return o
 }

@@ -616,6 +616,150 @@ export function writeRecurringSchedule(w: Writer, m: RecurringSchedule): void {
   w.noTags();
 }
 
+/** A scheduled message's place in delivery order. The zero value is before all messages. */
+export interface ScheduledPosition {
+  /** When the message is due, in Unix milliseconds. */
+  dueMs: bigint;
+  /** The offset at which it was produced to the schedule topic. */
+  offset: bigint;
+}
+
+export function readScheduledPosition(r: Reader): ScheduledPosition {
+  const m: ScheduledPosition = {
+    dueMs: r.i64('scheduled_position.due_ms'),
+    offset: r.i64('scheduled_position.offset'),
+  };
+  r.skipTags('scheduled_position');
+  return m;
+}
+
+export function writeScheduledPosition(w: Writer, m: ScheduledPosition): void {
+  w.i64(m.dueMs);
+  w.i64(m.offset);
+  w.noTags();
+}
+
+/** The scheduled messages in a range of offsets that come after a position. */
+export interface ScheduledSelection {
+  /** The first offset. */
+  fromOffset: bigint;
+  /** The offset after the last one. */
+  belowOffset: bigint;
+  /** The position. */
+  after: ScheduledPosition;
+}
+
+export function readScheduledSelection(r: Reader): ScheduledSelection {
+  const m: ScheduledSelection = {
+    fromOffset: r.i64('scheduled_selection.from_offset'),
+    belowOffset: r.i64('scheduled_selection.below_offset'),
+    after: readScheduledPosition(r),
+  };
+  r.skipTags('scheduled_selection');
+  return m;
+}
+
+export function writeScheduledSelection(w: Writer, m: ScheduledSelection): void {
+  w.i64(m.fromOffset);
+  w.i64(m.belowOffset);
+  writeScheduledPosition(w, m.after);
+  w.noTags();
+}
+
+/** The scheduled messages below an offset that come at or before a position. */
+export interface ScheduledMark {
+  /** The offset. */
+  belowOffset: bigint;
+  /** The position. */
+  upTo: ScheduledPosition;
+}
+
+export function readScheduledMark(r: Reader): ScheduledMark {
+  const m: ScheduledMark = {
+    belowOffset: r.i64('scheduled_mark.below_offset'),
+    upTo: readScheduledPosition(r),
+  };
+  r.skipTags('scheduled_mark');
+  return m;
+}
+
+export function writeScheduledMark(w: Writer, m: ScheduledMark): void {
+  w.i64(m.belowOffset);
+  writeScheduledPosition(w, m.upTo);
+  w.noTags();
+}
+
+/**
+ * Determines which of a partition's messages are jobs at each of a queue group's priority
+ * levels.
+ */
+export interface JobLayout {
+  /** The offset at which each level was added. It is 0 for the lowest. */
+  levels: bigint[];
+}
+
+export function readJobLayout(r: Reader): JobLayout {
+  const m: JobLayout = {
+    levels: r.list('job_layout.levels', 8, () => r.i64('job_layout.levels')),
+  };
+  r.skipTags('job_layout');
+  return m;
+}
+
+export function writeJobLayout(w: Writer, m: JobLayout): void {
+  w.list(m.levels, (x) => {
+    w.i64(x);
+  });
+  w.noTags();
+}
+
+/** Consecutive jobs that have the same state. */
+export interface JobRange {
+  /** The priority level. */
+  level: number;
+  /** Offset of the first job. */
+  baseOffset: bigint;
+  /** The offset after the last job. */
+  nextOffset: bigint;
+  /** The state. */
+  state: number;
+  /** Number of attempts that each job has used. */
+  attempts: number;
+  /** When the retry delay ends, in Unix milliseconds, or 0 if there is none. */
+  untilMs: bigint;
+  /** For dead jobs, the broker's code for the kind of failure. */
+  reason: number;
+  /** The worker's last error. May be empty. */
+  text: Uint8Array;
+}
+
+export function readJobRange(r: Reader): JobRange {
+  const m: JobRange = {
+    level: r.u8('job_range.level'),
+    baseOffset: r.i64('job_range.base_offset'),
+    nextOffset: r.i64('job_range.next_offset'),
+    state: r.u8('job_range.state'),
+    attempts: r.u16('job_range.attempts'),
+    untilMs: r.i64('job_range.until_ms'),
+    reason: r.u8('job_range.reason'),
+    text: r.bytes('job_range.text'),
+  };
+  r.skipTags('job_range');
+  return m;
+}
+
+export function writeJobRange(w: Writer, m: JobRange): void {
+  w.u8(m.level);
+  w.i64(m.baseOffset);
+  w.i64(m.nextOffset);
+  w.u8(m.state);
+  w.u16(m.attempts);
+  w.i64(m.untilMs);
+  w.u8(m.reason);
+  w.bytes(m.text);
+  w.noTags();
+}
+
 /** Identifies a transaction. */
 export interface TransactionRef {
   /** The name from INIT_TRANSACTION. */

@@ -30,12 +30,16 @@ import { readDescribeScheduledRequest, readDescribeScheduledResponse, writeDescr
 import { readDescribeTopicRequest, readDescribeTopicResponse, writeDescribeTopicRequest, writeDescribeTopicResponse } from './describe-topic.js';
 import { readDescribeTransactionsRequest, readDescribeTransactionsResponse, writeDescribeTransactionsRequest, writeDescribeTransactionsResponse } from './describe-transactions.js';
 import { readEndTransactionRequest, readEndTransactionResponse, writeEndTransactionRequest, writeEndTransactionResponse } from './end-transaction.js';
+import { readExportJobsRequest, readExportJobsResponse, writeExportJobsRequest, writeExportJobsResponse } from './export-jobs.js';
+import { readExportScheduledRequest, readExportScheduledResponse, writeExportScheduledRequest, writeExportScheduledResponse } from './export-scheduled.js';
 import { readFenceGroupRequest, readFenceGroupResponse, writeFenceGroupRequest, writeFenceGroupResponse } from './fence-group.js';
 import { readFetchRequest, readFetchResponse, writeFetchRequest, writeFetchResponse } from './fetch.js';
 import { readFetchOffsetsRequest, readFetchOffsetsResponse, writeFetchOffsetsRequest, writeFetchOffsetsResponse } from './fetch-offsets.js';
 import { readFindJobRequest, readFindJobResponse, writeFindJobRequest, writeFindJobResponse } from './find-job.js';
 import { readHeartbeatRequest, readHeartbeatResponse, writeHeartbeatRequest, writeHeartbeatResponse } from './heartbeat.js';
 import { readHelloRequest, readHelloResponse, writeHelloRequest, writeHelloResponse } from './hello.js';
+import { readImportJobsRequest, readImportJobsResponse, writeImportJobsRequest, writeImportJobsResponse } from './import-jobs.js';
+import { readImportScheduledRequest, readImportScheduledResponse, writeImportScheduledRequest, writeImportScheduledResponse } from './import-scheduled.js';
 import { readInitProducerRequest, readInitProducerResponse, writeInitProducerRequest, writeInitProducerResponse } from './init-producer.js';
 import { readInitTransactionRequest, readInitTransactionResponse, writeInitTransactionRequest, writeInitTransactionResponse } from './init-transaction.js';
 import { readJoinGroupRequest, readJoinGroupResponse, writeJoinGroupRequest, writeJoinGroupResponse } from './join-group.js';
@@ -103,6 +107,10 @@ export const commands = {
   CANCEL_SCHEDULED: { number: 80, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_SCHEDULED: { number: 81, versionMin: 1, versionMax: 1, served: true },
   ALTER_SCHEDULE: { number: 82, versionMin: 1, versionMax: 1, served: true },
+  EXPORT_JOBS: { number: 84, versionMin: 1, versionMax: 1, served: true },
+  IMPORT_JOBS: { number: 85, versionMin: 1, versionMax: 1, served: true },
+  EXPORT_SCHEDULED: { number: 86, versionMin: 1, versionMax: 1, served: true },
+  IMPORT_SCHEDULED: { number: 87, versionMin: 1, versionMax: 1, served: true },
   ALTER_QUEUE: { number: 88, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_QUEUE_CONFIG: { number: 89, versionMin: 1, versionMax: 1, served: true },
   INIT_TRANSACTION: { number: 90, versionMin: 1, versionMax: 1, served: true },
@@ -369,6 +377,14 @@ export const messages = {
   describe_scheduled_response: { read: readDescribeScheduledResponse, write: writeDescribeScheduledResponse },
   alter_schedule_request: { read: readAlterScheduleRequest, write: writeAlterScheduleRequest },
   alter_schedule_response: { read: readAlterScheduleResponse, write: writeAlterScheduleResponse },
+  export_jobs_request: { read: readExportJobsRequest, write: writeExportJobsRequest },
+  export_jobs_response: { read: readExportJobsResponse, write: writeExportJobsResponse },
+  import_jobs_request: { read: readImportJobsRequest, write: writeImportJobsRequest },
+  import_jobs_response: { read: readImportJobsResponse, write: writeImportJobsResponse },
+  export_scheduled_request: { read: readExportScheduledRequest, write: writeExportScheduledRequest },
+  export_scheduled_response: { read: readExportScheduledResponse, write: writeExportScheduledResponse },
+  import_scheduled_request: { read: readImportScheduledRequest, write: writeImportScheduledRequest },
+  import_scheduled_response: { read: readImportScheduledResponse, write: writeImportScheduledResponse },
   alter_queue_request: { read: readAlterQueueRequest, write: writeAlterQueueRequest },
   alter_queue_response: { read: readAlterQueueResponse, write: writeAlterQueueResponse },
   describe_queue_config_request: { read: readDescribeQueueConfigRequest, write: writeDescribeQueueConfigRequest },
@@ -430,6 +446,10 @@ export const calls = {
   cancelScheduled: { command: 80, version: 1, write: writeCancelScheduledRequest, read: readCancelScheduledResponse },
   describeScheduled: { command: 81, version: 1, write: writeDescribeScheduledRequest, read: readDescribeScheduledResponse },
   alterSchedule: { command: 82, version: 1, write: writeAlterScheduleRequest, read: readAlterScheduleResponse },
+  exportJobs: { command: 84, version: 1, write: writeExportJobsRequest, read: readExportJobsResponse },
+  importJobs: { command: 85, version: 1, write: writeImportJobsRequest, read: readImportJobsResponse },
+  exportScheduled: { command: 86, version: 1, write: writeExportScheduledRequest, read: readExportScheduledResponse },
+  importScheduled: { command: 87, version: 1, write: writeImportScheduledRequest, read: readImportScheduledResponse },
   alterQueue: { command: 88, version: 1, write: writeAlterQueueRequest, read: readAlterQueueResponse },
   describeQueueConfig: { command: 89, version: 1, write: writeDescribeQueueConfigRequest, read: readDescribeQueueConfigResponse },
   initTransaction: { command: 90, version: 1, write: writeInitTransactionRequest, read: readInitTransactionResponse },

@@ -19,9 +19,10 @@ _L10 = Struct(">Iq")
 _L11 = Struct(">III")
 _L12 = Struct(">qi")
 _L13 = Struct(">B")
-_L14 = Struct(">qh")
-_L15 = Struct(">i")
-_L16 = Struct(">qqqqQQQQQqqq")
+_L14 = Struct(">BqqBHqB")
+_L15 = Struct(">qh")
+_L16 = Struct(">i")
+_L17 = Struct(">qqqqQQQQQqqq")
 
 
 class Failure(Message):
@@ -850,6 +851,219 @@ class RecurringSchedule(Structure):
         b.append(0)
 
 
+class ScheduledPosition(Structure):
+    """A scheduled message's place in delivery order. The zero value is before all messages.
+
+    due_ms: When the message is due, in Unix milliseconds.
+    offset: The offset at which it was produced to the schedule topic.
+    """
+
+    __slots__ = (
+        "due_ms",
+        "offset",
+    )
+
+    def __init__(
+        self,
+        due_ms: int,
+        offset: int,
+    ) -> None:
+        self.due_ms = due_ms
+        self.offset = offset
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledPosition:
+        due_ms, offset = r.unpack(_L5, "scheduled_position.due_ms")
+        r.skip_tags("scheduled_position")
+        return cls(due_ms, offset)
+
+    def write(self, b: bytearray) -> None:
+        b += _L5.pack(self.due_ms, self.offset)
+        b.append(0)
+
+
+class ScheduledSelection(Structure):
+    """The scheduled messages in a range of offsets that come after a position.
+
+    from_offset: The first offset.
+    below_offset: The offset after the last one.
+    after: The position.
+    """
+
+    __slots__ = (
+        "from_offset",
+        "below_offset",
+        "after",
+    )
+
+    def __init__(
+        self,
+        from_offset: int,
+        below_offset: int,
+        after: ScheduledPosition,
+    ) -> None:
+        self.from_offset = from_offset
+        self.below_offset = below_offset
+        self.after = after
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledSelection:
+        from_offset, below_offset = r.unpack(_L5, "scheduled_selection.from_offset")
+        after = ScheduledPosition.read(r)
+        r.skip_tags("scheduled_selection")
+        return cls(from_offset, below_offset, after)
+
+    def write(self, b: bytearray) -> None:
+        b += _L5.pack(self.from_offset, self.below_offset)
+        self.after.write(b)
+        b.append(0)
+
+
+class ScheduledMark(Structure):
+    """The scheduled messages below an offset that come at or before a position.
+
+    below_offset: The offset.
+    up_to: The position.
+    """
+
+    __slots__ = (
+        "below_offset",
+        "up_to",
+    )
+
+    def __init__(
+        self,
+        below_offset: int,
+        up_to: ScheduledPosition,
+    ) -> None:
+        self.below_offset = below_offset
+        self.up_to = up_to
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledMark:
+        below_offset = r.one(_L9, "scheduled_mark.below_offset")
+        up_to = ScheduledPosition.read(r)
+        r.skip_tags("scheduled_mark")
+        return cls(below_offset, up_to)
+
+    def write(self, b: bytearray) -> None:
+        b += _L9.pack(self.below_offset)
+        self.up_to.write(b)
+        b.append(0)
+
+
+class JobLayout(Structure):
+    """Determines which of a partition's messages are jobs at each of a queue group's priority
+    levels.
+
+    levels: The offset at which each level was added. It is 0 for the lowest.
+    """
+
+    __slots__ = (
+        "levels",
+    )
+
+    def __init__(
+        self,
+        levels: list[int],
+    ) -> None:
+        self.levels = levels
+
+    @classmethod
+    def read(cls, r: Reader) -> JobLayout:
+        levels = [r.one(_L9, "job_layout.levels") for _ in range(r.count("job_layout.levels", 8))]
+        r.skip_tags("job_layout")
+        return cls(levels)
+
+    def write(self, b: bytearray) -> None:
+        put_uvarint(b, len(self.levels))
+        for a_levels in self.levels:
+            b += _L9.pack(a_levels)
+        b.append(0)
+
+
+class JobRange(Structure):
+    """Consecutive jobs that have the same state.
+
+    level: The priority level.
+    base_offset: Offset of the first job.
+    next_offset: The offset after the last job.
+    state: The state.
+    attempts: Number of attempts that each job has used.
+    until_ms: When the retry delay ends, in Unix milliseconds, or 0 if there is none.
+    reason: For dead jobs, the broker's code for the kind of failure.
+    text: The worker's last error. May be empty.
+    """
+
+    __slots__ = (
+        "level",
+        "base_offset",
+        "next_offset",
+        "state",
+        "attempts",
+        "until_ms",
+        "reason",
+        "text",
+    )
+
+    def __init__(
+        self,
+        level: int,
+        base_offset: int,
+        next_offset: int,
+        state: int,
+        attempts: int,
+        until_ms: int,
+        reason: int,
+        text: Data,
+    ) -> None:
+        self.level = level
+        self.base_offset = base_offset
+        self.next_offset = next_offset
+        self.state = state
+        self.attempts = attempts
+        self.until_ms = until_ms
+        self.reason = reason
+        self.text = text
+
+    @classmethod
+    def read(cls, r: Reader) -> JobRange:
+        (
+            level,
+            base_offset,
+            next_offset,
+            state,
+            attempts,
+            until_ms,
+            reason,
+        ) = r.unpack(_L14, "job_range.level")
+        text = r.bytes("job_range.text")
+        r.skip_tags("job_range")
+        return cls(
+            level,
+            base_offset,
+            next_offset,
+            state,
+            attempts,
+            until_ms,
+            reason,
+            text,
+        )
+
+    def write(self, b: bytearray) -> None:
+        b += _L14.pack(
+            self.level,
+            self.base_offset,
+            self.next_offset,
+            self.state,
+            self.attempts,
+            self.until_ms,
+            self.reason,
+        )
+        put_bytes(b, self.text)
+        b.append(0)
+
+
 class TransactionRef(Structure):
     """Identifies a transaction.
 
@@ -877,13 +1091,13 @@ class TransactionRef(Structure):
     @classmethod
     def read(cls, r: Reader) -> TransactionRef:
         name = r.text("transaction_ref.name")
-        producer_id, producer_epoch = r.unpack(_L14, "transaction_ref.producer_id")
+        producer_id, producer_epoch = r.unpack(_L15, "transaction_ref.producer_id")
         r.skip_tags("transaction_ref")
         return cls(name, producer_id, producer_epoch)
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.name.encode())
-        b += _L14.pack(self.producer_id, self.producer_epoch)
+        b += _L15.pack(self.producer_id, self.producer_epoch)
         b.append(0)
 
 
@@ -1074,7 +1288,7 @@ class RemotePartition(Structure):
     def read(cls, r: Reader) -> RemotePartition:
         partition = r.one(_L1, "remote_partition.partition")
         error = Failure.read(r)
-        leader_epoch = r.one(_L15, "remote_partition.leader_epoch")
+        leader_epoch = r.one(_L16, "remote_partition.leader_epoch")
         mode = r.text("remote_partition.mode")
         bucket_usable = r.bool("remote_partition.bucket_usable")
         uploading = r.bool("remote_partition.uploading")
@@ -1091,7 +1305,7 @@ class RemotePartition(Structure):
             restore_point_ms,
             restore_point_interval_ms,
             unprotected_ms,
-        ) = r.unpack(_L16, "remote_partition.log_start_offset")
+        ) = r.unpack(_L17, "remote_partition.log_start_offset")
         blocking_transaction = r.text("remote_partition.blocking_transaction")
         fenced_by = r.text("remote_partition.fenced_by")
         verifying = r.bool("remote_partition.verifying")
@@ -1135,11 +1349,11 @@ class RemotePartition(Structure):
     def write(self, b: bytearray) -> None:
         b += _L1.pack(self.partition)
         self.error.write(b)
-        b += _L15.pack(self.leader_epoch)
+        b += _L16.pack(self.leader_epoch)
         put_bytes(b, self.mode.encode())
         b.append(self.bucket_usable)
         b.append(self.uploading)
-        b += _L16.pack(
+        b += _L17.pack(
             self.log_start_offset,
             self.local_start_offset,
             self.remote_end_offset,

@@ -32,12 +32,16 @@ from pulsemq._protocol.describe_scheduled import DescribeScheduledRequest, Descr
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.describe_transactions import DescribeTransactionsRequest, DescribeTransactionsResponse
 from pulsemq._protocol.end_transaction import EndTransactionRequest, EndTransactionResponse
+from pulsemq._protocol.export_jobs import ExportJobsRequest, ExportJobsResponse
+from pulsemq._protocol.export_scheduled import ExportScheduledRequest, ExportScheduledResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
 from pulsemq._protocol.find_job import FindJobRequest, FindJobResponse
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.hello import HelloRequest, HelloResponse
+from pulsemq._protocol.import_jobs import ImportJobsRequest, ImportJobsResponse
+from pulsemq._protocol.import_scheduled import ImportScheduledRequest, ImportScheduledResponse
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._protocol.init_transaction import InitTransactionRequest, InitTransactionResponse
 from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
@@ -108,6 +112,10 @@ class Command:
     CANCEL_SCHEDULED = 80
     DESCRIBE_SCHEDULED = 81
     ALTER_SCHEDULE = 82
+    EXPORT_JOBS = 84
+    IMPORT_JOBS = 85
+    EXPORT_SCHEDULED = 86
+    IMPORT_SCHEDULED = 87
     ALTER_QUEUE = 88
     DESCRIBE_QUEUE_CONFIG = 89
     INIT_TRANSACTION = 90
@@ -405,6 +413,10 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (80, 1, 1),
     (81, 1, 1),
     (82, 1, 1),
+    (84, 1, 1),
+    (85, 1, 1),
+    (86, 1, 1),
+    (87, 1, 1),
     (88, 1, 1),
     (89, 1, 1),
     (90, 1, 1),
@@ -508,6 +520,14 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_scheduled_response": DescribeScheduledResponse,
     "alter_schedule_request": AlterScheduleRequest,
     "alter_schedule_response": AlterScheduleResponse,
+    "export_jobs_request": ExportJobsRequest,
+    "export_jobs_response": ExportJobsResponse,
+    "import_jobs_request": ImportJobsRequest,
+    "import_jobs_response": ImportJobsResponse,
+    "export_scheduled_request": ExportScheduledRequest,
+    "export_scheduled_response": ExportScheduledResponse,
+    "import_scheduled_request": ImportScheduledRequest,
+    "import_scheduled_response": ImportScheduledResponse,
     "alter_queue_request": AlterQueueRequest,
     "alter_queue_response": AlterQueueResponse,
     "describe_queue_config_request": DescribeQueueConfigRequest,

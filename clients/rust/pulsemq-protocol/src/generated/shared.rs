@@ -614,6 +614,161 @@ impl Structure for RecurringSchedule {
     }
 }
 
+/// A scheduled message's place in delivery order. The zero value is before all messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduledPosition {
+    /// When the message is due, in Unix milliseconds.
+    pub due_ms: i64,
+    /// The offset at which it was produced to the schedule topic.
+    pub offset: i64,
+}
+
+impl Structure for ScheduledPosition {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            due_ms: r.i64("scheduled_position.due_ms")?,
+            offset: r.i64("scheduled_position.offset")?,
+        };
+        r.skip_tags("scheduled_position")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.due_ms);
+        b.put_number(self.offset);
+        b.put_no_tags();
+    }
+}
+
+/// The scheduled messages in a range of offsets that come after a position.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduledSelection {
+    /// The first offset.
+    pub from_offset: i64,
+    /// The offset after the last one.
+    pub below_offset: i64,
+    /// The position.
+    pub after: ScheduledPosition,
+}
+
+impl Structure for ScheduledSelection {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            from_offset: r.i64("scheduled_selection.from_offset")?,
+            below_offset: r.i64("scheduled_selection.below_offset")?,
+            after: ScheduledPosition::read(r)?,
+        };
+        r.skip_tags("scheduled_selection")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.from_offset);
+        b.put_number(self.below_offset);
+        self.after.write(b);
+        b.put_no_tags();
+    }
+}
+
+/// The scheduled messages below an offset that come at or before a position.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduledMark {
+    /// The offset.
+    pub below_offset: i64,
+    /// The position.
+    pub up_to: ScheduledPosition,
+}
+
+impl Structure for ScheduledMark {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            below_offset: r.i64("scheduled_mark.below_offset")?,
+            up_to: ScheduledPosition::read(r)?,
+        };
+        r.skip_tags("scheduled_mark")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.below_offset);
+        self.up_to.write(b);
+        b.put_no_tags();
+    }
+}
+
+/// Determines which of a partition's messages are jobs at each of a queue group's priority
+/// levels.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JobLayout {
+    /// The offset at which each level was added. It is 0 for the lowest.
+    pub levels: Vec<i64>,
+}
+
+impl Structure for JobLayout {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            levels: r.list("job_layout.levels", 8, |r| r.i64("job_layout.levels"))?,
+        };
+        r.skip_tags("job_layout")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_list(&self.levels, |b, x| b.put_number(*x));
+        b.put_no_tags();
+    }
+}
+
+/// Consecutive jobs that have the same state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JobRange {
+    /// The priority level.
+    pub level: u8,
+    /// Offset of the first job.
+    pub base_offset: i64,
+    /// The offset after the last job.
+    pub next_offset: i64,
+    /// The state.
+    pub state: JobRangeState,
+    /// Number of attempts that each job has used.
+    pub attempts: u16,
+    /// When the retry delay ends, in Unix milliseconds, or 0 if there is none.
+    pub until_ms: i64,
+    /// For dead jobs, the broker's code for the kind of failure.
+    pub reason: u8,
+    /// The worker's last error. May be empty.
+    pub text: Bytes,
+}
+
+impl Structure for JobRange {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            level: r.u8("job_range.level")?,
+            base_offset: r.i64("job_range.base_offset")?,
+            next_offset: r.i64("job_range.next_offset")?,
+            state: JobRangeState(r.u8("job_range.state")?),
+            attempts: r.u16("job_range.attempts")?,
+            until_ms: r.i64("job_range.until_ms")?,
+            reason: r.u8("job_range.reason")?,
+            text: r.bytes("job_range.text")?,
+        };
+        r.skip_tags("job_range")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.level);
+        b.put_number(self.base_offset);
+        b.put_number(self.next_offset);
+        b.put_number(self.state.0);
+        b.put_number(self.attempts);
+        b.put_number(self.until_ms);
+        b.put_number(self.reason);
+        b.put_sized(&self.text);
+        b.put_no_tags();
+    }
+}
+
 /// Identifies a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransactionRef {

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// readJobs adds the states of a queue group's jobs in one partition, unless the broker is older than 0.5.
+func (j *Job) readJobs(ctx context.Context, g *Group, topic string, number uint32) error {
+	s, err := jobstate.Native(j.Client.Admin(), topic, number, j.Timeout).Export(ctx, g.Name)
+	if s != nil {
+		g.Jobs[number] = s.Encode()
+	}
+	if errors.Is(err, pulsemq.ErrUnknownCommand) {
+		return nil
+	}
+	return err
+}
+
+// decodeJobs verifies and decodes the states of a topic's jobs.
+func (t *Topic) decodeJobs() (err error) {
+	for i := range t.Groups {
+		g := &t.Groups[i]
+		g.states = map[uint32]*jobstate.State{}
+		for number, encoded := range g.Jobs {
+			if g.states[number], err = jobstate.Decode(encoded); err != nil {
+				return fmt.Errorf("group %q in partition %d: %w", g.Name, number, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Topic) hasJobs() bool {
+	return slices.ContainsFunc(t.Groups, func(g Group) bool { return len(g.states) > 0 })
+}
+
+// renumbering translates the offsets of a backup to those of the restored partition.
+type renumbering []movedRange
+
+// movedRange is a range of a backup's offsets, with its first offset after the restore.
+type movedRange struct {
+	Range
+	to int64
+}
+
+func (r *renumbering) add(from, to, count int64) {
+	if n := len(*r); n > 0 && (*r)[n-1].Next == from {
+		(*r)[n-1].Next += count
+	} else {
+		*r = append(*r, movedRange{Range{from, from + count}, to})
+	}
+}
+
+// translate returns the number of restored records below an offset.
+func (r renumbering) translate(offset int64) int64 {
+	i := sort.Search(len(r), func(i int) bool { return r[i].Base >= offset }) - 1
+	if i < 0 {
+		return 0
+	}
+	return r[i].to + min(offset, r[i].Next) - r[i].Base
+}
+
+// prepareImport makes a topic a mirror until the final change, so that the broker doesn't filter or expire jobs
+// while their states are incomplete. If the cluster can't import the states, it drops them.
+func (j *Job) prepareImport(ctx context.Context, t *Topic, final *pulsemq.TopicChange) error {
+	switch can, err := within(ctx, j, j.Client.Admin().CanImport); {
+	case err != nil:
+		return err
+	case !can:
+		t.warning = "some finished jobs may run again, because the cluster is below feature level 10"
+		for i := range t.Groups {
+			t.Groups[i].states = nil
+		}
+		return nil
+	}
+	final.Unset = append(final.Unset, proto.TopicConfigMirror)
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().AlterTopic(ctx, t.Name, pulsemq.TopicChange{Set: map[string]string{proto.TopicConfigMirror: "true"}})
+	})
+	return err
+}
+
+// restoreJobs imports the states of a group that has been reset to their start.
+func (j *Job) restoreJobs(ctx context.Context, t *Topic, g Group) error {
+	for number, want := range g.states {
+		p := jobstate.Native(j.Client.Admin(), t.Name, number, j.Timeout)
+		stored, err := p.Export(ctx, g.Name)
+		if stored != nil {
+			err = p.Import(ctx, g.Name, stored, want)
+		} else if err == nil {
+			err = errors.New("it was deleted during the restore")
+		}
+		if errors.Is(err, pulsemq.ErrGroupFull) {
+			t.warning = fmt.Sprintf("some finished jobs may run again: %v", err)
+		} else if err != nil {
+			return fmt.Errorf("group %q: %w", g.Name, err)
+		}
+	}
+	return nil
+}
+
+// priorityCheck finds out whether records' priority headers are in effect. A Kafka producer's are not. If a
+// restore activated one, its job would move to a priority level that has already passed it.
+type priorityCheck struct {
+	read    func(offset int64) ([]byte, error)
+	batches []byte // from the last record's batch on
+}
+
+// inert reports whether a record has a priority header without effect. Records must be in offset order.
+func (c *priorityCheck) inert(r *pulsemq.Record) (_ bool, err error) {
+	for reread := false; r.Priority() != 0; {
+		if len(c.batches) == 0 {
+			if reread { // the record has been deleted
+				return false, nil
+			}
+			if c.batches, err = c.read(r.Offset); len(c.batches) == 0 {
+				return false, err
+			}
+			reread = true
+		}
+		b, rest, err := proto.NextBatch(c.batches)
+		if err != nil || b.NextOffset() > r.Offset {
+			return err == nil && !b.HasAttributes(), err
+		}
+		c.batches = rest
+	}
+	return false, nil
+}

@@ -1,0 +1,201 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// An import never makes a finished job unfinished, so a group that was reset at the source must be reset at the
+// destination too. The metadata of its offset there says which of the source's resets it follows.
+
+const originPrefix = "pulsectl-mirror jobs="
+
+func originOf(s *jobstate.State) string {
+	return fmt.Sprintf("%s%x.%d", originPrefix, s.Identity, s.Epoch)
+}
+
+// readJobs adds the states of their jobs to the queue groups. If that fails for a partition, it removes the
+// group's commit, because copying an offset would erase the states at the destination.
+func (r *stateReader) readJobs(ctx context.Context) {
+	type task struct {
+		group     *sourceGroup
+		partition *partition
+	}
+	var tasks []task
+	r.mu.Lock()
+	for _, g := range r.checkpoint.groups {
+		if !g.queue || g.share {
+			continue
+		}
+		g.jobs = map[partitionKey]*jobstate.State{}
+		for key, committed := range g.commits {
+			p := r.runningPartition(key)
+			if p == nil {
+				delete(g.commits, key)
+			} else if s := p.jobs[g.name]; s != nil && committed.offset == p.watermark && s.Committed() == p.watermark {
+				g.jobs[key] = s // the group is idle
+			} else {
+				tasks = append(tasks, task{g, p})
+			}
+		}
+	}
+	r.mu.Unlock()
+	_ = inParallel(parallelGroupsMax, tasks, func(t task) error {
+		s, err := r.atSource(r.locate(t.partition)).Export(ctx, t.group.name)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if key := t.partition.key; s != nil {
+			t.group.jobs[key] = s
+		} else if unlessOld(err) != nil {
+			delete(t.group.commits, key)
+			t.group.err = fmt.Errorf("cannot read its jobs in topic %s partition %d: %w", core.Quote(key.topic), key.number, err)
+		}
+		return nil
+	})
+}
+
+// takeJobs removes the commits for which the group has the states of its jobs, and returns their partitions.
+func (g *sourceGroup) takeJobs(commits map[partitionKey]commit) (keys []partitionKey) {
+	for _, key := range slices.Collect(maps.Keys(commits)) {
+		if g.jobs[key] != nil {
+			delete(commits, key)
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// jobWriter writes the states of one group's jobs.
+type jobWriter struct {
+	*Mirror
+	group    string
+	confirm  confirmer
+	starting sync.RWMutex // starting the group gives it a member for a moment
+}
+
+// copyJobs writes a safe checkpoint's jobs, and returns in how many partitions the destination is further ahead.
+func (m *Mirror) copyJobs(ctx context.Context, c *checkpoint, g *sourceGroup, keys []partitionKey,
+	previous map[partitionKey]commit, confirm confirmer) (int, error) {
+	var ahead atomic.Int64
+	w := &jobWriter{Mirror: m, group: g.name, confirm: confirm}
+	err := inParallel(parallelMax, keys, func(key partitionKey) error {
+		var copied *jobstate.State
+		m.mu.Lock()
+		p, want := m.runningPartition(key), g.jobs[key]
+		if p != nil {
+			copied = p.jobs[g.name]
+		}
+		m.mu.Unlock()
+		if p == nil || copied != nil && originOf(copied) == originOf(want) && copied.Has(want) {
+			return nil
+		}
+		isAhead, err := w.write(ctx, p, want, !c.overtaken && g.commits[key].offset < previous[key].offset)
+		if errors.Is(err, pulsemq.ErrGroupFull) && m.mode == modePromote {
+			m.warn("promoting a group that will repeat some finished jobs", err, "group", g.name)
+		} else if err != nil {
+			return err
+		}
+		if isAhead {
+			ahead.Add(1)
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if p.jobs == nil {
+			p.jobs = map[string]*jobstate.State{}
+		}
+		p.jobs[g.name] = want
+		return nil
+	})
+	return int(ahead.Load()), err
+}
+
+// write brings one partition up to date. A group that is further ahead may have moved to the destination, so it
+// is set back only if the source was. The lowered argument is set if this process has seen that happen.
+func (w *jobWriter) write(ctx context.Context, p *partition, want *jobstate.State, lowered bool) (ahead bool, _ error) {
+	request, cancel := w.request(ctx)
+	offsets, err := w.admin.ReadGroupOffsets(request, w.group, map[string][]uint32{p.key.topic: {uint32(p.key.number)}})
+	if cancel(); err != nil {
+		return false, err
+	}
+	o, to := offsets[0], w.atDestination(p.key)
+	stored, err := to.Export(ctx, w.group)
+	if err != nil {
+		return false, err
+	}
+	_, safe := parseStored(&o)
+	ahead = safe > max(want.Committed(), o.LogStartOffset)
+	follows := stored != nil && o.Metadata == originOf(want) && stored.Accepts(want)
+	sourceReset := lowered || strings.HasPrefix(o.Metadata, originPrefix) && o.Metadata != originOf(want)
+	if follows && stored.Has(want) || !follows && ahead && !sourceReset {
+		return ahead, nil
+	}
+	if err := w.checkIdle(ctx, p.key.topic); err != nil {
+		return false, err
+	}
+	if !follows {
+		if err := w.reset(ctx, p, o, want); err != nil {
+			return false, err
+		}
+		if stored, err = to.Export(ctx, w.group); err != nil {
+			return false, err
+		}
+		ahead, o.OwnerEpoch = false, o.OwnerEpoch+1
+	}
+	if stored == nil || stored.Epoch > o.OwnerEpoch {
+		return false, pulsemq.ErrStaleEpoch.Errorf("another process has reset the group")
+	}
+	return ahead, to.Import(ctx, w.group, stored, want)
+}
+
+// checkIdle fails if the topic has been promoted, or if the group has members at the destination.
+func (w *jobWriter) checkIdle(ctx context.Context, topic string) error {
+	if _, err := w.confirm(topic); err != nil {
+		return err
+	}
+	w.starting.RLock()
+	defer w.starting.RUnlock()
+	ctx, cancel := w.request(ctx)
+	defer cancel()
+	switch d, err := w.admin.DescribeGroup(ctx, w.group); {
+	case errors.Is(err, pulsemq.ErrUnknownGroup):
+		return nil
+	case err == nil && len(d.Members) > 0:
+		return pulsemq.ErrGroupNotEmpty
+	default:
+		return err
+	}
+}
+
+// reset starts the group at the source's oldest waiting or dead job.
+func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffset, want *jobstate.State) error {
+	// A faster mirror may have followed a reset that is newer than the checkpoint.
+	now, err := (&stateReader{Mirror: w.Mirror}).atSource(w.locate(p)).Export(ctx, w.group)
+	if err != nil {
+		return err
+	} else if now == nil || originOf(now) != originOf(want) {
+		return errSuperseded
+	}
+	w.starting.Lock()
+	defer w.starting.Unlock()
+	ctx, cancel := w.request(ctx)
+	defer cancel()
+	stored, err := w.atDestination(p.key).Export(ctx, w.group)
+	if err == nil && stored == nil {
+		_, err = w.admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: p.key.topic, Group: w.group})
+	}
+	if err != nil {
+		return err
+	}
+	o.Committed, o.Metadata = max(want.Start(), o.LogStartOffset), originOf(want)
+	return w.admin.ReplaceGroupOffsets(ctx, w.group, []pulsemq.GroupOffset{o})
+}

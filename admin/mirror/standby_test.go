@@ -1,0 +1,319 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/pulsemq/pulsemq/admin/backup"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// These tests use the topic "jobs", which has one partition, and its queue group "workers".
+
+func (s *fixture) send(messages ...pulsemq.Message) {
+	s.t.Helper()
+	producer, err := s.client.NewProducer()
+	must(s.t, err)
+	for _, m := range messages {
+		m.Topic = "jobs"
+		must(s.t, producer.SendAsync(s.ctx, &m, func(_ pulsemq.Result, err error) {
+			if err != nil {
+				s.t.Error(err)
+			}
+		}))
+	}
+	must(s.t, producer.Close(s.ctx))
+}
+
+func delayed(name string, by time.Duration) pulsemq.Message {
+	return pulsemq.Message{Key: []byte(name), Value: []byte(name), DeliverAt: time.Now().Add(by)}
+}
+
+// work leases n jobs, settles them with the outcome that settle gives, and leaves the group.
+func (s *fixture) work(n int, settle func(*pulsemq.QueueMessage) *pulsemq.QueueOutcome) {
+	s.t.Helper()
+	worker, err := s.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueOnDemand(),
+		pulsemq.QueueConcurrency(1000))
+	must(s.t, err)
+	for n > 0 {
+		jobs, err := worker.PollBatch(s.ctx, min(n, 1000))
+		must(s.t, err)
+		var outcomes []*pulsemq.QueueOutcome
+		for _, job := range jobs {
+			outcomes, n = append(outcomes, settle(job)), n-1
+		}
+		for _, o := range outcomes {
+			must(s.t, o.Wait(s.ctx))
+		}
+	}
+	must(s.t, worker.Close(s.ctx))
+}
+
+// byName settles a job as its value says.
+func byName(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome {
+	switch name := string(job.Value); {
+	case strings.HasPrefix(name, "retry"):
+		return job.Nack(time.Hour, "busy")
+	case strings.HasPrefix(name, "dead"):
+		return job.Reject("invalid")
+	}
+	return job.Ack()
+}
+
+// wantRun checks that exactly these jobs are ready. Each has the form VALUE/ATTEMPT.
+func (s *fixture) wantRun(want ...string) {
+	s.t.Helper()
+	s.produce("jobs", 0, "last") // a job that should not run would come before it
+	var got []string
+	s.work(len(want)+1, func(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome {
+		got = append(got, fmt.Sprintf("%s/%d", job.Value, job.Attempt))
+		return job.Ack()
+	})
+	want = append(want, "last/1")
+	slices.Sort(want)
+	if slices.Sort(got); !slices.Equal(got, want) {
+		s.t.Fatalf("the jobs %.500s ran, want %.500s", fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+// wantEnded calls RetryNow or RequeueDead for all offsets, and checks the number of jobs.
+func (s *fixture) wantEnded(want int, call func(context.Context, string, string, uint32, int64, int64) (int, error)) {
+	s.t.Helper()
+	if n, err := call(s.ctx, "workers", "jobs", 0, 0, math.MaxInt64); n != want || err != nil {
+		s.t.Fatalf("%d jobs became ready (%v), want %d", n, err, want)
+	}
+}
+
+// pending describes the delayed messages and cron schedules.
+func (s *fixture) pending() (list []string) {
+	s.t.Helper()
+	for cursor := []byte(nil); ; {
+		page, err := s.admin.DescribeScheduled(s.ctx, "jobs", 1000, cursor)
+		must(s.t, err)
+		for _, m := range page.Messages {
+			list = append(list, fmt.Sprint(string(m.Key), " ", proto.CRC(m.Value), m.DeliverAt, m.Priority, m.Headers))
+		}
+		for _, c := range page.Schedules {
+			list = append(list, fmt.Sprint(c))
+		}
+		if cursor = page.Cursor; len(cursor) == 0 {
+			return list
+		}
+	}
+}
+
+// awaitCheckpoint waits until the source's current state is safe at the destination.
+func (m *testMirror) awaitCheckpoint() {
+	m.t.Helper()
+	now := time.Now()
+	processtest.Eventually(m.t, func() error {
+		_, totals := m.Status()
+		return processtest.Want(totals.OffsetsAt.After(now), "the mirror has written no new checkpoint")
+	})
+}
+
+func (s *fixture) force() {
+	s.t.Helper()
+	_, err := New(nil, s.admin, Options{Timeout: processtest.Patience}).Force(s.ctx, true)
+	must(s.t, err)
+}
+
+// eachRecovery fills a source, recovers it in each possible way, and checks the destination.
+func eachRecovery(t *testing.T, fill func(source *fixture), check func(destination *fixture), settings ...string) {
+	node := processtest.Start(t, append(settings, "kafka.port=0")...)
+	source := connect(t, node)
+	fill(source)
+	t.Run("backup", func(t *testing.T) {
+		destination, dir := startFixture(t, settings...), t.TempDir()
+		_, err := (&backup.Job{Client: source.client, Dir: dir, Timeout: processtest.Patience}).Backup(source.ctx)
+		must(t, err)
+		_, err = (&backup.Job{Client: destination.client, Dir: dir, Timeout: processtest.Patience}).Restore(source.ctx)
+		must(t, err)
+		check(destination)
+	})
+	t.Run("promotion", func(t *testing.T) {
+		destination := startFixture(t, settings...)
+		m := runMirror(source, destination, Options{Groups: Select(nil, []string{"*"})})
+		m.awaitCheckpoint()
+		m.stop()
+		o := promptly(nil)
+		o.IgnoreActiveGroups = true
+		_, err := newMirror(source, destination, Options{}).Promote(source.ctx, o)
+		must(t, err)
+		check(destination)
+	})
+	t.Run("forced", func(t *testing.T) {
+		standby := processtest.Start(t, settings...)
+		destination := connect(t, standby)
+		m := runMirror(source, destination, Options{})
+		m.awaitCheckpoint()
+		node.Crash()
+		m.stop()
+		standby.Crash()
+		standby.Start()
+		destination = connect(t, standby)
+		destination.force()
+		check(destination)
+	})
+}
+
+func TestRecoveryKeepsTheStatesOfJobs(t *testing.T) {
+	const retries = 5000 // several pages
+	eachRecovery(t, func(s *fixture) {
+		s.create("jobs", 1, "queue.priorities=2")
+		values := []string{"trimmed", "dead"}
+		for range retries {
+			values = append(values, "retry", "done")
+		}
+		for batch := range slices.Chunk(values, 500) {
+			s.produce("jobs", 0, batch...)
+		}
+		s.work(len(values), byName)
+		_, err := s.admin.DeleteRecords(s.ctx, "jobs", 0, 1) // a restore then renumbers the offsets
+		must(t, err)
+		s.produce("jobs", 0, "in flight")
+		s.work(1, func(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome { return job.HandOff(time.Hour) })
+		must(t, s.kafkaClient().ProduceSync(s.ctx, &kgo.Record{Topic: "jobs", Value: []byte("not urgent"),
+			Headers: []kgo.RecordHeader{{Key: proto.HeaderPriority, Value: []byte("1")}}}).FirstErr())
+		s.send(pulsemq.Message{Value: []byte("done"), Priority: 1}, pulsemq.Message{Value: []byte("urgent"), Priority: 1})
+		s.work(1, byName)
+	}, func(d *fixture) {
+		d.wantRun("in flight/1", "not urgent/1", "urgent/1")
+		described, err := d.admin.DescribeQueue(d.ctx, "workers")
+		if must(d.t, err); len(described[0].DeadPlaces) != 1 || described[0].DeadPlaces[0].Reason != "invalid" ||
+			described[0].Blockers[1].Reason != "busy" {
+			d.t.Errorf("want the jobs' errors, got %+v", described[0])
+		}
+		d.wantEnded(1, d.admin.RequeueDead)
+		d.wantEnded(retries, d.admin.RetryNow)
+		d.wantRun(append(slices.Repeat([]string{"retry/2"}, retries), "dead/1")...)
+	})
+}
+
+func TestRecoveryKeepsDeadLettersAndSchedules(t *testing.T) {
+	var pending []string
+	eachRecovery(t, func(s *fixture) {
+		s.create("dead", 1)
+		s.create("jobs", 1, "dead.letter.topic=dead")
+		s.produce("jobs", 0, "retry", "dead 0", "dead 1", "dead 2")
+		s.work(4, byName)
+		processtest.Eventually(t, func() error {
+			described, err := s.admin.DescribeQueue(s.ctx, "workers")
+			return processtest.Want(err == nil && described[0].Dying == 0, "got %+v and %v", described, err)
+		})
+		_, err := s.admin.ReplayDeadLetter(s.ctx, "dead", 0, 0, false)
+		must(t, err)
+		_, err = s.admin.DiscardDeadLetter(s.ctx, "dead", 0, 1)
+		must(t, err)
+		large := delayed("large", time.Hour)
+		large.Value = make([]byte, 900<<10)
+		s.send(delayed("later", 2*time.Hour), delayed("canceled", time.Hour), large)
+		must(t, s.admin.CancelByKey(s.ctx, "jobs", []byte("canceled")))
+		_, err = s.admin.SetSchedule(s.ctx, pulsemq.Schedule{Name: "leap", Cron: "0 9 29 2 *", Message: pulsemq.Message{Topic: "jobs"}})
+		must(t, err)
+		pending = s.pending()
+	}, func(d *fixture) {
+		for i, want := range []proto.JobState{proto.JobStateReplayed, proto.JobStateDiscarded, proto.JobStateDead} {
+			job, err := d.admin.FindJob(d.ctx, pulsemq.JobQuery{Topic: "jobs", Group: "workers", Offset: int64(1 + i)})
+			if err != nil || job.State != want {
+				d.t.Errorf("dead letter %d is %v (%v), want %v", i, job.State, err, want)
+			}
+		}
+		if got := d.pending(); len(got) != 3 || !slices.Equal(got, pending) {
+			d.t.Errorf("got the scheduled messages %v, want %v", got, pending)
+		}
+		d.wantRun("dead 0/1")
+	})
+}
+
+func TestStandbyFollowsRequeuesAndResets(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "done", "again", "retry", "dead")
+	source.work(4, byName)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+	source.commit("workers", "jobs", 1)
+	m = runMirror(source, destination, Options{})
+	destination.awaitCommitted("workers", "jobs", 1)
+	source.work(3, byName)
+	m.awaitCheckpoint()
+	source.wantEnded(1, source.admin.RequeueDead)
+	m.awaitCheckpoint()
+	destination.force()
+	destination.wantRun("dead/1")
+}
+
+func TestStandbyEndsNoWorkWhoseResultIsMissing(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "first", "done", "second")
+	source.work(2, func(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome {
+		if job.Offset == 0 {
+			return job.Snooze(time.Hour)
+		}
+		return job.Ack()
+	})
+	source.send(delayed("early", time.Hour))
+	source.commit("readers", "jobs", 0)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+
+	source.begin("jobs", "open") // the mirror can't copy the later messages
+	page, err := source.admin.DescribeScheduled(source.ctx, "jobs", 1, nil)
+	must(t, err)
+	_, err = source.admin.DeliverScheduled(source.ctx, &page.Messages[0])
+	must(t, err)
+	source.wantEnded(1, source.admin.RetryNow)
+	source.work(2, byName)
+	source.send(delayed("new", time.Hour))
+	source.commit("readers", "jobs", 3)
+	destination.awaitSafe("readers", "jobs", 3, 0)
+	m.stop()
+	destination.force()
+	if got := destination.pending(); len(got) != 2 {
+		t.Errorf("want the message whose delivery was not copied and the new one, got %v", got)
+	}
+	destination.wantEnded(1, destination.admin.RetryNow)
+	destination.wantRun("first/1", "second/1")
+}
+
+func TestTwoMirrorsCopyEachDelayedMessageOnceThroughFailovers(t *testing.T) {
+	from, to := processtest.StartCluster(t, 3, "kafka.port=0"), processtest.StartCluster(t, 3)
+	source, destination := connect(t, from.Nodes...), connect(t, to.Nodes...)
+	source.create("jobs", 1)
+	mirrors := []*testMirror{runMirror(source, destination, Options{}), runMirror(source, destination, Options{})}
+	for round, c := range []*processtest.Cluster{nil, from, to} {
+		var messages []pulsemq.Message
+		for i := range 5000 {
+			messages = append(messages, delayed(fmt.Sprint(round, " ", i), time.Hour+time.Duration(i%97)*time.Second))
+		}
+		source.send(append(messages, delayed("soon", 100*time.Millisecond))...)
+		must(t, source.admin.CancelByKey(source.ctx, "jobs", fmt.Append(nil, "0 ", 96-round)))
+		if c != nil {
+			d, err := c.Connect().Admin().AwaitLeaders(source.ctx, proto.ScheduleTopic("jobs"))
+			must(t, err)
+			c.Nodes[d.Partitions[0].Leader-1].Crash()
+		}
+		source.awaitBounds("jobs", fmt.Sprint("0-", round+1))
+		mirrors[0].awaitCheckpoint()
+	}
+	_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	must(t, err)
+	if got, want := destination.pending(), source.pending(); len(got) != 15000-3 || !slices.Equal(got, want) {
+		t.Errorf("the destination has %d delayed messages, want the source's %d", len(got), len(want))
+	}
+	destination.send(delayed("own", time.Millisecond))
+	destination.awaitBounds("jobs", "0-4")
+	destination.wantRun("soon/1", "soon/1", "soon/1", "own/1")
+}

@@ -1,0 +1,60 @@
+package native
+
+import (
+	"bytes"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// exportJobs handles EXPORT_JOBS.
+func (s *session) exportJobs(id uint64, p []byte) {
+	m := new(proto.ExportJobsRequest)
+	if err := m.Decode(p); err != nil {
+		s.reject(id, proto.AsError(err))
+	} else if e := s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition); e != nil {
+		s.reject(id, e)
+	}
+}
+
+// importJobs handles IMPORT_JOBS.
+func (s *session) importJobs(id uint64, p []byte) {
+	m := new(proto.ImportJobsRequest)
+	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
+		s.reject(id, proto.AsError(err))
+	} else if e := s.checkImportLevel(); e != nil {
+		s.reject(id, e)
+	} else if e := s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition); e != nil {
+		s.reject(id, e)
+	}
+}
+
+func (s *session) checkImportLevel() *proto.Error {
+	if s.reactor.View().Level() >= core.LevelOperations {
+		return nil
+	}
+	return proto.CodeUnsupportedVersion.Errorf("importing a queue's state needs feature %v: run pulsectl upgrade finalize",
+		core.LevelOperations)
+}
+
+func (s *session) sendCopyJobs(id uint64, m proto.Message, group string, topic [16]byte, number uint32) *proto.Error {
+	r, e := s.groupScope(m.Command(), group)
+	if e != nil {
+		return e
+	}
+	if problem := core.GroupNameProblem(group); problem != "" {
+		return proto.CodeInvalidName.Errorf("%s", problem)
+	}
+	_, partition, e := r.Partition(topic, number)
+	if e != nil {
+		return e
+	}
+	request := mail.Request{Kind: mail.RequestCopyJobs, Version: 1, ID: id, Partition: partition.ID,
+		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
+	if !s.send(r.Shard(partition.ID), &request) {
+		return netio.ErrOverloaded
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package queue
+
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// Backups and mirrors copy the states of a group's jobs with EXPORT_JOBS and IMPORT_JOBS (ADR 120).
+
+const (
+	// copyJobsMax limits the unfinished jobs that one request reads or changes.
+	copyJobsMax = 8192
+	// exportBytesMax limits a response, in which a range takes about exportRangeBytes besides its text.
+	exportBytesMax   = 128 << 10
+	exportRangeBytes = 40
+)
+
+func (p *Partition) copyJobs(r *mail.Request) {
+	switch m := r.Body.(type) {
+	case *proto.ExportJobsRequest:
+		p.shard.Reply(r, p.exportJobs(m))
+	case *proto.ImportJobsRequest:
+		if err := p.importJobs(r, m); err != nil {
+			p.shard.Reject(r, err)
+		}
+	}
+}
+
+func (p *Partition) exportJobs(m *proto.ExportJobsRequest) *proto.ExportJobsResponse {
+	page := new(proto.ExportJobsResponse)
+	if p.Offsets.Table.Window(m.Group) == nil {
+		return page
+	}
+	q := p.queueFor(m.Group)
+	page.Identity, page.OwnerEpoch, page.Layout = q.levels[0].window.Identity(), q.header().Owner, q.layout()
+	if int(m.Level) >= len(q.levels) {
+		return page
+	}
+	w := q.levels[m.Level].window
+	end, bytes := min(w.High(), int64(p.HighWatermark())), 0
+	var following window.Unfinished // the record that would extend the last range
+	page.NextOffset = w.Export(m.FromOffset, end, copyJobsMax, func(u window.Unfinished) bool {
+		if u == following {
+			page.Ranges[len(page.Ranges)-1].NextOffset = u.Next
+		} else {
+			page.Ranges = append(page.Ranges, q.jobRange(m.Level, u))
+			bytes += exportRangeBytes + len(u.Text)
+		}
+		following = u
+		following.Base, following.Next = u.Next, u.Next+1
+		return bytes < exportBytesMax
+	})
+	page.More = page.NextOffset < end
+	return page
+}
+
+func (q *queueGroup) layout() (l proto.JobLayout) {
+	for _, v := range q.levels {
+		l.Levels = append(l.Levels, v.window.Since)
+	}
+	return l
+}
+
+func (q *queueGroup) jobRange(level uint8, u window.Unfinished) proto.JobRange {
+	r := proto.JobRange{Level: level, BaseOffset: u.Base, NextOffset: u.Next, Attempts: u.Attempts,
+		Reason: uint8(u.Reason), Text: []byte(u.Text)}
+	if u.Dead {
+		r.State = proto.JobRangeStateDead
+	} else if u.Delay != 0 {
+		r.UntilMs = max(0, q.shard().WallMillis()+u.Delay-q.delayTime())
+	}
+	return r
+}

@@ -1,0 +1,101 @@
+package schedule
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// This file serves EXPORT_SCHEDULED, with which a mirror reads a schedule topic (ADR 120).
+
+const exportPositionsMax = 8192
+
+var errUnwritten = port.Overloaded("this topic's scheduled messages are waiting for the disk")
+
+// export makes a page collect the messages that a mirror has selected.
+type export struct {
+	*proto.ExportScheduledRequest
+	response proto.ExportScheduledResponse
+	block    blockBuilder
+	checked  int
+}
+
+func positionOf(p proto.ScheduledPosition) state.Position {
+	return state.Position{Due: p.DueMs, Offset: core.Offset(p.Offset)}
+}
+
+func wirePosition(p state.Position) proto.ScheduledPosition {
+	return proto.ScheduledPosition{DueMs: p.Due, Offset: int64(p.Offset)}
+}
+
+func selects(s *proto.ScheduledSelection, offset core.Offset) bool {
+	return s.FromOffset <= int64(offset) && int64(offset) < s.BelowOffset
+}
+
+func (l *lister) export(r *mail.Request, body *proto.ExportScheduledRequest) *proto.Error {
+	if s := body.Selection; s.BelowOffset != 0 {
+		// A block is always after its messages in the log, so the earlier blocks need not be read.
+		return l.push(r, &page{messagesMax: 1, export: &export{ExportScheduledRequest: body},
+			runs: cursors{writer: l.writer, after: positionOf(s.After), from: core.Offset(s.FromOffset)}})
+	}
+	waiting := &request{response: l.summary()}
+	l.Shard.StartTimeout(&waiting.RequestTimeout, r)
+	l.respondCommitted(waiting)
+	return nil
+}
+
+// check examines a message, and reports whether the page continues.
+func (e *export) check(m message) bool {
+	page, selected := &e.response, selects(&e.Selection, m.Offset)
+	switch {
+	case e.checked == searchMessagesMax, len(page.Positions) == exportPositionsMax,
+		selected && e.block.Count > 0 && len(e.block.bytes)+len(m.body) > pageBytesMax:
+		page.More = true
+		return false
+	case selected && e.PositionsOnly:
+		page.Positions = append(page.Positions, wirePosition(m.Position))
+	case selected:
+		e.block.add(m)
+	}
+	e.checked++
+	page.Block, page.Last = e.block.bytes, wirePosition(m.Position)
+	return true
+}
+
+func (w *writer) summary() *proto.ExportScheduledResponse {
+	t, end := w.table, int64(w.Replica.LogEndOffset())
+	s := &proto.ExportScheduledResponse{EndOffset: int64(w.HighWatermark()), CancelVersion: w.cancelVersion,
+		TransitFrom: end, TransitEnd: end, Copy: t.Copy.Next}
+	if t.Standby() {
+		s.EndOffset = t.Copy.Next.FromOffset
+	}
+	if len(t.Outbox) > 0 {
+		s.TransitFrom = int64(t.Outbox[0].Offset)
+	}
+	for _, m := range t.Released {
+		s.Released = append(s.Released, proto.ScheduledMark{BelowOffset: int64(m.Below), UpTo: wirePosition(m.UpTo)})
+	}
+	for _, r := range t.Schedules {
+		s.Schedules = append(s.Schedules, r.RecurringSchedule)
+	}
+	return s
+}
+
+// respondCommitted responds once the table's current state is committed. Otherwise, a mirror could drop a
+// message that is pending again after a failover.
+func (w *writer) respondCommitted(r *request) {
+	switch {
+	case w.change.stages || w.Commits.Len() >= requestsMax:
+		r.respond(errUnwritten)
+	case w.appendedBytes == w.committedBytes:
+		r.respond(nil)
+	default:
+		var unchanged state.Ops
+		unchanged.Sequence(w.table.Sequence)
+		if err := w.appendOps(unchanged, r); err != nil {
+			r.respond(port.StorageError(err))
+		}
+	}
+}

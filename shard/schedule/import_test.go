@@ -1,0 +1,101 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+var sourceID = [16]byte{1}
+
+func (n *node) export(s proto.ScheduledSelection) *proto.ExportScheduledResponse {
+	return n.must(n.command(&proto.ExportScheduledRequest{Selection: s})).(*proto.ExportScheduledResponse)
+}
+
+func (n *node) summary() *proto.ExportScheduledResponse { return n.export(proto.ScheduledSelection{}) }
+
+// nextPage returns the request that copies a source's new messages, which must fit in one page.
+func (n *node) nextPage(source *node) *proto.ImportScheduledRequest {
+	next := n.summary().Copy
+	next.BelowOffset = source.summary().EndOffset
+	page := source.export(next)
+	return &proto.ImportScheduledRequest{SourceID: sourceID, Page: &proto.ScheduledPage{Selection: next,
+		Last: page.Last, BlockBytes: uint32(len(page.Block)), BlockChecksum: proto.CRC(page.Block), Piece: page.Block}}
+}
+
+func (n *node) setMirror(value string) {
+	if err := n.Admin(&proto.AlterTopicRequest{Name: "t", Set: []proto.TopicConfig{{Key: "mirror", Value: value}}}).Err; err != nil {
+		n.T.Fatal(err)
+	}
+}
+
+func TestAStandbyDeliversNothingUntilItIsPromoted(t *testing.T) {
+	source, standby := newNode(t, 4<<10, 1), newNode(t, 4<<10, 1, "mirror", "true")
+	source.must(source.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "c", Cron: "@daily",
+		Message: proto.ScheduledMessage{Partition: -1, Value: []byte("cron")}}}))
+	want := []string{"cron", "own"}
+	for round := range 70 { // both clusters flush and merge
+		for i := range 5 {
+			want = append(want, fmt.Sprint(round, i))
+			source.schedule(record("", want[len(want)-1], after(time.Duration(5-i)*time.Hour)), record("", "soon", after(time.Minute)))
+		}
+		request := standby.nextPage(source)
+		if standby.must(standby.command(request)); round%20 == 0 {
+			standby.crash(uint64(round), 0)
+			shardtest.WantCode(t, standby.One(standby.command(request)).Err, proto.CodeStaleEpoch)
+		}
+	}
+	source.schedule(record("canceled", "canceled", after(100*time.Hour)))
+	standby.must(standby.command(standby.nextPage(source)))
+	source.pass(2 * time.Minute)
+	s := source.summary()
+	standby.must(standby.command(&proto.ImportScheduledRequest{SourceID: sourceID, Released: s.Released, Schedules: s.Schedules}))
+	shardtest.WantCode(t, standby.One(standby.command(&proto.CancelScheduledRequest{All: true})).Err, proto.CodeInvalidRequest)
+	standby.crash(1, 48*time.Hour)
+	if got, stats := standby.listed(), standby.stats(); !slices.Equal(got, source.listed()) || stats.LateNanos != 0 ||
+		stats.Messages != 351 || len(standby.delivered()) > 0 {
+		t.Fatalf("the standby lists %d messages and has %+v, want the source's 351 and none late", len(got), stats)
+	}
+
+	standby.setMirror("false")
+	standby.cancel(false, "canceled")
+	standby.schedule(record("", "own", after(time.Second)))
+	for range 10 {
+		standby.pass(time.Second)
+	}
+	if left := standby.listed(); len(left) > 0 {
+		t.Errorf("the messages %v are still pending", left)
+	}
+	slices.Sort(want)
+	if got := slices.Sorted(slices.Values(standby.delivered())); !slices.Equal(got, want) {
+		t.Errorf("delivered %v, want %v", got, want)
+	}
+	for _, mirror := range []string{"false", "true"} {
+		standby.setMirror(mirror)
+		shardtest.WantCode(t, standby.One(standby.command(standby.nextPage(source))).Err, proto.CodeInvalidRequest)
+	}
+}
+
+func TestAStandbyRejectsIncompleteBlocks(t *testing.T) {
+	source, standby := newNode(t, 4<<10, 1), newNode(t, 4<<10, 1, "mirror", "true")
+	source.schedule(record("key", "value", after(time.Hour), header("a", "b")))
+	request := standby.nextPage(source)
+	p, block := request.Page, request.Page.Piece
+	for n := 1; n < len(block); n++ {
+		p.Piece, p.BlockBytes, p.BlockChecksum = block[:n], uint32(n), proto.CRC(block[:n])
+		shardtest.WantCode(t, standby.One(standby.command(request)).Err, proto.CodeInvalidRequest)
+	}
+	p.Piece, p.PieceStart, p.BlockBytes, p.BlockChecksum = block[5:], 5, uint32(len(block)), proto.CRC(block)
+	shardtest.WantCode(t, standby.One(standby.command(request)).Err, proto.CodeStaleEpoch)
+	for _, piece := range [][2]int{{0, 5}, {0, 5}, {5, len(block)}} {
+		p.Piece, p.PieceStart = block[piece[0]:piece[1]], uint32(piece[0])
+		standby.must(standby.command(request))
+	}
+	if got := standby.listed(); !slices.Equal(got, []string{"value"}) {
+		t.Errorf("the standby lists %v, want the message once", got)
+	}
+}
