@@ -53,12 +53,21 @@ type ExportJobsRequest struct {
 	Level uint8
 	// The previous page's next_offset, or 0.
 	FromOffset int64
+	// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive. (Tag 0;
+	// omitted if 0.)
+	Archive bool
 }
 
 // size is the number of bytes that append writes.
 func (m *ExportJobsRequest) size() int {
-	n := 30 // fixed fields and the count of tags
+	n := 29 // fixed fields
 	n += sizeBytes(len(m.Group))
+	tags := uint64(0)
+	if m.Archive {
+		tags++
+		n += sizeTag(0, 1)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -69,7 +78,16 @@ func (m *ExportJobsRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
 	b = append(b, byte(m.Level))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.FromOffset))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Archive {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Archive {
+		b = appendTag(b, 0, 1)
+		b = appendBool(b, m.Archive)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -79,7 +97,16 @@ func (m *ExportJobsRequest) decode(r *reader) {
 	m.Partition = r.u32("export_jobs_request.partition")
 	m.Level = r.u8("export_jobs_request.level")
 	m.FromOffset = int64(r.u64("export_jobs_request.from_offset"))
-	r.skipTags("export_jobs_request")
+	m.Archive = false
+	tags := r.tags("export_jobs_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Archive = r.bool("export_jobs_request.archive")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.
@@ -117,16 +144,31 @@ type ExportJobsResponse struct {
 	NextOffset int64
 	// True if the level has another page.
 	More bool
+	// Number of dead jobs that have moved to the archive. `ranges` omits them. (Tag 0; omitted if 0.)
+	ArchivedJobs int64
+	// A record batch of archived jobs, with the headers of dead letters. The last page has none. (Tag 1; omitted if
+	// empty.)
+	Archived []byte
 }
 
 // size is the number of bytes that append writes.
 func (m *ExportJobsResponse) size() int {
-	n := 26 // fixed fields and the count of tags
+	n := 25 // fixed fields
 	n += m.Layout.size()
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
+	tags := uint64(0)
+	if m.ArchivedJobs != 0 {
+		tags++
+		n += sizeTag(0, 8)
+	}
+	if len(m.Archived) > 0 {
+		tags++
+		n += sizeTag(1, sizeBytes(len(m.Archived)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -141,7 +183,23 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(m.NextOffset))
 	b = appendBool(b, m.More)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.ArchivedJobs != 0 {
+		tags++
+	}
+	if len(m.Archived) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.ArchivedJobs != 0 {
+		b = appendTag(b, 0, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.ArchivedJobs))
+	}
+	if len(m.Archived) > 0 {
+		b = appendTag(b, 1, sizeBytes(len(m.Archived)))
+		b = appendBytes(b, m.Archived)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -158,7 +216,19 @@ func (m *ExportJobsResponse) decode(r *reader) {
 	}
 	m.NextOffset = int64(r.u64("export_jobs_response.next_offset"))
 	m.More = r.bool("export_jobs_response.more")
-	r.skipTags("export_jobs_response")
+	m.ArchivedJobs = 0
+	m.Archived = nil
+	tags := r.tags("export_jobs_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.ArchivedJobs = int64(r.u64("export_jobs_response.archived_jobs"))
+		case 1:
+			m.Archived = r.bytes("export_jobs_response.archived")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -19,17 +19,26 @@ type ImportJobsRequest struct {
 	// Ranges that end at or before the high watermark. Within a level, they must be in order and not overlap. A
 	// range of waiting or dead jobs has at most 1,024.
 	Ranges []JobRange
+	// Adds dead jobs to the archive. The layout is then only checked, and the ranges are ignored. (Tag 0; omitted if
+	// nil.)
+	Archived *ArchivedBatch
 }
 
 // size is the number of bytes that append writes.
 func (m *ImportJobsRequest) size() int {
-	n := 29 // fixed fields and the count of tags
+	n := 28 // fixed fields
 	n += sizeBytes(len(m.Group))
 	n += m.Layout.size()
 	n += sizeUvarint(uint64(len(m.Ranges)))
 	for i := range m.Ranges {
 		n += m.Ranges[i].size()
 	}
+	tags := uint64(0)
+	if m.Archived != nil {
+		tags++
+		n += sizeTag(0, m.Archived.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -44,7 +53,16 @@ func (m *ImportJobsRequest) append(b []byte) []byte {
 	for i := range m.Ranges {
 		b = m.Ranges[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Archived != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Archived != nil {
+		b = appendTag(b, 0, m.Archived.size())
+		b = m.Archived.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -61,7 +79,17 @@ func (m *ImportJobsRequest) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("import_jobs_request")
+	m.Archived = nil
+	tags := r.tags("import_jobs_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Archived = new(ArchivedBatch)
+			m.Archived.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.
@@ -124,4 +152,46 @@ func (m *ImportJobsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("IMPORT_JOBS response")
+}
+
+// ArchivedBatch is an uncompressed record batch with one archived job, or up to 256 KiB of them. A large one is
+// sent in pieces.
+type ArchivedBatch struct {
+	// The request fails with STALE_EPOCH unless the group has this many archived jobs.
+	JobsBefore int64
+	// The size of the whole batch.
+	BatchBytes uint32
+	// The CRC-32C of the whole batch.
+	BatchChecksum uint32
+	// Where the piece begins in the batch.
+	PieceStart uint32
+	// The batch, or a part of it.
+	Piece []byte
+}
+
+// size is the number of bytes that append writes.
+func (m *ArchivedBatch) size() int {
+	n := 21 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Piece))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ArchivedBatch) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.JobsBefore))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.BatchBytes))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.BatchChecksum))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.PieceStart))
+	b = appendBytes(b, m.Piece)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ArchivedBatch) decode(r *reader) {
+	m.JobsBefore = int64(r.u64("archived_batch.jobs_before"))
+	m.BatchBytes = r.u32("archived_batch.batch_bytes")
+	m.BatchChecksum = r.u32("archived_batch.batch_checksum")
+	m.PieceStart = r.u32("archived_batch.piece_start")
+	m.Piece = r.bytes("archived_batch.piece")
+	r.skipTags("archived_batch")
 }

@@ -920,13 +920,26 @@ func (m *ScheduledMark) decode(r *reader) {
 type JobLayout struct {
 	// The offset at which each level was added. It is 0 for the lowest.
 	Levels []int64
+	// The filters that the group has had, with the current one last. (Tag 0; omitted if empty.)
+	Filters []JobFilter
 }
 
 // size is the number of bytes that append writes.
 func (m *JobLayout) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeUvarint(uint64(len(m.Levels)))
 	n += 8 * len(m.Levels)
+	tags := uint64(0)
+	if len(m.Filters) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Filters)))
+		for i := range m.Filters {
+			body += m.Filters[i].size()
+		}
+		n += sizeTag(0, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -936,7 +949,24 @@ func (m *JobLayout) append(b []byte) []byte {
 	for i := range m.Levels {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Levels[i]))
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Filters) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Filters) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Filters)))
+		for i := range m.Filters {
+			body += m.Filters[i].size()
+		}
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Filters)))
+		for i := range m.Filters {
+			b = m.Filters[i].append(b)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -948,7 +978,55 @@ func (m *JobLayout) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("job_layout")
+	m.Filters = m.Filters[:0]
+	tags := r.tags("job_layout")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Filters = grow(m.Filters, r.count("job_layout.filters", 18))
+			for i := range m.Filters {
+				m.Filters[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
+}
+
+// JobFilter is a queue group's filter, with the offsets to which it applies.
+type JobFilter struct {
+	// The value of the setting.
+	Text string
+	// The first offset that the group had not scanned when the filter was set.
+	FromOffset int64
+	// The end of the log when the filter was replaced, or the highest i64.
+	UntilOffset int64
+}
+
+// size is the number of bytes that append writes.
+func (m *JobFilter) size() int {
+	n := 17 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Text))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *JobFilter) append(b []byte) []byte {
+	b = appendBytes(b, m.Text)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.FromOffset))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.UntilOffset))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *JobFilter) decode(r *reader) {
+	m.Text = r.string("job_filter.text")
+	m.FromOffset = int64(r.u64("job_filter.from_offset"))
+	m.UntilOffset = int64(r.u64("job_filter.until_offset"))
+	r.skipTags("job_filter")
 }
 
 // JobRange consecutive jobs that have the same state.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -74,7 +75,11 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// For the same reason, read the states of dead letters and the scheduled messages before end offsets.
+	// For the same reason, read dead jobs, the states of dead letters and scheduled messages before end offsets.
+	archived, err := j.backUpArchived(ctx, m, groups)
+	if err != nil {
+		return nil, err
+	}
 	deadLetters, err := j.deadLettersByTopic(ctx)
 	if err != nil {
 		return nil, err
@@ -107,7 +112,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 			*t = *previous
 		}
 		if t.Time, t.Scheduled = began, scheduled[d.ID]; !outdated { // a group's output may be in a skipped topic
-			t.Groups = groups[d.ID]
+			t.Groups, t.Archived = groups[d.ID], archived[d.ID]
 		}
 		earlier := t.Partitions
 		s, err := j.backUpTopic(ctx, t, m.progress(t), &d, leftOut[d.Name])
@@ -217,7 +222,7 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 				committed[o.TopicID] = map[uint32]int64{}
 				byTopic[o.TopicID] = append(byTopic[o.TopicID],
 					Group{Name: g.Group, Queue: g.Kind == pulsemq.GroupQueue, Committed: committed[o.TopicID],
-						Jobs: map[uint32][]byte{}})
+						Jobs: map[uint32][]byte{}, states: map[uint32]*jobstate.State{}})
 			}
 			committed[o.TopicID][o.Partition] = o.Committed
 			if list := byTopic[o.TopicID]; err == nil && g.Kind == pulsemq.GroupQueue && o.Topic != "" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strconv"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -16,7 +17,9 @@ import (
 func (j *Job) readJobs(ctx context.Context, g *Group, topic string, number uint32) error {
 	s, err := jobstate.Native(j.Client.Admin(), topic, number, j.Timeout).Export(ctx, g.Name)
 	if s != nil {
-		g.Jobs[number] = s.Encode()
+		if g.Jobs[number] = s.Encode(); s.Archived > 0 {
+			g.states[number] = s
+		}
 	}
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		return nil
@@ -38,8 +41,8 @@ func (t *Topic) decodeJobs() (err error) {
 	return nil
 }
 
-func (t *Topic) hasJobs() bool {
-	return slices.ContainsFunc(t.Groups, func(g Group) bool { return len(g.states) > 0 })
+func hasStates(groups []Group) bool {
+	return slices.ContainsFunc(groups, func(g Group) bool { return len(g.states) > 0 })
 }
 
 // renumbering translates the offsets of a backup to those of the restored partition.
@@ -59,44 +62,55 @@ func (r *renumbering) add(from, to, count int64) {
 	}
 }
 
-// translate returns the number of restored records below an offset.
+// translate returns the new offset of the first restored record at or after an offset. The list must begin with
+// an empty range that has the partition's first offset.
 func (r renumbering) translate(offset int64) int64 {
-	i := sort.Search(len(r), func(i int) bool { return r[i].Base >= offset }) - 1
-	if i < 0 {
-		return 0
-	}
+	i := sort.Search(len(r), func(i int) bool { return r[i].Base >= offset })
+	i = max(0, i-1)
 	return r[i].to + min(offset, r[i].Next) - r[i].Base
 }
 
-// prepareImport makes a topic a mirror until the final change, so that the broker doesn't filter or expire jobs
-// while their states are incomplete. If the cluster can't import the states, it drops them.
-func (j *Job) prepareImport(ctx context.Context, t *Topic, final *pulsemq.TopicChange) error {
+// prepareImport drops the states of a new topic's jobs if the cluster can't import them.
+func (j *Job) prepareImport(ctx context.Context, t *Topic) error {
 	switch can, err := within(ctx, j, j.Client.Admin().CanImport); {
 	case err != nil:
 		return err
 	case !can:
-		t.warning = "some finished jobs may run again, because the cluster is below feature level 10"
+		t.warning = "finished jobs may run again and dead jobs are not kept, because the cluster is below feature level 10"
+		t.Archived = Archived{}
 		for i := range t.Groups {
 			t.Groups[i].states = nil
 		}
-		return nil
+	case t.Archived.Run > 0:
+		return j.reserveOffsets(ctx, t)
 	}
-	final.Unset = append(final.Unset, proto.TopicConfigMirror)
+	return nil
+}
+
+func (j *Job) setMirror(ctx context.Context, t *Topic, on bool) error {
 	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
-		return j.Client.Admin().AlterTopic(ctx, t.Name, pulsemq.TopicChange{Set: map[string]string{proto.TopicConfigMirror: "true"}})
+		return j.Client.Admin().AlterTopic(ctx, t.Name,
+			pulsemq.TopicChange{Set: map[string]string{proto.TopicConfigMirror: strconv.FormatBool(on)}})
 	})
 	return err
+}
+
+// storedJobs returns the current state of a group that is being restored.
+func (j *Job) storedJobs(ctx context.Context, t *Topic, group string, number uint32) (jobstate.Partition, *jobstate.State, error) {
+	p := jobstate.Native(j.Client.Admin(), t.Name, number, j.Timeout)
+	stored, err := p.Export(ctx, group)
+	if err == nil && stored == nil {
+		err = errors.New("the group was deleted during the restore")
+	}
+	return p, stored, err
 }
 
 // restoreJobs imports the states of a group that has been reset to their start.
 func (j *Job) restoreJobs(ctx context.Context, t *Topic, g Group) error {
 	for number, want := range g.states {
-		p := jobstate.Native(j.Client.Admin(), t.Name, number, j.Timeout)
-		stored, err := p.Export(ctx, g.Name)
-		if stored != nil {
+		p, stored, err := j.storedJobs(ctx, t, g.Name, number)
+		if err == nil {
 			err = p.Import(ctx, g.Name, stored, want)
-		} else if err == nil {
-			err = errors.New("it was deleted during the restore")
 		}
 		if errors.Is(err, pulsemq.ErrGroupFull) {
 			t.warning = fmt.Sprintf("some finished jobs may run again: %v", err)

@@ -5,6 +5,7 @@
 //	users.json                       users, roles, grants and quotas, if requested
 //	<topic id>/<partition>.batches   concatenated record batches (docs/protocol/record-batch.md)
 //	<topic id>/scheduled-<n>.batches scheduled messages in the same format, rewritten by each backup
+//	<topic id>/archived-<n>.batches  archived dead jobs, likewise
 //
 // Each batch holds consecutive records with their original offsets. Files are append-only and are
 // valid up to the length recorded in the manifest. The manifest is replaced atomically, so an
@@ -58,6 +59,7 @@ type Topic struct {
 	Partitions []Partition       `json:"partitions"`
 	Groups     []Group           `json:"groups"`
 	Scheduled  Scheduled         `json:"scheduled,omitzero"`
+	Archived   Archived          `json:"archived,omitzero"`
 
 	warning string // for the Summary of a restore
 }
@@ -95,7 +97,7 @@ type Group struct {
 	// and restores Committed.
 	Jobs map[uint32][]byte `json:"jobs,omitempty"`
 
-	states map[uint32]*jobstate.State // Jobs, decoded for a restore
+	states map[uint32]*jobstate.State // Jobs, decoded; a backup keeps only those with archived jobs
 }
 
 // Summary is the result of backing up or restoring one topic.
@@ -184,6 +186,9 @@ func (m *Manifest) commit(dir string, queues map[string]map[string]string, copie
 		delete(m.Unfinished, t.ID)
 		if previous := m.topic(t.Name); previous != nil {
 			replaced = append(replaced, previous.Scheduled.file(dir, t.ID))
+			if previous.Archived.Run != t.Archived.Run {
+				replaced = append(replaced, previous.Archived.file(dir, t.ID))
+			}
 			*previous = *t
 		} else {
 			m.Topics = append(m.Topics, t)

@@ -53,6 +53,9 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 		if err = t.decodeJobs(); err == nil && t.Scheduled.Run > 0 {
 			err = readBatches(t.Scheduled.file(j.Dir, t.ID), &t.Scheduled.File, pass)
 		}
+		if err == nil && t.Archived.Run > 0 {
+			err = readBatches(t.Archived.file(j.Dir, t.ID), &t.Archived.File, pass)
+		}
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
 			err = readBatches(t.file(j.Dir, i), &t.Partitions[i], pass)
 		}
@@ -193,16 +196,24 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 			pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
 				Config: settings})
 	})
+	if err == nil && hasStates(t.Groups) {
+		err = j.prepareImport(ctx, t)
+	}
 	for i := 0; i < len(t.Partitions) && err == nil; i++ {
 		err = j.restorePartition(ctx, t, uint32(i))
 	}
-	if err == nil && t.hasJobs() {
-		err = j.prepareImport(ctx, t, &final)
+	if err == nil && hasStates(t.Groups) {
+		// On a mirror, the broker doesn't filter or expire jobs while their states are incomplete.
+		final.Unset = append(final.Unset, proto.TopicConfigMirror)
+		err = j.setMirror(ctx, t, true)
 	}
 	for i := 0; i < len(t.Groups) && err == nil; i++ {
 		if err = j.restoreGroup(ctx, t.Name, t.Groups[i]); err == nil {
 			err = j.restoreJobs(ctx, t, t.Groups[i])
 		}
+	}
+	if err == nil && t.Archived.Run > 0 {
+		err = j.restoreArchived(ctx, t)
 	}
 	if err != nil {
 		return err
@@ -216,10 +227,10 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	return j.restoreScheduled(ctx, t) // last, because due messages are appended immediately
 }
 
-// restorePartition restores a partition and translates committed offsets. Restored offsets start at
-// 0 and have no gaps, so a committed offset becomes the number of records before it.
+// restorePartition restores a partition and translates committed offsets. Restored offsets have no gaps.
 func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
-	moved, next := renumbering{}, int64(0)
+	next := t.Archived.Jobs[number]
+	moved := renumbering{{to: next}}
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
 	err := readBatches(t.file(j.Dir, int(number)), &t.Partitions[number],
 		func(b proto.Batch) error {

@@ -45,7 +45,7 @@ func (p Partition) Export(ctx context.Context, group string) (*State, error) {
 			s, level = State{}, Level{}
 			continue
 		}
-		s.Identity, s.Epoch, s.Layout = page.Identity, page.OwnerEpoch, page.Layout
+		s.Identity, s.Epoch, s.Layout, s.Archived = page.Identity, page.OwnerEpoch, page.Layout, page.ArchivedJobs
 		// A new leader doesn't know how far the previous one had read ahead.
 		level.Jobs, level.Next = append(level.Jobs, page.Ranges...), max(level.Next, page.NextOffset)
 		if !page.More {

@@ -25,6 +25,9 @@ type State struct {
 	Epoch    int64
 	Layout   proto.JobLayout
 	Levels   []Level // by priority
+
+	// Archived counts the dead jobs that Levels has as finished, because they have moved to the archive.
+	Archived int64
 }
 
 // Level is the progress of one priority level. The offsets below Next are finished, except for those in Jobs.
@@ -52,6 +55,19 @@ func (s *State) first(matches func(proto.JobRange) bool) int64 {
 	return offset
 }
 
+// Lists reports whether a level lists a waiting or dead job in the offsets [base, next).
+func (s *State) Lists(base, next int64) bool {
+	return slices.ContainsFunc(s.Levels, func(l Level) bool {
+		rest := l.from(base)
+		return len(rest) > 0 && rest[0].BaseOffset < next
+	})
+}
+
+// IsDead reports whether a level has a job as dead. The job may have been archived since.
+func (s *State) IsDead(offset int64) bool {
+	return slices.ContainsFunc(s.Levels, func(l Level) bool { return l.rangeAt(offset).State == proto.JobRangeStateDead })
+}
+
 // Accepts reports whether a group in this state can import another state without a reset.
 func (s *State) Accepts(other *State) bool {
 	return len(s.Levels) <= len(other.Levels) && slices.Equal(s.Layout.Levels, other.Layout.Levels[:len(s.Levels)])
@@ -59,14 +75,23 @@ func (s *State) Accepts(other *State) bool {
 
 // Has reports whether importing another state would change nothing.
 func (s *State) Has(other *State) bool {
-	return slices.Equal(s.Layout.Levels, other.Layout.Levels) && len(s.changes(other)) == 0
+	return slices.Equal(s.Layout.Levels, other.Layout.Levels) && slices.Equal(s.Layout.Filters, other.Layout.Filters) &&
+		len(s.changes(other)) == 0
 }
 
 // Renumber translates all offsets. The translation must preserve their order.
 func (s *State) Renumber(translate func(int64) int64) {
+	for i := range s.Layout.Filters {
+		f := &s.Layout.Filters[i]
+		if f.FromOffset = translate(f.FromOffset); f.UntilOffset != math.MaxInt64 {
+			f.UntilOffset = translate(f.UntilOffset)
+		}
+	}
 	for i := range s.Levels {
 		l := &s.Levels[i]
-		s.Layout.Levels[i], l.Next = translate(s.Layout.Levels[i]), translate(l.Next)
+		if l.Next = translate(l.Next); i > 0 {
+			s.Layout.Levels[i] = translate(s.Layout.Levels[i])
+		}
 		for j, r := range l.Jobs {
 			l.Jobs[j].BaseOffset, l.Jobs[j].NextOffset = translate(r.BaseOffset), translate(r.NextOffset)
 		}

@@ -160,7 +160,10 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 			var ahead int
 			ahead, err = m.copyJobs(ctx, c, g, withJobs, previous[g.name], confirm)
 			result.Ahead += ahead
+		} else if err == nil {
+			err = m.copyArchives(ctx, g, withJobs)
 		}
+		g.jobsFailed = err != nil && !errors.Is(err, pulsemq.ErrGroupNotEmpty)
 		mu.Lock()
 		defer mu.Unlock()
 		if current[g.name] = copied; err != nil || g.err != nil {
@@ -177,6 +180,9 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		return nil
 	})
+	if !c.partial {
+		m.allowTrims(c)
+	}
 	if m.copied = current; !c.provisional {
 		err = cmp.Or(err, m.writeStates(ctx, c, confirm))
 	}

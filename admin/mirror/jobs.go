@@ -24,6 +24,28 @@ func originOf(s *jobstate.State) string {
 	return fmt.Sprintf("%s%x.%d", originPrefix, s.Identity, s.Epoch)
 }
 
+// jobs is a queue group's state in one of the source's partitions.
+type jobs struct {
+	*jobstate.State
+	archived []jobstate.ArchivedJob
+}
+
+// exportJobs returns nil if the group is not a queue group in the partition.
+func (r *stateReader) exportJobs(ctx context.Context, p *partition, group string) (*jobs, error) {
+	from := r.atSource(r.locate(p))
+	s, err := from.Export(ctx, group)
+	if s == nil {
+		return nil, err
+	} else if s.Archived == 0 {
+		return &jobs{State: s}, nil
+	}
+	a := &r.archivesOf(p, group).source
+	if err := a.update(ctx, from, group, s); err != nil {
+		return nil, err
+	}
+	return &jobs{s, slices.DeleteFunc(slices.Clone(a.jobs), func(job jobstate.ArchivedJob) bool { return s.IsDead(job.Offset) })}, nil
+}
+
 // readJobs adds the states of their jobs to the queue groups. If that fails for a partition, it removes the
 // group's commit, because copying an offset would erase the states at the destination.
 func (r *stateReader) readJobs(ctx context.Context) {
@@ -37,7 +59,7 @@ func (r *stateReader) readJobs(ctx context.Context) {
 		if !g.queue || g.share {
 			continue
 		}
-		g.jobs = map[partitionKey]*jobstate.State{}
+		g.jobs = map[partitionKey]*jobs{}
 		for key, committed := range g.commits {
 			p := r.runningPartition(key)
 			if p == nil {
@@ -51,13 +73,15 @@ func (r *stateReader) readJobs(ctx context.Context) {
 	}
 	r.mu.Unlock()
 	_ = inParallel(parallelGroupsMax, tasks, func(t task) error {
-		s, err := r.atSource(r.locate(t.partition)).Export(ctx, t.group.name)
+		s, err := r.exportJobs(ctx, t.partition, t.group.name)
 		r.mu.Lock()
 		defer r.mu.Unlock()
+		t.partition.hasJobs = t.partition.hasJobs || s != nil || unlessOld(err) != nil
 		if key := t.partition.key; s != nil {
 			t.group.jobs[key] = s
 		} else if unlessOld(err) != nil {
 			delete(t.group.commits, key)
+			t.group.jobs[key] = nil
 			t.group.err = fmt.Errorf("cannot read its jobs in topic %s partition %d: %w", core.Quote(key.topic), key.number, err)
 		}
 		return nil
@@ -89,14 +113,15 @@ func (m *Mirror) copyJobs(ctx context.Context, c *checkpoint, g *sourceGroup, ke
 	var ahead atomic.Int64
 	w := &jobWriter{Mirror: m, group: g.name, confirm: confirm}
 	err := inParallel(parallelMax, keys, func(key partitionKey) error {
-		var copied *jobstate.State
+		var copied *jobs
 		m.mu.Lock()
 		p, want := m.runningPartition(key), g.jobs[key]
 		if p != nil {
 			copied = p.jobs[g.name]
 		}
 		m.mu.Unlock()
-		if p == nil || copied != nil && originOf(copied) == originOf(want) && copied.Has(want) {
+		if p == nil || copied != nil && originOf(copied.State) == originOf(want.State) && copied.Has(want.State) &&
+			slices.Equal(copied.archived, want.archived) {
 			return nil
 		}
 		isAhead, err := w.write(ctx, p, want, !c.overtaken && g.commits[key].offset < previous[key].offset)
@@ -111,7 +136,7 @@ func (m *Mirror) copyJobs(ctx context.Context, c *checkpoint, g *sourceGroup, ke
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if p.jobs == nil {
-			p.jobs = map[string]*jobstate.State{}
+			p.jobs = map[string]*jobs{}
 		}
 		p.jobs[g.name] = want
 		return nil
@@ -121,7 +146,7 @@ func (m *Mirror) copyJobs(ctx context.Context, c *checkpoint, g *sourceGroup, ke
 
 // write brings one partition up to date. A group that is further ahead may have moved to the destination, so it
 // is set back only if the source was. The lowered argument is set if this process has seen that happen.
-func (w *jobWriter) write(ctx context.Context, p *partition, want *jobstate.State, lowered bool) (ahead bool, _ error) {
+func (w *jobWriter) write(ctx context.Context, p *partition, want *jobs, lowered bool) (ahead bool, _ error) {
 	request, cancel := w.request(ctx)
 	offsets, err := w.admin.ReadGroupOffsets(request, w.group, map[string][]uint32{p.key.topic: {uint32(p.key.number)}})
 	if cancel(); err != nil {
@@ -134,9 +159,9 @@ func (w *jobWriter) write(ctx context.Context, p *partition, want *jobstate.Stat
 	}
 	_, safe := parseStored(&o)
 	ahead = safe > max(want.Committed(), o.LogStartOffset)
-	follows := stored != nil && o.Metadata == originOf(want) && stored.Accepts(want)
-	sourceReset := lowered || strings.HasPrefix(o.Metadata, originPrefix) && o.Metadata != originOf(want)
-	if follows && stored.Has(want) || !follows && ahead && !sourceReset {
+	follows := stored != nil && o.Metadata == originOf(want.State) && stored.Accepts(want.State)
+	sourceReset := lowered || strings.HasPrefix(o.Metadata, originPrefix) && o.Metadata != originOf(want.State)
+	if follows && stored.Has(want.State) && stored.Archived+want.Archived == 0 || !follows && ahead && !sourceReset {
 		return ahead, nil
 	}
 	if err := w.checkIdle(ctx, p.key.topic); err != nil {
@@ -154,7 +179,14 @@ func (w *jobWriter) write(ctx context.Context, p *partition, want *jobstate.Stat
 	if stored == nil || stored.Epoch > o.OwnerEpoch {
 		return false, pulsemq.ErrStaleEpoch.Errorf("another process has reset the group")
 	}
-	return ahead, to.Import(ctx, w.group, stored, want)
+	if stored.Archived+want.Archived > 0 {
+		return ahead, w.importWithArchive(ctx, p, stored, want)
+	}
+	return ahead, to.Import(ctx, w.group, stored, want.State)
+}
+
+func (w *jobWriter) sourceOf(p *partition) jobstate.Partition {
+	return (&stateReader{Mirror: w.Mirror}).atSource(w.locate(p))
 }
 
 // checkIdle fails if the topic has been promoted, or if the group has members at the destination.
@@ -177,12 +209,12 @@ func (w *jobWriter) checkIdle(ctx context.Context, topic string) error {
 }
 
 // reset starts the group at the source's oldest waiting or dead job.
-func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffset, want *jobstate.State) error {
+func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffset, want *jobs) error {
 	// A faster mirror may have followed a reset that is newer than the checkpoint.
-	now, err := (&stateReader{Mirror: w.Mirror}).atSource(w.locate(p)).Export(ctx, w.group)
+	now, err := w.sourceOf(p).Export(ctx, w.group)
 	if err != nil {
 		return err
-	} else if now == nil || originOf(now) != originOf(want) {
+	} else if now == nil || originOf(now) != originOf(want.State) {
 		return errSuperseded
 	}
 	w.starting.Lock()
@@ -196,6 +228,6 @@ func (w *jobWriter) reset(ctx context.Context, p *partition, o pulsemq.GroupOffs
 	if err != nil {
 		return err
 	}
-	o.Committed, o.Metadata = max(want.Start(), o.LogStartOffset), originOf(want)
+	o.Committed, o.Metadata = max(want.Start(), o.LogStartOffset), originOf(want.State)
 	return w.admin.ReplaceGroupOffsets(ctx, w.group, []pulsemq.GroupOffset{o})
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -49,8 +48,12 @@ type partition struct {
 	retryAt  time.Time
 
 	// The source's states when they were last copied.
-	jobs        map[string]*jobstate.State // by group
+	jobs        map[string]*jobs // by group
 	deadLetters []pulsemq.DeadLetterRange
+
+	archives  map[string]*archives // by group
+	hasJobs   bool
+	jobsStart int64 // if hasJobs is set, the destination needs the messages from here on
 }
 
 // permanent marks an error that a retry cannot fix.
@@ -176,6 +179,11 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartition) int64 {
 	if fetched.LogStartOffset <= p.start || m.mode != modeRun || p.tail != nil || m.keepsHistory(p.topic) {
 		return 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.hasJobs {
+		return min(fetched.LogStartOffset, p.next, p.jobsStart)
 	}
 	return min(fetched.LogStartOffset, p.next)
 }

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// pieceBytesMax limits the part of a block that one request carries.
-	pieceBytesMax = 512 << 10
 	// canceledMax is about how many of a topic's canceled messages may wait for a checkpoint.
 	canceledMax = 100_000
 	// scheduledTime is how long a round copies a topic's scheduled messages, or waits for them. The next round
@@ -173,10 +171,10 @@ func (s *scheduleTopic) copyNew(ctx context.Context, end int64) error {
 func (s *scheduleTopic) copyPage(ctx context.Context, selection proto.ScheduledSelection) error {
 	page, err := exportScheduled(ctx, s.from, selection, false)
 	block, checksum := page.Block, proto.CRC(page.Block)
-	for start := 0; err == nil && (start == 0 || start < len(block)); start += pieceBytesMax {
+	for start := 0; err == nil && (start == 0 || start < len(block)); start += jobstate.PieceBytesMax {
 		err = importScheduled(ctx, s.to, proto.ImportScheduledRequest{SourceID: s.sourceID, Page: &proto.ScheduledPage{
 			Selection: selection, More: page.More, Last: page.Last, BlockBytes: uint32(len(block)), BlockChecksum: checksum,
-			PieceStart: uint32(start), Piece: block[start:min(len(block), start+pieceBytesMax)]}})
+			PieceStart: uint32(start), Piece: block[start:min(len(block), start+jobstate.PieceBytesMax)]}})
 	}
 	return err
 }

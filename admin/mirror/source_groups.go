@@ -8,8 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/pulsemq/pulsemq/admin/jobstate"
 )
 
 // These limit the size of a request and its response.
@@ -27,7 +25,8 @@ type sourceGroup struct {
 	commits map[partitionKey]commit
 	err     error // why some or all commits are missing
 
-	jobs map[partitionKey]*jobstate.State // where the source has them, they replace the commits
+	jobs       map[partitionKey]*jobs // where the source has them, they replace the commits; nil after an error
+	jobsFailed bool                   // they could not be written
 }
 
 // commit is a group's committed offset in one partition.

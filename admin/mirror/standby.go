@@ -78,6 +78,7 @@ func (m *Mirror) checkStandby(ctx context.Context, topics []*topic) (err error) 
 	for _, t := range topics {
 		t.scheduled.written = nil
 		for _, p := range t.partitions {
+			maps.DeleteFunc(p.archives, func(group string, _ *archives) bool { return p.jobs[group] == nil })
 			p.jobs, p.deadLetters = nil, nil
 		}
 	}

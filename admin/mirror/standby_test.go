@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -316,4 +317,98 @@ func TestTwoMirrorsCopyEachDelayedMessageOnceThroughFailovers(t *testing.T) {
 	destination.send(delayed("own", time.Millisecond))
 	destination.awaitBounds("jobs", "0-4")
 	destination.wantRun("soon/1", "soon/1", "soon/1", "own/1")
+}
+
+func TestRecoveryKeepsTheBacklogOfAReplacedFilter(t *testing.T) {
+	const backlog = 1500 // more than a group scans ahead
+	eachRecovery(t, func(s *fixture) {
+		_, err := s.admin.CreateQueue(s.ctx, pulsemq.QueueSpec{Name: "jobs", Group: "workers", Partitions: 1,
+			GroupConfig: map[string]string{"filter": "key=old"}})
+		must(t, err)
+		for range backlog / 100 {
+			s.produce("jobs", 0, slices.Repeat([]string{"old", "other"}, 100)...)
+		}
+		must(t, s.admin.AlterQueue(s.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"filter": "key=last"}}))
+		s.produce("jobs", 0, "old")
+	}, func(d *fixture) { d.wantRun(slices.Repeat([]string{"old/1"}, backlog)...) })
+}
+
+const quickRetention = "storage.retention-interval=100ms"
+
+// archiveAll waits until all dead jobs have been archived, and the given number of messages has been deleted.
+func (s *fixture) archiveAll(messages int) {
+	s.t.Helper()
+	s.alter("jobs", pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}})
+	s.awaitBounds("jobs", fmt.Sprint(messages, "-", messages))
+	s.alter("jobs", pulsemq.TopicChange{Unset: []string{"retention.ms"}})
+}
+
+func TestRecoveryKeepsArchivedJobs(t *testing.T) {
+	large := "dead" + strings.Repeat(".", 3<<20)
+	eachRecovery(t, func(s *fixture) {
+		s.create("jobs", 1, "max.message.bytes=4MB")
+		s.produce("jobs", 0, "done", "dead 1", "done")
+		s.send(pulsemq.Message{Value: []byte(large)})
+		s.work(4, byName)
+		s.archiveAll(4)
+		s.produce("jobs", 0, "dead 2", "done", "ready")
+		s.work(2, byName)
+	}, func(d *fixture) {
+		d.wantRun("ready/1")
+		d.wantEnded(3, d.admin.RequeueDead)
+		d.wantRun("dead 1/1", large+"/1", "dead 2/1")
+	}, quickRetention)
+}
+
+func TestStandbyFollowsTheArchive(t *testing.T) {
+	for _, safe := range []bool{true, false} {
+		source, destination := startFixture(t, quickRetention), startFixture(t)
+		source.create("jobs", 1)
+		source.create("other", 1)
+		source.produce("jobs", 0, "dead 0", "done", "dead 2", "dead 3")
+		source.work(4, byName)
+		m := runMirror(source, destination, Options{})
+		if m.awaitCheckpoint(); !safe {
+			source.begin("other", "open")
+		}
+		source.archiveAll(4)
+		destination.awaitBounds("jobs", "4-4")
+		_, err := source.admin.RequeueDead(source.ctx, "workers", "jobs", 0, 0, 3)
+		if must(t, err); safe {
+			m.awaitCheckpoint()
+		} else {
+			destination.awaitBounds("jobs", "4-6")
+			m.awaitRounds(3)
+		}
+		destination.force()
+		destination.wantRun("dead 0/1", "dead 2/1")
+		destination.wantEnded(map[bool]int{true: 1, false: 3}[safe], destination.admin.RequeueDead)
+	}
+}
+
+func TestArchivedJobsNeedThePermissionsForMessages(t *testing.T) {
+	node := processtest.Start(t, "kafka.port=0")
+	s := connect(t, node)
+	id := s.create("jobs", 1)
+	root, secret := processtest.Pulsectl(t, "unix:"+node.Data+"/admin.sock"), t.TempDir()+"/secret"
+	root.Run("user create root --admin")
+	root.Run("user create ops --save " + secret)
+	root.Run("grant manage jobs --to ops")
+	root.Run("grant manage workers --on group --to ops")
+	admin := node.Connect(pulsemq.ClientUserFunc("ops", pulsemq.FromFile(secret))).Admin()
+	source, err := NewSource(SourceConfig{URL: "kafka://" + s.kafka, User: "ops", SecretFile: secret})
+	must(t, err)
+	defer source.Close()
+	native := func(m proto.Message) error {
+		return admin.CallLeader(s.ctx, "jobs", 0, func(pulsemq.TopicID) proto.Message { return m }, proto.NewResponse(m.Command()))
+	}
+	for _, batch := range []*proto.ArchivedBatch{nil, {}} {
+		read := &proto.ExportJobsRequest{Group: "workers", TopicID: id, Archive: batch != nil}
+		for i, err := range []error{native(read), source.export(s.ctx, 1, read, new(proto.ExportJobsResponse)),
+			native(&proto.ImportJobsRequest{Group: "workers", TopicID: id, Archived: batch})} {
+			if errors.Is(err, pulsemq.ErrNotAllowed) != read.Archive {
+				t.Errorf("request %d with archive=%v returns %v, want only the archive to be denied", i, read.Archive, err)
+			}
+		}
+	}
 }

@@ -51,6 +51,9 @@ func (p *plan) addExport(command proto.Command, payload []byte, done resultFunc)
 	}
 	switch m := m.(type) {
 	case *proto.ExportJobsRequest:
+		if m.Archive {
+			need.Topic = proto.RightConsume
+		}
 		if e := s.allowGroup(m.Group, need.Group); e != nil {
 			return e
 		}

@@ -47,7 +47,15 @@ func (s *session) sendCopyJobs(id uint64, m proto.Message, group string, topic [
 	if problem := core.GroupNameProblem(group); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	_, partition, e := r.Partition(topic, number)
+	found, partition, e := r.Partition(topic, number)
+	if e == nil { // archived jobs are messages
+		if m, ok := m.(*proto.ExportJobsRequest); ok && m.Archive {
+			e = s.conn.AllowTopic(found, proto.RightConsume)
+		}
+		if m, ok := m.(*proto.ImportJobsRequest); ok && m.Archived != nil {
+			e = s.conn.AllowTopic(found, proto.RightProduce)
+		}
+	}
 	if e != nil {
 		return e
 	}

@@ -38,8 +38,8 @@ access:
   - {command: DESCRIBE_DEAD_LETTERS, topic: see}
   - {command: MARK_DEAD_LETTERS, topic: manage, doc: '`consume` on the topic is enough with `manage` on the groups `dlq-replay.TOPIC.*`.'}
   - {command: FIND_JOB, group: see, topic: see, doc: 'Looking up a finished job also needs `see` on the dead-letter topic.'}
-  - {command: EXPORT_JOBS, group: see, topic: see}
-  - {command: IMPORT_JOBS, group: manage, topic: manage}
+  - {command: EXPORT_JOBS, group: see, topic: see, doc: 'Reading the archive needs `consume`.'}
+  - {command: IMPORT_JOBS, group: manage, topic: manage, doc: 'Adding to the archive also needs `produce`.'}
   - {command: EXPORT_SCHEDULED, topic: consume}
   - {command: IMPORT_SCHEDULED, topic: manage, doc: 'It also needs `produce`.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}

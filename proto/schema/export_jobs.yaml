@@ -15,6 +15,8 @@ request:
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: level, type: u8, doc: 'The priority level.'}
     - {name: from_offset, type: i64, doc: 'The previous page''s next_offset, or 0.'}
+  tagged:
+    - {tag: 0, name: archive, type: bool, doc: 'Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive.'}
 response:
   doc: One page of jobs.
   fields:
@@ -24,6 +26,9 @@ response:
     - {name: ranges, type: '[]job_range', doc: 'The waiting and dead jobs from from_offset to next_offset, in order. The other offsets in between are finished. A job in flight is listed as waiting, without its current attempt. A job that is being dead-lettered is listed as dead.'}
     - {name: next_offset, type: i64, doc: 'The end of the page. On the last page, the first offset that the level has not reached.'}
     - {name: more, type: bool, doc: 'True if the level has another page.'}
+  tagged:
+    - {tag: 0, name: archived_jobs, type: i64, doc: 'Number of dead jobs that have moved to the archive. `ranges` omits them.'}
+    - {tag: 1, name: archived, type: bytes, doc: 'A record batch of archived jobs, with the headers of dead letters. The last page has none.'}
 enums:
   - name: job_range_state
     type: u8

@@ -138,6 +138,14 @@ structs:
     doc: Determines which of a partition's messages are jobs at each of a queue group's priority levels.
     fields:
       - {name: levels, type: '[]i64', doc: 'The offset at which each level was added. It is 0 for the lowest.'}
+    tagged:
+      - {tag: 0, name: filters, type: '[]job_filter', doc: 'The filters that the group has had, with the current one last.'}
+  - name: job_filter
+    doc: A queue group's filter, with the offsets to which it applies.
+    fields:
+      - {name: text, type: string, doc: 'The value of the setting.'}
+      - {name: from_offset, type: i64, doc: 'The first offset that the group had not scanned when the filter was set.'}
+      - {name: until_offset, type: i64, doc: 'The end of the log when the filter was replaced, or the highest i64.'}
   - name: job_range
     doc: Consecutive jobs that have the same state.
     fields:

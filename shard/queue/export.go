@@ -3,6 +3,7 @@ package queue
 import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -19,7 +20,11 @@ const (
 func (p *Partition) copyJobs(r *mail.Request) {
 	switch m := r.Body.(type) {
 	case *proto.ExportJobsRequest:
-		p.shard.Reply(r, p.exportJobs(m))
+		if page := p.exportJobs(m); m.Archive && page.ArchivedJobs > 0 {
+			p.byName[m.Group].exportArchived(r, m.FromOffset, page)
+		} else {
+			p.shard.Reply(r, page)
+		}
 	case *proto.ImportJobsRequest:
 		if err := p.importJobs(r, m); err != nil {
 			p.shard.Reject(r, err)
@@ -34,7 +39,7 @@ func (p *Partition) exportJobs(m *proto.ExportJobsRequest) *proto.ExportJobsResp
 	}
 	q := p.queueFor(m.Group)
 	page.Identity, page.OwnerEpoch, page.Layout = q.levels[0].window.Identity(), q.header().Owner, q.layout()
-	if int(m.Level) >= len(q.levels) {
+	if page.ArchivedJobs = q.spans().Jobs(); m.Archive || int(m.Level) >= len(q.levels) {
 		return page
 	}
 	w := q.levels[m.Level].window
@@ -55,9 +60,32 @@ func (p *Partition) exportJobs(m *proto.ExportJobsRequest) *proto.ExportJobsResp
 	return page
 }
 
+func (q *queueGroup) exportArchived(r *mail.Request, from int64, page *proto.ExportJobsResponse) {
+	waiting := new(port.RequestTimeout)
+	q.shard().StartTimeout(waiting, r)
+	q.readArchived(from, func(batch proto.Batch, next int64, err *proto.Error) {
+		page.Archived, page.NextOffset, page.More, page.ArchivedJobs = batch, next, batch != nil, q.spans().Jobs()
+		respond(waiting, page, err)
+	})
+}
+
+// respond sends the error if there is one, and otherwise the response, unless the request has timed out.
+func respond(r *port.RequestTimeout, response proto.Message, err *proto.Error) {
+	switch {
+	case !r.Stop():
+	case err != nil:
+		r.Shard.Reject(&r.Request, err)
+	default:
+		r.Shard.Reply(&r.Request, response)
+	}
+}
+
 func (q *queueGroup) layout() (l proto.JobLayout) {
 	for _, v := range q.levels {
 		l.Levels = append(l.Levels, v.window.Since)
+	}
+	for _, f := range q.filters.list {
+		l.Filters = append(l.Filters, proto.JobFilter{Text: f.Text, FromOffset: f.From, UntilOffset: f.Until})
 	}
 	return l
 }

@@ -73,6 +73,7 @@ type queueGroup struct {
 	breakerStored bool        // the window's value once the ops in flight are stored
 	addingLevels  bool        // AddLevel ops are in flight
 	importing     bool        // the entry of an IMPORT_JOBS is in flight
+	pieces        port.Pieces // of a large archived job that is being imported
 	makingSparse  bool        // a MakeSparse op has been written
 	failed        int64       // jobs passed to failPermanently
 	searchUntil   int64       // see searching; 0 when the search is over

@@ -43,11 +43,16 @@ func (p *Partition) importJobs(r *mail.Request, m *proto.ImportJobsRequest) *pro
 	if err != nil {
 		return err
 	}
+	if m.Archived != nil {
+		return q.importArchived(r, m.Archived)
+	}
 	w := &jobImport{queue: q}
 	w.Waiter, w.Header = w, q.header()
 	w.Entry = offsetstate.Entry{Kind: offsetstate.Queue, Group: q.name, Queue: w.Header.Append(nil)}
-	w.addLayout(&m.Layout)
-	if w.addRanges(m); w.ranges == 0 && len(m.Ranges) > 0 {
+	if err := w.addLayout(&m.Layout); err != nil {
+		return err
+	}
+	if w.addRanges(m); w.ranges == 0 && len(m.Ranges) > 0 || !q.hasRoom(w.Growth) {
 		return proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more unfinished jobs of group %s: raise memory.limit, or delete unused groups",
 			p.Number, p.Topic.Name, core.Quote(q.name))
 	}
@@ -97,13 +102,27 @@ func (w *jobImport) add(op window.Op) {
 	w.Ops, w.Entry.Queue = append(w.Ops, op), op.Append(w.Entry.Queue, previous)
 }
 
-func (w *jobImport) addLayout(l *proto.JobLayout) {
+func (w *jobImport) addLayout(l *proto.JobLayout) *proto.Error {
 	q := w.queue
 	w.add(window.Op{Kind: window.MakeSparse, Next: int64(q.partition.partitionCount())})
 	for i := len(q.levels); i < len(l.Levels); i++ {
 		w.add(window.Op{Kind: window.AddLevel, Level: uint8(i), Base: l.Levels[i], Next: l.Levels[i],
 			Identity: q.partition.queueIdentity(q.name) + uint64(i)})
 	}
+	var filters window.Filters
+	for _, f := range l.Filters {
+		filters = append(filters, window.Filter{Text: f.Text, From: f.FromOffset, Until: f.UntilOffset})
+	}
+	if slices.Equal(filters, q.filters.list) {
+		return nil
+	}
+	op := filters.Op()
+	if _, err := window.ParseFilters(op.Text); err != nil || len(op.Text) > core.GatherFrameBytesMax {
+		return proto.CodeInvalidRequest.Errorf("the filters are invalid: send them as EXPORT_JOBS returned them")
+	}
+	w.add(op)
+	w.Growth += filters.Bytes()
+	return nil
 }
 
 // addRanges adds as many of the ranges as fit in one entry and in the windows.
@@ -119,7 +138,7 @@ func (w *jobImport) addRanges(m *proto.ImportJobsRequest) {
 			tracked, jobs = r.NextOffset, jobs+r.NextOffset-r.BaseOffset
 		}
 		growth := max(0, tracked-highs[r.Level])
-		if growth > room || jobs > copyJobsMax || len(w.Entry.Queue) >= progress.FrameBytesMax {
+		if growth > room || jobs > copyJobsMax || w.ranges > 0 && len(w.Entry.Queue) >= progress.FrameBytesMax {
 			return
 		}
 		room, highs[r.Level] = room-growth, max(highs[r.Level], r.NextOffset)
@@ -157,18 +176,44 @@ func (w *jobImport) Written(_ *progress.Write, outcome offsetstate.Outcome) {
 	q := w.queue
 	if q.importing = false; q.started() {
 		q.loadLevels()
+		q.loadFilters()
 		q.windowsChanged()
 	}
 	if outcome == offsetstate.Stale {
 		w.Failed(nil, progress.StaleOwner(q.name, q.partition.Partition, w.Header.Owner, q.header().Owner))
-	} else if w.Stop() {
-		q.shard().Reply(&w.Request, &proto.ImportJobsResponse{Imported: uint32(w.ranges)})
+	} else {
+		respond(&w.RequestTimeout, &proto.ImportJobsResponse{Imported: uint32(w.ranges)}, nil)
 	}
 }
 
 // Failed responds with an error.
 func (w *jobImport) Failed(_ *progress.Write, err *proto.Error) {
-	if w.queue.importing = false; w.Stop() {
-		w.queue.shard().Reject(&w.Request, err)
+	w.queue.importing = false
+	respond(&w.RequestTimeout, nil, err)
+}
+
+func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *proto.Error {
+	if jobs := q.spans().Jobs(); jobs != m.JobsBefore {
+		return proto.CodeStaleEpoch.Errorf("group %s has %d archived jobs, not %d: read its archive again",
+			core.Quote(q.name), jobs, m.JobsBefore)
 	}
+	batch, err := q.pieces.Add(m.Piece, m.PieceStart, m.BatchBytes, m.BatchChecksum, func(bytes int) *proto.Error {
+		return q.shard().Ledger.Reserve(port.Jobs, bytes, 0)
+	})
+	if err != nil {
+		return err
+	}
+	if len(batch) == 0 {
+		q.shard().Reply(r, &proto.ImportJobsResponse{})
+		return nil
+	}
+	waiting := new(port.RequestTimeout)
+	q.shard().StartTimeout(waiting, r)
+	q.importing = true
+	q.writeArchived(batch, func(err *proto.Error) {
+		q.importing = false
+		q.enqueue()
+		respond(waiting, &proto.ImportJobsResponse{}, err)
+	})
+	return nil
 }

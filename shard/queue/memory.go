@@ -16,7 +16,7 @@ func (p *Partition) memory() (bytes int) {
 		bytes += w.MemoryBytes()
 	}
 	for _, q := range p.list {
-		bytes += q.listed.memory
+		bytes += q.listed.memory + q.pieces.Len()
 	}
 	return bytes + max(0, len(p.byName)-p.Offsets.Table.Queues())*window.MemoryBytesMin
 }

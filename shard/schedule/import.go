@@ -26,8 +26,7 @@ var errCopyMoved = &proto.Error{Code: proto.CodeStaleEpoch,
 // after the promotion therefore has a higher offset, as if the standby had been the source all along.
 type importer struct {
 	*writer
-	pieces   []byte // the beginning of a large block
-	checksum uint32 // of that block
+	pieces port.Pieces // of a large block
 }
 
 // run ends the standby once its topic has been promoted.
@@ -35,7 +34,7 @@ func (im *importer) run(target *core.Topic) {
 	if im.table.Standby() && !target.Config.Mirror {
 		var ops state.Ops
 		ops.Copy(state.Copy{})
-		if im.pieces = nil; im.appendOps(ops, nil) != nil {
+		if im.pieces = (port.Pieces{}); im.appendOps(ops, nil) != nil {
 			im.wakeIn(retryWait)
 		}
 	}
@@ -114,11 +113,10 @@ func (im *importer) addPage(ops *state.Ops, p *proto.ScheduledPage, target *core
 	case bytes >= waitingBytesMax || im.Replica.LacksRoom():
 		return proto.CodeStorageFull.Errorf("there is no room for more scheduled messages of topic %s", target.Name)
 	}
-	encoded, err := im.assemble(p)
+	encoded, err := im.pieces.Add(p.Piece, p.PieceStart, p.BlockBytes, p.BlockChecksum, im.reserve)
 	if err != nil || len(encoded) < int(p.BlockBytes) {
 		return err
 	}
-	im.pieces = nil
 	block, err := checkBlock(encoded, p, target)
 	if err == nil {
 		err = im.skipTo(p.Selection.BelowOffset)
@@ -138,27 +136,6 @@ func (im *importer) addPage(ops *state.Ops, p *proto.ScheduledPage, target *core
 	}
 	ops.Copy(progress)
 	return nil
-}
-
-// assemble returns as much of a page's block as has arrived.
-func (im *importer) assemble(p *proto.ScheduledPage) ([]byte, *proto.Error) {
-	if len(p.Piece) == int(p.BlockBytes) {
-		return p.Piece, nil
-	}
-	if p.PieceStart == 0 && p.BlockChecksum != im.checksum {
-		im.pieces, im.checksum = nil, p.BlockChecksum
-	}
-	known := len(im.pieces) - int(p.PieceStart)
-	if p.BlockChecksum != im.checksum || known < 0 {
-		return nil, errCopyMoved
-	}
-	if known < len(p.Piece) {
-		if err := im.reserve(len(p.Piece) - known); err != nil {
-			return nil, err
-		}
-		im.pieces = append(im.pieces, p.Piece[known:]...)
-	}
-	return im.pieces, nil
 }
 
 // skipTo moves the end of the log up to an offset. A gap that is too large for one batch takes several requests.

@@ -23,16 +23,12 @@ func validPosition(p proto.ScheduledPosition) bool {
 
 func validPage(p *proto.ScheduledPage) bool {
 	return p.Selection.FromOffset < p.Selection.BelowOffset && p.Selection.BelowOffset < math.MaxInt64/2 &&
-		validPosition(p.Last) && (!p.More || positionOf(p.Selection.After).Before(positionOf(p.Last))) &&
-		p.BlockBytes <= core.BatchBytesMax && int(p.PieceStart)+len(p.Piece) <= int(p.BlockBytes)
+		validPosition(p.Last) && (!p.More || positionOf(p.Selection.After).Before(positionOf(p.Last)))
 }
 
 // checkBlock validates a page's messages, and describes their block.
 func checkBlock(encoded []byte, p *proto.ScheduledPage, target *core.Topic) (state.Block, *proto.Error) {
 	block := state.Block{Bytes: int64(len(encoded)), Last: positionOf(p.Selection.After)}
-	if proto.CRC(encoded) != p.BlockChecksum {
-		return block, errPage
-	}
 	var c content
 	for d := decoder(encoded); len(d) > 0; block.Count++ {
 		if ahead := d; !ahead.skip(2, 1) {

@@ -19,7 +19,7 @@ const (
 func (s *Scheduler) CountMemory(to *port.Usage) {
 	to[port.Schedules] += engineMemoryBytes + tableMemory(&s.Table)
 	if e := s.engine; e != nil {
-		to[port.Schedules] += int(e.intake.memtable.bytes+e.blocks.held.bytes) + len(e.importer.pieces)
+		to[port.Schedules] += int(e.intake.memtable.bytes+e.blocks.held.bytes) + e.importer.pieces.Len()
 	}
 }
 

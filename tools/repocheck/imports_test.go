@@ -147,7 +147,7 @@ var dirRules = []dirRule{
 	{"admin/alert", []string{"admin/history", "admin/report", "admin/words"}, nil},
 	{"admin/operate", []string{"core", "proto", "clients/go", "shard/queue/deadletter",
 		"admin/alert", "admin/report", "admin/words"}, nil},
-	{"admin/jobstate", []string{"proto", "clients/go"}, nil},
+	{"admin/jobstate", []string{"core", "proto", "clients/go", "shard/queue/deadletter"}, nil},
 	{"admin/backup", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/operate",
 		"cluster/access", "shard/queue/deadletter"}, nil},
 	{"admin/mirror", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/words"}, []string{"github.com/twmb/franz-go"}},

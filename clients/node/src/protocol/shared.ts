@@ -696,13 +696,23 @@ export function writeScheduledMark(w: Writer, m: ScheduledMark): void {
 export interface JobLayout {
   /** The offset at which each level was added. It is 0 for the lowest. */
   levels: bigint[];
+  /** The filters that the group has had, with the current one last. */
+  filters?: JobFilter[];
 }
 
 export function readJobLayout(r: Reader): JobLayout {
   const m: JobLayout = {
     levels: r.list('job_layout.levels', 8, () => r.i64('job_layout.levels')),
   };
-  r.skipTags('job_layout');
+  r.tags('job_layout', (tag) => {
+    switch (tag) {
+      case 0:
+        m.filters = r.list('job_layout.filters', 18, () => readJobFilter(r));
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -710,6 +720,42 @@ export function writeJobLayout(w: Writer, m: JobLayout): void {
   w.list(m.levels, (x) => {
     w.i64(x);
   });
+  const tags = new Tags();
+  const filters = m.filters;
+  if (filters !== undefined && filters.length > 0) {
+    tags.add(0, (t) => {
+      t.list(filters, (x) => {
+    writeJobFilter(t, x);
+  });
+    });
+  }
+  w.tags(tags);
+}
+
+/** A queue group's filter, with the offsets to which it applies. */
+export interface JobFilter {
+  /** The value of the setting. */
+  text: string;
+  /** The first offset that the group had not scanned when the filter was set. */
+  fromOffset: bigint;
+  /** The end of the log when the filter was replaced, or the highest i64. */
+  untilOffset: bigint;
+}
+
+export function readJobFilter(r: Reader): JobFilter {
+  const m: JobFilter = {
+    text: r.string('job_filter.text'),
+    fromOffset: r.i64('job_filter.from_offset'),
+    untilOffset: r.i64('job_filter.until_offset'),
+  };
+  r.skipTags('job_filter');
+  return m;
+}
+
+export function writeJobFilter(w: Writer, m: JobFilter): void {
+  w.string(m.text);
+  w.i64(m.fromOffset);
+  w.i64(m.untilOffset);
   w.noTags();
 }
 

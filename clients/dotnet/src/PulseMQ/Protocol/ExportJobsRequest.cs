@@ -22,6 +22,12 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
     /// <summary>The previous page's next_offset, or 0.</summary>
     public required long FromOffset { get; init; }
 
+    /// <summary>
+    /// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in
+    /// the archive.
+    /// </summary>
+    public bool Archive { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 84;
 
@@ -42,7 +48,18 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
             Level = r.U8("export_jobs_request.level"),
             FromOffset = r.I64("export_jobs_request.from_offset"),
         };
-        r.SkipTags("export_jobs_request");
+        foreach (var tag in r.Tags("export_jobs_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Archive = r.Bool("export_jobs_request.archive");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -54,6 +71,11 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
         w.U32(Partition);
         w.U8(Level);
         w.I64(FromOffset);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Archive)
+        {
+            tags.Add(0, t => t.Bool(Archive));
+        }
+        w.Tags(tags);
     }
 }

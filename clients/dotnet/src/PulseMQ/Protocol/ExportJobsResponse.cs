@@ -33,6 +33,16 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
     /// <summary>True if the level has another page.</summary>
     public required bool More { get; init; }
 
+    /// <summary>
+    /// Number of dead jobs that have moved to the archive. `ranges` omits them.
+    /// </summary>
+    public long ArchivedJobs { get; set; }
+
+    /// <summary>
+    /// A record batch of archived jobs, with the headers of dead letters. The last page has none.
+    /// </summary>
+    public ReadOnlyMemory<byte> Archived { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 84;
 
@@ -54,7 +64,21 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
             NextOffset = r.I64("export_jobs_response.next_offset"),
             More = r.Bool("export_jobs_response.more"),
         };
-        r.SkipTags("export_jobs_response");
+        foreach (var tag in r.Tags("export_jobs_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.ArchivedJobs = r.I64("export_jobs_response.archived_jobs");
+                    break;
+                case 1:
+                    m.Archived = r.Bytes("export_jobs_response.archived");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -67,6 +91,15 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
         w.List(Ranges, x => x.Write(w));
         w.I64(NextOffset);
         w.Bool(More);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (ArchivedJobs != 0)
+        {
+            tags.Add(0, t => t.I64(ArchivedJobs));
+        }
+        if (Archived.Length > 0)
+        {
+            tags.Add(1, t => t.Bytes(Archived));
+        }
+        w.Tags(tags);
     }
 }

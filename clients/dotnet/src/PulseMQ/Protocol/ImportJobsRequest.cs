@@ -30,6 +30,12 @@ public sealed record ImportJobsRequest : IMessage<ImportJobsRequest>
     /// </summary>
     public required IReadOnlyList<JobRange> Ranges { get; init; }
 
+    /// <summary>
+    /// Adds dead jobs to the archive. The layout is then only checked, and the ranges are
+    /// ignored.
+    /// </summary>
+    public ArchivedBatch? Archived { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 85;
 
@@ -51,7 +57,18 @@ public sealed record ImportJobsRequest : IMessage<ImportJobsRequest>
             Layout = JobLayout.Read(r),
             Ranges = r.List("import_jobs_request.ranges", 31, () => JobRange.Read(r)),
         };
-        r.SkipTags("import_jobs_request");
+        foreach (var tag in r.Tags("import_jobs_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Archived = ArchivedBatch.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -64,6 +81,11 @@ public sealed record ImportJobsRequest : IMessage<ImportJobsRequest>
         w.I64(OwnerEpoch);
         Layout.Write(w);
         w.List(Ranges, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Archived is { } archived)
+        {
+            tags.Add(0, t => archived.Write(t));
+        }
+        w.Tags(tags);
     }
 }

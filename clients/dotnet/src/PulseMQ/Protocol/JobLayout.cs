@@ -13,6 +13,9 @@ public sealed record JobLayout : IStructure<JobLayout>
     /// <summary>The offset at which each level was added. It is 0 for the lowest.</summary>
     public required IReadOnlyList<long> Levels { get; init; }
 
+    /// <summary>The filters that the group has had, with the current one last.</summary>
+    public IReadOnlyList<JobFilter> Filters { get; set; } = [];
+
     /// <inheritdoc/>
     public static JobLayout Read(Reader r)
     {
@@ -20,7 +23,18 @@ public sealed record JobLayout : IStructure<JobLayout>
         {
             Levels = r.List("job_layout.levels", 8, () => r.I64("job_layout.levels")),
         };
-        r.SkipTags("job_layout");
+        foreach (var tag in r.Tags("job_layout"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Filters = r.List("job_layout.filters", 18, () => JobFilter.Read(r));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -28,6 +42,11 @@ public sealed record JobLayout : IStructure<JobLayout>
     public void Write(Writer w)
     {
         w.List(Levels, x => w.I64(x));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Filters.Count > 0)
+        {
+            tags.Add(0, t => t.List(Filters, x => x.Write(t)));
+        }
+        w.Tags(tags);
     }
 }

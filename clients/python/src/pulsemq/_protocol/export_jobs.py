@@ -4,7 +4,7 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import JobLayout, JobRange
-from pulsemq._wire import Message, Reader, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sIBq")
 _L1 = Struct(">Qq")
@@ -33,6 +33,8 @@ class ExportJobsRequest(Message):
     partition: The partition number.
     level: The priority level.
     from_offset: The previous page's next_offset, or 0.
+    archive: Return `archived` instead of `ranges`. from_offset and next_offset are then
+        positions in the archive.
     """
 
     __slots__ = (
@@ -41,6 +43,7 @@ class ExportJobsRequest(Message):
         "partition",
         "level",
         "from_offset",
+        "archive",
     )
     COMMAND = 84
     VERSION = 1
@@ -53,24 +56,32 @@ class ExportJobsRequest(Message):
         partition: int,
         level: int,
         from_offset: int,
+        archive: bool = False,
     ) -> None:
         self.group = group
         self.topic_id = topic_id
         self.partition = partition
         self.level = level
         self.from_offset = from_offset
+        self.archive = archive
 
     @classmethod
     def read(cls, r: Reader) -> ExportJobsRequest:
         group = r.text("export_jobs_request.group")
         topic_id, partition, level, from_offset = r.unpack(_L0, "export_jobs_request.topic_id")
-        r.skip_tags("export_jobs_request")
+        archive: bool = False
+        for tag in r.tags("export_jobs_request"):
+            if tag == 0:
+                archive = r.bool("export_jobs_request.archive")
+            else:
+                r.skip_value()
         return cls(
             group,
             topic_id,
             partition,
             level,
             from_offset,
+            archive,
         )
 
     def write(self, b: bytearray) -> None:
@@ -81,7 +92,12 @@ class ExportJobsRequest(Message):
             self.level,
             self.from_offset,
         )
-        b.append(0)
+        tags = TagWriter()
+        if self.archive:
+            value = bytearray()
+            value.append(self.archive)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class ExportJobsResponse(Message):
@@ -97,6 +113,10 @@ class ExportJobsResponse(Message):
     next_offset: The end of the page. On the last page, the first offset that the level
         has not reached.
     more: True if the level has another page.
+    archived_jobs: Number of dead jobs that have moved to the archive. `ranges` omits
+        them.
+    archived: A record batch of archived jobs, with the headers of dead letters. The
+        last page has none.
     """
 
     __slots__ = (
@@ -106,6 +126,8 @@ class ExportJobsResponse(Message):
         "ranges",
         "next_offset",
         "more",
+        "archived_jobs",
+        "archived",
     )
     COMMAND = 84
     VERSION = 1
@@ -119,6 +141,8 @@ class ExportJobsResponse(Message):
         ranges: list[JobRange],
         next_offset: int,
         more: bool,
+        archived_jobs: int = 0,
+        archived: Data = b"",
     ) -> None:
         self.identity = identity
         self.owner_epoch = owner_epoch
@@ -126,6 +150,8 @@ class ExportJobsResponse(Message):
         self.ranges = ranges
         self.next_offset = next_offset
         self.more = more
+        self.archived_jobs = archived_jobs
+        self.archived = archived
 
     @classmethod
     def read(cls, r: Reader) -> ExportJobsResponse:
@@ -134,7 +160,15 @@ class ExportJobsResponse(Message):
         ranges = [JobRange.read(r) for _ in range(r.count("export_jobs_response.ranges", 31))]
         next_offset = r.one(_L2, "export_jobs_response.next_offset")
         more = r.bool("export_jobs_response.more")
-        r.skip_tags("export_jobs_response")
+        archived_jobs: int = 0
+        archived: Data = b""
+        for tag in r.tags("export_jobs_response"):
+            if tag == 0:
+                archived_jobs = r.one(_L2, "export_jobs_response.archived_jobs")
+            elif tag == 1:
+                archived = r.bytes("export_jobs_response.archived")
+            else:
+                r.skip_value()
         return cls(
             identity,
             owner_epoch,
@@ -142,6 +176,8 @@ class ExportJobsResponse(Message):
             ranges,
             next_offset,
             more,
+            archived_jobs,
+            archived,
         )
 
     def write(self, b: bytearray) -> None:
@@ -152,4 +188,13 @@ class ExportJobsResponse(Message):
             a_ranges.write(b)
         b += _L2.pack(self.next_offset)
         b.append(self.more)
-        b.append(0)
+        tags = TagWriter()
+        if self.archived_jobs:
+            value = bytearray()
+            value += _L2.pack(self.archived_jobs)
+            tags.add(0, value)
+        if self.archived:
+            value = bytearray()
+            put_bytes(value, self.archived)
+            tags.add(1, value)
+        tags.end(b)

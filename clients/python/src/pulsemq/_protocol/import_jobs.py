@@ -4,10 +4,11 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import JobLayout, JobRange
-from pulsemq._wire import Message, Reader, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sIq")
 _L1 = Struct(">I")
+_L2 = Struct(">qIII")
 
 
 class ImportJobsRequest(Message):
@@ -21,6 +22,8 @@ class ImportJobsRequest(Message):
         group has here.
     ranges: Ranges that end at or before the high watermark. Within a level, they must
         be in order and not overlap. A range of waiting or dead jobs has at most 1,024.
+    archived: Adds dead jobs to the archive. The layout is then only checked, and the
+        ranges are ignored.
     """
 
     __slots__ = (
@@ -30,6 +33,7 @@ class ImportJobsRequest(Message):
         "owner_epoch",
         "layout",
         "ranges",
+        "archived",
     )
     COMMAND = 85
     VERSION = 1
@@ -43,6 +47,7 @@ class ImportJobsRequest(Message):
         owner_epoch: int,
         layout: JobLayout,
         ranges: list[JobRange],
+        archived: ArchivedBatch | None = None,
     ) -> None:
         self.group = group
         self.topic_id = topic_id
@@ -50,6 +55,7 @@ class ImportJobsRequest(Message):
         self.owner_epoch = owner_epoch
         self.layout = layout
         self.ranges = ranges
+        self.archived = archived
 
     @classmethod
     def read(cls, r: Reader) -> ImportJobsRequest:
@@ -57,7 +63,12 @@ class ImportJobsRequest(Message):
         topic_id, partition, owner_epoch = r.unpack(_L0, "import_jobs_request.topic_id")
         layout = JobLayout.read(r)
         ranges = [JobRange.read(r) for _ in range(r.count("import_jobs_request.ranges", 31))]
-        r.skip_tags("import_jobs_request")
+        archived: ArchivedBatch | None = None
+        for tag in r.tags("import_jobs_request"):
+            if tag == 0:
+                archived = ArchivedBatch.read(r)
+            else:
+                r.skip_value()
         return cls(
             group,
             topic_id,
@@ -65,6 +76,7 @@ class ImportJobsRequest(Message):
             owner_epoch,
             layout,
             ranges,
+            archived,
         )
 
     def write(self, b: bytearray) -> None:
@@ -74,7 +86,12 @@ class ImportJobsRequest(Message):
         put_uvarint(b, len(self.ranges))
         for a_ranges in self.ranges:
             a_ranges.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.archived is not None:
+            value = bytearray()
+            self.archived.write(value)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class ImportJobsResponse(Message):
@@ -105,4 +122,62 @@ class ImportJobsResponse(Message):
 
     def write(self, b: bytearray) -> None:
         b += _L1.pack(self.imported)
+        b.append(0)
+
+
+class ArchivedBatch(Structure):
+    """An uncompressed record batch with one archived job, or up to 256 KiB of them. A large
+    one is sent in pieces.
+
+    jobs_before: The request fails with STALE_EPOCH unless the group has this many
+        archived jobs.
+    batch_bytes: The size of the whole batch.
+    batch_checksum: The CRC-32C of the whole batch.
+    piece_start: Where the piece begins in the batch.
+    piece: The batch, or a part of it.
+    """
+
+    __slots__ = (
+        "jobs_before",
+        "batch_bytes",
+        "batch_checksum",
+        "piece_start",
+        "piece",
+    )
+
+    def __init__(
+        self,
+        jobs_before: int,
+        batch_bytes: int,
+        batch_checksum: int,
+        piece_start: int,
+        piece: Data,
+    ) -> None:
+        self.jobs_before = jobs_before
+        self.batch_bytes = batch_bytes
+        self.batch_checksum = batch_checksum
+        self.piece_start = piece_start
+        self.piece = piece
+
+    @classmethod
+    def read(cls, r: Reader) -> ArchivedBatch:
+        jobs_before, batch_bytes, batch_checksum, piece_start = r.unpack(_L2, "archived_batch.jobs_before")
+        piece = r.bytes("archived_batch.piece")
+        r.skip_tags("archived_batch")
+        return cls(
+            jobs_before,
+            batch_bytes,
+            batch_checksum,
+            piece_start,
+            piece,
+        )
+
+    def write(self, b: bytearray) -> None:
+        b += _L2.pack(
+            self.jobs_before,
+            self.batch_bytes,
+            self.batch_checksum,
+            self.piece_start,
+        )
+        put_bytes(b, self.piece)
         b.append(0)

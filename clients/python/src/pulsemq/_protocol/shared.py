@@ -957,28 +957,82 @@ class JobLayout(Structure):
     levels.
 
     levels: The offset at which each level was added. It is 0 for the lowest.
+    filters: The filters that the group has had, with the current one last.
     """
 
     __slots__ = (
         "levels",
+        "filters",
     )
 
     def __init__(
         self,
         levels: list[int],
+        filters: list[JobFilter] | None = None,
     ) -> None:
         self.levels = levels
+        self.filters = filters
 
     @classmethod
     def read(cls, r: Reader) -> JobLayout:
         levels = [r.one(_L9, "job_layout.levels") for _ in range(r.count("job_layout.levels", 8))]
-        r.skip_tags("job_layout")
-        return cls(levels)
+        filters: list[JobFilter] | None = None
+        for tag in r.tags("job_layout"):
+            if tag == 0:
+                filters = [JobFilter.read(r) for _ in range(r.count("job_layout.filters", 18))]
+            else:
+                r.skip_value()
+        return cls(levels, filters)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.levels))
         for a_levels in self.levels:
             b += _L9.pack(a_levels)
+        tags = TagWriter()
+        if self.filters:
+            value = bytearray()
+            put_uvarint(value, len(self.filters))
+            for a_filters in self.filters:
+                a_filters.write(value)
+            tags.add(0, value)
+        tags.end(b)
+
+
+class JobFilter(Structure):
+    """A queue group's filter, with the offsets to which it applies.
+
+    text: The value of the setting.
+    from_offset: The first offset that the group had not scanned when the filter was
+        set.
+    until_offset: The end of the log when the filter was replaced, or the highest i64.
+    """
+
+    __slots__ = (
+        "text",
+        "from_offset",
+        "until_offset",
+    )
+
+    def __init__(
+        self,
+        text: str,
+        from_offset: int,
+        until_offset: int,
+    ) -> None:
+        self.text = text
+        self.from_offset = from_offset
+        self.until_offset = until_offset
+
+    @classmethod
+    def read(cls, r: Reader) -> JobFilter:
+        text = r.text("job_filter.text")
+        from_offset, until_offset = r.unpack(_L5, "job_filter.from_offset")
+        r.skip_tags("job_filter")
+        return cls(text, from_offset, until_offset)
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.text.encode())
+        b += _L5.pack(self.from_offset, self.until_offset)
         b.append(0)
 
 

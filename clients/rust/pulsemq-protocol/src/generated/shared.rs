@@ -702,19 +702,62 @@ impl Structure for ScheduledMark {
 pub struct JobLayout {
     /// The offset at which each level was added. It is 0 for the lowest.
     pub levels: Vec<i64>,
+    /// The filters that the group has had, with the current one last.
+    pub filters: Vec<JobFilter>,
 }
 
 impl Structure for JobLayout {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             levels: r.list("job_layout.levels", 8, |r| r.i64("job_layout.levels"))?,
+            ..Self::default()
         };
-        r.skip_tags("job_layout")?;
+        r.tags("job_layout", |tag, r| {
+            match tag {
+                0 => m.filters = r.list("job_layout.filters", 18, JobFilter::read)?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_list(&self.levels, |b, x| b.put_number(*x));
+        let mut tags = Tags::default();
+        if !self.filters.is_empty() {
+            tags.add(0, |b| b.put_list(&self.filters, |b, x| x.write(b)));
+        }
+        b.put_tags(&tags);
+    }
+}
+
+/// A queue group's filter, with the offsets to which it applies.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JobFilter {
+    /// The value of the setting.
+    pub text: String,
+    /// The first offset that the group had not scanned when the filter was set.
+    pub from_offset: i64,
+    /// The end of the log when the filter was replaced, or the highest i64.
+    pub until_offset: i64,
+}
+
+impl Structure for JobFilter {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            text: r.string("job_filter.text")?,
+            from_offset: r.i64("job_filter.from_offset")?,
+            until_offset: r.i64("job_filter.until_offset")?,
+        };
+        r.skip_tags("job_filter")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.text.as_bytes());
+        b.put_number(self.from_offset);
+        b.put_number(self.until_offset);
         b.put_no_tags();
     }
 }

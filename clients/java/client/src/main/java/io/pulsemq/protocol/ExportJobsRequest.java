@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
@@ -13,13 +14,31 @@ import java.util.UUID;
  * @param partition The partition number.
  * @param level The priority level.
  * @param fromOffset The previous page's next_offset, or 0.
+ * @param archive Return `archived` instead of `ranges`. from_offset and next_offset are then
+ *     positions in the archive.
  */
 public record ExportJobsRequest(
     String group,
     UUID topicId,
     long partition,
     int level,
-    long fromOffset) {
+    long fromOffset,
+    boolean archive) {
+  /** Omits the tagged fields. */
+  public ExportJobsRequest(
+      String group,
+      UUID topicId,
+      long partition,
+      int level,
+      long fromOffset) {
+    this(group, topicId, partition, level, fromOffset, false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsRequest withArchive(boolean archive) {
+    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ExportJobsRequest read(Reader r) {
     String group = r.string("export_jobs_request.group");
@@ -27,8 +46,14 @@ public record ExportJobsRequest(
     long partition = r.u32("export_jobs_request.partition");
     int level = r.u8("export_jobs_request.level");
     long fromOffset = r.i64("export_jobs_request.from_offset");
-    r.skipTags("export_jobs_request");
-    return new ExportJobsRequest(group, topicId, partition, level, fromOffset);
+    boolean archive = false;
+    for (Reader.TaggedFields tags = r.tags("export_jobs_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> archive = r.bool("export_jobs_request.archive");
+        default -> tags.skip();
+      }
+    }
+    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive);
   }
 
   /** Writes the structure. */
@@ -38,6 +63,10 @@ public record ExportJobsRequest(
     w.u32(partition);
     w.u8(level);
     w.i64(fromOffset);
-    w.noTags();
+    Tags tags = new Tags();
+    if (archive) {
+      tags.add(0, t -> t.bool(archive));
+    }
+    w.tags(tags);
   }
 }

@@ -2,7 +2,9 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
+import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
@@ -18,6 +20,10 @@ import java.util.List;
  * @param nextOffset The end of the page. On the last page, the first offset that the level
  *     has not reached.
  * @param more True if the level has another page.
+ * @param archivedJobs Number of dead jobs that have moved to the archive. `ranges` omits
+ *     them.
+ * @param archived A record batch of archived jobs, with the headers of dead letters. The
+ *     last page has none.
  */
 public record ExportJobsResponse(
     long identity,
@@ -25,7 +31,42 @@ public record ExportJobsResponse(
     JobLayout layout,
     List<JobRange> ranges,
     long nextOffset,
-    boolean more) {
+    boolean more,
+    long archivedJobs,
+    ByteBuffer archived) {
+  /** Omits the tagged fields. */
+  public ExportJobsResponse(
+      long identity,
+      long ownerEpoch,
+      JobLayout layout,
+      List<JobRange> ranges,
+      long nextOffset,
+      boolean more) {
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, 0, ByteBuffer.allocate(0));
+  }
+
+  /** Omits the tagged fields after {@code archivedJobs}. */
+  public ExportJobsResponse(
+      long identity,
+      long ownerEpoch,
+      JobLayout layout,
+      List<JobRange> ranges,
+      long nextOffset,
+      boolean more,
+      long archivedJobs) {
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, ByteBuffer.allocate(0));
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsResponse withArchivedJobs(long archivedJobs) {
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsResponse withArchived(ByteBuffer archived) {
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ExportJobsResponse read(Reader r) {
     long identity = r.u64("export_jobs_response.identity");
@@ -34,8 +75,16 @@ public record ExportJobsResponse(
     List<JobRange> ranges = r.list("export_jobs_response.ranges", 31, () -> JobRange.read(r));
     long nextOffset = r.i64("export_jobs_response.next_offset");
     boolean more = r.bool("export_jobs_response.more");
-    r.skipTags("export_jobs_response");
-    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more);
+    long archivedJobs = 0;
+    ByteBuffer archived = ByteBuffer.allocate(0);
+    for (Reader.TaggedFields tags = r.tags("export_jobs_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> archivedJobs = r.i64("export_jobs_response.archived_jobs");
+        case 1 -> archived = r.bytes("export_jobs_response.archived");
+        default -> tags.skip();
+      }
+    }
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
   }
 
   /** Writes the structure. */
@@ -46,6 +95,13 @@ public record ExportJobsResponse(
     w.list(ranges, x -> x.write(w));
     w.i64(nextOffset);
     w.bool(more);
-    w.noTags();
+    Tags tags = new Tags();
+    if (archivedJobs != 0) {
+      tags.add(0, t -> t.i64(archivedJobs));
+    }
+    if (archived.hasRemaining()) {
+      tags.add(1, t -> t.bytes(archived));
+    }
+    w.tags(tags);
   }
 }

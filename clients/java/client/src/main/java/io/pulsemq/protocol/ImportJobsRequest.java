@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 import java.util.UUID;
@@ -17,6 +18,8 @@ import java.util.UUID;
  *     group has here.
  * @param ranges Ranges that end at or before the high watermark. Within a level, they must
  *     be in order and not overlap. A range of waiting or dead jobs has at most 1,024.
+ * @param archived Adds dead jobs to the archive. The layout is then only checked, and the
+ *     ranges are ignored.
  */
 public record ImportJobsRequest(
     String group,
@@ -24,7 +27,24 @@ public record ImportJobsRequest(
     long partition,
     long ownerEpoch,
     JobLayout layout,
-    List<JobRange> ranges) {
+    List<JobRange> ranges,
+    ArchivedBatch archived) {
+  /** Omits the tagged fields. */
+  public ImportJobsRequest(
+      String group,
+      UUID topicId,
+      long partition,
+      long ownerEpoch,
+      JobLayout layout,
+      List<JobRange> ranges) {
+    this(group, topicId, partition, ownerEpoch, layout, ranges, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ImportJobsRequest withArchived(ArchivedBatch archived) {
+    return new ImportJobsRequest(group, topicId, partition, ownerEpoch, layout, ranges, archived);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ImportJobsRequest read(Reader r) {
     String group = r.string("import_jobs_request.group");
@@ -33,8 +53,14 @@ public record ImportJobsRequest(
     long ownerEpoch = r.i64("import_jobs_request.owner_epoch");
     JobLayout layout = JobLayout.read(r);
     List<JobRange> ranges = r.list("import_jobs_request.ranges", 31, () -> JobRange.read(r));
-    r.skipTags("import_jobs_request");
-    return new ImportJobsRequest(group, topicId, partition, ownerEpoch, layout, ranges);
+    ArchivedBatch archived = null;
+    for (Reader.TaggedFields tags = r.tags("import_jobs_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> archived = ArchivedBatch.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new ImportJobsRequest(group, topicId, partition, ownerEpoch, layout, ranges, archived);
   }
 
   /** Writes the structure. */
@@ -45,6 +71,10 @@ public record ImportJobsRequest(
     w.i64(ownerEpoch);
     layout.write(w);
     w.list(ranges, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (archived != null) {
+      tags.add(0, t -> archived.write(t));
+    }
+    w.tags(tags);
   }
 }

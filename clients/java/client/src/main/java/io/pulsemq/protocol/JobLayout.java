@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -10,19 +11,42 @@ import java.util.List;
  * levels.
  *
  * @param levels The offset at which each level was added. It is 0 for the lowest.
+ * @param filters The filters that the group has had, with the current one last.
  */
 public record JobLayout(
-    List<Long> levels) {
+    List<Long> levels,
+    List<JobFilter> filters) {
+  /** Omits the tagged fields. */
+  public JobLayout(
+      List<Long> levels) {
+    this(levels, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public JobLayout withFilters(List<JobFilter> filters) {
+    return new JobLayout(levels, filters);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static JobLayout read(Reader r) {
     List<Long> levels = r.list("job_layout.levels", 8, () -> r.i64("job_layout.levels"));
-    r.skipTags("job_layout");
-    return new JobLayout(levels);
+    List<JobFilter> filters = List.of();
+    for (Reader.TaggedFields tags = r.tags("job_layout"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> filters = r.list("job_layout.filters", 18, () -> JobFilter.read(r));
+        default -> tags.skip();
+      }
+    }
+    return new JobLayout(levels, filters);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.list(levels, x -> w.i64(x));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!filters.isEmpty()) {
+      tags.add(0, t -> t.list(filters, x -> x.write(t)));
+    }
+    w.tags(tags);
   }
 }

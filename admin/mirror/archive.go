@@ -1,0 +1,167 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// The source moves old dead jobs to an archive, and then deletes their messages (ADR 115). The mirror adds such a
+// job to the destination's archive before it ends the job or deletes its message there.
+
+var errArchiveChanged = errors.New("the source's archived jobs have changed while they were being copied")
+
+// archive lists a group's archived jobs in one cluster. Its jobs are never modified.
+type archive struct {
+	origin string
+	jobs   []jobstate.ArchivedJob
+	next   int64
+}
+
+// archives is what the mirror last read of a group's archives in a partition.
+type archives struct{ source, destination archive }
+
+// update reads the new jobs, or all of them if some have been removed. The group has the state s.
+func (a *archive) update(ctx context.Context, p jobstate.Partition, group string, s *jobstate.State) error {
+	for list := *a; ; list = (archive{}) {
+		if list.origin != originOf(s) {
+			list = archive{origin: originOf(s)}
+		}
+		list.jobs = slices.Clip(list.jobs)
+		next, count, err := p.ReadArchive(ctx, group, list.next, func(job jobstate.ArchivedJob, _ *proto.Record) error {
+			list.jobs = append(list.jobs, job)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if count == int64(len(list.jobs)) || list.next == 0 {
+			*a = archive{list.origin, list.jobs, next}
+			return nil
+		}
+	}
+}
+
+// without returns the pages of the jobs that none of the other lists has, by offset.
+func without(jobs []jobstate.ArchivedJob, others ...[]jobstate.ArchivedJob) map[int64]int64 {
+	left := map[int64]int64{}
+	for _, job := range jobs {
+		left[job.Offset] = job.Page
+	}
+	for _, job := range slices.Concat(others...) {
+		delete(left, job.Offset)
+	}
+	return left
+}
+
+func (m *Mirror) archivesOf(p *partition, group string) *archives {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.archives == nil {
+		p.archives = map[string]*archives{}
+	}
+	if p.archives[group] == nil {
+		p.archives[group] = new(archives)
+	}
+	return p.archives[group]
+}
+
+// importWithArchive is jobstate.Partition.Import for a group that has archived jobs in either cluster.
+func (w *jobWriter) importWithArchive(ctx context.Context, p *partition, stored *jobstate.State, want *jobs) error {
+	a, from, to := w.archivesOf(p, w.group), w.sourceOf(p), w.atDestination(p.key)
+	if err := w.addMissing(ctx, p, stored, want); err != nil {
+		return err
+	}
+	if err := to.Import(ctx, w.group, stored, want.State); err != nil || len(without(a.destination.jobs, want.archived)) == 0 {
+		return err
+	}
+	// A faster mirror may have added jobs that are newer than the checkpoint.
+	if err := a.source.update(ctx, from, w.group, want.State); err != nil {
+		return err
+	}
+	ended := without(a.destination.jobs, want.archived, a.source.jobs)
+	offsets := slices.Sorted(maps.Keys(without(slices.Concat(a.destination.jobs, want.archived))))
+	for len(offsets) > 0 {
+		n := 0 // one request discards neighbors that have no other job between them
+		for ; n < len(offsets); n++ {
+			if _, has := ended[offsets[n]]; !has || want.Lists(offsets[0], offsets[n]+1) {
+				break
+			}
+		}
+		if n > 0 {
+			request, cancel := w.request(ctx)
+			_, err := w.admin.DiscardDead(request, w.group, p.key.topic, to.Number, offsets[0], offsets[n-1]+1)
+			if cancel(); err != nil {
+				return err
+			}
+		}
+		offsets = offsets[max(1, n):]
+	}
+	return nil
+}
+
+// copyArchives adds the archived jobs of a checkpoint that isn't safe, so that their messages can be deleted.
+func (m *Mirror) copyArchives(ctx context.Context, g *sourceGroup, keys []partitionKey) error {
+	w := &jobWriter{Mirror: m, group: g.name}
+	return inParallel(parallelMax, keys, func(key partitionKey) error {
+		m.mu.Lock()
+		p := m.runningPartition(key)
+		m.mu.Unlock()
+		if p == nil || len(g.jobs[key].archived) == 0 {
+			return nil
+		}
+		stored, err := m.atDestination(key).Export(ctx, g.name)
+		if stored == nil {
+			return err
+		}
+		return w.addMissing(ctx, p, stored, g.jobs[key])
+	})
+}
+
+// addMissing adds the archived jobs that the destination lacks.
+func (w *jobWriter) addMissing(ctx context.Context, p *partition, stored *jobstate.State, want *jobs) error {
+	a, to := w.archivesOf(p, w.group), &jobstate.ArchiveWriter{Partition: w.atDestination(p.key), Group: w.group, Stored: *stored}
+	err := a.destination.update(ctx, to.Partition, w.group, stored)
+	missing := without(want.archived, a.destination.jobs)
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	_, _, err = w.sourceOf(p).ReadArchive(ctx, to.Group, slices.Min(slices.Collect(maps.Values(missing))),
+		func(job jobstate.ArchivedJob, r *proto.Record) error {
+			if _, wanted := missing[job.Offset]; !wanted {
+				return nil
+			}
+			delete(missing, job.Offset)
+			return to.Add(ctx, r)
+		})
+	if err == nil {
+		err = to.Flush(ctx)
+	}
+	if err == nil && len(missing) > 0 { // a requeued job is a message that the checkpoint doesn't cover
+		return errArchiveChanged
+	}
+	return err
+}
+
+// allowTrims lets the partitions delete the messages that a checkpoint's jobs no longer need.
+func (m *Mirror) allowTrims(c *checkpoint) {
+	starts := map[partitionKey]int64{}
+	for _, g := range c.groups {
+		for key, s := range g.jobs {
+			if other, has := starts[key]; s == nil || g.jobsFailed && len(s.archived) > 0 {
+				starts[key] = 0
+			} else if !has || s.Start() < other {
+				starts[key] = s.Start()
+			}
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for p := range m.running {
+		p.jobsStart, p.hasJobs = starts[p.key]
+	}
+}
