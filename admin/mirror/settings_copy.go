@@ -24,6 +24,7 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		return nil // a difference may come from the flags of mirror run
 	}
 	wanted, current := m.settingsFor(t, source), settingsOf(d)
+	dropUnknownDefaults(wanted, current)
 	var skipped error
 	if target := wanted[keyDeadLetter]; target != "" && target != current[keyDeadLetter] {
 		if _, err := m.admin.DescribeTopic(ctx, target); errors.Is(err, pulsemq.ErrUnknownTopic) {
@@ -54,6 +55,16 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 
 func skippedSetting(key, value string, cause error) error {
 	return fmt.Errorf("cannot copy the setting %s=%s: %w; fix that, or choose a value with mirror run --config %[1]s=VALUE", key, value, cause)
+}
+
+// dropUnknownDefaults removes the wanted settings that an older destination doesn't know, if they have their
+// defaults. Any other value is reported as skipped.
+func dropUnknownDefaults(wanted, current map[string]string) {
+	for _, s := range new(core.Config).TopicDefaults().List(nil) {
+		if _, known := current[s.Name]; !known && wanted[s.Name] == s.Value {
+			delete(wanted, s.Name)
+		}
+	}
 }
 
 // settingsFor returns the source's settings and this run's, except those that are the topic's own.
