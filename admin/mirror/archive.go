@@ -115,6 +115,12 @@ func (m *Mirror) copyArchives(ctx context.Context, g *sourceGroup, keys []partit
 			return nil
 		}
 		stored, err := m.atDestination(key).Export(ctx, g.name)
+		if stored != nil && stored.Archived == 0 { // resetting a provisional offset later would erase the archive
+			if _, err := m.resetGroup(ctx, g.name, map[string]bool{key.topic: true}, true); err != nil {
+				return err
+			}
+			stored, err = m.atDestination(key).Export(ctx, g.name)
+		}
 		if stored == nil {
 			return err
 		}

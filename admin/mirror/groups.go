@@ -147,7 +147,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		if g.queue && !g.share && len(commits) > 0 && (all || len(previous[g.name]) == 0) {
 			settingsErr = m.copyQueueSettings(ctx, g.name, commits, confirm)
 		}
-		withJobs := g.takeJobs(commits)
+		withJobs := m.takeJobs(ctx, c, g, commits)
 		if len(commits) > 0 && (all || !maps.Equal(copied, previous[g.name])) {
 			for range copyAttemptsMax {
 				result.Ahead, err = m.copyGroup(ctx, c, g, commits, previous[g.name], confirm)

@@ -89,14 +89,22 @@ func (r *stateReader) readJobs(ctx context.Context) {
 }
 
 // takeJobs removes the commits for which the group has the states of its jobs, and returns their partitions.
-func (g *sourceGroup) takeJobs(commits map[partitionKey]commit) (keys []partitionKey) {
+// A provisional commit stays if it erases no states at the destination.
+func (m *Mirror) takeJobs(ctx context.Context, c *checkpoint, g *sourceGroup, commits map[partitionKey]commit) (keys []partitionKey) {
 	for _, key := range slices.Collect(maps.Keys(commits)) {
-		if g.jobs[key] != nil {
+		if s := g.jobs[key]; s != nil && !(c.provisional && s.Archived == 0 && m.hasOnlyOffset(ctx, g.name, key)) {
 			delete(commits, key)
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// hasOnlyOffset reports whether a reset to its offset would restore a group's state at the destination.
+func (m *Mirror) hasOnlyOffset(ctx context.Context, group string, key partitionKey) bool {
+	s, err := m.atDestination(key).Export(ctx, group)
+	return err == nil && s != nil && s.Archived == 0 && len(s.Layout.Filters) <= 1 &&
+		!slices.ContainsFunc(s.Levels, func(l jobstate.Level) bool { return l.Next > s.Start() })
 }
 
 // jobWriter writes the states of one group's jobs.

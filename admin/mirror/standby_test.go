@@ -344,11 +344,11 @@ func (s *fixture) archiveAll(messages int) {
 }
 
 func TestRecoveryKeepsArchivedJobs(t *testing.T) {
-	large := "dead" + strings.Repeat(".", 3<<20)
+	large := "dead" + strings.Repeat(".", 1<<20) // with its key, it exceeds one request
 	eachRecovery(t, func(s *fixture) {
 		s.create("jobs", 1, "max.message.bytes=4MB")
 		s.produce("jobs", 0, "done", "dead 1", "done")
-		s.send(pulsemq.Message{Value: []byte(large)})
+		s.produce("jobs", 0, large)
 		s.work(4, byName)
 		s.archiveAll(4)
 		s.produce("jobs", 0, "dead 2", "done", "ready")

@@ -38,7 +38,10 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 			s.reject(id, e)
 			return
 		}
-		if topicID, also = m.TopicID, proto.RightProduce; topicID == (core.TopicID{}) {
+		if m.Page != nil || len(m.Schedules) > 0 {
+			also = proto.RightProduce
+		}
+		if topicID = m.TopicID; topicID == (core.TopicID{}) {
 			s.endPending(id)
 			s.push(id, &proto.ImportScheduledResponse{})
 			return

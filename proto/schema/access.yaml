@@ -41,7 +41,7 @@ access:
   - {command: EXPORT_JOBS, group: see, topic: see, doc: 'Reading the archive needs `consume`.'}
   - {command: IMPORT_JOBS, group: manage, topic: manage, doc: 'Adding to the archive also needs `produce`.'}
   - {command: EXPORT_SCHEDULED, topic: consume}
-  - {command: IMPORT_SCHEDULED, topic: manage, doc: 'It also needs `produce`.'}
+  - {command: IMPORT_SCHEDULED, topic: manage, doc: 'Adding messages or schedules also needs `produce`.'}
   - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: ALTER_QUEUE, group: manage, doc: 'If the request names a dead.letter.topic, it also needs `produce` on that topic, and `consume` or `manage` on all topics.'}
   - {command: FENCE_GROUP, group: manage}
