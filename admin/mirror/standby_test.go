@@ -372,16 +372,17 @@ func TestStandbyFollowsTheArchive(t *testing.T) {
 			source.begin("other", "open")
 		}
 		source.archiveAll(4)
-		destination.awaitBounds("jobs", "4-4")
+		source.produce("jobs", 0, "new") // an idle fetch reports the log start late
+		destination.awaitBounds("jobs", "4-5")
 		_, err := source.admin.RequeueDead(source.ctx, "workers", "jobs", 0, 0, 3)
 		if must(t, err); safe {
 			m.awaitCheckpoint()
 		} else {
-			destination.awaitBounds("jobs", "4-6")
+			destination.awaitBounds("jobs", "4-7")
 			m.awaitRounds(3)
 		}
 		destination.force()
-		destination.wantRun("dead 0/1", "dead 2/1")
+		destination.wantRun("new/1", "dead 0/1", "dead 2/1")
 		destination.wantEnded(map[bool]int{true: 1, false: 3}[safe], destination.admin.RequeueDead)
 	}
 }
