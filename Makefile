@@ -116,6 +116,10 @@ remote: ## Test tiered storage against SeaweedFS and rclone, two real S3 servers
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
+.PHONY: site
+site: ## Build the documentation site into bin/site and check its links; needs micromamba and npm
+	@"$(ROOT)/tools/site/build"
+
 .PHONY: tutorial-check
 tutorial-check: ## Follow the first-worker tutorial in every language
 	@cd "$(ROOT)" && $(AS_BUILT) TUTORIAL_LANGUAGES=python,java,node go test -count=1 ./examples

@@ -25,6 +25,7 @@ jobs:
           - test-system
           - remote
           - lint
+          - site
           - kafka-check
           - sdks
           - console-check
