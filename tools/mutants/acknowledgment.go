@@ -160,7 +160,7 @@ var acknowledgment = []mutant{
 	{
 		Name:  "fdatasync",
 		Rule:  "A sync asks the kernel for fdatasync of the file itself.",
-		Find:  "		entry.PrepOperation(iouring.IORING_OP_FSYNC, fd, 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)\n",
+		Find:  "		entry.PrepOperation(iouring.IORING_OP_FSYNC, int32(s.file.SyncFD(op)), 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)\n",
 		Put:   "		entry.PrepOperation(iouring.IORING_OP_NOP, fd, 0, 0, 0)\n",
 		Tests: []string{"TestChainAsTheKernelSeesIt"},
 	},
