@@ -111,3 +111,27 @@ jobs:
           NUGET_SOURCE: ${{ vars.NUGET_SOURCE }}
           NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
         run: deploy/publish dotnet
+
+  site:
+    needs: publish
+    runs-on: ubuntu-24.04
+    environment: github-pages
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version: 1.26.x, check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - id: site
+        run: |
+          make site
+          echo "latest=$(git tag --list 'v*' --sort=v:refname | grep -v - | tail -1)" >>"$GITHUB_OUTPUT"
+      - uses: actions/upload-pages-artifact@v3
+        with: {path: bin/site, name: "site-${{ github.run_attempt }}"}
+      - if: steps.site.outputs.latest == github.ref_name # a patch of an older release leaves the site alone
+        uses: actions/deploy-pages@v4
+        with: {artifact_name: "site-${{ github.run_attempt }}"}
