@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -411,5 +412,47 @@ func TestArchivedJobsNeedThePermissionsForMessages(t *testing.T) {
 				t.Errorf("request %d with archive=%v returns %v, want only the archive to be denied", i, read.Archive, err)
 			}
 		}
+	}
+}
+
+// Each job schedules its successor before it is acknowledged, so a chain ends only if a job is lost.
+func TestForcedPromotionUnderLoadBreaksNoChainOfJobs(t *testing.T) {
+	const chains = 100
+	node := processtest.Start(t, "kafka.port=0")
+	source, destination := connect(t, node), startFixture(t)
+	source.create("jobs", 3, "queue.priorities=2")
+	for i := range chains {
+		source.produce("jobs", uint32(i%3), fmt.Sprint(i))
+	}
+	m := runMirror(source, destination, Options{})
+	producer, err := source.client.NewProducer()
+	must(t, err)
+	worker, err := source.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueConcurrency(32))
+	must(t, err)
+	var finished atomic.Int64
+	go func() { // it ends with the test
+		_ = worker.Handle(source.ctx, func(ctx context.Context, job *pulsemq.QueueMessage) error {
+			next := delayed(string(job.Value), time.Duration(job.Offset%50)*time.Millisecond)
+			next.Topic, next.Priority = "jobs", uint8(finished.Add(1)%2)
+			_, err := producer.Send(ctx, &next)
+			return err
+		})
+	}()
+	processtest.Eventually(t, func() bool { return finished.Load() > 20*chains })
+	m.awaitCheckpoint()
+	node.Crash()
+	m.stop()
+	destination.force()
+
+	successor, err := destination.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"))
+	must(t, err)
+	defer successor.Close(destination.ctx)
+	for continued := map[string]bool{}; len(continued) < chains; {
+		job, err := successor.Poll(destination.ctx)
+		if err != nil {
+			t.Fatalf("only %d of %d chains have continued: %v", len(continued), chains, err)
+		}
+		continued[string(job.Value)] = true
+		job.Ack()
 	}
 }
