@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 const (
@@ -77,9 +78,18 @@ func (l *archiveList) remove(base, next int64) {
 	*l = archiveList{shown: slices.DeleteFunc(shown, func(r proto.QueuePlace) bool { return r.BaseOffset >= r.NextOffset })}
 }
 
-// blockers returns the first listed jobs.
-func (l *archiveList) blockers() (list []proto.QueueBlocker) {
-	for _, r := range l.shown {
+// archivedBlockers returns the oldest archived jobs. The list starts with the very oldest, even if its
+// attempts and error have not been read.
+func (q *queueGroup) archivedBlockers() (list []proto.QueueBlocker) {
+	if len(q.spans()) == 0 {
+		return nil
+	}
+	oldest := slices.MinFunc(q.spans(), func(a, b window.ArchiveSpan) int { return cmp.Compare(a.Base, b.Base) }).Base
+	ranges := slices.SortedFunc(slices.Values(q.listed.shown), byBaseOffset)
+	if len(ranges) == 0 || oldest < ranges[0].BaseOffset {
+		ranges = slices.Insert(ranges, 0, proto.QueuePlace{BaseOffset: oldest, NextOffset: oldest + 1, Reason: "archived"})
+	}
+	for _, r := range ranges {
 		for offset := r.BaseOffset; offset < r.NextOffset && len(list) < queueBlockersMax; offset++ {
 			list = append(list, proto.QueueBlocker{Offset: offset, Attempt: r.Attempt, UntilMs: -1,
 				State: proto.QueueRecordStateDead, Reason: r.Reason})

@@ -56,6 +56,14 @@ func endDead(w *shardtest.Worker, outcome proto.Settlement, base, next int64, wa
 	}
 }
 
+// passSlowly is like pass, in steps that don't time out a request to the archive.
+func passSlowly(n *shardtest.Node, d time.Duration) {
+	for range d / (2 * time.Second) {
+		n.Clock.Advance(2 * time.Second)
+		n.RunUntilIdle()
+	}
+}
+
 func archiveOf(n *shardtest.Node) *core.Topic {
 	return n.View.TopicByName(core.ArchiveTopic(n.View.TopicByName("jobs").ID))
 }
@@ -67,10 +75,13 @@ func TestADeadJobOutlivesRetentionAndCanBeRequeued(t *testing.T) {
 		produce(n, id, proto.CodecNone, "hAijk")
 		w := failJobs(n, id, 0, 10, 3, 4, 6)
 		shardtest.PowerLoss(n)
-		pass(n, 5*time.Minute)
+		passSlowly(n, 5*time.Minute)
 		wantLogStart(n, id, "past the retention", 10)
 		wantDead(w, 3, 4, 6)
 		shardtest.PowerLoss(n)
+		if d := w.Describe(); d.Dead != 3 || len(d.Blockers) == 0 || d.Blockers[0].Offset != d.LowOffset {
+			t.Errorf("right after a restart, got %+v, want 3 dead jobs and the oldest one listed", d)
+		}
 		w.Wait(time.Second)
 		wantDead(w, 3, 4, 6)
 		if g := queueMetrics(n, id); g.DeadNow != 3 || g.Ready != 0 || g.Trimmed != 0 {
@@ -98,10 +109,10 @@ func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
 	view := n.Owner(id).Ports.View
 	n.Owner(id).Ports.View = func() core.View { return olderView{n.View, core.LevelJobs} }
 	w := failJobs(n, id, 0, 10, 3)
-	pass(n, 5*time.Minute)
+	passSlowly(n, 5*time.Minute)
 	wantLogStart(n, id, "at level 9", 3)
 	n.Owner(id).Ports.View = view
-	pass(n, 5*time.Minute)
+	passSlowly(n, 5*time.Minute)
 	wantLogStart(n, id, "at level 10", 10)
 	wantDead(w, 3)
 }
@@ -109,10 +120,10 @@ func TestDeadJobsAreArchivedOnceTheUpgradeIsFinalized(t *testing.T) {
 func TestAYoungerDeadJobKeepsItsOffset(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "10m")
 	produce(n, id, proto.CodecNone, "ab")
-	pass(n, 8*time.Minute)
+	passSlowly(n, 8*time.Minute)
 	produce(n, id, proto.CodecNone, "cd")
 	w := failJobs(n, id, 0, 4, 0, 3)
-	pass(n, 5*time.Minute)
+	passSlowly(n, 5*time.Minute)
 	wantDead(w, 0, 3)
 	endDead(w, proto.SettlementRequeue, 0, 4, 2)
 	w.Lease(-1)
@@ -127,7 +138,7 @@ func TestGroupsShareAnArchive(t *testing.T) {
 		produce(n, id, proto.CodecNone, "ab")
 		failJobsOf(w, base, base+2, base)
 		failJobsOf(other, base, base+2, base, base+1)
-		pass(n, 3*time.Minute)
+		passSlowly(n, 3*time.Minute)
 	}
 	if spans := n.Owner(id).Parts(id).Offsets.Table.Window("g").Spans; len(spans) != 1 {
 		t.Errorf("got %+v, want one span for all three moves", spans)
@@ -162,7 +173,7 @@ func TestADeadJobOutlivesRetentionBySize(t *testing.T) {
 	produce(n, id, proto.CodecNone, "a")
 	w := failJobs(n, id, 0, 1, 0)
 	failJobs(n, id, 1, 1+fillQueue(n, id)).Wait(2 * time.Second)
-	if pass(n, 2*time.Minute); n.Owner(id).Parts(id).Replica.LogStartOffset() == 0 {
+	if passSlowly(n, 2*time.Minute); n.Owner(id).Parts(id).Replica.LogStartOffset() == 0 {
 		t.Error("retention has deleted nothing")
 	}
 	wantDead(w, 0)
@@ -190,7 +201,7 @@ func TestArchivedJobsThroughRandomHistories(t *testing.T) {
 				}
 				shardtest.PowerLoss(n)
 			}
-			pass(n, 40*time.Second)
+			passSlowly(n, 40*time.Second)
 			wantDead(w, dead...)
 			from := random.Int64N(end)
 			to, before := from+1+random.Int64N(20), len(dead)
@@ -211,18 +222,18 @@ func TestAJobThatIsDiscardedWhileItIsCopiedStaysDiscarded(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
 	produce(n, id, proto.CodecNone, "abc")
 	w := failJobs(n, id, 0, 3, 0)
-	pass(n, 2*time.Minute)
+	passSlowly(n, 2*time.Minute)
 	produce(n, id, proto.CodecNone, "abc")
 	failJobs(n, id, 3, 6, 3, 4)
 	for _, workers := range n.Workers {
 		workers.Held = true
 	}
-	pass(n, 2*time.Minute)
+	passSlowly(n, 2*time.Minute)
 	endDead(w, proto.SettlementDiscard, 3, 4, 1)
 	for _, workers := range n.Workers {
 		workers.Held = false
 	}
-	pass(n, 2*time.Minute)
+	passSlowly(n, 2*time.Minute)
 	if end := n.Owner(id).Parts(archiveOf(n).Partitions[0].ID).Replica.LogEndOffset(); end != 4 {
 		t.Fatalf("the archive has %d records, want 2 jobs and 2 obsolete copies", end)
 	}
@@ -234,7 +245,7 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m")
 	produce(n, id, proto.CodecNone, "abc")
 	w := failJobs(n, id, 0, 3, 1)
-	pass(n, 2*time.Minute)
+	passSlowly(n, 2*time.Minute)
 	archive := archiveOf(n).Partitions[0].ID
 	for _, r := range []mail.Request{n.ProduceBatch(archive, jobBatch(n, proto.CodecNone, "a")),
 		{Kind: mail.RequestTrim, Partition: archive, LeaderEpoch: -1, Offset: -1}} {
@@ -248,7 +259,7 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 	produce(n, added, proto.CodecNone, "ab")
 	other := failJobs(n, added, 0, 2, 0)
 	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 3})
-	pass(n, 5*time.Minute)
+	passSlowly(n, 5*time.Minute)
 	wantDead(w)
 	wantLogStart(n, archive, "the archive after a reset", 1)
 	wantDead(other, 0)
@@ -264,11 +275,11 @@ func TestTheArchiveFollowsItsTopicAndGroup(t *testing.T) {
 func TestArchivedJobsCanBeCopiedToAnotherBroker(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "retention.ms", "1m")
 	w := failJobs(n, id, 0, 5, 1, 2, 3)
-	pass(n, 2*time.Minute)
+	passSlowly(n, 2*time.Minute)
 	endDead(w, proto.SettlementDiscard, 2, 3, 1)
 	standby, to := shardtest.NewQueue(t, 5)
 	copied := failJobs(standby, to, 0, 5)
-	for from := int64(0); from < math.MaxInt64; standby.RunUntilIdle() {
+	for from := int64(0); from < math.MaxInt64; copied.Wait(time.Second) {
 		n.Owner(id).Parts(id).Queue.ByName()["g"].ReadArchived(from, func(batch proto.Batch, next int64, err *proto.Error) {
 			if from = next; err != nil {
 				t.Fatal(err)

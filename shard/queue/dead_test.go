@@ -73,7 +73,7 @@ func TestDeadJobsBeyondTheCapacityDoNotStopTheGroup(t *testing.T) {
 		shardtest.ProduceN(n, id, 8, jobs/8, 1)
 		w := n.Worker(id, 1)
 		w.Lease(0)
-		for got := w.Credit(jobs); len(got) > 0; got = w.NewDeliveries() {
+		for got := w.Credit(jobs); len(got) > 0; got = w.Wait(time.Second) {
 			var ranges []proto.SettledRange
 			for pair := range slices.Chunk(got, 2) { // neighbors have different reasons
 				r := shardtest.Outcome(proto.SettlementReject, 1, pair[0].Offset, pair[len(pair)-1].Offset+1)

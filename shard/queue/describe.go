@@ -85,7 +85,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
 				Attempt: uint32(dead.Attempts), Reason: cmp.Or(errorText(dead.Text), dead.Reason.String())})
 	}
-	slices.SortFunc(d.DeadPlaces, func(a, b proto.QueuePlace) int { return cmp.Compare(a.BaseOffset, b.BaseOffset) })
+	slices.SortFunc(d.DeadPlaces, byBaseOffset)
 	d.DeadPlaces = d.DeadPlaces[:min(len(d.DeadPlaces), deadRangesMax)]
 	return d
 }
@@ -94,15 +94,18 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 // they are not allowed to crowd out the others.
 func (q *queueGroup) blockers(deadInWindows bool) []proto.QueueBlocker {
 	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
-	dead := q.listed.blockers()
+	dead := q.archivedBlockers()
 	if deadInWindows { // otherwise the search would visit every waiting job
 		dead = append(dead, q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)...)
+		slices.SortFunc(dead, byOffset)
 	}
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
 	slices.SortFunc(list, byOffset)
 	return list
 }
+
+func byBaseOffset(a, b proto.QueuePlace) int { return cmp.Compare(a.BaseOffset, b.BaseOffset) }
 
 func byOffset(a, b proto.QueueBlocker) int { return cmp.Compare(a.Offset, b.Offset) }
 
