@@ -17,8 +17,8 @@ const (
 )
 
 // loadFloor is the least mean that deviations are compared with. A nearly empty or idle cluster is
-// therefore balanced by counts alone.
-var loadFloor = load{stored: 32 << 20, written: 256 << 10, served: 256 << 10}
+// therefore balanced by counts alone. Leaders have a lower floor, because they are cheap to move.
+var loadFloor = load{stored: 32 << 20, written: 256 << 10, served: 16 << 10}
 
 const (
 	// tolerance is the relative deviation from the mean that costs nothing.

@@ -19,8 +19,9 @@ const (
 	usageInterval           = int64(time.Second)
 	usageIntervalPerReplica = int64(500 * time.Microsecond)
 
-	// trafficWindow is the time over which rates are averaged.
-	trafficWindow = int64(time.Minute)
+	// trafficWindow is the time constant of the rates' averages. Older traffic must fade within a minute:
+	// leaders are rebalanced that long after a join or restart, when some replicas have no longer history.
+	trafficWindow = int64(15 * time.Second)
 )
 
 // traffic is a replica's moving average of bytes per second.

@@ -98,13 +98,13 @@ func (p *planning) Run() {
 	if balance || slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool { return n.Draining && n.Leaders > 0 }) {
 		p.transfers = m.Transfers(conditions, balance)
 	}
-	if balance && !p.awaited && len(p.transfers) == 0 && p.exchanges < exchangesMax {
-		p.exchanges++
-		p.transfers = m.Exchanges(conditions)
-	}
 	if p.returned && !balance && len(p.transfers) == 0 {
 		conditions.Avoid = func(id core.NodeID) bool { return !slices.Contains(p.healthy, id) }
 		p.transfers = m.Transfers(conditions, true)
+	}
+	if (balance || p.returned) && !p.awaited && p.balanced() && p.exchanges < exchangesMax {
+		p.exchanges++
+		p.transfers = m.Exchanges(conditions)
 	}
 }
 
