@@ -107,14 +107,18 @@ func (r *loadRun) prepare() {
 	if r.Failed != nil {
 		return
 	}
+	r.batch = r.newBatch(r.records)
+}
+
+func (r *loadRun) newBatch(records int) proto.Batch {
 	r.Builder.Reset(proto.CodecNone)
-	for range r.records {
+	for range records {
 		record := proto.Record{Timestamp: r.Clock.Now() / 1e6, Value: make([]byte, loadRecordBytes)}
 		core.Assert(r.Builder.Append(&record) == nil, "a load's records must fit in a batch")
 	}
 	batch, err := r.Builder.Build()
 	core.Assert(err == nil, "a load's batch must be valid")
-	r.batch = bytes.Clone(batch)
+	return bytes.Clone(batch)
 }
 
 // warmUp starts the producers, and returns once they have reached a steady rate.

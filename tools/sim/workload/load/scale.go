@@ -71,15 +71,15 @@ func (r *skewedRun) nextPartition() int {
 }
 
 // send retries a batch until it is acknowledged.
-func (r *skewedRun) send(number int, then func()) {
-	retry := func() { r.After(5e6, func() { r.send(number, then) }) }
+func (r *skewedRun) send(number int, batch proto.Batch, then func()) {
+	retry := func() { r.After(5e6, func() { r.send(number, batch, then) }) }
 	p := r.producer.ConnTo(r.World.Nodes[r.placement()[number].Leader-1])
-	if p == nil || !p.HasRoom(len(r.batch)+64) {
+	if p == nil || !p.HasRoom(len(batch)+64) {
 		retry()
 		return
 	}
 	p.Request(&proto.ProduceRequest{TopicID: r.topic.ID, Partition: uint32(number), LeaderEpoch: -1,
-		Acks: proto.AcksDurable, Batch: r.batch}, func(m proto.Message, _ *proto.Error) {
+		Acks: proto.AcksDurable, Batch: batch}, func(m proto.Message, _ *proto.Error) {
 		if m == nil {
 			retry()
 			return
@@ -101,7 +101,7 @@ func (r *skewedRun) saturate() float64 {
 	var next func()
 	next = func() {
 		if unsent--; unsent >= 0 {
-			r.send(r.nextPartition(), func() { unacked--; next() })
+			r.send(r.nextPartition(), r.batch, func() { unacked--; next() })
 		}
 	}
 	for range scaleInFlight * len(r.World.Nodes) {
@@ -126,15 +126,18 @@ func (r *skewedRun) awaitMoves() (rest *proto.DescribeClusterResponse) {
 
 // scaleStep is the result for one size of the cluster.
 type scaleStep struct {
-	nodes  int
-	rate   float64 // messages per second
-	linear float64 // the rate per node, relative to the first step
+	nodes         int
+	rate          float64 // messages per second
+	linear        float64 // the rate per node, relative to the first step
+	amplification float64 // bytes written to disks for each byte of a replica
 	// These are the largest relative deviations of any node from the mean.
 	replicaLoad, leaderLoad float64
 }
 
 func (r *skewedRun) measure() scaleStep {
+	before := r.diskBytes()
 	s := scaleStep{nodes: len(r.World.Nodes), rate: r.saturate()}
+	s.amplification = float64(r.diskBytes()-before) / float64(3*scaleBatches*s.nodes*len(r.batch))
 	replicas, leaders := make([]float64, s.nodes), make([]float64, s.nodes)
 	for i, p := range r.placement() {
 		leaders[p.Leader-1] += r.acked[i]
@@ -144,6 +147,13 @@ func (r *skewedRun) measure() scaleStep {
 	}
 	s.replicaLoad, s.leaderLoad = deviation(replicas), deviation(leaders)
 	return s
+}
+
+func (r *skewedRun) diskBytes() (written int64) {
+	for _, n := range r.World.Nodes {
+		written += n.Device.BytesWritten
+	}
+	return written
 }
 
 func deviation(loads []float64) float64 {
@@ -169,8 +179,9 @@ func (r *skewedRun) alter(request *proto.AlterClusterRequest) {
 func scaleOut(seed uint64, sizes ...int) (steps []scaleStep, err error) {
 	err = runSkewed(seed, sizes[0], func(r *skewedRun) {
 		r.saturate()
-		r.Every(100e6, func() bool { // a light load continues while replicas move
-			r.send(r.nextPartition(), func() {})
+		small := r.newBatch(scaleRecords / 4)
+		r.Every(30e6, func() bool { // a light load continues while replicas move
+			r.send(r.nextPartition(), small, func() {})
 			return true
 		})
 		r.alter(&proto.AlterClusterRequest{Action: proto.ClusterActionBalance})
@@ -181,7 +192,7 @@ func scaleOut(seed uint64, sizes ...int) (steps []scaleStep, err error) {
 			if r.awaitMoves(); r.Failed != nil {
 				return
 			}
-			r.Sleep(60e9) // new replicas then average their traffic over the same time as old ones
+			r.Sleep(60e9) // leaders are balanced once more, a minute after a join
 			steps = append(steps, r.measure())
 			s := &steps[len(steps)-1]
 			s.linear = s.rate / steps[0].rate * float64(sizes[0]) / float64(size)
@@ -194,9 +205,10 @@ func scaleOut(seed uint64, sizes ...int) (steps []scaleStep, err error) {
 func ScaleOut(seed uint64, out io.Writer) int {
 	steps, err := scaleOut(seed, 3, 6, 12)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODES\tMESSAGES/S\tOF LINEAR\tREPLICA LOAD\tLEADER LOAD")
+	fmt.Fprintln(t, "NODES\tMESSAGES/S\tOF LINEAR\tREPLICA LOAD\tLEADER LOAD\tWRITE AMPLIFICATION")
 	for _, s := range steps {
-		fmt.Fprintf(t, "%d\t%.0f\t%.0f%%\t±%.0f%%\t±%.0f%%\n", s.nodes, s.rate, 100*s.linear, 100*s.replicaLoad, 100*s.leaderLoad)
+		fmt.Fprintf(t, "%d\t%.0f\t%.0f%%\t±%.0f%%\t±%.0f%%\t%.2f\n",
+			s.nodes, s.rate, 100*s.linear, 100*s.replicaLoad, 100*s.leaderLoad, s.amplification)
 	}
 	if t.Flush(); err != nil {
 		fmt.Fprintf(out, "seed %d FAILED: %v\n", seed, err)
