@@ -200,6 +200,9 @@ func (m *Monitor) judge() Verdict {
 		if own.Delay < floors[c] || c == Network && m.IgnoreDistance {
 			continue
 		}
+		if c != CPU && own.Delay < slowFactor*m.announced.Delays[CPU].Delay {
+			continue // a thread that waits for the CPU sees everything else finish late
+		}
 		var others []time.Duration
 		for _, p := range m.peers {
 			if c.comparable(own, p.Delays[c]) {

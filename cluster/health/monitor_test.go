@@ -121,6 +121,10 @@ func TestNodesAreJudgedAgainstTheirPeers(t *testing.T) {
 		{"one of two", 2, on(CPU, slow, 1), nil, None, nil},
 		{"slower but fast enough", 3, on(Writes, Measurement{Delay: 30 * ms}, 1), nil, None, nil},
 		{"fetches that wait for the scheduler", 3, on(Fetches, Measurement{Delay: 900 * ms}, 1), nil, None, nil},
+		{"pauses of all nodes that hit one node's writes", 3, func(node core.NodeID, s *Sample) {
+			on(CPU, Measurement{Delay: 150 * ms}, 1, 2, 3)(node, s)
+			on(Writes, slow, 1)(node, s)
+		}, nil, None, nil},
 		{"a busy disk", 3, on(Writes, Measurement{200 * ms, 200e6}, 1), nil, None, nil},
 		{"a busy thread", 3, on(CPU, Measurement{30 * ms, 50_000}, 1), nil, None, nil},
 		{"a busy link", 3, congested(6e5), nil, None, nil},
