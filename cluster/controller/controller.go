@@ -21,6 +21,10 @@ const (
 	// that it was assigned.
 	activationTimeout = 2 * time.Second
 
+	// busyChecksMax is how many of those checks a leader gets while it is only busy. Replacing it
+	// would give its backlog to the next leader, and add to the work of all nodes.
+	busyChecksMax = 8
+
 	// maintenanceInterval is the interval between runs of the non-urgent tasks.
 	maintenanceInterval = time.Second
 
@@ -124,7 +128,7 @@ type Controller struct {
 
 	// The inactive map holds the epochs that were not active at the last check. inactiveAt is the
 	// time of that check.
-	inactive   map[Epoch]bool
+	inactive   map[Epoch]int // the number of checks that found each
 	inactiveAt int64
 
 	evacuateAt  int64
@@ -163,7 +167,7 @@ func (c *Controller) Resigned(epochs []Epoch) {
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	leaderChange := &leaderAssignments{decided: map[core.PartitionID]bool{}}
 	c.barred = m.BarredFromLeading()
-	c.activateEpochs(&o, m)
+	c.activateEpochs(now, &o, m)
 	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)
 	}
@@ -212,11 +216,14 @@ func (a *leaderAssignments) add(item cluster.LeaderChange) {
 }
 
 // activateEpochs adds the commands that mark reported epochs as active.
-func (c *Controller) activateEpochs(o *Actions, m *cluster.Metadata) {
+func (c *Controller) activateEpochs(now int64, o *Actions, m *cluster.Metadata) {
 	var items []Epoch
 	for _, e := range c.active {
 		if a, ok := m.LeaderAssignment(e.Partition); ok && a.Epoch == e.Epoch && !a.Active {
 			items = append(items, e)
+			if n := c.nodes[a.Leader]; n != nil {
+				n.activatingUntil = now + int64(activationTimeout)
+			}
 		}
 	}
 	c.active = nil

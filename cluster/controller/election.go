@@ -90,13 +90,13 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 		return nil
 	}
 	before, overdue := c.inactive, map[Epoch]bool{}
-	c.inactive, c.inactiveAt = map[Epoch]bool{}, now
+	c.inactive, c.inactiveAt = map[Epoch]int{}, now
 	if m.Stable() {
 		return nil
 	}
 	m.LeaderAssignments(func(_ *core.Topic, id core.PartitionID, a *cluster.LeaderAssignment) bool {
 		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
-			if c.inactive[e] = true; before[e] {
+			if c.inactive[e] = before[e] + 1; before[e] > 0 {
 				overdue[e] = true
 			}
 		}
@@ -155,7 +155,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 	}
 	for _, id := range e.partitions {
 		a, exists := m.LeaderAssignment(id)
-		stuck := exists && e.stuck(id, &a)
+		stuck := exists && e.stuck(id, &a) && !c.onlyBusy(now, e, id, &a)
 		if !exists || !stuck && !c.lacksLeader(now, id, &a) {
 			continue
 		}
@@ -193,6 +193,13 @@ func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool 
 		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
 			return p.node == a.Leader && p.Promised == a.Epoch && p.LeadsOrOpens
 		})
+}
+
+// onlyBusy reports whether the leader of an overdue epoch gets more time, because it is starting other
+// epochs or has not responded yet. A node with a stuck disk responds at once, and starts none.
+func (c *Controller) onlyBusy(now int64, e *election, id core.PartitionID, a *cluster.LeaderAssignment) bool {
+	return c.alive(a.Leader, now) && c.inactive[Epoch{Partition: id, Epoch: a.Epoch}] < busyChecksMax &&
+		(e.awaiting[a.Leader][id] || now < c.nodes[a.Leader].activatingUntil)
 }
 
 // behind reports whether another node reported a newer log for the partition than the given node
