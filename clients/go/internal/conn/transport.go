@@ -55,15 +55,19 @@ type tlsConn struct{ *tls.Conn }
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
 func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, error) {
-	if len(path) > socketPathBytesMax {
-		dir, release, err := shortPath(filepath.Dir(path))
-		if err != nil {
-			return nil, err
-		}
-		defer release()
-		path = filepath.Join(dir, filepath.Base(path))
+	if len(path) <= socketPathBytesMax {
+		return o.Dial(ctx, "unix", path)
 	}
-	return o.Dial(ctx, "unix", path)
+	dir, release, err := shortPath(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	nc, err := o.Dial(ctx, "unix", filepath.Join(dir, filepath.Base(path)))
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		op.Addr = &net.UnixAddr{Net: "unix", Name: path} // the short path means nothing to the user
+	}
+	return nc, err
 }
 
 // shortPath returns a short path to a directory, which is valid until release is called. It uses procfs if
