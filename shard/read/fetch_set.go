@@ -116,6 +116,8 @@ func (s *fetchSet) store(f *fetch, batches *mail.Batches) {
 	part := &s.parts[f.part]
 	part.Outcome, part.Next, part.Batches = mail.FetchRead, f.offset, batches
 	if batches != nil {
+		part.HighWatermark, part.Blocked = f.partition.Watermarks()
+		part.LogStartOffset = f.partition.Replica.LogStartOffset()
 		first, _, _ := proto.NextBatch(batches.Slices[0])
 		s.room, s.batchBytes = s.room-batches.Bytes, max(s.batchBytes, len(first))
 		batches.Next, s.batches = s.batches, batches

@@ -97,7 +97,9 @@ func (w *watcher) watch(source setSource, part *mail.FetchPart, uncommitted bool
 	*t = watch{watcher: w, id: part.WatchID, counted: part.Next, readyBytes: int(part.ReadyBytes),
 		uncommitted: uncommitted}
 	if p.Retired || p.Shard.Stopping {
-		part.Available, part.HighWatermark, part.LogStartOffset = part.ReadyBytes, -1, -1
+		if part.Available = part.ReadyBytes; part.Batches == nil { // records keep the bounds of their read
+			part.HighWatermark, part.LogStartOffset = -1, -1
+		}
 		return
 	}
 	if d := source.download; d != nil && !d.Ended && d.Failure == nil {
