@@ -24,6 +24,9 @@ type Options struct {
 	Replicas uint16
 	// KeepHistory keeps messages that the source has deleted, and never shortens the retention.
 	KeepHistory bool
+	// Scheduled copies a PulseMQ source's delayed messages and cron schedules. A topic that already has a copy
+	// of them is kept up to date anyway.
+	Scheduled bool
 
 	// Interval is the time between two rounds.
 	Interval time.Duration

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
@@ -34,6 +35,9 @@ var (
 // scheduledCopy is the progress of a topic's scheduled messages. The source forgets a cancellation within
 // seconds, so the mirror finds the canceled messages by comparing the two clusters' lists.
 type scheduledCopy struct {
+	wanted, checked bool // see wantsScheduled
+	warning         sync.Once
+
 	end int64 // the destination has the messages below this offset
 
 	compared  int64 // the source's CancelVersion at the start of the last complete comparison
@@ -65,6 +69,9 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		if !found {
 			return nil
 		}
+		if wanted, err := r.wantsScheduled(ctx, t); !wanted {
+			return scheduledError(t, err)
+		}
 		s := scheduleTopic{&t.scheduled, r.atSource(at), r.scheduleTopicOf(t), at.id, r.mode == modePromote}
 		changes, err := s.update(ctx)
 		if err != nil {
@@ -75,6 +82,32 @@ func (r *stateReader) copyScheduled(ctx context.Context, topics []*topic) error 
 		r.checkpoint.scheduled[t] = changes
 		return nil
 	})
+}
+
+// wantsScheduled reports whether a topic's scheduled messages are copied. A copy that has begun must continue, or
+// it would deliver messages that the source has since delivered or canceled.
+func (m *Mirror) wantsScheduled(ctx context.Context, t *topic) (bool, error) {
+	s := &t.scheduled
+	if s.wanted = s.wanted || m.options.Scheduled; s.wanted || s.checked {
+		return s.wanted, nil
+	}
+	request, cancel := m.request(ctx)
+	defer cancel()
+	stored := new(proto.ExportScheduledResponse)
+	_, err := m.admin.DescribeTopic(request, proto.ScheduleTopic(t.name)) // the summary alone would create it
+	if err == nil {
+		stored, err = summaryOf(ctx, m.scheduleTopicOf(t))
+	}
+	if err != nil && !errors.Is(err, pulsemq.ErrUnknownTopic) {
+		return false, err
+	}
+	if s.wanted, s.checked = stored.Copy.BelowOffset > 0 || len(stored.Schedules) > 0, true; !s.wanted {
+		s.warning.Do(func() {
+			m.options.Log.Warn("the topic's delayed messages and cron schedules stay at the source; to copy them, add --scheduled",
+				"topic", t.name)
+		})
+	}
+	return s.wanted, nil
 }
 
 func (m *Mirror) scheduleTopicOf(t *topic) jobstate.Partition {

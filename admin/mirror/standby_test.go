@@ -144,7 +144,7 @@ func eachRecovery(t *testing.T, fill func(source *fixture), check func(destinati
 	})
 	t.Run("promotion", func(t *testing.T) {
 		destination := startFixture(t, settings...)
-		m := runMirror(source, destination, Options{Groups: Select(nil, []string{"*"})})
+		m := runMirror(source, destination, Options{Scheduled: true, Groups: Select(nil, []string{"*"})})
 		m.awaitCheckpoint()
 		m.stop()
 		o := promptly(nil)
@@ -156,7 +156,7 @@ func eachRecovery(t *testing.T, fill func(source *fixture), check func(destinati
 	t.Run("forced", func(t *testing.T) {
 		standby := processtest.Start(t, settings...)
 		destination := connect(t, standby)
-		m := runMirror(source, destination, Options{})
+		m := runMirror(source, destination, Options{Scheduled: true})
 		m.awaitCheckpoint()
 		node.Crash()
 		m.stop()
@@ -242,11 +242,11 @@ func TestStandbyFollowsRequeuesAndResets(t *testing.T) {
 	source.create("jobs", 1)
 	source.produce("jobs", 0, "done", "again", "retry", "dead")
 	source.work(4, byName)
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Scheduled: true})
 	m.awaitCheckpoint()
 	m.stop()
 	source.commit("workers", "jobs", 1)
-	m = runMirror(source, destination, Options{})
+	m = runMirror(source, destination, Options{Scheduled: true})
 	destination.awaitCommitted("workers", "jobs", 1)
 	source.work(3, byName)
 	m.awaitCheckpoint()
@@ -268,7 +268,7 @@ func TestStandbyEndsNoWorkWhoseResultIsMissing(t *testing.T) {
 	})
 	source.send(delayed("early", time.Hour))
 	source.commit("readers", "jobs", 0)
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Scheduled: true})
 	m.awaitCheckpoint()
 
 	source.begin("jobs", "open") // the mirror can't copy the later messages
@@ -294,7 +294,7 @@ func TestTwoMirrorsCopyEachDelayedMessageOnceThroughFailovers(t *testing.T) {
 	from, to := processtest.StartCluster(t, 3, "kafka.port=0"), processtest.StartCluster(t, 3)
 	source, destination := connect(t, from.Nodes...), connect(t, to.Nodes...)
 	source.create("jobs", 1)
-	mirrors := []*testMirror{runMirror(source, destination, Options{}), runMirror(source, destination, Options{})}
+	mirrors := []*testMirror{runMirror(source, destination, Options{Scheduled: true}), runMirror(source, destination, Options{Scheduled: true})}
 	for round, c := range []*processtest.Cluster{nil, from, to} {
 		var messages []pulsemq.Message
 		for i := range 5000 {
@@ -368,7 +368,7 @@ func TestStandbyFollowsTheArchive(t *testing.T) {
 		source.create("other", 1)
 		source.produce("jobs", 0, "dead 0", "done", "dead 2", "dead 3")
 		source.work(4, byName)
-		m := runMirror(source, destination, Options{})
+		m := runMirror(source, destination, Options{Scheduled: true})
 		if m.awaitCheckpoint(); !safe {
 			source.begin("other", "open")
 		}
@@ -424,7 +424,7 @@ func TestForcedPromotionUnderLoadBreaksNoChainOfJobs(t *testing.T) {
 	for i := range chains {
 		source.produce("jobs", uint32(i%3), fmt.Sprint(i))
 	}
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Scheduled: true})
 	producer, err := source.client.NewProducer()
 	must(t, err)
 	worker, err := source.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueConcurrency(32))
@@ -454,5 +454,26 @@ func TestForcedPromotionUnderLoadBreaksNoChainOfJobs(t *testing.T) {
 		}
 		continued[string(job.Value)] = true
 		job.Ack()
+	}
+}
+
+func TestScheduledMessagesAreCopiedOnlyOnRequest(t *testing.T) {
+	for _, c := range []struct {
+		run, promote bool
+		want         int
+	}{{false, false, 0}, {true, false, 2}, {false, true, 2}} {
+		source, destination := startFixture(t), startFixture(t)
+		source.create("jobs", 1)
+		source.send(delayed("first", time.Hour))
+		m := runMirror(source, destination, Options{Scheduled: c.run})
+		m.awaitCheckpoint()
+		m.stop()
+		source.send(delayed("second", time.Hour))
+		m = newMirror(source, destination, Options{Scheduled: c.promote})
+		_, err := m.Promote(source.ctx, promptly(nil))
+		must(t, err)
+		if got := destination.pending(); len(got) != c.want || strings.Contains(m.logged(), "--scheduled") != (c.want == 0) {
+			t.Errorf("%+v: got the messages %v, and want a warning only if there are none", c, got)
+		}
 	}
 }

@@ -45,6 +45,11 @@ func (f *mirrorFlags) register(cmd *cobra.Command) {
 }
 
 // registerGroups adds the flags of the commands that copy offsets.
+func (f *mirrorFlags) registerScheduled(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.options.Scheduled, "scheduled", false,
+		"also copy a PulseMQ source's delayed messages and cron schedules")
+}
+
 func (f *mirrorFlags) registerGroups(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.groups, "group", nil, "copy only the offsets of the groups that match this `pattern`; repeatable")

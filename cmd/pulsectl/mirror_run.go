@@ -51,6 +51,7 @@ You can restart the command at any time, and run several at once. The topics rem
 	}
 	f.register(cmd)
 	f.registerGroups(cmd)
+	f.registerScheduled(cmd)
 	flags := cmd.Flags()
 	flags.StringArrayVar(&pairs, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
 	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")

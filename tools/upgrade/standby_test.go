@@ -43,6 +43,9 @@ func moveQueue(t *testing.T, from, created, to, tool release) {
 	}
 
 	flag := " --from kafka://" + source.Kafka
+	if tool.level >= core.LevelOperations {
+		flag += " --scheduled"
+	}
 	cli := processtest.CLI{T: t, Program: tool.dir + "/pulsectl", Flags: destination.Ctl.Flags}
 	mirror := cli.Command(strings.Fields("mirror run" + flag)...)
 	must(0, mirror.Start())
