@@ -324,6 +324,11 @@ func (c *bucketIndex) learnForeign(n *world.Node) {
 			for _, p := range found.Partitions {
 				c.foreignIDs[p.ID] = true
 			}
+			if archive := n.Step.Views.Load().TopicByName(core.ArchiveTopic(found.ID)); archive != nil {
+				for _, p := range archive.Partitions {
+					c.foreignIDs[p.ID] = true
+				}
+			}
 		}
 	}
 }
