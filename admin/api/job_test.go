@@ -54,6 +54,8 @@ func TestJobsAreLeasedAndSettled(t *testing.T) {
 	u.await("GET /topics/t/groups", `200 .*"backlog":0,`, `200 "backlog":[1-3],`) // neither dead nor leased ones count
 	u.expect("GET /groups/g/dead", `200 .*{"topic":"t","partition":0,"base":1,"next":2,"attempt":1,"reason":"b"}`)
 	u.expect("GET /groups/typo/dead", "404")
+	u.expect("DELETE /topics/t", `200 .*"dead":1`)
+	u.expect(`POST /groups/g/seek {"topic":"t","to":"end","force":true}`, `200 .*"forgotten_dead_jobs":1`)
 	u.expect(`POST /groups/g/requeue {}`, `200 {"records":1,"executed":false}`)
 	u.expect(`POST /groups/g/requeue {"execute":true}`, `200 {"records":1,"executed":true}`)
 	u.expect(settling("g", u.lease("g", "t", 1)[0], "reject"), "204")

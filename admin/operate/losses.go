@@ -16,6 +16,7 @@ type Losses struct {
 	Schedules  int         `json:"schedules,omitempty" doc:"The number of cron schedules that would be deleted."`
 	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate."`
 	Incomplete string      `json:"incomplete,omitempty" doc:"Why some messages or groups could not be counted."`
+	Dead       int64       `json:"dead,omitempty" doc:"The number of dead jobs that would be deleted with the topic, including archived ones."`
 }
 
 // GroupJobs is a number of jobs of one queue group.
@@ -35,6 +36,9 @@ func DeleteLosses(ctx context.Context, a *pulsemq.Admin, d *pulsemq.TopicDescrip
 	for _, r := range readers {
 		if r.topic == d.Name {
 			l.addUnfinished(r, math.MaxInt64)
+			if r.queue != nil {
+				l.Dead += int64(r.queue.Dead)
+			}
 		}
 	}
 	if i := slices.IndexFunc(d.Partitions, unavailable); i >= 0 {

@@ -10,8 +10,9 @@ import (
 
 // ResetEffect is what resetting or deleting a queue group would do to its jobs.
 type ResetEffect struct {
-	Dropped int64 `json:"dropped_jobs,omitempty" doc:"At most this many unfinished jobs of a queue group would never run. Dry runs only."`
-	Rerun   int64 `json:"rerun_jobs,omitempty" doc:"At most this many finished jobs of a queue group would run again. Dry runs only."`
+	Dropped   int64 `json:"dropped_jobs,omitempty" doc:"At most this many unfinished jobs of a queue group would never run. Dry runs only."`
+	Rerun     int64 `json:"rerun_jobs,omitempty" doc:"At most this many finished jobs of a queue group would run again. Dry runs only."`
+	Forgotten int64 `json:"forgotten_dead_jobs,omitempty" doc:"This many dead jobs of a queue group could no longer be requeued. Dry runs only."`
 }
 
 // SeekEffects counts the jobs that moving a queue group's offsets would affect, by partition.
@@ -23,7 +24,7 @@ func SeekEffects(ctx context.Context, a *pulsemq.Admin, group, topic string,
 		i := slices.IndexFunc(moves, func(m Move) bool { return m.Partition == p.Partition })
 		if p.Topic == topic && i >= 0 {
 			dropped, rerun := resetEffect(&p, moves[i].To)
-			effects[p.Partition], err = ResetEffect{dropped, rerun}, cmp.Or(err, p.Err)
+			effects[p.Partition], err = ResetEffect{dropped, rerun, int64(p.Dead)}, cmp.Or(err, p.Err)
 		}
 	}
 	return effects, err
@@ -34,6 +35,7 @@ func TotalEffect(effects map[uint32]ResetEffect) (total ResetEffect) {
 	for _, e := range effects {
 		total.Dropped += e.Dropped
 		total.Rerun += e.Rerun
+		total.Forgotten += e.Forgotten
 	}
 	return total
 }
@@ -58,6 +60,7 @@ func DeleteEffect(ctx context.Context, a *pulsemq.Admin, group string) (e ResetE
 		if p.Err != nil {
 			return e, p.Err
 		}
+		e.Forgotten += int64(p.Dead)
 		if int(p.Partition) < len(topic.Partitions) {
 			_, rerun := resetEffect(&p, topic.Partitions[p.Partition].LogStartOffset)
 			e.Rerun += rerun

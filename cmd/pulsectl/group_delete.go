@@ -72,11 +72,14 @@ type heldGroup struct {
 	operate.ResetEffect
 }
 
-func (g *heldGroup) rerunText() string {
-	if g.Rerun == 0 {
-		return ""
+func (g *heldGroup) rerunText() (text string) {
+	if g.Forgotten > 0 {
+		text = resetText(operate.ResetEffect{Forgotten: g.Forgotten})
 	}
-	return fmt.Sprintf("If workers reuse this group name, up to %s will run again.\n",
+	if g.Rerun == 0 {
+		return text
+	}
+	return text + fmt.Sprintf("If workers reuse this group name, up to %s will run again.\n",
 		counted(g.Rerun, "finished job"))
 }
 

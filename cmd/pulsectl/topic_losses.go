@@ -24,6 +24,9 @@ func lossesText(l *operate.Losses, atMost bool) string {
 		}
 		lines = append(lines, line)
 	}
+	if l.Dead > 0 {
+		lines = append(lines, counted(l.Dead, "dead job"))
+	}
 	if l.Incomplete != "" {
 		lines = append(lines, "possibly more (the count is incomplete): "+printable(l.Incomplete))
 	}
@@ -41,6 +44,9 @@ func resetText(e operate.ResetEffect) string {
 	}
 	if e.Rerun > 0 {
 		parts = append(parts, "run up to "+counted(e.Rerun, "finished job")+" again")
+	}
+	if e.Forgotten > 0 {
+		parts = append(parts, "forget "+counted(e.Forgotten, "dead job"))
 	}
 	if len(parts) == 0 {
 		return "No jobs would be dropped or run again.\n"

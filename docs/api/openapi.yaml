@@ -38,6 +38,10 @@ components:
     AlteredTopic:
       additionalProperties: false
       properties:
+        dead:
+          description: The number of dead jobs that would be deleted with the topic, including archived ones.
+          format: int64
+          type: integer
         incomplete:
           description: Why some messages or groups could not be counted.
           type: string
@@ -762,12 +766,20 @@ components:
     Effect:
       additionalProperties: false
       properties:
+        dead:
+          description: The number of dead jobs that would be deleted with the topic, including archived ones.
+          format: int64
+          type: integer
         dropped_jobs:
           description: At most this many unfinished jobs of a queue group would never run. Dry runs only.
           format: int64
           type: integer
         executed:
           type: boolean
+        forgotten_dead_jobs:
+          description: This many dead jobs of a queue group could no longer be requeued. Dry runs only.
+          format: int64
+          type: integer
         incomplete:
           description: Why some messages or groups could not be counted.
           type: string

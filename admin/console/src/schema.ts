@@ -13,6 +13,7 @@ export interface Access {
 }
 
 export interface AlteredTopic {
+  dead?: number;
   incomplete?: string;
   name: string;
   partitions: number;
@@ -240,8 +241,10 @@ export interface EarlyDelivery {
 }
 
 export interface Effect {
+  dead?: number;
   dropped_jobs?: number;
   executed: boolean;
+  forgotten_dead_jobs?: number;
   incomplete?: string;
   moves?: Move[];
   records: number;
