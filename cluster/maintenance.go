@@ -81,7 +81,7 @@ func (m *Metadata) MissingListeners() (lacking map[core.NodeID]string) {
 func (m *Metadata) checkMayLead(node core.NodeID) *proto.Error {
 	if m.Node(node).Maintenance {
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d is in maintenance mode: end it (pulsectl cluster maintenance %d --undo), or choose another node", node, node)
+			"node %d is in maintenance mode: end it (pulsectl cluster maintenance %d --undo --execute), or choose another node", node, node)
 	}
 	if name := m.MissingListeners()[node]; name != "" {
 		return proto.CodeInvalidRequest.Errorf(
