@@ -37,6 +37,7 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	if err != nil {
 		return nil, err
 	}
+	caller := ctx
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	responses := make([]response[T], len(brokers))
@@ -66,6 +67,8 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	for i := range responses {
 		if errors.Is(responses[i].err, context.Canceled) {
 			responses[i].err = fmt.Errorf("no response within %v after the first node responded", stragglerWait)
+		} else if closesConnections(caller, a, responses[i].NodeID, responses[i].err) {
+			responses[i].err = pulsemq.ErrTooManyConnections.Errorf(closedAtLimit)
 		}
 	}
 	return responses, nil

@@ -1,16 +1,19 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"syscall"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // rejectionProblem describes a node that is running, but rejects this client's connections.
 func rejectionProblem(n *pulsemq.Node) string {
-	reason := "check network.max-connections and network.max-connections-per-ip"
+	reason := closedAtLimit
 	if e, ok := errors.AsType[*pulsemq.Error](n.Err); ok {
 		reason = e.Text
 	}
@@ -50,3 +53,16 @@ func (c *ClusterState) unchecked() int {
 
 // isRunning reports whether a node takes part in the cluster, even if it has no room for this client.
 func isRunning(n *pulsemq.Node) bool { return n.Up || n.Rejecting && n.Connected }
+
+// closesConnections reports whether a request failed because a running node closes new connections
+// without an error. It does that at its limit on a TLS listener, or when too many clients are rejected at once.
+func closesConnections(ctx context.Context, a *pulsemq.Admin, node uint32, failure error) bool {
+	if !errors.Is(failure, io.EOF) && !errors.Is(failure, syscall.ECONNRESET) {
+		return false
+	}
+	d, err := a.DescribeCluster(ctx)
+	return err == nil && slices.ContainsFunc(d.Nodes, func(n pulsemq.Node) bool { return n.ID == node && n.Rejecting })
+}
+
+// closedAtLimit replaces the client's error for such a node, which says that it is down.
+const closedAtLimit = "it closes new connections at once; check network.max-connections and network.max-connections-per-ip"

@@ -18,12 +18,13 @@ func TestHealthNamesTheConnectionLimit(t *testing.T) {
 	processtest.Must(t, err)
 	full, other := c.Nodes[d.Controller-1], c.Nodes[d.Controller%3]
 	for command, want := range map[string]string{
-		"cluster health": `3 of 3 nodes up, 3 of 3 partitions available\nnode %d is running but rejects new connections \(the limit of 30 .*\s*$`,
+		"cluster health": `3 of 3 nodes up, 3 of 3 partitions available\nnode %d is running but rejects new connections \(.*network.max-connections.*\s*$`,
 		"cluster nodes":  `(?m)^%d .* up,rejecting `,
 		"health":         `Node %d is rejecting new connections`,
 		"connections":    `node %d is not included: .*network.max-connections`,
 	} {
-		for range limit + 1 {
+		// A flood also makes the node close some connections without sending an error.
+		for range 4 * limit {
 			conn, err := net.Dial("tcp", full.Clients)
 			processtest.Must(t, err)
 			defer conn.Close()
