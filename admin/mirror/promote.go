@@ -142,7 +142,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	}
 	for key, mark := range marks {
 		if copied := c.watermarks[key]; mark > copied {
-			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again",
+			return p, fmt.Errorf("the topics were promoted, but topic %s partition %d has received messages at the source since then (offsets %d to %d); stop its producer, and send those messages again (except delayed messages and cron runs that --scheduled has copied: cancel those at the source)",
 				core.Quote(key.topic), key.number, copied, mark-1)
 		}
 	}
