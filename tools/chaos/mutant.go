@@ -28,9 +28,9 @@ type mutant struct {
 
 var mutants = []mutant{
 	{name: "no fdatasync", edits: []overlay.Edit{
-		{Find: "entry.PrepOperation(iouring.IORING_OP_FSYNC, fd, 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)",
+		{Find: "entry.PrepOperation(iouring.IORING_OP_FSYNC, int32(s.file.SyncFD(op)), 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)",
 			Put: "entry.PrepOperation(iouring.IORING_OP_NOP, fd, 0, 0, 0)"},
-		{Find: "err = syncData(file)", Put: "err = nil"},
+		{Find: "err = syncData(&File{dir: file.dir, path: file.path, fd: file.SyncFD(op), owner: file.owner})", Put: "err = nil"},
 	}},
 	{name: "no fdatasync of segments", edits: []overlay.Edit{
 		{Find: "true, 0\n\t\tw.add(core.DiskOp{Kind: core.DiskSync, File: g.file})",
