@@ -649,8 +649,10 @@ def test_dead_letters_can_be_replayed_by_task_name_and_id(
     )
     for selected, expected in [("task=shop.bill", ids[1::2]), (f"task_id={ids[2]}", [ids[2]])]:
         pulsectl(brokers, "dlq", "replay", dead, f"--filter=header.{selected}", "--execute")
-        replayed = iter(partial(queue.get, no_ack=True), None)
+        # A replay is a transaction, so its jobs can become visible after the command has ended.
+        replayed = receive(connection, [queue], len(expected), no_ack=True)
         assert sorted(m.headers["id"] for m in replayed) == sorted(expected)
+    assert len(pulsectl(brokers, "consume", topic_of(queue), "-o", "json").splitlines()) == 4 + 3
 
 
 def test_an_eta_is_scheduled_and_purge_drops_it(
