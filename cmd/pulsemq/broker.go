@@ -62,8 +62,8 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	b.share.capConnections(b.config, log)
-	if available, err := config.MemoryBytes(os.DirFS("/")); err == nil {
-		if err := checkMemoryFits(cfg, available); err != nil {
+	if machine, err := config.Machine(); err == nil {
+		if err := checkMemoryFits(cfg, machine.MemoryBytes); err != nil {
 			return err
 		}
 	}
