@@ -26,4 +26,30 @@
 //	                                           .log, .index and .state files
 //	  copies/<partition id>/                   an incoming copy of another replica
 //	  held/partition-<id>-<number>.frames      journal data of a partition that failed to open
+//	  discard-<partition id>                   a request to discard a replica at the next startup
+//	  quarantine/                              unknown partitions and corrupt replicas
+//	  alerts.json                              unacknowledged alerts about lost data
+//	  ORIGIN                                   detects a copied directory; only with remote.url
+//	  BOOTSTRAP                                the address of a node that started empty, without seeds
+//
+// # Offloading
+//
+// ADR 83 says when a tiered log may delete segments that are in the bucket. These rules complete it:
+//
+//   - A replica deletes its oldest segments if they exceed local.retention.*, if one of them is
+//     corrupt, or if less than eight times the upper free space watermark is left (at most a fifth of
+//     the disk). The log start doesn't move.
+//   - Each deletion is durable before the next begins, so a crash leaves no gap between segments.
+//   - Segments roll at half the local retention. The leader of an idle log appends an entry to roll the
+//     last one.
+//   - The epoch table reaches back to the log start, so readers of old records see no truncation.
+//   - Below the local segments, retention moves the log start by whole objects. It reads the manifest's
+//     oldest pages to find them, and moves by whole pages while the bucket is unavailable. Unfinished
+//     jobs hold the log start, but not local segments.
+//   - An empty follower gets a copy that starts at the remote end, and so does a follower that is
+//     corrupt or lacks offloaded entries. If the leader can't see the bucket, the copy has all of its
+//     local segments instead.
+//   - A follower with a full disk can't replicate as far as the manifest that would let it offload. The
+//     leader sends it the remote end. If most of the follower's records are below that, it deletes its
+//     replica and copies the rest.
 package segment

@@ -34,6 +34,37 @@
 // controller also uploads the metadata, fences the cluster if a clone has written there, and removes
 // deleted partitions. That is in the remote*.go files. Start with remote_round.go.
 //
+// ADRs 85, 94 and 112 explain the design. It depends on these rules:
+//
+//   - The controller downloads its newest snapshot again daily, for a flush or a verification, and if
+//     its listed size is wrong. It replaces a corrupt one.
+//   - A node lists the snapshots once a minute while it uses the bucket, and every 15 minutes
+//     otherwise. It uploads, deletes and offloads only if the mode is active, and its last list had a
+//     snapshot at least as new as the recorded one and is at most 17 minutes old. The controller lists
+//     before each upload, so it never starts over in an empty bucket. A leader lists before each sweep,
+//     and before it reports a missing object.
+//   - A snapshot's key has its metadata epoch and a random token, which the controller commits before
+//     the upload. The metadata keeps the last 64 tokens, with the epochs at which they were committed.
+//     A key is foreign unless its token was the newest at its epoch. Keys that are older than all 64
+//     tokens count as the cluster's own.
+//   - A controller commits the mode fenced if it finds a foreign key, or if its data directory is a
+//     copy. If it may be the original, it uploads one snapshot under a fresh token. The other cluster
+//     finds that key foreign and fences itself too.
+//   - In a fenced cluster, a new leader still lists its restore points, and fences the partition if
+//     they are ahead of its log.
+//   - Each of these commands names the newest token that its sender knew, and is rejected if there is a
+//     newer one. A deposed controller sees its successor's keys as foreign, but it can't fence the
+//     cluster.
+//   - The controller keeps the last three snapshots, and every other one for an hour after it was
+//     replaced.
+//   - The controller removes a deleted partition's keys an hour after the deletion was uploaded, and
+//     looks again daily. It finds them with one list request per 1,000 partitions, under the cluster's
+//     own ID only. Its checks must have been passing for 17 minutes, so that an original also has time
+//     to notice its clone after an outage of the bucket.
+//   - pulsectl remote resume makes the controller commit a token, upload a snapshot, delete the foreign
+//     keys and commit the mode active. That is also the only way to continue in a bucket that lacks the
+//     current snapshot. The request isn't stored, so one that fails can't take effect later.
+//
 // # Startup
 //
 // Open replays the log. The shards then open the partitions that State lists, and Boot registers

@@ -10,4 +10,22 @@
 // Response memory is the one resource that all components compete for. A reader that gets none is
 // queued, for its connection's memory quota or for the shard's memory, and resumes in arrival
 // order.
+//
+// # Adding a part
+//
+//  1. Implement Part in a new package under shard. Write frames with Replica.AppendControl, append
+//     batches with Partition.Append, read with Partition.Read, and wait for commits in
+//     Partition.Commits.
+//  2. Implement the hooks that it needs from part.go.
+//  3. Add one entry to partTypes in shard/parts.go, with the part's state section, frame kind, requests
+//     and messages. If the part has work for the whole shard, the entry's Service names a function for
+//     each phase of a turn.
+//  4. Add the frame kind to segment/format and to changesState in segment/compact, and the requests and
+//     messages to ring/mail.
+//  5. Gate the new section and frame kind on a feature level.
+//
+// shard/shardtest/counter is an example, and its entry is in shard/export_test.go. The serving copy is
+// updated by requests, not by replaying frames. A part that depends on produced batches therefore needs
+// both BatchWatcher and a replay of data frames. A partition of __groups or __pulsemq.transactions can
+// store only one part.
 package port

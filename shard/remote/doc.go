@@ -33,4 +33,38 @@
 //     leader's own rewrite never overlaps with a sweep.
 //
 // Every object has a new nonce, and a retry sends the same bytes, so no key ever has two contents.
+//
+// # Restore points
+//
+// A restore point has up to 1 MiB of records that are not in an object yet, and the partition's state
+// as if every open staged offset and held job had been aborted. It keeps the gap that transactions have
+// left at the end of the log, so that the gap doesn't count as lag. Like an object, it has the topic's
+// ID, because a cluster and its clone give the same partition IDs to different topics.
+//
+// A schedule topic's restore point keeps the log start of its state, because that state refers to
+// records in the log. Other restore points use the current log start.
+//
+// The manifest records since when leaders have been trying to upload a restore point, so that repeated
+// leader changes don't reset the unprotected time. It also records a fence, because a single broker's
+// log could otherwise grow past the foreign restore point in one epoch.
+//
+// # Missing objects and lost records
+//
+//   - Replicas offload only while the manifest is verified. A resume of the cluster, a fence, and a
+//     missing object whose records are still local each end that. The leader then looks for every
+//     object, and uploads its local records again from the first missing one. If a missing object or
+//     page also has offloaded records, its entry is cut at the local start. It keeps its key, so an
+//     operator can still put it back.
+//   - Records that are lost on every replica are uploaded as a gap. So is a frame whose transaction
+//     marker is lost. A tiered log therefore keeps plain and transactional batches in separate frames.
+//   - A compacted log is uploaded again as a whole while compaction is on hold, and one frame replaces
+//     its manifest. The same rewrite replaces missing or inherited objects of a log that is complete on
+//     the local disk. A rewrite is abandoned if it would replace intact records with a gap. The
+//     manifest lists up to 64 gaps that the bucket already has, and a rewrite passes those.
+//
+// # Limits
+//
+// A shard's partitions take turns at its upload memory and its requests. The weekly check downloads
+// objects for at most a minute per hour. A batch that is larger than half of a shard's share of
+// remote.memory borrows from the pool while it is uploaded or read.
 package remote

@@ -216,7 +216,7 @@ func TestImports(t *testing.T) {
 		}
 		rule := ruleOf(dir)
 		if rule == nil {
-			t.Errorf("%s: no rule says what folder %s may import; add one here and to docs/ARCHITECTURE.md",
+			t.Errorf("%s: no rule says what folder %s may import; add one to dirRules",
 				name, dir)
 			continue
 		}
