@@ -1,5 +1,5 @@
 // Package console serves the web console: static files that npm run build generates from src/ and
-// that call the admin API. See docs/operations/console.md for how to develop it.
+// that call the admin API. See CONTRIBUTING.md for how to develop it.
 package console
 
 import (

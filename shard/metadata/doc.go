@@ -52,7 +52,7 @@
 //     finds that key foreign and fences itself too.
 //   - In a fenced cluster, a new leader still lists its restore points, and fences the partition if
 //     they are ahead of its log.
-//   - Each of these commands names the newest token that its sender knew, and is rejected if there is a
+//   - Each bucket command names the newest token that its sender knew, and is rejected if there is a
 //     newer one. A deposed controller sees its successor's keys as foreign, but it can't fence the
 //     cluster.
 //   - The controller keeps the last three snapshots, and every other one for an hour after it was
