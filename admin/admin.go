@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio/secure"
 )
 
@@ -58,8 +59,8 @@ type Options struct {
 	Guard *Guard
 	// Connections limits open connections. Zero means ConnectionsMax.
 	Connections int
-	// Memory borrows the memory for connections. The zero value is unlimited.
-	Memory core.Loan
+	// Memory pays for connections. If it is nil, their memory is unlimited.
+	Memory *memory.Pool
 }
 
 // New prepares the port; Start opens it.

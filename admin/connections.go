@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // ConnectionsMax limits the port's connections, including those still in the handshake. It is twice
@@ -24,7 +24,8 @@ type connectionLimit struct {
 	mu        sync.Mutex
 	open      map[net.Conn]*connection
 	byAddress map[string]int
-	memory    core.Loan
+	memory    memory.Budget
+	reserved  memory.Reservation // a connection that replaces another takes over its part
 	clock     uint64
 }
 
@@ -34,9 +35,9 @@ type connection struct {
 	since   uint64 // clock value at its last change of state
 }
 
-func newConnectionLimit(most int, memory core.Loan) *connectionLimit {
+func newConnectionLimit(most int, pool *memory.Pool) *connectionLimit {
 	return &connectionLimit{most: most, open: map[net.Conn]*connection{}, byAddress: map[string]int{},
-		memory: memory}
+		memory: pool.Budget(memory.AdminConnections)}
 }
 
 // note is the server's ConnState hook.
@@ -49,7 +50,7 @@ func (l *connectionLimit) note(c net.Conn, state http.ConnState) {
 		address, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 		l.open[c] = &connection{address: address, since: l.clock}
 		l.byAddress[address]++
-		if len(l.open) > l.most || !l.memory.Fit(len(l.open)*connectionBytes) {
+		if len(l.open) > l.most || !l.memory.Reserve(&l.reserved, memory.Principal{}, connectionBytes) {
 			l.evict(l.victim(c))
 		}
 	case known == nil:
@@ -98,7 +99,7 @@ func (l *connectionLimit) remove(c net.Conn) {
 		delete(l.byAddress, address)
 	}
 	delete(l.open, c)
-	l.memory.Use(len(l.open) * connectionBytes)
+	l.memory.Shrink(&l.reserved, l.reserved.Bytes()-len(l.open)*connectionBytes)
 }
 
 func (l *connectionLimit) evict(c net.Conn) {

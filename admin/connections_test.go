@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestSilentConnectionsAreEvictedBeforeActiveOnes(t *testing.T) {
@@ -70,8 +72,10 @@ func (c *fakeConn) Close() error {
 
 func TestAFloodUsesOnlyItsMemoryAndDisplacesOnlyItself(t *testing.T) {
 	for _, state := range []http.ConnState{http.StateIdle, http.StateActive} {
-		pool := core.NewMemoryPool(6 * connectionBytes)
-		l := newConnectionLimit(ConnectionsMax, pool.Loan(2*connectionBytes))
+		plan := memory.Plan{Pool: 6 * connectionBytes}
+		plan.Budgets[memory.AdminConnections].Guaranteed = 2 * connectionBytes
+		pool := memory.NewPool(plan)
+		l := newConnectionLimit(ConnectionsMax, pool)
 		open := func(from byte, state http.ConnState) *fakeConn {
 			c := &fakeConn{from: from}
 			l.note(c, http.StateNew)
@@ -92,8 +96,8 @@ func TestAFloodUsesOnlyItsMemoryAndDisplacesOnlyItself(t *testing.T) {
 		for c := range l.open {
 			l.note(c, http.StateClosed)
 		}
-		if other := pool.Loan(0); other.Limit() != 6*connectionBytes || len(l.byAddress) != 0 {
-			t.Errorf("%v: the pool has %d bytes after all connections closed", state, other.Limit())
+		if pool.Free() != 6*connectionBytes || len(l.byAddress) != 0 {
+			t.Errorf("%v: the pool has %d bytes after all connections closed", state, pool.Free())
 		}
 	}
 }

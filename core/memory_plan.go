@@ -1,16 +1,19 @@
 package core
 
-// MemoryPlan divides memory.limit. Every budget that is derived from the limit is defined here.
+import "github.com/pulsemq/pulsemq/core/memory"
+
+// MemoryPlan divides memory.limit.
 //
-// The arenas hold batches outside the Go heap, and have fixed sizes. Each use of the heap has a
-// MemoryBudget: a small guaranteed amount, and a maximum that it can reach by borrowing from a shared
+// The arenas hold batches outside the Go heap, and have fixed sizes. Each use of the heap has a budget
+// in package memory: a small guaranteed amount, and a maximum that it can reach by borrowing from a shared
 // pool. The maximums add up to more than the limit, but the guaranteed amounts and the pool do not.
 //
 // State, such as partitions, producers and groups, cannot be given back on demand. It has a limit of
 // its own, and takes its memory first from the pool, then from the arenas for incoming batches, and
 // then from the pool again. See ADR 97.
 //
-// Invariant: Total() <= memory.limit. FitMemory makes that true of every valid configuration.
+// Invariant: Total() <= memory.limit, and Total() plus all overdrafts is at most 110% of it. FitMemory makes
+// that true of every valid configuration.
 type MemoryPlan struct {
 	// Arenas. Each reactor's arena has Ingest bytes for each shard. The others are per shard.
 	Ingest int64 // incoming batches
@@ -33,21 +36,7 @@ type MemoryPlan struct {
 	// Heap is the garbage collector's limit while the arenas lend nothing.
 	Heap int
 
-	// Budgets of each reactor.
-	Requests      MemoryBudget // large requests, while they are decoded and until they are answered
-	SmallRequests MemoryBudget // small native requests
-	KafkaInput    MemoryBudget // Kafka requests that are arriving or queued, excluding batches
-	Unsent        MemoryBudget // responses that clients have not read
-
-	// Budgets of each shard.
-	Compaction MemoryBudget // the keys of a compaction pass
-
-	// Budgets of the process.
-	Inspection       MemoryBudget // batches that workers decompress to check them
-	AdminConnections MemoryBudget
-	API              MemoryBudget // bodies, responses, searches and tails
-	APIBatches       MemoryBudget // batches that the HTTP API decompresses
-	Pool             int
+	memory.Plan
 
 	// Limits on state, which the pool and IngestLendable pay for.
 	State            int // everything that the shards' ledgers admit
@@ -65,15 +54,9 @@ type MemoryPlan struct {
 	// Each takes ConnectionBytes from the pool.
 	Connections, ConnectionBytes int
 
-	garbage          int
-	shards, reactors int
-	largestBatches   int64 // how many each reactor can receive for each shard at a time
-}
-
-// MemoryBudget is the memory for one use of the heap, in bytes.
-type MemoryBudget struct {
-	Guaranteed int // guaranteed
-	Max        int // including what it borrows from the pool
+	garbage        int
+	process        memory.Process
+	largestBatches int64 // how many each reactor can receive for each shard at a time
 }
 
 const (
@@ -83,8 +66,6 @@ const (
 	runtimeBytes = 6 << 20
 	// apiBytesMin lets the API read its largest body while a few connections are open.
 	apiBytesMin = 34 << 20
-	// compactionBytesMax holds about 800,000 keys, and the previous table while it grows.
-	compactionBytesMax = 36 << 20
 
 	// An idle connection uses plainConnectionBytes. One that has read a full TLS record uses
 	// tlsConnectionBytes.
@@ -116,20 +97,13 @@ const (
 	spareIngestAbove = 16 * GiB
 )
 
-// Total returns the most memory that the broker uses if every budget is full.
+// Total returns the most memory that the broker uses if every budget is full, and none overdraws.
 func (p *MemoryPlan) Total() int {
-	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.guaranteed() + p.Pool
-}
-
-func (p *MemoryPlan) guaranteed() int {
-	return p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+
-		p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) + p.shards*p.Compaction.Guaranteed +
-		p.Inspection.Guaranteed + p.AdminConnections.Guaranteed + p.API.Guaranteed +
-		p.APIBatches.Guaranteed
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Guaranteed(p.process) + p.Pool
 }
 
 func (p *MemoryPlan) arenas() int {
-	return p.shards * (p.reactors*int(p.Ingest) + int(p.Local+p.Reads+p.Links))
+	return p.process.Shards * (p.process.Reactors*int(p.Ingest) + int(p.Local+p.Reads+p.Links))
 }
 
 // PlanMemory divides a configuration's memory.limit. If the settings don't fit, it shrinks the tail cache to its
@@ -161,56 +135,36 @@ func (c Config) withSmallBudgets(connections int) *Config {
 
 func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 	const mib = 1 << 20
-	p := &MemoryPlan{shards: max(1, c.Broker.Shards), reactors: max(1, c.Broker.Reactors), largestBatches: largestBatches}
+	p := &MemoryPlan{largestBatches: largestBatches, process: memory.Process{
+		Limit: int(c.Memory.Limit), SendBuffer: int(c.Network.SendBufferMax),
+		Shards: max(1, c.Broker.Shards), Reactors: max(1, c.Broker.Reactors)}}
 	p.planArenas(c)
 	limit := int(c.Memory.Limit)
-	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.shards*int(p.History))/4)
+	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.process.Shards*int(p.History))/4)
 	p.garbage = p.Heap / 8
 	p.Connections, p.ConnectionBytes = c.Network.MaxConnections, plainConnectionBytes
 	if c.ClientTLS() {
 		p.ConnectionBytes = tlsConnectionBytes
 		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
 	}
-	reactor, shard := limit/p.reactors, limit/p.shards
+	shard := limit / p.process.Shards
 	p.Scheduled, p.Recovery = max(4*mib, shard/64), shard/4
 
-	// A budget is guaranteed 1/64 of its maximum, but no less than its minimum.
-	table := []struct {
-		budget   *MemoryBudget
-		min, max int
-	}{
-		{&p.Requests, 2 * mib, max(reactor/8, 16*mib)},
-		{&p.SmallRequests, 1 * mib, max(reactor/16, 16*mib)},
-		{&p.KafkaInput, 2 * mib, 64 * mib},
-		{&p.Unsent, 4 * mib, max(reactor/2, 4*int(c.Network.SendBufferMax))},
-		{&p.Compaction, 2 * mib, compactionBytesMax},
-		{&p.Inspection, 4 * mib, DecompressedBytesMax},
-		{&p.AdminConnections, 4 * mib, 128 * mib},
-		{&p.API, 6 * mib, max(limit/8, 32*mib)},
-		{&p.APIBatches, 1 * mib, limit / 8},
-	}
-	for _, row := range table {
-		row.budget.Guaranteed = max(row.min, row.max/64)
-	}
-	// A small heap cannot afford all that, so the guaranteed amounts shrink, down to a quarter.
-	percent := min(max(100*(p.Heap/6)/p.guaranteed(), 25), 100)
-	for _, row := range table {
-		row.budget.Guaranteed = row.budget.Guaranteed * percent / 100
-	}
+	p.Guarantee(p.process, p.Heap)
 	if p.planPool(c); p.Total() <= limit {
 		p.Heap = limit - programBytes - p.arenas() // the minimum is only for a plan that does not fit
 	}
-	for _, row := range table {
-		row.budget.Max = min(row.max, row.budget.Guaranteed+p.Pool)
-	}
+	p.SetMaximums(p.process)
+	// The pool's overdraft gets what the other overdrafts leave of the 10% that the manual allows above the limit.
+	p.Overdraft = max(0, limit/10-memory.StateOverdrafts(p.State)-p.process.Essential())
 	return p
 }
 
 // planPool gives the pool the memory that is left, and sets the limits on state. State gets 5/16 of
 // the limit if there is enough, and never less than 1/10.
 func (p *MemoryPlan) planPool(c *Config) {
-	limit, pairs := int(c.Memory.Limit), int64(p.shards*p.reactors)
-	poolMin := apiBytesMin - p.API.Guaranteed
+	limit, pairs := int(c.Memory.Limit), int64(p.process.Shards*p.process.Reactors)
+	poolMin := apiBytesMin - p.Budgets[memory.APIBodies].Guaranteed
 	spare := limit - p.Total()
 
 	// Incoming batches keep half of their memory in any case. What the pool's minimum needs of the
@@ -231,7 +185,7 @@ func (p *MemoryPlan) planPool(c *Config) {
 
 	// Tiered storage can take half of the memory for state, or a little more to reach its minimum.
 	p.Tiering = min(int(min(c.Remote.Memory, tieringMax(c.Memory.Limit))), p.Pool-needed-p.State/2)
-	p.Tiering = max(p.Tiering, p.shards*tieringMin)
+	p.Tiering = max(p.Tiering, p.process.Shards*tieringMin)
 	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/3*2)
 }
 
@@ -248,7 +202,7 @@ func tieringMax(limit Size) Size { return limit / 16 * 3 }
 // A tail cache above a sixteenth of the limit is paid for by what incoming batches can spare, then
 // by bursts, and then by the heap.
 func (p *MemoryPlan) planArenas(c *Config) {
-	limit, shards, reactors := int64(c.Memory.Limit), int64(p.shards), int64(p.reactors)
+	limit, shards, reactors := int64(c.Memory.Limit), int64(p.process.Shards), int64(p.process.Reactors)
 	pairs := shards * reactors
 	cache := min(int64(c.Storage.TailCache), limit/tailCacheShare)
 	history := int64(c.Storage.TailCache) - cache

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // planned returns the configuration with the given settings, or false if the broker rejects it.
@@ -22,6 +24,33 @@ func planned(cpus int, settings string) (Config, bool) {
 var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"tls.cert-file=c tls.key-file=k",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
+
+// mostGranted returns the broker's memory when its state and connections are at their limits, and every kind of client
+// has reserved from every budget until it was rejected.
+func mostGranted(p *MemoryPlan) int {
+	pool := memory.NewPool(p.Plan)
+	state, connections := pool.Budget(memory.State), pool.Budget(memory.Connections)
+	state.Set(max(0, p.State+p.TransactionalIDs-p.IngestLendable))
+	connections.Set(p.Connections * p.ConnectionBytes)
+	heap := state.Used() + connections.Used()
+	for use := range memory.Uses {
+		for range p.process.Instances(use) {
+			b := pool.Budget(use)
+			for _, who := range []memory.Principal{{}, {Account: new(memory.Account)}, {Account: new(memory.Account), Admin: true}} {
+				bytes := b.Max
+				if use == memory.DelayedMessages {
+					bytes = int(MiB) // the default limit; the guarantees list larger messages as an exception
+				}
+				for ; bytes >= 32<<10; bytes /= 2 {
+					for n := 0; n < 100 && b.Reserve(new(memory.Reservation), who, bytes); n++ {
+					}
+				}
+			}
+			heap += b.Used()
+		}
+	}
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + heap + memory.StateOverdrafts(p.State)
+}
 
 func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 	checked := 0
@@ -47,6 +76,9 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 				}
 				if p.Total() > int(limit) || programBytes+p.arenas()+p.Heap > int(limit) {
 					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, limit, p.Total(), p.Heap)
+				}
+				if most := mostGranted(p); most > int(limit+limit/10) || p.Overdraft < int(limit/32) {
+					t.Fatalf("%s%v: the budgets grant %d bytes, with an overdraft of %d", settings, limit, most, p.Overdraft)
 				}
 			}
 		}
@@ -145,7 +177,7 @@ func TestLargeTailCacheFitsTheLimit(t *testing.T) {
 					variant, limit, cache))
 				p := PlanMemory(&c)
 				if !accepted || p.Total() > int(limit) || p.IngestGuaranteed > p.Ingest ||
-					int64(c.Storage.TailCache)-(p.Cache+p.History)*int64(p.shards) > int64(KiB) {
+					int64(c.Storage.TailCache)-(p.Cache+p.History)*int64(p.process.Shards) > int64(KiB) {
 					t.Fatalf("%s, limit %v, cache %s: accepted is %v, and the plan is %+v",
 						variant, limit, cache, accepted, p)
 				}
@@ -175,64 +207,13 @@ func TestTotalCountsEveryBudget(t *testing.T) {
 				"Recovery", "Connections", "ConnectionBytes"}, field.Name) {
 			continue
 		}
-		if field.Type == reflect.TypeFor[MemoryBudget]() {
-			value = value.FieldByName("Guaranteed")
+		if field.Name == "Plan" {
+			value = value.FieldByName("Pool")
 		}
 		before := p.Total()
 		if value.SetInt(value.Int() + 1); p.Total() <= before {
 			t.Errorf("Total does not count %s", field.Name)
 		}
-	}
-}
-
-func TestLoansShareAPool(t *testing.T) {
-	pool := NewMemoryPool(100)
-	a, b := pool.Loan(10), pool.Loan(10)
-	if !a.Fit(90) || b.Fit(31) || !b.Fit(30) || a.Limit() != 90 {
-		t.Fatalf("want exactly the pool to be lent: the limits are %d and %d", a.Limit(), b.Limit())
-	}
-	a.Use(200)
-	if !b.Fit(0) || !b.Fit(10) || b.Fit(11) {
-		t.Error("want only the guaranteed amount while the pool is overdrawn")
-	}
-	if a.Use(0); b.Limit() != 110 {
-		t.Errorf("the limit is %d after the pool was repaid, want 110", b.Limit())
-	}
-}
-
-func TestSmallChangesDoNotTouchThePool(t *testing.T) {
-	pool := NewMemoryPool(8 << 20)
-	l := pool.Loan(1 << 20)
-	l.Use(2 << 20)
-	free := pool.free.Load()
-	for _, change := range []int{512, -512, 16 << 10, -16 << 10} {
-		if l.Use(2<<20 + change); pool.free.Load() != free {
-			t.Errorf("a change of %d bytes wrote to the pool", change)
-		}
-	}
-	if l.Use(1 << 20); pool.free.Load() != 8<<20 {
-		t.Errorf("%d bytes are free, want the whole pool", pool.free.Load())
-	}
-}
-
-func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
-	pool := NewMemoryPool(20 << 20)
-	e, other := NewDecompressBudget(MemoryBudget{Guaranteed: 4 << 20, Max: 24 << 20}, pool), pool.Loan(0)
-	expand := func(mib int) string {
-		var limits []int
-		finished := e.Run(func(bytesMax int) bool {
-			limits = append(limits, bytesMax>>20)
-			return mib<<20 > bytesMax
-		})
-		return fmt.Sprint(limits, finished)
-	}
-	got := []string{expand(1), expand(5), expand(25)}
-	other.Use(10 << 20)
-	got = append(got, expand(5), expand(15))
-	want := []string{"[1] true", "[1 4 16] true", "[1 4 16 24] true", "[1 4 14] true",
-		"[1 4 14] false"}
-	if !slices.Equal(got, want) || other.Limit() != 20<<20 {
-		t.Errorf("got %q, want %q and a repaid pool", got, want)
 	}
 }
 

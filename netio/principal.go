@@ -3,6 +3,7 @@ package netio
 import (
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -14,17 +15,17 @@ type Principal struct {
 	permissions *access.Permissions
 
 	// The other fields are zero for Anonymous and unauthenticated.
-	key                     string
-	hash                    uint32           // of its name; never 0
-	identity                *access.Identity // for its name and groups
-	connections             int
-	policy                  *access.Policy // the source of permissions and quota
-	readRevocations         uint32         // number of times a read permission was lost
-	quota                   proto.AccessQuota
-	creation                *mail.Quota // nil without a quota on topics, partitions or groups
-	meter                   *meter
-	reserved, reservedSmall int // bytes of its Reservations
-	partialBytes            int // of its batches that have only partly arrived
+	key             string
+	hash            uint32           // of its name; never 0
+	identity        *access.Identity // for its name and groups
+	connections     int
+	policy          *access.Policy // the source of permissions and quota
+	readRevocations uint32         // number of times a read permission was lost
+	quota           proto.AccessQuota
+	creation        *mail.Quota // nil without a quota on topics, partitions or groups
+	meter           *meter
+	memory          memory.Account
+	partialBytes    int // of its batches that have only partly arrived
 
 	// used holds the permissions that have been used and audited, and are still granted.
 	used       map[object]access.PermissionSet

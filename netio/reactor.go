@@ -1,12 +1,11 @@
 package netio
 
 import (
-	"cmp"
-	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -55,13 +54,7 @@ type Reactor struct {
 	writeBuffer  []byte  // empty; flushRecords copies heads and small batches into it
 	spareWaiting []*Conn // empty; takes the place of waiting while that is processed
 
-	pool         *core.MemoryPool
-	large, small requestBudget
-	unsentLoan   core.Loan
-	baseLoan     core.Loan // for connections, and for small requests without a reservation
-	// SmallRequestBytes is the memory of all small requests in flight, with or without a reservation.
-	// Sessions update it.
-	SmallRequestBytes int
+	Memory Budgets
 
 	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
 	unflushed int // bytes of heads queued since the last Flush
@@ -107,9 +100,9 @@ type ReactorOptions struct {
 	Settings Settings
 	Clock    core.Clock
 	Views    *mail.Views
-	Links    []*mail.Link     // by shard
-	Security *Security        // nil disables authentication
-	Memory   *core.MemoryPool // nil lets every budget reach its maximum
+	Links    []*mail.Link // by shard
+	Security *Security    // nil disables authentication
+	Memory   *memory.Pool // nil is unlimited
 }
 
 // NewReactor returns a reactor without connections.
@@ -117,15 +110,8 @@ func NewReactor(o ReactorOptions) *Reactor {
 	core.Assert(len(o.Links) > 0 && len(o.Links) <= core.ShardsMax,
 		"a reactor is linked with every shard")
 	core.Assert(o.Index < core.ReactorsMax, "a reactor's index must be below the maximum number of reactors")
-	const unlimited = math.MaxInt / 4
-	o.Settings.Unsent.Max = cmp.Or(o.Settings.Unsent.Max, unlimited)
-	budget := func(b core.MemoryBudget) requestBudget {
-		return requestBudget{max: cmp.Or(b.Max, unlimited), loan: o.Memory.Loan(b.Guaranteed)}
-	}
 	r := &Reactor{
-		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Guaranteed), baseLoan: o.Memory.Loan(0),
-		large: budget(o.Settings.Requests), small: budget(o.Settings.SmallRequests),
-
+		Memory:      newBudgets(o.Memory),
 		index:       uint8(o.Index),
 		settings:    o.Settings,
 		clock:       o.Clock,

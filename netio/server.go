@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio/wake"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -73,7 +74,7 @@ type ServerOptions struct {
 	// Security is nil for plaintext listeners without authentication.
 	Security *Security
 	// Memory is the pool that the reactors borrow from. It may be nil.
-	Memory *core.MemoryPool
+	Memory *memory.Pool
 }
 
 // NewServer prepares the reactors. Nothing is opened to clients before Start.

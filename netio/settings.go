@@ -22,27 +22,23 @@ type Settings struct {
 	// network.max-connections.
 	OverflowMax int
 
-	// These are the reactor's memory budgets, from core.MemoryPlan. A budget whose Max is 0 is
-	// unlimited.
-	Requests, SmallRequests, Unsent core.MemoryBudget
 	// ConnectionBytes is what each connection takes from the memory pool.
 	ConnectionBytes int
 }
 
 // NewSettings extracts a reactor's settings from the configuration.
 func NewSettings(c *core.Config) Settings {
-	memory := core.PlanMemory(c)
+	plan := core.PlanMemory(c)
 	return Settings{
 		NodeID:            c.Broker.NodeID,
 		SendBufferMax:     int(c.Network.SendBufferMax),
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,
 		BatchBytesMax:     int(c.LargestBatch()),
-		PartialBytesKept:  int(memory.Ingest / 4),
+		PartialBytesKept:  int(plan.Ingest / 4),
 		UnauthenticatedMax: min(unauthenticatedMax,
 			max(unauthenticatedMin, unauthenticatedLimit(c)/max(1, c.Broker.Reactors))),
-		OverflowMax: overflowPerReactor(c),
-		Requests:    memory.Requests, SmallRequests: memory.SmallRequests, Unsent: memory.Unsent,
-		ConnectionBytes: memory.ConnectionBytes,
+		OverflowMax:     overflowPerReactor(c),
+		ConnectionBytes: plan.ConnectionBytes,
 	}
 }

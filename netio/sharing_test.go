@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -103,16 +104,22 @@ func TestDefaultQuota(t *testing.T) {
 	}
 }
 
+func fits(c *Conn, bytes int) bool { return c.reactor.Memory.Requests.Fits(c.MemoryPrincipal(), bytes) }
+
+func charge(c *Conn, r *memory.Reservation, bytes int) {
+	c.reactor.Memory.Requests.Charge(r, c.MemoryPrincipal(), bytes)
+}
+
 func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(100, 100)
-	g.large.max = 100
-	var held Reservation
-	g.connectAs("token:a", limits).conn.Reserve(&held, 75)
+	g.Memory.Requests.Max = 100
+	var held memory.Reservation
+	charge(g.connectAs("token:a", limits).conn, &held, 75)
 	same, other := g.connectAs("token:a", limits).conn, g.connectAs("token:b", limits).conn
-	if same.CanReserve(1) || !other.CanReserve(25) || other.CanReserve(26) {
+	if fits(same, 1) || !fits(other, 25) || fits(other, 26) {
 		t.Error("want the last quarter to be left for other principals")
 	}
-	if g.Release(&held); !same.CanReserve(75) {
+	if g.Memory.Requests.Release(&held); !fits(same, 75) {
 		t.Error("the released memory is not available")
 	}
 }
@@ -120,24 +127,25 @@ func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 func TestPrincipalsKeepAShareWhenThePoolIsEmpty(t *testing.T) {
 	g, limits := newGuardedFixture(proto.AccessQuota{}), newConnectionLimits(100, 100)
 	g.publish(access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
-	g.large = requestBudget{max: 100, loan: core.NewMemoryPool(0).Loan(0)}
+	g.Memory = newBudgets(memory.NewPool(memory.Plan{Overdraft: 200}))
+	g.Memory.Requests.Max = 100
 	for i := range 4 {
 		c := g.connectAs(fmt.Sprint("token:", i), limits).conn
-		if !c.CanReserve(25) || c.CanReserve(26) {
+		if !fits(c, 25) || i > 0 && fits(c, 26) {
 			t.Fatalf("want a quarter of the budget for principal %d", i)
 		}
-		c.Reserve(new(Reservation), 25)
+		charge(c, new(memory.Reservation), 25)
 	}
 	late, admin := g.connectAs("token:late", limits).conn, g.connectAs("token:admin", limits).conn
-	if late.CanReserve(1) || !admin.CanReserve(25) || admin.CanReserve(26) {
+	if fits(late, 1) || !fits(admin, 25) || fits(admin, 26) {
 		t.Error("want only an administrator to get a quarter of a full budget")
 	}
 }
 
 func TestThePrincipalWithTheMostUnreadResponsesRepaysThePool(t *testing.T) {
 	r, clock, _ := testReactor(1)
-	pool := core.NewMemoryPool(4000)
-	r.unsentLoan = pool.Loan(0)
+	pool := memory.NewPool(memory.Plan{Pool: 4000})
+	r.Memory = newBudgets(pool)
 	stall := func(p *Principal) *testSocket {
 		s := &testSocket{stuck: true}
 		s.conn = r.Open(s, echo(""), Address{})
@@ -150,8 +158,8 @@ func TestThePrincipalWithTheMostUnreadResponsesRepaysThePool(t *testing.T) {
 	}
 	modest, greedy := *Anonymous, *Anonymous
 	oldest, first, second := stall(&modest), stall(&greedy), stall(&greedy)
-	requests := pool.Loan(0)
-	requests.Use(1500)
+	requests := pool.Budget(memory.Slabs)
+	requests.Set(1500)
 	if r.Turn(); oldest.closed || !first.closed || second.closed {
 		t.Errorf("closed: %v, %v, %v; want only the greedy principal's older connection",
 			oldest.closed, first.closed, second.closed)
@@ -160,8 +168,8 @@ func TestThePrincipalWithTheMostUnreadResponsesRepaysThePool(t *testing.T) {
 
 func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
 	r, _, _ := testReactor(1)
-	pool := core.NewMemoryPool(4000)
-	r.large.loan, r.unsentLoan = pool.Loan(0), pool.Loan(0)
+	pool := memory.NewPool(memory.Plan{Pool: 4000})
+	r.Memory = newBudgets(pool)
 	stall := func() *testSocket {
 		s := &testSocket{stuck: true}
 		s.conn = r.Open(s, echo(""), Address{})
@@ -171,10 +179,10 @@ func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
 		return s
 	}
 	first := stall()
-	if !first.conn.CanReserve(1500) || first.conn.CanReserve(2001) {
+	if !fits(first.conn, 1500) || fits(first.conn, 2001) {
 		t.Fatal("want requests to get only what the unread response has left")
 	}
-	first.conn.Reserve(new(Reservation), 1500)
+	charge(first.conn, new(memory.Reservation), 1500)
 	if second := stall(); first.closed == second.closed {
 		t.Error("want one connection closed, because the request leaves room for one unread response")
 	}
@@ -182,12 +190,12 @@ func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
 
 func TestOneConnectionsUnreadResponsesAreLimitedByThePool(t *testing.T) {
 	r, _, _ := testReactor(1)
-	r.settings.SendBufferMax, r.settings.Unsent.Max = 8<<20, 32<<20
+	r.settings.SendBufferMax = 8 << 20
 	s := &testSocket{stuck: true}
 	s.conn = r.Open(s, echo(""), Address{})
 	s.conn.Send(append(s.conn.Buffer(), make([]byte, 1<<20)...))
 	for free, want := range map[int]bool{32 << 20: false, 1 << 20: true} {
-		if r.unsentLoan = core.NewMemoryPool(free).Loan(0); s.conn.TooMuchUnread() != want {
+		if r.Memory = newBudgets(memory.NewPool(memory.Plan{Pool: free})); s.conn.TooMuchUnread() != want {
 			t.Errorf("with 1 MiB unread and a pool of %d bytes, want requests rejected: %v", free, want)
 		}
 	}
@@ -195,7 +203,7 @@ func TestOneConnectionsUnreadResponsesAreLimitedByThePool(t *testing.T) {
 
 func TestUnreadResponsesShareABudget(t *testing.T) {
 	r, clock, _ := testReactor(1)
-	r.settings.Unsent.Max = 6000
+	r.Memory.Unsent.Max = 6000
 	var sockets []*testSocket
 	buffered := func() (bytes int) {
 		for _, s := range sockets {

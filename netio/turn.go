@@ -105,8 +105,8 @@ func (r *Reactor) Tick() (wait int64) {
 	r.beginEvent()
 	r.ticks++
 	r.unticked = len(r.slots)
-	r.baseLoan.Use(int(r.Stats.Connections)*r.settings.ConnectionBytes + r.unreserved())
-	r.shedUnsent(r.unsentLimit()/2, unsentStallMax, nil)
+	r.Memory.connections.Set(int(r.Stats.Connections) * r.settings.ConnectionBytes)
+	r.shedUnsent(r.Memory.Unsent.Limit()/2, unsentStallMax, nil)
 	r.trimmer.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()
 }

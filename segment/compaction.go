@@ -17,9 +17,8 @@ const (
 	// uncompacted to start a pass. A pass also rewrites the compacted part, which is not worthwhile
 	// for less.
 	compactDirtyPercent = 50
-	// These bound the memory for the keys of a pass; a shard runs one at a time. A pass with less memory
+	// This bounds the memory for the keys of a pass; a shard runs one at a time. A pass with less memory
 	// compacts less of the log.
-	compactMapBytesMin = 384 << 10
 	compactMapBytesMax = 24 << 20
 )
 
@@ -153,14 +152,14 @@ func (c *compactor) maybeCompact(l *Log) bool {
 	return true
 }
 
-// reserveKeys reserves up to half of the memory that is available, and returns the size of the key table
-// that fits. While the table doubles, it needs half as much again.
+// reserveKeys reserves memory for the largest key table that fits, and returns its size.
+// While the table doubles, it needs half as much again.
 func (c *compactor) reserveKeys() int64 {
-	loan, bytes := &c.options.CompactionLoan, compactMapBytesMax
-	for bytes > compactMapBytesMin && 3*bytes > loan.Limit() {
+	budget, bytes := &c.options.CompactionMemory, compactMapBytesMax
+	for bytes/2*3 > budget.Limit() {
 		bytes /= 2
 	}
-	loan.Use(bytes / 2 * 3)
+	budget.Set(bytes / 2 * 3)
 	return int64(bytes)
 }
 
@@ -262,7 +261,7 @@ func (c *compactor) swapNext() {
 	// Remaining outputs are discarded: the log is gone, or retention removed the inputs first.
 	c.discard(c.swaps)
 	c.swaps, c.job, c.target, c.running = nil, nil, nil, false
-	c.options.CompactionLoan.Use(0)
+	c.options.CompactionMemory.Set(0)
 }
 
 func (c *compactor) discard(outputs []*compact.Output) {

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/segment/background"
 )
 
@@ -39,10 +40,10 @@ type Replicas interface {
 
 // Options configures a shard's store. Zero fields use their defaults.
 type Options struct {
-	// CompactionLoan limits the memory for the keys of a compaction pass.
-	CompactionLoan core.Loan
+	// CompactionMemory limits the memory for the keys of a compaction pass.
+	CompactionMemory memory.Budget
 	// Decompress is the memory for the batches that compaction and lookups decompress. nil is unlimited.
-	Decompress *core.DecompressBudget
+	Decompress *memory.Shared
 	// RecoveryBytes limits the memory that the next startup needs to list the frames that it replays.
 	RecoveryBytes int64
 	// CacheBytes bounds the slabs that keep written frames for readers.

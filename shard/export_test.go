@@ -100,5 +100,5 @@ func (x *Machine) AddVoter(id core.PartitionID, node core.NodeID) {
 }
 
 func (x *Machine) StateRoom(id core.PartitionID, kind port.StateKind) int {
-	return x.partitions[id].StateRoom(kind)
+	return x.partitions[id].StateRoom(kind, port.NewState)
 }

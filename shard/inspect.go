@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -25,7 +26,7 @@ type inspection struct {
 // touches it until the job is done.
 type inspectJob struct {
 	inspection *inspection
-	decompress *core.DecompressBudget
+	decompress *memory.Shared
 	batch      proto.Batch
 	validate   bool // compression.validate: every record is checked
 	compacted  bool // every record needs a key
@@ -151,7 +152,7 @@ func (p *inspector) inspectError(err error) *proto.Error {
 
 // Run checks the batch on a worker.
 func (j *inspectJob) Run() {
-	finished := j.decompress.Run(func(bytesMax int) bool {
+	finished := j.decompress.Grow(func(bytesMax int) bool {
 		j.err = j.check(bytesMax)
 		return errors.Is(j.err, proto.CodeBatchTooLarge)
 	})

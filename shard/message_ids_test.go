@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -41,14 +42,14 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 
 func TestIDsBorrowFromTheMemoryPool(t *testing.T) {
 	const poolBytes = 1 << 20
-	pool := core.NewMemoryPool(poolBytes)
+	pool := memory.NewPool(memory.Plan{Pool: poolBytes, Overdraft: poolBytes / 8})
 	n := shardtest.New(t, 1, shardtest.LimitState(poolBytes, pool))
-	partition, other := n.Create("t", 1, "dedup.window.ms", "1m").Partitions[0].ID, pool.Loan(0)
-	other.Use(poolBytes)
+	partition, other := n.Create("t", 1, "dedup.window.ms", "1m").Partitions[0].ID, pool.Budget(memory.Slabs)
+	other.Set(poolBytes)
 	if a := n.ProduceAttributes(partition, proto.Attributes{ID: []byte("a")}); a.Err != nil {
 		t.Fatalf("an ID was rejected because others use the pool: %v", a.Err)
 	}
-	other.Use(0)
+	other.Set(0)
 	counted := stateOf(n)
 	if counted.MessageIDMemory == 0 || other.Limit() != poolBytes-counted.PartitionMemory-counted.MessageIDMemory {
 		t.Fatalf("the pool has %d bytes left, and the state is %+v", other.Limit(), counted)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
@@ -412,11 +413,11 @@ func TestResponsesWaitForRoomInTheRing(t *testing.T) {
 }
 
 func TestCheckingABatchNeedsMemory(t *testing.T) {
-	pool := core.NewMemoryPool(4 << 20)
+	pool := memory.NewPool(memory.Plan{Pool: 4 << 20, Budgets: [memory.Uses]memory.Size{memory.Decompression: {Max: 4 << 20}}})
 	n := shardtest.New(t, 1, func(o *port.Options) {
-		o.DecompressBudget = core.NewDecompressBudget(core.MemoryBudget{Max: 4 << 20}, pool)
+		o.DecompressBudget = pool.Shared(memory.Decompression)
 	})
-	id, other := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID, pool.Loan(0)
+	id, other := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID, pool.Budget(memory.Slabs)
 	produce := func(mib int) *proto.Error {
 		var b proto.BatchBuilder
 		b.Reset(proto.CodecZstd)
@@ -431,7 +432,7 @@ func TestCheckingABatchNeedsMemory(t *testing.T) {
 		t.Error(err)
 	}
 	shardtest.WantCode(t, produce(5), proto.CodeBatchTooLarge)
-	other.Use(3 << 20)
+	other.Set(3 << 20)
 	shardtest.WantCode(t, produce(2), proto.CodeOverloaded)
 }
 

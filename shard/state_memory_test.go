@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -474,15 +475,15 @@ func TestAnAllowanceIsRepaidWhenItsStateEnds(t *testing.T) {
 	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, nil))
 	full := port.Usage{port.Transactions: stateBytes}
 	l.Set(&full)
-	for l.ActFor(1); l.Reserve(port.Transactions, 500, 0) == nil; {
+	for l.ActFor(1); l.Reserve(port.Transactions, 500, port.NewState) == nil; {
 		full[port.Transactions] += 500
 	}
 	for round := range 100 {
 		l.Set(&full) // the second principal's transaction has ended
-		if l.ActFor(1); l.Reserve(port.Transactions, 500, 0) == nil {
+		if l.ActFor(1); l.Reserve(port.Transactions, 500, port.NewState) == nil {
 			t.Fatalf("round %d: the first principal got more than its allowance", round)
 		}
-		if l.ActFor(2); l.Reserve(port.Transactions, 1500, 0) != nil {
+		if l.ActFor(2); l.Reserve(port.Transactions, 1500, port.NewState) != nil {
 			t.Fatalf("round %d: the second principal was rejected", round)
 		}
 	}
@@ -509,5 +510,23 @@ func TestConsumersCanSubscribeToAFullBroker(t *testing.T) {
 		if err := subscribe(i); err != nil {
 			t.Fatalf("subscription %d: %v", i, err)
 		}
+	}
+}
+
+func TestOnlyExistingStateGrowsWhileTheOverdraftIsUsedUp(t *testing.T) {
+	var l port.Ledger
+	pool := memory.NewPool(memory.Plan{Pool: stateBytes, Overdraft: 1000})
+	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool))
+	requests := pool.Budget(memory.Requests)
+	requests.Set(stateBytes)
+	l.Set(&port.Usage{port.Groups: 1001})
+	if l.Reserve(port.Groups, 1, port.NewState) == nil || l.CheckNode(0, port.Partitions, 1) == nil {
+		t.Error("new state was admitted beyond the pool's overdraft")
+	}
+	if err := l.Reserve(port.Groups, 1, port.ExistingState); err != nil {
+		t.Errorf("existing state was rejected: %v", err)
+	}
+	if requests.Set(0); l.Reserve(port.Groups, 1, port.NewState) != nil {
+		t.Error("new state was rejected after the requests had finished")
 	}
 }

@@ -9,7 +9,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"math"
 	"net"
 	"net/http"
 	"reflect"
@@ -24,6 +23,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/sso"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // Prefix is the path prefix of all routes.
@@ -58,10 +58,8 @@ type Options struct {
 	// TraceURL is the console's link template for traces, with {trace} for the ID. Empty disables
 	// the links.
 	TraceURL string
-	// Memory is the budget for bodies, responses, searches and tails, which borrows from Pool. The
-	// zero values are unlimited.
-	Memory core.MemoryBudget
-	Pool   *core.MemoryPool
+	// Pool pays for the API's memory. If it is nil, that is unlimited.
+	Pool *memory.Pool
 }
 
 // API is the handler.
@@ -84,23 +82,17 @@ type API struct {
 	admitted     limit // the same requests, by principal
 	strangers    limit // see admitStranger
 	reads, tails limit
-	memory       memory
-
-	changes, lists, lookups limit // see reserveResponse
+	memory       *budgets
 }
 
 // New creates an API. The caller must close it.
 func New(o Options) *API {
 	a := &API{options: o, requests: limit{max: 2 * requestsMax}, admitted: limit{max: requestsMax},
 		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax},
-		changes: limit{max: freeChangesMax}, lists: limit{max: freeListsMax}, lookups: limit{max: freeChangesMax}}
+		memory: newBudgets(o.Pool)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
-	a.callers.loan = o.Pool.Loan(freeCallersMax * callerBytes)
-	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Guaranteed),
-		byPrincipal: map[string]int{}}
-	a.callers.leaseMemory = &memory{max: a.memory.max / 2, loan: o.Pool.Loan(o.Memory.Guaranteed / 2),
-		byPrincipal: map[string]int{}}
+	a.callers.memory, a.callers.leaseMemory = o.Pool.Budget(memory.APICallers), o.Pool.Shared(memory.APILeases)
 	return a
 }
 
@@ -248,7 +240,7 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 			return
 		}
 		defer a.admitted.leave(c.principal)
-		account := &account{memory: &a.memory, principal: c.principal, ctx: ctx.Context(), caller: c}
+		account := a.memory.newAccount(c.principal, sync.OnceValue(func() bool { return c.administers(ctx.Context()) }))
 		defer account.release()
 		r, _ := humago.Unwrap(ctx)
 		if err := measureSmallBody(r, deadlines); err != nil {
@@ -303,11 +295,10 @@ func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 		op.Middlewares = append(op.Middlewares, limitTime)
 	}
 	register(a, needs, op, func(ctx context.Context, c *caller, in *In) (*response[Out], error) {
-		leave, err := a.reserveResponse(ctx, c, &op)
-		if err != nil {
+		if err := a.reserveResponse(ctx, &op); err != nil {
 			return nil, err
 		}
-		defer leave()
+		defer accountOf(ctx).response.Release()
 		body, err := handle(ctx, c, in)
 		if err == nil {
 			err = accountOf(ctx).chargeResponse(ctx, &op, responseCost(reflect.ValueOf(body)))

@@ -12,7 +12,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
-	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 const (
@@ -64,7 +64,7 @@ type caller struct {
 type callers struct {
 	connect func(context.Context, Login) (*pulsemq.Client, error)
 	// leaseMemory is apart from the memory for bodies, because a worker must be able to settle its jobs.
-	leaseMemory *memory
+	leaseMemory *memory.Shared
 
 	// turns limits each address to one sign-in attempt at a time. The broker delays failed
 	// attempts, but it sees all of them as coming from the API.
@@ -72,10 +72,11 @@ type callers struct {
 	// signIns counts the requests that wait for a turn, by address.
 	signIns limit
 
-	mu     sync.Mutex
-	open   []*caller
-	loan   core.Loan // for the open callers
-	closed bool
+	mu      sync.Mutex
+	open    []*caller
+	memory  memory.Budget
+	clients memory.Reservation // for the open callers
+	closed  bool
 }
 
 // acquire returns the caller for a login, which must be released. The broker verifies each new
@@ -223,8 +224,10 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 		if evicted, err = p.makeRoom(fresh.principal); err != nil && !p.reserveTakes(fresh) {
 			return nil, nil, err
 		}
+		if evicted != nil { // the new caller takes over its memory
+			p.memory.Charge(&p.clients, memory.Principal{}, callerBytes)
+		}
 		c, p.open = fresh, append(p.open, fresh)
-		p.loan.Use(len(p.open) * callerBytes)
 		c.idle = time.AfterFunc(callerIdleTime, c.expire)
 	}
 	if len(c.verified) >= verifiedMax {
@@ -235,10 +238,11 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 	return c, evicted, nil
 }
 
-// reserveTakes reports whether a caller may join a full pool. It requires p.mu.
+// reserveTakes reports whether a caller may join a full pool, and reserves its memory if so. It requires p.mu.
 func (p *callers) reserveTakes(c *caller) bool {
 	return c.reserved && len(p.open) < callersMax+reserveOf(callersMax) &&
-		len(p.filter(c.principal)) < principalCallersMax
+		len(p.filter(c.principal)) < principalCallersMax &&
+		p.memory.Reserve(&p.clients, memory.Principal{Admin: true}, callerBytes)
 }
 
 // renew gives the client a verified token of its identity, if that expires later than its own. It
@@ -255,19 +259,19 @@ func (c *caller) renew(token string) bool {
 }
 
 // makeRoom removes and returns an idle caller if a new one for the principal would exceed a limit.
+// Otherwise it reserves memory for the new one.
 func (p *callers) makeRoom(principal string) (*caller, error) {
 	candidates := p.filter(principal)
 	full := pulsemq.ErrOverloaded.Errorf(
 		"%s has too many API connections in use (the limit per user is %d): try again", principal,
 		principalCallersMax)
 	if len(candidates) < principalCallersMax {
-		most := min(callersMax, p.loan.Limit()/callerBytes)
-		if len(p.open) < most {
+		if len(p.open) < callersMax && p.memory.Reserve(&p.clients, memory.Principal{}, callerBytes) {
 			return nil, nil
 		}
 		candidates = p.open
 		full = pulsemq.ErrOverloaded.Errorf(
-			"too many users are using the API (the limit is %d): try again", most)
+			"too many users are using the API (the limit is %d): try again", min(callersMax, len(p.open)))
 	}
 	var oldest *caller
 	for _, c := range candidates {
@@ -294,7 +298,7 @@ func (p *callers) remove(c *caller) bool {
 	if i >= 0 {
 		c.idle.Stop()
 		p.open = slices.Delete(p.open, i, i+1)
-		p.loan.Use(len(p.open) * callerBytes)
+		p.memory.Shrink(&p.clients, callerBytes)
 	}
 	return i >= 0
 }

@@ -201,19 +201,20 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		r.result, err = r.Run(ctx)
 		return &response[Replay]{http.StatusOK, r.describe()}, err
 	}
-	loan, administrator := a.options.Pool.Loan(0), c.administers(ctx)
-	if loan.Limit() < replayBytes && !administrator {
+	administrator := c.administers(ctx)
+	claim := a.memory.replays.Claim(c.principal, func() bool { return administrator })
+	if !claim.Reserve(replayBytes) {
 		return nil, errNoMemory
 	}
 	if err := cmp.Or(a.ctx.Err(), a.replays.add(r, administrator)); err != nil {
+		claim.Release()
 		return nil, err
 	}
-	loan.Use(replayBytes)
 	c.retain()
 	a.running.Go(func() {
 		defer c.release()
 		result, err := r.Run(a.ctx)
-		loan.Use(0)
+		claim.Release()
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
 		r.result, r.err = result, err

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestDecompressedBatchesShareOneBudget(t *testing.T) {
-	d := NewDecompressor(core.MemoryBudget{Max: 2 << 20}, nil)
+	d := NewDecompressor(poolWith(memory.APIBatches, 2<<20))
 	d.wait = 0
 	compressed := batchOf(proto.CodecZstd, &proto.Record{Value: make([]byte, d.batchBytesMax*7/10)})
 	held := [][]byte{must(d.Decompress(compressed)), must(d.Decompress(compressed))}
@@ -39,7 +39,7 @@ func batchOf(codec proto.Codec, r *proto.Record) proto.Batch {
 
 func TestParsedHeadersCountTowardTheBudget(t *testing.T) {
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecGzip} {
-		d := NewDecompressor(core.MemoryBudget{Max: 2 << 20}, nil)
+		d := NewDecompressor(poolWith(memory.APIBatches, 2<<20))
 		withHeaders := func(n int) proto.Batch {
 			return batchOf(codec, &proto.Record{Headers: slices.Repeat([]proto.Header{{Key: []byte{}}}, n)})
 		}
@@ -47,7 +47,7 @@ func TestParsedHeadersCountTowardTheBudget(t *testing.T) {
 			t.Errorf("%v: got %v for 100,000 headers, want BATCH_TOO_LARGE", codec, err)
 		}
 		records := must(d.Decompress(withHeaders(10_000)))
-		if held := d.budget - d.room(); held < 10_000*parsedHeaderBytes {
+		if held := d.budget.Used(); held < 10_000*parsedHeaderBytes {
 			t.Errorf("%v: 10,000 headers are counted as %d bytes", codec, held)
 		}
 		runtime.KeepAlive(records)
@@ -72,7 +72,7 @@ func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 	u.expect(`POST /groups/g/lease {"topic":"t"}`, `200 .*"value":"aaa`)
 
 	small := newUserWith(t, u.brokers,
-		pulsemq.ClientDecompressor(NewDecompressor(core.MemoryBudget{Max: 128 << 10}, nil).Decompress))
+		pulsemq.ClientDecompressor(NewDecompressor(poolWith(memory.APIBatches, 128<<10)).Decompress))
 	small.expect("GET /topics/t/messages", `413 .*at offset 0.*raise memory.limit`)
 	small.expect("GET /topics/t/messages/0/0", "413")
 }
@@ -80,7 +80,7 @@ func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 func TestAJobInABatchThatIsTooLargeKeepsItsAttempt(t *testing.T) {
 	t.Parallel()
 	u := newUserWith(t, processtest.Start(t).Address,
-		pulsemq.ClientDecompressor(NewDecompressor(core.MemoryBudget{Max: 128 << 10}, nil).Decompress))
+		pulsemq.ClientDecompressor(NewDecompressor(poolWith(memory.APIBatches, 128<<10)).Decompress))
 	produceCompressed(u)
 	u.produce("t", "small")
 	if job := u.lease("g", "t", 1)[0]; job.Offset != 1 {

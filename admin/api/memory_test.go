@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -28,7 +29,7 @@ type smallAPI struct {
 
 func newSmallAPI(t *testing.T, settings ...string) smallAPI {
 	brokers := processtest.Start(t, settings...).Address
-	a := New(Options{Anonymous: core.AnonymousAll, Memory: core.MemoryBudget{Max: 16 << 20},
+	a := New(Options{Anonymous: core.AnonymousAll, Pool: poolWith(memory.APIBodies, 16<<20),
 		Connect: func(ctx context.Context, l Login) (*pulsemq.Client, error) {
 			if l.User == "" {
 				return pulsemq.Connect(ctx, brokers)
@@ -54,12 +55,25 @@ func (a smallAPI) expect(r *http.Request, status int) string {
 	return w.Body.String()
 }
 
-// exhaust takes all memory, until the returned function is called.
+// poolWith returns a large pool in which one use has a maximum.
+func poolWith(use memory.Use, bytesMax int) *memory.Pool {
+	plan := memory.Plan{Pool: 1 << 30, Overdraft: 16 << 20}
+	plan.Budgets[use].Max = bytesMax
+	return memory.NewPool(plan)
+}
+
+// exhaust takes all memory for bodies, until the returned function is called.
 func (a smallAPI) exhaust() func() {
-	all := &account{memory: &a.memory}
-	all.take(a.memory.max / 2)
-	all.take(a.memory.max / 2)
-	return all.release
+	all := a.memory.bodies.Claim("", nil)
+	all.Charge(a.memory.bodies.Max())
+	return all.Release
+}
+
+// setFree takes memory from the pool until it has the given amount free, or until the returned function is called.
+func (a smallAPI) setFree(bytes int) func() {
+	others := a.options.Pool.Budget(memory.Slabs)
+	others.Set(a.options.Pool.Free() - bytes)
+	return func() { others.Set(0) }
 }
 
 // The routes come from the API's description, so a new route is tested without a change here.
@@ -84,7 +98,7 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	release()
 
 	// A dense body is decoded alone, and the estimate covers the largest other body.
-	dense := &account{memory: &a.memory}
+	dense := a.memory.newAccount("", nil)
 	must(0, dense.receiveBody(newRequest(t.Context(), "POST", "/", body)))
 	if a.memory.decoding.TryLock() {
 		t.Fatal("a dense body did not take the turn to decode")
@@ -123,18 +137,18 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	a.expect(newRequest(t.Context(), "GET", "/topics/t/messages", ""), http.StatusOK)
 	for leased := 0; leased < 40; {
 		n := lease(http.StatusOK)
-		if leased += n; n == 0 || n > a.memory.max/(13*60_000) {
+		if leased += n; n == 0 || n > a.memory.bodies.Max()/(13*60_000) {
 			t.Fatalf("a response has %d jobs on their first attempt, want as many as fit", n)
 		}
 	}
-	if a.memory.total != 0 {
-		t.Errorf("%d bytes stay charged", a.memory.total)
+	if a.memory.bodies.Used() != 0 {
+		t.Errorf("%d bytes stay charged", a.memory.bodies.Used())
 	}
 }
 
 func TestADenseBodyIsChargedForWhatItAllocates(t *testing.T) {
 	body := `{"messages":[{}` + strings.Repeat(",{}", 45_000) + "]}"
-	a := &account{memory: &memory{max: 32 << 20, byPrincipal: map[string]int{}}}
+	a := newBudgets(poolWith(memory.APIBodies, 32<<20)).newAccount("", nil)
 	must(0, a.receiveBody(newRequest(t.Context(), "POST", "/", body)))
 	a.decoded()
 
@@ -143,55 +157,52 @@ func TestADenseBodyIsChargedForWhatItAllocates(t *testing.T) {
 	_ = unmarshalBounded([]byte(body), new(any))
 	_ = unmarshalBounded([]byte(body), new(NewMessages))
 	runtime.ReadMemStats(&after)
-	if used := int(after.TotalAlloc - before.TotalAlloc); used > a.bytes {
-		t.Errorf("decoding allocated %d bytes, but %d were charged", used, a.bytes)
+	if used := int(after.TotalAlloc - before.TotalAlloc); used > a.body.Bytes() {
+		t.Errorf("decoding allocated %d bytes, but %d were charged", used, a.body.Bytes())
 	}
 }
 
 func TestReadersAndChangesAreCharged(t *testing.T) {
 	a := newSmallAPI(t)
 	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t"}`), http.StatusCreated)
-	release := a.exhaust()
+	release := a.setFree(-12 << 20)
 	a.expect(newRequest(t.Context(), "GET", "/topics/t/tail", ""), http.StatusServiceUnavailable)
 	a.expect(newRequest(t.Context(), "GET", "/topics/t/keys", ""), http.StatusServiceUnavailable)
 
-	// Only a few changes can be in progress without memory for their responses.
+	// Changes can use most of the overdraft for their responses.
 	verify := func(ctx context.Context, status int) {
 		a.expect(newRequest(ctx, "POST", "/topics/t/verify", "{}"), status)
 	}
 	verify(t.Context(), http.StatusOK)
-	for range freeChangesMax {
-		must(0, a.changes.enter(""))
-	}
+	release()
+	release = a.setFree(-16 << 20)
 	impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	verify(impatient, http.StatusServiceUnavailable)
 
 	// The response to a change is counted even if there is no room.
-	change, op := &account{memory: &a.memory}, operation("POST /topics", "", "")
-	if err := change.chargeResponse(t.Context(), &op, 1<<20); err != nil || change.bytes != 1<<20 {
-		t.Errorf("got %v, and %d bytes are charged", err, change.bytes)
+	change, op := a.memory.newAccount("", nil), operation("POST /topics", "", "")
+	if err := change.chargeResponse(t.Context(), &op, 1<<20); err != nil || change.body.Bytes() != 1<<20 {
+		t.Errorf("got %v, and %d bytes are charged", err, change.body.Bytes())
 	}
 	change.release()
 	release()
 	verify(t.Context(), http.StatusOK)
-	if a.memory.total != 0 || a.tails.total != 0 || a.reads.total != 0 {
-		t.Errorf("%d bytes, %d tails and %d reads are left", a.memory.total, a.tails.total, a.reads.total)
+	if a.memory.bodies.Used() != 0 || a.memory.responses.Used() != 0 || a.tails.total != 0 || a.reads.total != 0 {
+		t.Errorf("%d bytes, %d tails and %d reads are left", a.memory.bodies.Used(), a.tails.total, a.reads.total)
 	}
 }
 
 func TestListsAndReplaysNeedMemoryBeforeTheyStart(t *testing.T) {
 	a := newSmallAPI(t)
-	a.options.Pool = core.NewMemoryPool(0)
+	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK) // connects
+	a.setFree(0)
 	a.options.Pool.AddListable(64 << 20)
 	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t"}`), http.StatusCreated)
 	a.expect(newRequest(t.Context(), "POST", "/dead-letters/t/replay", `{"execute":true}`), http.StatusServiceUnavailable)
 
-	release := a.exhaust()
 	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK)
-	for range freeListsMax {
-		must(0, a.lists.enter(""))
-	}
+	release := a.setFree(-8 << 20)
 	impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	a.expect(newRequest(impatient, "GET", "/topics", ""), http.StatusServiceUnavailable)
@@ -200,9 +211,13 @@ func TestListsAndReplaysNeedMemoryBeforeTheyStart(t *testing.T) {
 }
 
 func TestANewCallerNeedsMemory(t *testing.T) {
-	p := callers{loan: core.NewMemoryPool(0).Loan(callerBytes), open: []*caller{{users: 1}}}
+	p := callers{memory: memory.NewPool(memory.Plan{}).Budget(memory.APICallers)}
+	for range 2 {
+		must(p.makeRoom("user:old"))
+		p.open = append(p.open, &caller{users: 1})
+	}
 	if _, err := p.makeRoom("user:new"); err == nil {
-		t.Error("a second caller was admitted with the memory for one")
+		t.Error("a third caller was admitted with the memory for two")
 	}
 }
 
@@ -219,11 +234,11 @@ func TestAChunkedBodyIsChargedByItsLength(t *testing.T) {
 	large := `{"name":` + strings.Repeat(" ", 100<<10) + `"large"}`
 	a.expect(chunked(large), http.StatusCreated)
 
-	held := &account{memory: &a.memory}
-	held.take(bodyCost(-1))
+	held := a.memory.newAccount("", nil)
+	held.body.Reserve(bodyCost(-1))
 	must(0, held.receiveBody(chunked(large)))
-	if want := bodyCost(int64(len(large))); a.memory.total != want {
-		t.Errorf("%d bytes are charged after the body was read, want %d", a.memory.total, want)
+	if want := bodyCost(int64(len(large))); a.memory.bodies.Used() != want {
+		t.Errorf("%d bytes are charged after the body was read, want %d", a.memory.bodies.Used(), want)
 	}
 }
 
@@ -315,15 +330,15 @@ func TestAFullTableOfSessionsEndsOneOfTheBusiestPrincipal(t *testing.T) {
 }
 
 func TestTailEventsStayWithinTheirShare(t *testing.T) {
-	m := &memory{max: 16 << 20, byPrincipal: map[string]int{}}
+	m := newBudgets(poolWith(memory.APIBodies, 16<<20))
 	large := operate.NewMessage(&pulsemq.Record{Value: make([]byte, 60_000)}, operate.ShownBytesMax)
 	event := func(principal string, messages int) operate.Arrivals {
 		arrived := operate.Arrivals{Items: slices.Repeat([]operate.Message{large}, messages)}
-		(&account{memory: m, principal: principal}).chargeArrivals(&arrived)
+		m.newAccount(principal, nil).chargeArrivals(&arrived)
 		return arrived
 	}
-	if got := event("a", 32); !got.Sampled || len(got.Items) == 0 || m.total > shareOf(m.max) {
-		t.Errorf("got %d messages for %d bytes, want a sample", len(got.Items), m.total)
+	if got := event("a", 32); !got.Sampled || len(got.Items) == 0 || m.bodies.Used() > shareOf(m.bodies.Max()) {
+		t.Errorf("got %d messages for %d bytes, want a sample", len(got.Items), m.bodies.Used())
 	}
 	if got := event("a", 2); !got.Sampled || len(got.Items) != 0 {
 		t.Errorf("a principal got %d messages beyond its share", len(got.Items))
@@ -333,34 +348,11 @@ func TestTailEventsStayWithinTheirShare(t *testing.T) {
 	}
 }
 
-func TestAPrincipalKeepsAShareWhenThePoolIsEmpty(t *testing.T) {
-	m := &memory{max: 100, loan: core.NewMemoryPool(0).Loan(0), byPrincipal: map[string]int{}}
-	a, b := &account{memory: m, principal: "a"}, &account{memory: m, principal: "b"}
-	if a.take(25) != nil || a.take(1) == nil || b.take(25) != nil {
-		t.Errorf("the principals have %v, want a quarter of the budget each", m.byPrincipal)
-	}
-}
-
-func TestAnAdministratorKeepsItsShareWhenTheBudgetIsFull(t *testing.T) {
-	m := &memory{max: 100, loan: core.NewMemoryPool(100).Loan(0), byPrincipal: map[string]int{}}
-	a, b := &account{memory: m, principal: "a"}, &account{memory: m, principal: "b"}
-	ops := &account{memory: m, principal: "ops", administrator: true}
-	if a.take(75) != nil || b.take(25) != nil || b.take(1) == nil {
-		t.Fatalf("the users have %v, want the whole budget", m.byPrincipal)
-	}
-	if ops.take(1000) != nil || ops.take(1) == nil || ops.bytes != shareOf(m.max) {
-		t.Errorf("the administrator has %d bytes, want its share", ops.bytes)
-	}
-	if ops.release(); m.total != m.max {
-		t.Errorf("%d bytes are charged after the release, want %d", m.total, m.max)
-	}
-}
-
 func TestLeasedJobsAreCharged(t *testing.T) {
 	a := newSmallAPI(t)
-	leases := a.callers.leaseMemory
-	leases.max = queueMemberBytes * 4 / 3
-	fit := (leases.max - queueMemberBytes) / heldJobBytes
+	const leaseBytes = queueMemberBytes * 4 / 3
+	a.callers.leaseMemory = poolWith(memory.APILeases, leaseBytes).Shared(memory.APILeases)
+	fit := (leaseBytes - queueMemberBytes) / heldJobBytes
 	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t","partitions":1}`), http.StatusCreated)
 	a.expect(newRequest(t.Context(), "POST", "/topics/t/messages", `{"messages":[{}`+strings.Repeat(",{}", 2*fit)+"]}"), http.StatusOK)
 	lease := func(group string, status int) string {

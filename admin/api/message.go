@@ -189,7 +189,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		e.w.Header().Set("Content-Type", "text/event-stream")
 		arrived := operate.Arrivals{Items: []operate.Message{}}
 		for sendEvent(e.w, "message", arrived) == nil {
-			accountOf(ctx).keep(readerBytes)
+			accountOf(ctx).body.Release()
 			arrived, err = t.Next(h.Context())
 			accountOf(ctx).chargeArrivals(&arrived)
 			if !a.stillSignedIn(h.Context(), &began) || began == (Login{}) && c.principal != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // Bounds for each caller.
@@ -48,7 +49,7 @@ type queueMember struct {
 	consumer *pulsemq.QueueConsumer
 	users    int // requests and held jobs; -1 once it has left
 	idle     *time.Timer
-	memory   account                          // guarded by queues.mu
+	memory   memory.Claim                     // guarded by queues.mu
 	receipts map[*pulsemq.QueueMessage]string // of its held jobs
 	tooLarge atomic.Pointer[error]            // why a job was passed over; nil once a worker has been told
 }
@@ -84,14 +85,14 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
 	}
 	m = &queueMember{queueKey: key, caller: c, users: 1, receipts: map[*pulsemq.QueueMessage]string{}}
-	if m.memory = (account{memory: c.pool.leaseMemory, principal: c.principal}); m.memory.take(queueMemberBytes) != nil {
+	if m.memory = c.pool.leaseMemory.Claim(c.principal, nil); !m.memory.Reserve(queueMemberBytes) {
 		return nil, errNoLeaseMemory
 	}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
 		pulsemq.QueueOnDemand(),
 		pulsemq.QueueOnError(m.onError))
 	if err != nil {
-		m.memory.release()
+		m.memory.Release()
 		return nil, operate.Inputf("%w", err)
 	}
 	c.retain()
@@ -128,7 +129,7 @@ func (m *queueMember) leave() {
 	unused := m.users == 0
 	if unused {
 		m.users = -1
-		m.memory.release()
+		m.memory.Release()
 		maps.DeleteFunc(q.members, func(_ queueKey, other *queueMember) bool { return other == m })
 	}
 	q.mu.Unlock()
@@ -145,7 +146,7 @@ func (m *queueMember) leave() {
 func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) string {
 	q, receipt := &m.caller.queues, formatReceipt(m.caller.principal, message.Receipt(), lease)
 	q.mu.Lock()
-	if m.memory.take(heldJobBytes) != nil {
+	if !m.memory.Reserve(heldJobBytes) {
 		q.mu.Unlock()
 		return ""
 	}
@@ -176,7 +177,7 @@ func (m *queueMember) drop(message *pulsemq.QueueMessage) {
 	receipt, held := m.receipts[message]
 	delete(m.receipts, message)
 	if delete(q.held, receipt); held {
-		m.memory.keep(m.memory.bytes - heldJobBytes)
+		m.memory.Keep(m.memory.Bytes() - heldJobBytes)
 	}
 	q.mu.Unlock()
 	if held {

@@ -15,6 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/origin"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -31,7 +32,7 @@ type broker struct {
 	logQueue  *logQueue
 	clock     core.Clock
 	share     descriptors
-	memory    memory
+	memory    brokerMemory
 	layout    layout
 	dir       *disk.Dir
 	bucket    *bucket.Driver        // nil on a cluster node without remote.url
@@ -135,7 +136,7 @@ func (b *broker) start(ctx context.Context) error {
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
 		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard(),
 		Connections: b.share.operators,
-		Memory:      b.memory.pool.Loan(b.memory.plan.AdminConnections.Guaranteed)})
+		Memory:      b.memory.pool})
 	if err := admin.Start(); err != nil {
 		return err
 	}
@@ -152,7 +153,7 @@ func (b *broker) start(ctx context.Context) error {
 		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, SpareCPUs: b.layout.spare, Spin: b.layout.spin,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
-		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
+		DecompressBudget: b.memory.pool.Shared(memory.Decompression),
 	}
 	if b.bucket != nil {
 		options.Bucket, options.Scheduler = b.bucket, b.scheduler

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -17,10 +18,10 @@ import (
 // heapCheckEvery is how often the garbage collector's limit is compared with the live heap.
 const heapCheckEvery = time.Second
 
-// memory is the division of memory.limit, and the pool that its budgets share.
-type memory struct {
+// brokerMemory is the division of memory.limit, and the pool that its budgets share.
+type brokerMemory struct {
 	plan  *core.MemoryPlan
-	pool  *core.MemoryPool
+	pool  *memory.Pool
 	state *port.StateMemory
 
 	arenaBytes    int                        // the planned size of all arenas
@@ -29,12 +30,12 @@ type memory struct {
 }
 
 // limitMemory divides memory.limit and sets the garbage collector's limit.
-func limitMemory(c *core.Config, log *slog.Logger) memory {
+func limitMemory(c *core.Config, log *slog.Logger) brokerMemory {
 	fitSettings(c, log)
 	plan := core.PlanMemory(c)
 	debug.SetMemoryLimit(int64(plan.Heap))
-	pool := core.NewMemoryPool(plan.Pool)
-	return memory{plan: plan, pool: pool, state: port.NewStateMemory(plan, c.Broker.Shards, pool),
+	pool := memory.NewPool(plan.Plan)
+	return brokerMemory{plan: plan, pool: pool, state: port.NewStateMemory(plan, c.Broker.Shards, pool),
 		arenaBytes:    c.Broker.Shards * (c.Broker.Reactors*int(plan.Ingest) + int(plan.Local+plan.Reads+plan.Links)),
 		spareBytesMax: int(c.Memory.Limit / 12), node: new(atomic.Pointer[loop.Node])}
 }
@@ -42,7 +43,7 @@ func limitMemory(c *core.Config, log *slog.Logger) memory {
 // heapMax returns the memory that the heap can have now. A heap that is full of state would be collected
 // all the time, so its garbage may use some of what the arenas have not touched. That is only a small part
 // of the limit, because the arenas can grow before the next check.
-func (m memory) heapMax() int {
+func (m brokerMemory) heapMax() int {
 	heap := m.state.HeapMax()
 	untouched := m.arenaBytes + m.plan.Heap - heap
 	if node := m.node.Load(); node != nil {
@@ -55,7 +56,7 @@ func (m memory) heapMax() int {
 // that limit while the live heap is close to it or above it, as after a restart with a lower memory.limit.
 // The collector would otherwise run all the time without freeing anything. The arenas then shrink by
 // as much. They start early, because the heap can grow before the next check. It returns when ctx ends.
-func (m memory) keepHeadroom(ctx context.Context) {
+func (m brokerMemory) keepHeadroom(ctx context.Context) {
 	ticker := time.NewTicker(heapCheckEvery)
 	defer ticker.Stop()
 	for previous := 0; ; {

@@ -48,10 +48,10 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	if b.admin.OnLoopback() {
 		anonymous = core.AnonymousAll
 	}
-	o.decompressor = api.NewDecompressor(b.memory.plan.APIBatches, b.memory.pool)
+	o.decompressor = api.NewDecompressor(b.memory.pool)
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
-		Anonymous: cmp.Or(b.config.Admin.Anonymous, anonymous),
-		Memory:    b.memory.plan.API, Pool: b.memory.pool,
+		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
+		Pool:        b.memory.pool,
 		SSO:         b.security.sso,
 		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)

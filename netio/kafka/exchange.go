@@ -1,7 +1,7 @@
 package kafka
 
 import (
-	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -24,7 +24,7 @@ type exchange struct {
 	body []byte // pooled, or a copy (see pooledBodiesMax); nil for Produce
 	held int    // its share of session.held
 
-	memory netio.Reservation
+	memory memory.Reservation
 	waited bool // it has reached the front of the memory wait queue
 
 	topics        []produceTopic

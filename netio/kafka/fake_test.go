@@ -13,6 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/login"
 	"github.com/pulsemq/pulsemq/proto"
@@ -182,7 +183,7 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 	return newBenchOnPool(t, sendBuffer, requestMemory, policy, nil)
 }
 
-func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.Policy, pool *core.MemoryPool) *bench {
+func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.Policy, pool *memory.Pool) *bench {
 	b := &bench{t: t, clock: &testClock{now: 1e9}, views: &mail.Views{}, slabs: &testSlabs{},
 		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}, policy: policy},
 		logs: map[core.PartitionID][][]byte{}}
@@ -199,13 +200,14 @@ func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Memory: pool, Security: security, Links: []*mail.Link{b.link},
 		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, UnauthenticatedMax: 16,
-			Requests: core.MemoryBudget{Max: requestMemory}, Unsent: core.MemoryBudget{Max: 4 * requestMemory},
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
-			Input:         core.MemoryBudget{Max: heldCopies * heldBytesMax, Guaranteed: 1 << 20},
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)
+	m := &b.reactor.Memory
+	m.Requests.Max, m.Unsent.Max = requestMemory, 4*requestMemory
+	m.KafkaInput.Size = memory.Size{Max: heldCopies * heldBytesMax, Guaranteed: 1 << 20}
 	b.open()
 	return b
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -58,7 +59,7 @@ func TestFetchWaitsUntilAnyPartitionHasRecords(t *testing.T) {
 // A Fetch sends each shard at most one request, however many partitions it lists, and every
 // partition with records is read once. No tick is needed.
 func TestFetchReadsEachBatchOnce(t *testing.T) {
-	const shards, partitions = 4, watchesFree + 500
+	const shards, partitions = 4, 2500
 	b := newShardBench(t, shards, partitions)
 	random, offsets := rand.New(rand.NewPCG(1, 2)), make([]int64, partitions)
 	b.fetch(fetchFrom(12, 500, offsets...))
@@ -352,19 +353,22 @@ func TestFetchAfterALostWrite(t *testing.T) {
 	b.expectBatches(1, 0)
 }
 
-// Watches count toward the memory for requests, and are dropped when the client stops fetching.
+// charged returns the memory of the pending requests and the watches.
+func (b *shardBench) charged() int { return b.reactor.held + b.reactor.Memory.KafkaWatches.Used() }
+
+// Watches reserve memory, and are dropped when the client stops fetching.
 func TestWatchesAreChargedAndExpire(t *testing.T) {
-	b := newShardBench(t, 2, watchesFree+100)
-	m := fetchFrom(12, 500, make([]int64, watchesFree+100)...)
+	b := newShardBench(t, 2, 2100)
+	m := fetchFrom(12, 500, make([]int64, 2100)...)
 	b.produce(10, 0)
 	b.fetch(m)
-	if b.response(); b.reactor.held != 100*watchBytes || b.connections() != 2 {
-		t.Fatalf("%d bytes are charged, and %d shards have watches", b.reactor.held, b.connections())
+	if b.response(); b.charged() != 2100*watchBytes || b.connections() != 2 {
+		t.Fatalf("%d bytes are charged, and %d shards have watches", b.charged(), b.connections())
 	}
 	b.pass(time.Duration(watchLifetime))
 	b.reactor.Tick()
-	if b.run(); b.reactor.held != 0 || b.connections() != 0 || b.session.fetch.parts != nil {
-		t.Fatalf("%d bytes are still charged, and %d shards have watches", b.reactor.held, b.connections())
+	if b.run(); b.charged() != 0 || b.connections() != 0 || b.session.fetch.parts != nil {
+		t.Fatalf("%d bytes are still charged, and %d shards have watches", b.charged(), b.connections())
 	}
 	m.Topics[0].Partitions[0].FetchOffset = 1
 	b.fetch(m)
@@ -376,11 +380,11 @@ func TestWatchesAreChargedAndExpire(t *testing.T) {
 
 // A consumer whose watches don't fit in memory polls instead, until there is memory again.
 func TestFetchPollsWithoutMemoryForWatches(t *testing.T) {
-	const partitions = watchesFree + 1000
+	const partitions = 3000
 	b := newShardBench(t, 2, partitions)
 	offsets := make([]int64, partitions)
-	budget := &b.reactor.settings.Input.Max
-	*budget = heldCopies * (len(request(1, fetchFrom(12, 500, offsets...))) + entryBytes*partitions)
+	budget := &b.reactor.Memory.KafkaWatches.Max
+	*budget = watchBytes * partitions / 2
 	expectBatch := func(number int) {
 		t.Helper()
 		want := make([]int, partitions)
@@ -407,11 +411,11 @@ func TestFetchPollsWithoutMemoryForWatches(t *testing.T) {
 	b.produce(10, partitions-1)
 	tick(100 * time.Millisecond)
 	expectBatch(partitions - 1)
-	if b.reactor.held != 0 || b.session.fetch.parts != nil {
-		t.Errorf("%d bytes are charged, and %d parts are kept", b.reactor.held, cap(b.session.fetch.parts))
+	if b.charged() != 0 || b.session.fetch.parts != nil {
+		t.Errorf("%d bytes are charged, and %d parts are kept", b.charged(), cap(b.session.fetch.parts))
 	}
 
-	*budget = heldCopies * heldBytesMax
+	*budget = 2 * watchBytes * partitions
 	tick(time.Duration(watchLifetime))
 	b.fetch(fetchFrom(12, 500, offsets...))
 	b.produce(10, 3)
@@ -421,9 +425,11 @@ func TestFetchPollsWithoutMemoryForWatches(t *testing.T) {
 // Watches give up their memory to another connection's request, at any step of a Fetch. No
 // connection is closed, and the Fetch still gets its records.
 func TestWatchesYieldToRequests(t *testing.T) {
-	const partitions = watchesFree + 100
+	const partitions = 2100
 	for _, step := range []string{"between fetches", "sets in flight", "waiting"} {
 		b := newShardBench(t, 2, partitions)
+		pool := memory.NewPool(memory.Plan{Pool: heldCopies * heldBytesMax})
+		b.reactor.Memory.KafkaInput, b.reactor.Memory.KafkaWatches = pool.Budget(memory.KafkaInput), pool.Budget(memory.KafkaWatches)
 		m := fetchFrom(12, 500, make([]int64, partitions)...)
 		switch step {
 		case "between fetches":
@@ -436,7 +442,7 @@ func TestWatchesYieldToRequests(t *testing.T) {
 		}
 		socket, consumer := b.socket, b.session
 		b.open()
-		if !b.session.hold(heldBytesMax-b.reactor.held+1) || consumer.ended {
+		if !b.session.hold(heldBytesMax-b.reactor.held) || consumer.ended {
 			t.Fatalf("%s: a connection was closed", step)
 		}
 		b.socket.Close()
@@ -452,8 +458,8 @@ func TestWatchesYieldToRequests(t *testing.T) {
 		b.pass(100 * time.Millisecond)
 		b.reactor.Tick()
 		b.run()
-		if got := batchCounts(b.response()); got[5] != 1 || b.reactor.held != 0 {
-			t.Errorf("%s: got %d batches, and %d bytes are still charged", step, got[5], b.reactor.held)
+		if got := batchCounts(b.response()); got[5] != 1 || b.charged() != 0 {
+			t.Errorf("%s: got %d batches, and %d bytes are still charged", step, got[5], b.charged())
 		}
 	}
 }

@@ -14,10 +14,6 @@ const (
 	exchangesWindow = 1024
 	heldBytesWindow = 256 << 10
 
-	// Settings.Input limits the bytes of pending requests on a whole reactor. Each connection can
-	// still use heldBytesFree bytes when that limit is reached, so that large requests do not block
-	// other clients' heartbeats.
-	heldBytesFree = 4 << 10
 	// heldCopies is a multiplier on the bytes of pending requests. It allows for the spare capacity
 	// of their buffers.
 	heldCopies = 2
@@ -54,7 +50,8 @@ func (s *session) addUnacked(bytes int) {
 // drops watches, and then closes connections of the principal that holds the most. It returns false
 // if this connection is closed.
 func (s *session) hold(bytes int) bool {
-	if s.held+bytes > heldBytesFree && !s.reactor.canHold(bytes) && !s.ended && !s.reactor.shedWatches(bytes) {
+	if !s.reactor.Memory.KafkaInput.Essential(heldCopies*(s.held+bytes)) &&
+		!s.reactor.canHold(bytes) && !s.ended && !s.reactor.shedWatches(bytes) {
 		s.shedHeld(bytes)
 	}
 	if s.ended {
@@ -66,14 +63,17 @@ func (s *session) hold(bytes int) bool {
 
 // canHold reports whether the budget for pending requests has room.
 func (r *reactor) canHold(bytes int) bool {
-	return heldCopies*(r.held+bytes) <= min(r.settings.Input.Max, r.heldLoan.Limit())
+	return heldCopies*(r.held+bytes) <= r.Memory.KafkaInput.Limit()
 }
 
 // shedWatches makes connections poll instead of watching partitions, until there is memory for another
 // pending request of the given size. It reports whether there is.
 func (r *reactor) shedWatches(bytes int) bool {
+	if input := &r.Memory.KafkaInput; input.Limit() == input.Max { // more room in the pool would not help
+		return false
+	}
 	for each := range r.Sessions() {
-		if s, ok := each.(*session); ok && s.watches.held > 0 {
+		if s, ok := each.(*session); ok && s.watches.memory.Large() {
 			if s.watches.startPolling(); r.canHold(bytes) {
 				return true
 			}
@@ -124,5 +124,5 @@ func (s *session) holdFor(x *exchange, bytes int) {
 func (s *session) releaseHeld(bytes int) {
 	s.held -= bytes
 	s.reactor.held -= bytes
-	s.reactor.heldLoan.Use(heldCopies * s.reactor.held)
+	s.reactor.Memory.KafkaInput.Set(heldCopies * s.reactor.held)
 }

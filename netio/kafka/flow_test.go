@@ -76,9 +76,9 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 func TestAFullReactorClosesThePrincipalThatHoldsTheMost(t *testing.T) {
 	large, _ := largeRequests()
 	// The greedy principal uses a few large requests, or many that are too small to be rejected.
-	for _, greedyBytes := range []int{len(large) - 1, heldBytesFree} {
+	for _, greedyBytes := range []int{len(large) - 1, 4 << 10} {
 		b := newBench(t)
-		b.reactor.settings.Input.Max = heldCopies * 10 * len(large)
+		b.reactor.Memory.KafkaInput.Max = heldCopies * 10 * len(large)
 		greedy, modest, late := new(netio.Principal), new(netio.Principal), new(netio.Principal)
 		begin := func(p *netio.Principal, bytes int) *session {
 			b.open()

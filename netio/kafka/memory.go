@@ -28,13 +28,7 @@ const (
 	bodyCopies = 4
 
 	// decodeCopies is a multiplier on a request's size that gives its peak memory during decoding.
-	// For a request of up to freeDecodeBytesMax, that peak fits in the garbage collector's
-	// headroom.
-	decodeCopies       = 64
-	freeDecodeBytesMax = 16 << 10
-
-	// freeBytesMax is the cost up to which a request reserves nothing, so heartbeats always pass.
-	freeBytesMax = 32 << 10
+	decodeCopies = 64
 
 	// listingBytes is the minimum cost of a request whose response size is unknown. It limits how
 	// many such requests are in flight before their actual size is known.
@@ -84,10 +78,10 @@ func (s *session) responseCost(m kmsg.Request) int {
 		}
 	}
 	// A reactor builds one such response at a time, and clients need a small one even if memory is short.
-	if bytes <= listingBytes {
+	if s.reactor.Memory.Requests.Transient(bytes) {
 		return 0
 	}
-	return min(bytes, s.reactor.ReservationMax()/3)
+	return min(bytes, s.reactor.Memory.Requests.EstimateMax())
 }
 
 func itemsCost(v reflect.Value) (bytes int) {
@@ -136,12 +130,11 @@ func listsState(m kmsg.Request) bool {
 // If not, the request is retried when there is room.
 //
 // canDecode reserves nothing, because the reactor does no other work until it has decoded the
-// request and counted its items. However large the request is, half of the principal's share of the
-// budget is enough to pass this check. With a stricter check, large requests would be served only
-// one at a time. If decoding needs more memory, it uses the garbage collector's headroom.
+// request and counted its items. If decoding needs more than the budget allows for an estimate, it uses
+// the garbage collector's headroom.
 func (s *session) canDecode(x *exchange) bool {
-	return len(x.body) <= freeDecodeBytesMax || !s.conn.LoggedIn() ||
-		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
+	budget, peak := &s.reactor.Memory.Requests, decodeCopies*len(x.body)
+	return budget.Transient(peak) || !s.conn.LoggedIn() || s.checkMemory(x, min(peak, budget.EstimateMax()))
 }
 
 // checkMemory reports whether cost bytes are available and no earlier request gets memory
@@ -154,25 +147,24 @@ func (s *session) checkMemory(x *exchange, cost int) bool {
 	return true
 }
 
-// canReserve reports whether there is memory for a request now. State and subscriptions can keep the
-// memory pool empty indefinitely, so one request at a time may overdraw it.
+// canReserve reports whether there is memory for a request now.
 func (s *session) canReserve(cost int) bool {
-	return s.conn.CanReserve(cost) || s.reactor.reservations == 0 && s.conn.CanOverdraw(cost)
+	return s.reactor.Memory.Requests.Fits(s.conn.MemoryPrincipal(), cost)
 }
 
 // addReservation adds to the memory that an exchange has reserved.
 func (s *session) addReservation(x *exchange, bytes int) {
-	if x.memory.Bytes() == 0 {
+	if !x.memory.Large() {
 		s.reactor.reservations++
 	}
-	s.conn.Reserve(&x.memory, bytes)
+	s.reactor.Memory.Requests.Charge(&x.memory, s.conn.MemoryPrincipal(), bytes)
 }
 
 func (r *reactor) endReservation(x *exchange) {
-	if x.memory.Bytes() > 0 {
+	if x.memory.Large() {
 		r.reservations--
-		r.Release(&x.memory)
 	}
+	r.Memory.Requests.Release(&x.memory)
 }
 
 // reserve reserves memory for the oldest request, and reports whether it can be served now. If not,
@@ -180,9 +172,9 @@ func (r *reactor) endReservation(x *exchange) {
 // closed.
 func (s *session) reserve(x *exchange, cost int) bool {
 	switch limit := s.reactor.ReservationMax(); {
-	case cost <= freeBytesMax:
-		return true
 	case !s.conn.LoggedIn(): // unauthenticated clients have their own small limit
+		return true
+	case s.reactor.Memory.Requests.ReserveSmall(&x.memory, cost):
 		return true
 	case cost > limit:
 		s.end("the request has too many items", proto.CodeFrameTooLarge.Errorf(

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -149,7 +149,7 @@ func checkMemory(t *testing.T, b *bench, name string, request []byte) {
 	}
 	// Produce and Fetch reserve nothing. Their estimated memory counts toward the separate limit on
 	// pending requests (reactor.held).
-	counted := b.reactor.Reserved() + 3*b.reactor.held + 2*freeBytesMax
+	counted := b.reactor.Reserved() + 3*b.reactor.held + 64<<10
 	if used.Retained > counted {
 		t.Errorf("%s: %v, but only %d KiB are counted", name, used, counted>>10)
 	}
@@ -245,8 +245,8 @@ func TestRequestsGetMemoryInOrder(t *testing.T) {
 	}
 }
 
-func TestRequestsAreServedOneAtATimeWhileTheMemoryPoolIsEmpty(t *testing.T) {
-	b := newBenchOnPool(t, 64<<10, testRequestMemory, nil, core.NewMemoryPool(0))
+func TestRequestsTakeTurnsWithTheOverdraftWhileTheMemoryPoolIsEmpty(t *testing.T) {
+	b := newBenchOnPool(t, 64<<10, testRequestMemory, nil, memory.NewPool(memory.Plan{Overdraft: 800 << 10}))
 	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
 	if !b.waits(deleting(1500)) {
 		t.Fatal("a request for most of the budget overdrew the pool")
@@ -324,7 +324,7 @@ func TestListingsReserveMemoryBeforeShardsRespond(t *testing.T) {
 func TestLargeMetadataIsNotBuiltWithoutMemory(t *testing.T) {
 	b := newMemoryBench(t)
 	b.view.topics = append(b.view.topics, testTopic(4, "wide", 1000, 5000))
-	b.session.conn.Reserve(new(netio.Reservation), testRequestMemory)
+	b.reactor.Memory.Requests.Set(testRequestMemory)
 	named := func(topic string) []byte {
 		return request(1, &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
 	}

@@ -68,7 +68,7 @@ func (s *session) finishExchange() {
 	s.releaseHeld(x.held)
 	s.parts -= len(x.topics) + len(x.parts)
 	s.reactor.Stats.RecordResponse(commandOf(x.api), s.reactor.Now()-x.received)
-	if x.memory.Bytes() > 0 {
+	if x.memory.Large() {
 		s.reactor.endReservation(x)
 		s.reactor.wakeMemoryWait(s.conn.Principal)
 	}

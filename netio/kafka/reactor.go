@@ -32,12 +32,11 @@ type reactor struct {
 	exchanges []*exchange       // pool
 	names     map[string]string // interned topic names, to avoid allocations
 	held      int               // sum over all sessions
-	heldLoan  core.Loan
-	unacked   int   // sum over all sessions
-	logged    int64 // Reactor.Uptime of the last log line
+	unacked   int               // sum over all sessions
+	logged    int64             // Reactor.Uptime of the last log line
 
 	memoryWaits  map[*netio.Principal]*list.List // of *memoryWait; no list is empty
-	reservations int                             // exchanges that have reserved memory
+	reservations int                             // exchanges that have a large reservation
 
 	missing missingTopics
 
@@ -50,8 +49,7 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
-		heldLoan: r.Loan(settings.Input.Guaranteed),
-		logged:   -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}
+		logged: -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
 
 func (r *reactor) getExchange() *exchange {

@@ -81,6 +81,7 @@ func (s *session) drop() {
 	s.auditAccess(core.AuditUnknown)
 	s.addUnacked(-s.unacked)
 	s.releaseHeld(s.held)
+	s.reactor.Memory.KafkaWatches.Release(&s.watches.memory)
 	s.conn.Pause(false)
 	s.in.drop(s.reactor)
 	if s.call != nil {

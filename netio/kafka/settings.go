@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // Settings is the configuration of a reactor's Kafka sessions. Durations are in nanoseconds.
@@ -36,9 +37,6 @@ type Settings struct {
 	// AdminBytesMax limits the size of a request that lists topics or partitions. ConfigsBytesMax
 	// limits the response to a DescribeConfigs request that is larger than requestBytesMax.
 	AdminBytesMax, ConfigsBytesMax int
-
-	// Input is the reactor's budget for pending requests, excluding their batches.
-	Input core.MemoryBudget
 
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
@@ -73,8 +71,8 @@ const (
 
 // NewSettings extracts the Kafka sessions' settings from the configuration.
 func NewSettings(c *core.Config) Settings {
-	memory := core.PlanMemory(c)
-	lent := int(memory.Hold) / connectionShare
+	plan := core.PlanMemory(c)
+	lent := int(plan.Hold) / connectionShare
 	return Settings{
 		NodeID:                c.Broker.NodeID,
 		HandshakeTimeout:      int64(c.Network.HandshakeTimeout),
@@ -85,8 +83,7 @@ func NewSettings(c *core.Config) Settings {
 		ReplicasDefault:       c.Replication.Factor,
 		PromoteTwoReplicas:    c.Kafka.PromoteTwoReplicas,
 		BatchBytesMax:         int(c.LargestBatch()),
-		AdminBytesMax:         min(memory.Requests.Max/decodeCopies, adminBytesMax),
-		Input:                 memory.KafkaInput,
+		AdminBytesMax:         min(plan.Budgets[memory.Requests].Max/decodeCopies, adminBytesMax),
 		ConfigsBytesMax:       int(c.Network.SendBufferMax),
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -15,10 +16,8 @@ const (
 	// two fetches, so that partitions that the client no longer reads don't stay watched.
 	watchLifetime = int64(30 * time.Second)
 
-	// A connection's watches beyond the first watchesFree count toward the budget for pending
-	// requests, with watchBytes each. That covers the reactor's and the shard's memory.
-	watchesFree = 2000
-	watchBytes  = 256
+	// watchBytes covers the reactor's and the shard's memory for a watch.
+	watchBytes = 256
 
 	// pollInterval is the minimum time between two polls by a Fetch without watches. It is shorter
 	// than the reactor's tick, so the Fetch polls on every tick.
@@ -37,7 +36,7 @@ type watches struct {
 	index    map[core.PartitionID]int32 // into all
 	created  int64                      // Reactor.Uptime of the first entry, or when polling began
 	shards   uint64                     // one bit per shard that has state for the watches
-	held     int                        // their share of session.held
+	memory   memory.Reservation
 	lastID   uint64
 	previous int32 // the entry that find returned last
 	polling  bool
@@ -92,16 +91,10 @@ func (w *watches) find(id core.PartitionID) int32 {
 	return i
 }
 
-// charge accounts for new entries. If they would leave less than half of the budget free for
-// requests, the connection polls instead.
+// charge reserves memory for new entries. If there is none, the connection polls instead.
 func (w *watches) charge() {
-	s, more := w.session, watchBytes*(len(w.all)-watchesFree)-w.held
-	switch {
-	case more <= 0:
-	case s.reactor.canHold(s.reactor.held + 2*more):
-		w.held += more
-		s.releaseHeld(-more)
-	default:
+	s, more := w.session, watchBytes*len(w.all)-w.memory.Bytes()
+	if more > 0 && !s.ended && !s.conn.Reserve(&s.reactor.Memory.KafkaWatches, &w.memory, more) {
 		w.startPolling()
 	}
 }
@@ -167,7 +160,7 @@ func (w *watches) expire() {
 // drop forgets all watches and releases their memory.
 func (w *watches) drop() {
 	s, f := w.session, &w.session.fetch
-	s.releaseHeld(w.held)
+	s.reactor.Memory.KafkaWatches.Release(&w.memory)
 	*w = watches{session: s, lastID: w.lastID, shards: w.shards}
 	switch {
 	case s.call != call(f):

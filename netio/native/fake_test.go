@@ -526,11 +526,10 @@ func newBench(t tb, o benchOptions) *bench {
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{
 		Settings: netio.Settings{NodeID: settings.NodeID, SendBufferMax: settings.SendBufferMax,
 			SlowReaderTimeout: settings.SlowReaderTimeout,
-			Requests:          core.MemoryBudget{Max: o.requestMemory},
-			SmallRequests:     core.MemoryBudget{Max: o.requestMemory},
 			BatchRecordsMax:   settings.BatchRecordsMax, UnauthenticatedMax: 16},
 		Clock: b.clock, Views: b.views, Links: b.links, Security: o.security,
 	}), settings, nil)
+	b.reactor.Memory.Requests.Max, b.reactor.Memory.SmallRequests.Max = o.requestMemory, o.requestMemory
 	return b
 }
 

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -12,11 +13,6 @@ import (
 const (
 	// smallPayloadBytesMax is the size up to which a request is small.
 	smallPayloadBytesMax = 4 << 10
-	// freeItemsMax is how many items (list elements) a connection's small requests can have in
-	// flight without reserving memory. Heartbeats and most fetches are therefore never rejected for
-	// memory. While many connections use that allowance, it is only freeItemsMin.
-	freeItemsMax = 32
-	freeItemsMin = 8
 	// frequentItemBytes is the minimum encoded size of an item in a frequent request, such as FETCH
 	// or HEARTBEAT. smallItems uses it to estimate the number of items.
 	frequentItemBytes = 12
@@ -49,17 +45,16 @@ func (s *session) reservePayload(h *proto.FrameHeader) bool {
 
 // reserve adds to the reservation of the request that is being read, or rejects the request.
 func (s *session) reserve(bytes int) bool {
-	if !s.conn.CanReserve(bytes) {
+	if !s.conn.Reserve(&s.reactor.Memory.Requests, &s.in.memory, bytes) {
 		s.rejectUnread(netio.ErrOverloaded)
 		return false
 	}
-	s.conn.Reserve(&s.in.memory, bytes)
 	return true
 }
 
 func (s *session) rejectUnread(e *proto.Error) {
 	h := &s.in.header
-	s.reactor.Release(&s.in.memory)
+	s.reactor.Memory.Requests.Release(&s.in.memory)
 	if rules[h.Command&0x7f].window {
 		s.endPending(h.RequestID)
 	}
@@ -95,13 +90,13 @@ func (s *session) serve(p []byte) {
 	}
 	s.handle(p)
 	if s.state == stateEnded || !rules[h.Command&0x7f].window || s.inFlight.find(h.RequestID) == nil {
-		s.reactor.Release(&in.memory)
+		s.reactor.Memory.Requests.Release(&in.memory)
 		return
 	}
 	if s.reserved == nil {
-		s.reserved = make(map[uint64]*netio.Reservation)
+		s.reserved = make(map[uint64]*memory.Reservation)
 	}
-	s.reserved[h.RequestID], in.memory = new(in.memory), netio.Reservation{}
+	s.reserved[h.RequestID], in.memory = new(in.memory), memory.Reservation{}
 }
 
 // reserveSmall reserves memory for a small request's items. If there is none, it rejects the
@@ -135,20 +130,11 @@ func (s *session) reserveResults(id uint64, count int) bool {
 
 // reserveItems raises a request's number of items to total, and reports whether there is memory for them.
 func (s *session) reserveItems(entry *pending, total int) bool {
-	items, free := max(0, total-int(entry.items)), freeItemsMax
-	if s.reactor.ManyUnreserved() {
-		free = freeItemsMin
-	}
-	if more := max(0, s.smallItems+items-free)*itemBytes - s.small.Bytes(); more > 0 {
-		if !s.conn.CanReserveSmall(more) {
-			return false
-		}
-		s.small.Small = true
-		s.conn.Reserve(&s.small, more)
+	items := max(0, total-int(entry.items))
+	if !s.conn.Reserve(&s.reactor.Memory.SmallRequests, &s.small, items*itemBytes) {
+		return false
 	}
 	entry.items += uint16(items)
-	s.smallItems += items
-	s.reactor.SmallRequestBytes += items * itemBytes
 	return true
 }
 
@@ -165,18 +151,15 @@ func smallItems(command proto.Command, p []byte) int {
 
 // releaseSmall frees the memory of a small request that has been answered.
 func (s *session) releaseSmall(items int) {
-	items = min(items, s.smallItems) // a closed session has released them all
-	s.smallItems -= items
-	s.reactor.SmallRequestBytes -= items * itemBytes
-	if less := min(items*itemBytes, s.small.Bytes()); less > 0 {
-		s.reactor.Shrink(&s.small, less)
+	if items > 0 {
+		s.reactor.Memory.SmallRequests.Shrink(&s.small, items*itemBytes)
 	}
 }
 
 // release frees the memory of a request that has been answered.
 func (s *session) release(id uint64) {
-	if memory := s.reserved[id]; memory != nil {
-		s.reactor.Release(memory)
+	if r := s.reserved[id]; r != nil {
+		s.reactor.Memory.Requests.Release(r)
 		delete(s.reserved, id)
 	}
 }

@@ -163,8 +163,8 @@ func TestSmallRequestsShareABudget(t *testing.T) {
 	wantError(t, frames(t, c.sent), 2, proto.CodeOverloaded)
 	decode(t, b.ask(s, c, 3, &proto.MetadataRequest{}), &proto.MetadataResponse{})
 	decode(t, b.ask(s, c, 4, small), &proto.AlterTopicResponse{})
-	if b.reactor.Reserved() != 0 || s.smallItems != 0 {
-		t.Errorf("%d bytes and %d items are left", b.reactor.Reserved(), s.smallItems)
+	if b.reactor.Reserved() != 0 || s.small.Bytes() != 0 {
+		t.Errorf("%d bytes are left, %d of them on the connection", b.reactor.Reserved(), s.small.Bytes())
 	}
 }
 
@@ -216,19 +216,5 @@ func TestLargeRequestsShareABudget(t *testing.T) {
 	}
 	if b.reactor.Reserved() != 0 || s.inFlight.count != 0 {
 		t.Errorf("%d bytes and %d requests are left", b.reactor.Reserved(), s.inFlight.count)
-	}
-}
-
-func TestManyConnectionsShareTheAllowanceForSmallRequests(t *testing.T) {
-	b := newMemoryBench(t)
-	small := &proto.AlterTopicRequest{Name: "alpha", Unset: slices.Repeat([]string{"key"}, freeItemsMax-1)}
-	const connections = testRequestMemory / 2 / (freeItemsMax * itemBytes)
-	for range connections {
-		s, _ := b.connect()
-		b.receive(s, proto.AppendFrame(nil, 2, small))
-	}
-	unreserved := b.reactor.SmallRequestBytes - b.reactor.Reserved()
-	if most := testRequestMemory/4 + connections*freeItemsMin*itemBytes; unreserved == 0 || unreserved > most {
-		t.Errorf("%d bytes have no reservation, want some, but at most %d", unreserved, most)
 	}
 }

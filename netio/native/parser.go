@@ -2,6 +2,7 @@ package native
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -38,7 +39,7 @@ type parser struct {
 	partial [proto.FrameHeaderBytes]byte
 	held    int    // bytes in partial
 	body    []byte // lent by the reactor
-	memory  netio.Reservation
+	memory  memory.Reservation
 	batch   netio.Ingest
 	acks    proto.Acks // of the batch
 }
@@ -66,7 +67,7 @@ func (p *parser) frameBytes() int64 {
 func (p *parser) drop(r *reactor) {
 	r.PutBuffer(p.body)
 	p.body = nil
-	r.Release(&p.memory)
+	r.Memory.Requests.Release(&p.memory)
 	p.batch.Drop()
 	p.phase, p.left, p.held = phaseHeader, 0, 0
 }

@@ -10,7 +10,7 @@ import (
 type pending struct {
 	id       uint64
 	bytes    uint32 // payload size, counted against the window
-	items    uint16 // of a small request, counted in session.smallItems
+	items    uint16 // of a small request, reserved in session.small
 	command  proto.Command
 	used     bool
 	received int64 // monotonic time when the header arrived

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -49,10 +50,9 @@ type session struct {
 	window   sessionWindow
 
 	// reserved holds the memory reservations of large pending requests. It is usually nil.
-	reserved map[uint64]*netio.Reservation
-	// smallItems counts the items of small requests in flight, and small is their memory.
-	smallItems int
-	small      netio.Reservation
+	reserved map[uint64]*memory.Reservation
+	// small is the memory of the small requests in flight, and subscribed that of the subscriptions.
+	small, subscribed memory.Reservation
 
 	scatters  map[uint32]*scatter // in progress, by token
 	scatterID uint32
@@ -133,8 +133,8 @@ func (s *session) OnClose() {
 	s.in.drop(r)
 	for _, sub := range s.subscriptions {
 		sub.credit.drop()
-		r.Release(&sub.memory)
 	}
+	r.Memory.Subscriptions.Release(&s.subscribed)
 	r.windows.release(s.window.enforced)
 	r.countWindows()
 	r.Stats.Subscriptions -= int64(len(s.subscriptions))
@@ -151,7 +151,7 @@ func (s *session) OnClose() {
 	for id := range s.reserved {
 		s.release(id)
 	}
-	s.releaseSmall(s.smallItems)
+	r.Memory.SmallRequests.Release(&s.small)
 }
 
 // reject ends a pending request with an error.

@@ -5,7 +5,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -133,16 +132,14 @@ func TestSubscribeErrors(t *testing.T) {
 func TestSubscriptionsReserveMemoryUntilTheyEnd(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
-	for id := range uint64(freeSubscriptionsMax + 2) {
+	b.reactor.Memory.Subscriptions.Max = 2 * subscriptionBytes // in addition to two for each connection
+	for id := range uint64(4) {
 		decode(t, b.ask(s, c, 100+id, &proto.SubscribeRequest{}), &proto.SubscribeResponse{})
 	}
-	var rest netio.Reservation
-	s.conn.Reserve(&rest, s.reactor.ReservationMax()/3*4-s.reactor.Reserved())
 	wantError(t, b.ask(s, c, 7, &proto.SubscribeRequest{}), 7, proto.CodeOverloaded)
-	s.reactor.Release(&rest)
-	b.ask(s, c, 8, &proto.SubscribeRequest{Subscription: 100 + freeSubscriptionsMax, Close: true})
-	if got := s.reactor.Reserved(); got != subscriptionBytes {
-		t.Errorf("%d bytes are reserved, want those of one subscription", got)
+	b.ask(s, c, 8, &proto.SubscribeRequest{Subscription: 102, Close: true})
+	if got := s.reactor.Reserved(); got != 3*subscriptionBytes {
+		t.Errorf("%d bytes are reserved, want those of three subscriptions", got)
 	}
 	if s.conn.OnClose(); s.reactor.Reserved() != 0 {
 		t.Errorf("%d bytes are reserved after the connection has closed", s.reactor.Reserved())

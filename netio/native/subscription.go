@@ -10,10 +10,8 @@ import (
 const (
 	// subscriptionsMax bounds the subscriptions of a connection.
 	subscriptionsMax = 64
-	// Each subscription of a connection after the first freeSubscriptionsMax reserves subscriptionBytes.
-	// The shards count the memory of its partitions.
-	freeSubscriptionsMax = 2
-	subscriptionBytes    = 1 << 10
+	// subscriptionBytes is what a subscription reserves. The shards count the memory of its partitions.
+	subscriptionBytes = 1 << 10
 
 	// subscriptionPartitionsMax bounds the partitions of a subscription.
 	subscriptionPartitionsMax = core.PartitionsPerTopicMax
@@ -33,7 +31,6 @@ type subscription struct {
 	partitions map[core.PartitionID]*subscribedPartition
 	perShard   []int // number of partitions, by shard
 	credit     credit
-	memory     netio.Reservation
 
 	group, member string // LEASE only: the holder of the leases
 	release       bool   // LEASE only: the member is shutting down gracefully
@@ -148,7 +145,7 @@ func (sub *subscription) close() {
 			break
 		}
 	}
-	s.reactor.Release(&sub.memory)
+	s.reactor.Memory.Subscriptions.Shrink(&s.subscribed, subscriptionBytes)
 	s.reactor.Stats.Subscriptions--
 }
 

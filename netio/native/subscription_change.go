@@ -79,7 +79,7 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	case len(s.subscriptions) >= subscriptionsMax:
 		return tooManySubscriptions("the connection has reached its subscription limit; close a subscription first",
 			subscriptionsMax)
-	case len(s.subscriptions) >= freeSubscriptionsMax && !s.conn.CanReserve(subscriptionBytes):
+	case !s.conn.Reserve(&s.reactor.Memory.Subscriptions, &s.subscribed, subscriptionBytes):
 		return errNoSubscriptionMemory
 	}
 	s.lastKey++
@@ -87,9 +87,6 @@ func (c *subscriptionChange) find(s *session, leases bool,
 		session: s, leases: leases, id: c.id, key: s.lastKey,
 		partitions: make(map[core.PartitionID]*subscribedPartition),
 		perShard:   make([]int, s.reactor.Shards()),
-	}
-	if len(s.subscriptions) >= freeSubscriptionsMax {
-		s.conn.Reserve(&c.sub.memory, subscriptionBytes)
 	}
 	c.sub.credit = newCredit(c.sub)
 	s.subscriptions = append(s.subscriptions, c.sub)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -67,7 +68,7 @@ type Pass struct {
 	MapBytes int64
 	// Decompress is the memory for decompressing a batch. A batch that doesn't fit is read as a stream. The
 	// pass fails if there is no room for the stream's buffer either.
-	Decompress *core.DecompressBudget
+	Decompress *memory.Shared
 	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
 	// TrimHistory is the whole log's CleanPoints, which the output of a TrimOnly pass carries on.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
@@ -457,7 +458,7 @@ func TestCompactionFailsWithoutMemoryForAKey(t *testing.T) {
 		})
 	})
 	for poolBytes, want := range map[int]error{0: format.ErrNoMemory, 4 << 20: nil} {
-		budget := core.NewDecompressBudget(core.MemoryBudget{Max: 64 << 20}, core.NewMemoryPool(poolBytes))
+		budget := decompressBudget(64<<20, poolBytes)
 		c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: l.segments,
 			NumberNext: l.next, SegmentBytes: 1 << 30, MapBytes: 1 << 20, Decompress: budget}
 		if c.Run(); c.Err != want || want == nil && c.Stats.RecordsKept != 2 || want != nil && c.Outputs != nil {
@@ -477,7 +478,7 @@ func TestABatchThatExceedsTheMemoryIsCompacted(t *testing.T) {
 		})
 	})
 	c := &Pass{Files: l.files, Clock: l.clock, Dir: formattest.PartitionDir, Segments: l.segments, NumberNext: l.next,
-		SegmentBytes: 1 << 30, MapBytes: 1 << 20, Decompress: core.NewDecompressBudget(core.MemoryBudget{Max: 1 << 20}, nil)}
+		SegmentBytes: 1 << 30, MapBytes: 1 << 20, Decompress: decompressBudget(1<<20, 1<<20)}
 	if c.Run(); c.Err != nil || c.Stats.RecordsRead != 8 || c.Stats.RecordsKept != 5 {
 		t.Errorf("got %v and %+v, want 5 of 8 records kept", c.Err, c.Stats)
 	}
@@ -714,4 +715,10 @@ func FuzzCompaction(f *testing.F) {
 			}
 		}
 	})
+}
+
+func decompressBudget(bytesMax, poolBytes int) *memory.Shared {
+	plan := memory.Plan{Pool: poolBytes}
+	plan.Budgets[memory.Decompression].Max = bytesMax
+	return memory.NewPool(plan).Shared(memory.Decompression)
 }

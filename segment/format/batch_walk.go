@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -22,13 +23,13 @@ var ErrNoMemory = errors.New("there is not enough memory to decompress a batch: 
 // WithinBudget calls decode with a growing limit for a batch's decompressed size, for as long as the batch
 // is too large and the budget has room. If the limit is above keptBytesMax, release is called before the
 // memory returns to the budget.
-func WithinBudget(budget *core.DecompressBudget, b proto.Batch, decode func(bytesMax int) error, release func()) error {
+func WithinBudget(budget *memory.Shared, b proto.Batch, decode func(bytesMax int) error, release func()) error {
 	const keptBytesMax = 1 << 20
 	if budget == nil || b.Codec() == proto.CodecNone {
 		return decode(RecordBytesMax)
 	}
 	var err error
-	budget.Run(func(bytesMax int) bool {
+	budget.Grow(func(bytesMax int) bool {
 		if err = decode(bytesMax); bytesMax > keptBytesMax {
 			release()
 		}

@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/aborted"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -51,7 +52,7 @@ type Job struct {
 	Query   Query
 	Sources []Source
 	// Decompress is the memory for decompressing a batch. If it has no room, the hit is inexact.
-	Decompress *core.DecompressBudget
+	Decompress *memory.Shared
 	// OnDone is called on the shard with Found, Hit and Err set.
 	OnDone func(*Job)
 
@@ -131,7 +132,7 @@ type timeFinder struct {
 	done  bool // nothing that follows can change the answer
 	it    proto.RecordIterator
 
-	budget *core.DecompressBudget
+	budget *memory.Shared
 }
 
 func (f *timeFinder) reset(q Query) { f.query, f.found, f.done = q, false, false }

@@ -40,7 +40,7 @@ func (g *Group) patternMemory() (bytes int) {
 // reserveGroup returns an error if there is no memory for a new group and its first member.
 func (c *Coordinator) reserveGroup(name string) *proto.Error {
 	return c.partition.ReserveState(port.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
-		memberMemoryBytes)
+		port.NewState.FollowedBy(memberMemoryBytes))
 }
 
 // reserveMember returns an error if a member is new to a group, and there is no memory for it.
@@ -48,12 +48,10 @@ func (c *Coordinator) reserveMember(e *groupState, id, instance string) *proto.E
 	if e.Member(id) != nil || e.StaticMember(instance) != nil {
 		return nil
 	}
-	ledger := &c.shard().Ledger
-	return c.partition.ReserveState(port.Groups, memberMemoryBytes, -ledger.Overdraft()/2)
+	return c.partition.ReserveState(port.Groups, memberMemoryBytes, port.ExistingState)
 }
 
 // growthMax returns how many bytes a group's record can grow before the memory runs out.
 func (c *Coordinator) growthMax() int {
-	ledger := &c.shard().Ledger
-	return max(0, c.partition.StateRoom(port.Groups)+ledger.Overdraft()) / memoryPerStoredByte
+	return max(0, c.partition.StateRoom(port.Groups, port.Rebalance)) / memoryPerStoredByte
 }

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datadir"
@@ -17,10 +18,10 @@ import (
 func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit = 8 * core.GiB })
 	plan := core.PlanMemory(c)
-	pool := core.NewMemoryPool(plan.Pool)
+	pool := memory.NewPool(plan.Plan)
 	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir),
 		options: Options{Config: c, Memory: pool, StateMemory: port.NewStateMemory(plan, 2, pool),
-			DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
+			DecompressBudget: pool.Shared(memory.Decompression)}}
 	for id := range core.ShardID(2) {
 		o := n.machineOptions(id)
 		if o.DecompressBudget != n.options.DecompressBudget ||
@@ -34,7 +35,7 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 		ledger.Limit(o.StateMemory)
 		ledger.Set(&port.Usage{port.MessageIDs: plan.State / 2, port.TransactionalIDs: plan.TransactionalIDs / 2})
 	}
-	requests := pool.Loan(0)
+	requests := pool.Budget(memory.Slabs)
 	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4+1 || n.options.StateMemory.Lent() == 0 {
 		t.Errorf("state leaves %d bytes of the pool's %d, want about a quarter", free, plan.Pool)
 	}
@@ -78,7 +79,7 @@ func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 
 func TestTieredStorageShrinksToFitASmallLimit(t *testing.T) {
 	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit, c.Remote.Memory = 192*core.MiB, 96*core.MiB })
-	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir), options: Options{Config: c, Memory: core.NewMemoryPool(0)}}
+	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir), options: Options{Config: c, Memory: memory.NewPool(memory.Plan{Pool: 0})}}
 	if o := n.machineOptions(0).Remote; o.MemoryBytes > 18<<20 || o.ObjectBytes == 0 || o.ObjectBytes >= o.MemoryBytes/2 {
 		t.Errorf("a shard has %d bytes for objects of %d, want at most 18 MiB and room for an object", o.MemoryBytes, o.ObjectBytes)
 	}

@@ -53,7 +53,7 @@ type Node struct {
 	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards
 	// them.
 	loops  []*Loop
-	arenas []memory
+	arenas []anyArena
 
 	pauses   *latency.PauseDetector
 	slowAcks *latency.Reporter
@@ -62,7 +62,7 @@ type Node struct {
 
 	// prepareArena is called with each arena that a shard creates after startup. It is nil outside
 	// simulations.
-	prepareArena func(memory)
+	prepareArena func(anyArena)
 
 	topicIDs func() core.TopicID
 	// parallelFor is nil if startup is single-threaded.
@@ -70,7 +70,7 @@ type Node struct {
 
 	threads  sync.WaitGroup
 	mu       sync.Mutex
-	locals   []memory // the shards' own arenas; each is closed by its thread
+	locals   []anyArena // the shards' own arenas; each is closed by its thread
 	failure  error
 	failed   chan struct{} // closed with the first failure
 	finished chan struct{} // closed when every thread has ended
@@ -143,13 +143,13 @@ func (n *Node) release() {
 
 // closeMemory unmaps an arena, unless slabs are still in use. The tail cache and unacknowledged
 // batches are freed when the process exits.
-func closeMemory(a memory) {
+func closeMemory(a anyArena) {
 	if a.Gauges().InUseBytes == 0 {
 		_ = a.Close()
 	}
 }
 
-type memory interface {
+type anyArena interface {
 	Gauges() arena.Gauges
 	Close() error
 }

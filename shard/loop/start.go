@@ -12,6 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/background"
@@ -48,9 +49,9 @@ type Options struct {
 	SegmentFiles int
 	// Memory is the pool that shards borrow from. StateMemory limits their state, and DecompressBudget
 	// their workers' memory for decompression. All three may be nil.
-	Memory           *core.MemoryPool
+	Memory           *memory.Pool
 	StateMemory      *port.StateMemory
-	DecompressBudget *core.DecompressBudget
+	DecompressBudget *memory.Shared
 	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.
 	BootID string
 	// Stop aborts startup when it is closed. It may be nil.

@@ -148,7 +148,7 @@ func (s *Stepwise) bringUp() error {
 }
 
 // prepare makes an arena deterministic. It also makes it overwrite freed memory, to expose use after free.
-func (s *Stepwise) prepare(m memory) {
+func (s *Stepwise) prepare(m anyArena) {
 	if m, ok := m.(interface{ Untimed() }); ok {
 		m.Untimed()
 	}
@@ -281,7 +281,7 @@ func (s *Stepwise) Abandon() {
 	for _, w := range s.wakers {
 		_ = w.Close()
 	}
-	for _, list := range [][]memory{s.arenas, s.locals} {
+	for _, list := range [][]anyArena{s.arenas, s.locals} {
 		for _, a := range list {
 			if a, ok := a.(interface{ Abandon() error }); ok {
 				_ = a.Abandon()

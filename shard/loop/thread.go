@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -185,10 +186,10 @@ func (n *Node) storeOptions() segment.Options {
 			n.options.Config.Broker.ShutdownTimeout/4)),
 		BootID: n.options.BootID,
 
-		HistoryBytes:   n.budget.history,
-		CompactionLoan: n.options.Memory.Loan(core.PlanMemory(n.options.Config).Compaction.Guaranteed),
-		Decompress:     n.options.DecompressBudget,
-		RecoveryBytes:  n.budget.recovery,
+		HistoryBytes:     n.budget.history,
+		CompactionMemory: n.options.Memory.Budget(memory.Compaction),
+		Decompress:       n.options.DecompressBudget,
+		RecoveryBytes:    n.budget.recovery,
 	}
 }
 

@@ -1,10 +1,6 @@
 package port
 
-// Each of allowancesMax principals can have 1/allowanceShare of the memory for state on top of the limit.
-const (
-	allowancesMax  = 8
-	allowanceShare = 128
-)
+import "github.com/pulsemq/pulsemq/core/memory"
 
 // allowances keep one principal from starving the others. State doesn't record who created it, so the
 // ledger cannot divide all memory among principals. It tracks only what each one takes while the memory
@@ -12,8 +8,8 @@ const (
 //
 // Invariant: total is the sum of the entries' usage.
 type allowances struct {
-	principal uint32                   // of the request that is being handled, or 0
-	entries   [allowancesMax]allowance // the most recently used first
+	principal uint32                            // of the request that is being handled, or 0
+	entries   [memory.StateAllowances]allowance // the most recently used first
 	total     Usage
 }
 

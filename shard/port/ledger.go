@@ -3,7 +3,7 @@ package port
 import (
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -56,19 +56,21 @@ func (u *Usage) Total() (bytes int) {
 //
 // The zero value admits everything.
 type Ledger struct {
-	Slabs PoolSlabs
+	// These are not state, and come straight from the node's pool.
+	Slabs           PoolSlabs
+	DelayedMessages memory.Budget
 
-	node   *StateMemory
-	used   Usage
-	loans  [stateKinds]core.Loan
-	errors [admittedKinds]*proto.Error
+	node    *StateMemory
+	used    Usage
+	budgets [stateKinds]memory.Budget
+	errors  [admittedKinds]*proto.Error
 
 	allowances allowances
 	settled    Usage // what was charged at the last count
 	before     Usage // what was used when the current count began
 	subscribed int   // see ReserveSubscription
 
-	heap                    core.Loan
+	heap                    memory.Budget
 	lent, tiering, listable int // this shard's part of the node's counters
 
 	added    int  // since the last count
@@ -82,10 +84,6 @@ type Ledger struct {
 const (
 	// The memory is short once less than 1/shortShare of it is free. Eviction then frees twice as much.
 	shortShare = 16
-	// overdraftShare is the fraction of the memory that Overdraft returns.
-	overdraftShare = 32
-	// subscribedShare is the fraction of the memory that subscriptions have in addition to it.
-	subscribedShare = 16
 	// fullTime is how long Full is true after a rejection.
 	fullTime = 5 * time.Minute
 )
@@ -96,15 +94,18 @@ func (l *Ledger) Limit(node *StateMemory) {
 		return
 	}
 	for kind, text := range shortages {
-		l.loans[kind] = node.shared.Loan(l.guaranteed())
+		l.budgets[kind] = node.shared.Budget(memory.State)
+		l.budgets[kind].Guaranteed = l.guaranteed()
 		l.errors[kind] = Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
 		l.errors[kind].Limit = uint64(node.plan.State) // so that a batch is rejected instead of delayed
 	}
-	l.loans[Tiering] = node.shared.Loan((node.plan.Tiering - node.plan.TieringInState) / node.shards)
-	l.heap, l.Slabs.loan = node.heap.Loan(0), node.heap.Loan(0)
+	l.budgets[Tiering] = node.shared.Budget(memory.State)
+	l.budgets[Tiering].Guaranteed = (node.plan.Tiering - node.plan.TieringInState) / node.shards
+	l.heap, l.Slabs.budget = node.heap.Budget(memory.State), node.heap.Budget(memory.Slabs)
+	l.DelayedMessages = node.heap.Budget(memory.DelayedMessages)
 }
 
-func (l *Ledger) guaranteed() int { return l.node.plan.State / guaranteedShare / l.node.shards }
+func (l *Ledger) guaranteed() int { return l.node.plan.State / memory.StateKindShare / l.node.shards }
 
 // Share returns this shard's even part of the node's memory for state, or 0 if there is no limit.
 func (l *Ledger) Share() int {
@@ -126,24 +127,30 @@ func (l *Ledger) TieringBytes() int {
 func (l *Ledger) Used(kind StateKind) int { return l.used[kind] }
 
 // Room returns how much a kind can still grow. It is negative while the node has too much state.
-func (l *Ledger) Room(kind StateKind) int { return l.loans[kind].Limit() - l.charged(kind) }
+func (l *Ledger) Room(kind StateKind) int { return l.budgets[kind].Limit() - l.charged(kind) }
 
 // charged returns the memory of a kind that counts toward the limit.
 func (l *Ledger) charged(kind StateKind) int { return l.used[kind] - l.allowances.total[kind] }
 
-// Overdraft returns how far state that was admitted earlier may grow beyond the limit. Without that, a
-// full broker would stop the groups that it already has.
-func (l *Ledger) Overdraft() int { return l.Share() / overdraftShare }
+// roomFor returns how much state of a class the ledger would admit now.
+func (l *Ledger) roomFor(kind StateKind, class StateClass) int {
+	room := l.Room(kind) - l.margin(class)
+	// State takes its memory from the pool even if other budgets have borrowed it, but not beyond the overdraft.
+	if class.overdraftHalves == 0 && l.node != nil && l.node.heap.Exhausted() {
+		return min(-class.following, room)
+	}
+	return room
+}
 
-// Headroom returns what a partition or topic that holds some memory must leave free when it takes more.
-// One that holds little can therefore still grow after the large ones have stopped.
-func Headroom(held int) int { return held / 8 }
+// takeAllowance charges the current principal's allowance, and reports whether it had room.
+func (l *Ledger) takeAllowance(kind StateKind, bytes int) bool {
+	return l.allowances.take(kind, bytes, l.Share()/memory.StateAllowanceShare)
+}
 
-// Reserve admits new state, unless that would leave less than keepFree of room. A negative keepFree allows
-// an overdraft. A principal's allowance admits some state even then.
-func (l *Ledger) Reserve(kind StateKind, bytes, keepFree int) *proto.Error {
-	if l.Room(kind) < bytes+keepFree {
-		if l.Reject(bytes + keepFree); !l.allowances.take(kind, bytes, l.Share()/allowanceShare) {
+// Reserve admits state if there is room for its class, or in the principal's allowance.
+func (l *Ledger) Reserve(kind StateKind, bytes int, class StateClass) *proto.Error {
+	if l.roomFor(kind, class) < bytes {
+		if l.Reject(bytes + l.margin(class)); !l.takeAllowance(kind, bytes) {
 			return l.errors[kind]
 		}
 	}
@@ -155,10 +162,10 @@ func (l *Ledger) Reserve(kind StateKind, bytes, keepFree int) *proto.Error {
 // Subscriptions have some memory of their own, so that consumers can connect to a full broker. Beyond
 // that, they count as groups.
 func (l *Ledger) ReserveSubscription(bytes int) *proto.Error {
-	if l.subscribed+bytes <= l.Share()/subscribedShare {
+	if l.subscribed+bytes <= l.Share()/memory.StateSubscribedShare {
 		return nil
 	}
-	return l.Reserve(Groups, bytes, 0)
+	return l.Reserve(Groups, bytes, NewState)
 }
 
 // AddSubscribed records that subscriptions have grown or shrunk.
@@ -184,7 +191,7 @@ func (l *Ledger) mostWanted() int { return max(l.wanted, int(l.node.peersWanted.
 // Add records growth that cannot be rejected, or that the caller has checked against Room.
 func (l *Ledger) Add(kind StateKind, bytes int) {
 	l.used[kind] += bytes
-	l.loans[kind].Use(l.charged(kind))
+	l.budgets[kind].Set(l.charged(kind))
 	// Much of the growth may be over already, and other leaders may be using the same room.
 	l.added += bytes
 	l.urgent = l.urgent || l.added > l.Room(kind)/4
@@ -218,7 +225,7 @@ func (l *Ledger) AddGrowth(counted *Usage) bool {
 
 // Set replaces the usage of all kinds with a new count.
 func (l *Ledger) Set(counted *Usage) {
-	free := min(l.subscribed, l.Share()/subscribedShare)
+	free := min(l.subscribed, l.Share()/memory.StateSubscribedShare)
 	if l.used = *counted; l.node == nil {
 		return
 	}
@@ -226,14 +233,14 @@ func (l *Ledger) Set(counted *Usage) {
 	for kind := range stateKinds {
 		// Growth since the last count stays with the allowances, unless the memory is no longer short.
 		l.allowances.repay(kind, l.settled[kind]-l.charged(kind))
-		l.loans[kind].Use(l.charged(kind))
+		l.budgets[kind].Set(l.charged(kind))
 		l.allowances.repay(kind, l.Room(kind)-l.Share()/shortShare)
 		l.settled[kind] = l.charged(kind)
-		l.loans[kind].Use(l.settled[kind])
+		l.budgets[kind].Set(l.settled[kind])
 	}
 	n, total := l.node, l.used.Total()+free
 	lent := min(max(0, total-n.plan.StateInPool/n.shards), n.plan.IngestLendable/n.shards)
-	l.heap.Use(total - lent)
+	l.heap.Set(total - lent)
 	n.lent.Add(int64(lent - l.lent))
 	n.tiering.Add(int64(l.used[Tiering] - l.tiering))
 	listable := l.used[Partitions] + l.used[Groups] + l.used[TransactionalIDs]

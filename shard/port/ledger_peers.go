@@ -15,7 +15,7 @@ import (
 func (l *Ledger) roomOn(node core.NodeID, kind StateKind) (room int, isPeer bool) {
 	if l.node != nil {
 		if deficit, known := l.node.deficit(node); known {
-			return max(l.guaranteed(), l.loans[kind].Limit()-deficit) - l.charged(kind), true
+			return max(l.guaranteed(), l.budgets[kind].Limit()-deficit) - l.charged(kind), true
 		}
 	}
 	return l.Room(kind), false
@@ -25,7 +25,7 @@ func (l *Ledger) roomOn(node core.NodeID, kind StateKind) (room int, isPeer bool
 func (l *Ledger) CheckNode(node core.NodeID, kind StateKind, bytes int) *proto.Error {
 	switch room, isPeer := l.roomOn(node, kind); {
 	case !isPeer:
-		return l.Reserve(kind, 0, bytes)
+		return l.Reserve(kind, 0, NewState.FollowedBy(bytes))
 	case room < bytes:
 		l.want(bytes)
 		return l.peerError(node, kind)
@@ -48,41 +48,41 @@ func OnNode(node core.NodeID) string {
 }
 
 // fullestReplica returns the least room on any of the partition's nodes. The peer is 0 for this node.
-func (p *Partition) fullestReplica(kind StateKind) (room int, peer core.NodeID) {
+func (p *Partition) fullestReplica(kind StateKind, class StateClass) (room int, peer core.NodeID) {
 	l := &p.Shard.Ledger
-	if room = l.Room(kind); l.node == nil {
+	if room = l.roomFor(kind, class); l.node == nil {
 		return room, 0
 	}
 	for _, node := range p.Topic.Partitions[p.Number].Voters {
-		if other, _ := l.roomOn(node, kind); other < room {
-			room, peer = other, node
+		if other, _ := l.roomOn(node, kind); other-l.margin(class) < room {
+			room, peer = other-l.margin(class), node
 		}
 	}
 	return room, peer
 }
 
-// StateRoom is like Ledger.Room, for all of the partition's replicas.
-func (p *Partition) StateRoom(kind StateKind) int {
-	room, _ := p.fullestReplica(kind)
+// StateRoom returns how much state of a class all of the partition's replicas have room for.
+func (p *Partition) StateRoom(kind StateKind, class StateClass) int {
+	room, _ := p.fullestReplica(kind, class)
 	return room
 }
 
 // ReserveState is like Ledger.Reserve, for all of the partition's replicas.
-func (p *Partition) ReserveState(kind StateKind, bytes, keepFree int) *proto.Error {
+func (p *Partition) ReserveState(kind StateKind, bytes int, class StateClass) *proto.Error {
 	l := &p.Shard.Ledger
-	if room, peer := p.fullestReplica(kind); room < bytes+keepFree && l.Room(kind) >= bytes+keepFree {
-		if l.want(bytes + keepFree); !l.allowances.take(kind, bytes, l.Share()/allowanceShare) {
+	if room, peer := p.fullestReplica(kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
+		if l.want(bytes + l.margin(class)); !l.takeAllowance(kind, bytes) {
 			return l.peerError(peer, kind)
 		}
 	}
-	return l.Reserve(kind, bytes, keepFree)
+	return l.Reserve(kind, bytes, class)
 }
 
 // RejectState is like Ledger.Reject. If only another node lacks the room, it returns that node.
-func (p *Partition) RejectState(kind StateKind, bytes, keepFree int) core.NodeID {
+func (p *Partition) RejectState(kind StateKind, bytes int, class StateClass) core.NodeID {
 	l := &p.Shard.Ledger
-	if room, peer := p.fullestReplica(kind); room < bytes+keepFree && l.Room(kind) >= bytes+keepFree {
-		l.want(bytes + keepFree)
+	if room, peer := p.fullestReplica(kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
+		l.want(bytes + l.margin(class))
 		return peer
 	}
 	l.Reject(bytes)

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -33,7 +34,7 @@ type Options struct {
 	// coordinators. Each coordinator gets an equal part. 0 means no limit.
 	TransactionalIDMemoryBytes int
 	// DecompressBudget limits the memory for decompression. Only workers may use it. It may be nil.
-	DecompressBudget *core.DecompressBudget
+	DecompressBudget *memory.Shared
 
 	FetchBytesMax   int
 	FetchRecordsMax int

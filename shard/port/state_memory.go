@@ -4,14 +4,15 @@ import (
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // StateMemory is the memory for the state of all of a node's shards. It is safe for concurrent use.
 type StateMemory struct {
 	plan   *core.MemoryPlan
 	shards int
-	heap   *core.MemoryPool // the node's pool, which pays for state together with the reactors' arenas
-	shared *core.MemoryPool // the part of plan.State that is guaranteed to no kind
+	heap   *memory.Pool // the node's pool, which pays for state together with the reactors' arenas
+	shared *memory.Pool // the part of plan.State that is guaranteed to no kind
 
 	lent    atomic.Int64 // by the reactors' arenas
 	tiering atomic.Int64 // charged for tiered storage
@@ -26,12 +27,9 @@ type StateMemory struct {
 	Shortfall atomic.Int64
 }
 
-// guaranteedShare is the fraction of the memory for state that each kind is guaranteed.
-const guaranteedShare = 64
-
 // NewStateMemory returns the memory for state that a plan provides.
-func NewStateMemory(plan *core.MemoryPlan, shards int, heap *core.MemoryPool) *StateMemory {
-	shared := core.NewMemoryPool(plan.State - int(admittedKinds)*(plan.State/guaranteedShare))
+func NewStateMemory(plan *core.MemoryPlan, shards int, heap *memory.Pool) *StateMemory {
+	shared := memory.NewPool(memory.Plan{Pool: plan.State - int(admittedKinds)*(plan.State/memory.StateKindShare)})
 	return &StateMemory{plan: plan, shards: shards, heap: heap, shared: shared}
 }
 
@@ -66,8 +64,7 @@ func (n *StateMemory) deficit(node core.NodeID) (bytes int, known bool) {
 // PoolSlabs is a core.SlabSource for the rare slab that doesn't fit in its arena. The slab is on the heap, and
 // is charged to the node's pool until it is released.
 type PoolSlabs struct {
-	loan  core.Loan
-	bytes int
+	budget memory.Budget
 }
 
 // Get returns a slab even if that overdraws the pool, which makes the other budgets give way.
@@ -75,8 +72,7 @@ func (p *PoolSlabs) Get(n int) *core.Slab {
 	slab := core.HeapSlabs{}.Get(n)
 	if slab != nil {
 		slab.ReturnTo(p)
-		p.bytes += len(slab.Bytes)
-		p.loan.Use(p.bytes)
+		p.budget.Set(p.budget.Used() + len(slab.Bytes))
 	}
 	return slab
 }
@@ -84,6 +80,5 @@ func (p *PoolSlabs) Get(n int) *core.Slab {
 // Put implements core.SlabAllocator.
 func (p *PoolSlabs) Put(slab *core.Slab) {
 	core.HeapSlabs{}.Put(slab)
-	p.bytes -= len(slab.Bytes)
-	p.loan.Use(p.bytes)
+	p.budget.Set(p.budget.Used() - len(slab.Bytes))
 }

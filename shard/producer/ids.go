@@ -160,15 +160,15 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	headroom := port.Headroom(d.table.Len() * d.copies())
-	free := p.StateRoom(port.MessageIDs)/idMemoryBytes - headroom
+	class := port.NewState.Holding(d.table.Len() * d.copies() * idMemoryBytes)
+	free := p.StateRoom(port.MessageIDs, class) / idMemoryBytes
 	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
 		var full core.NodeID
 		if room < int(batch.Count()) { // otherwise it is the partition's limit
-			full = p.RejectState(port.MessageIDs, int(batch.Count())*d.copies()*idMemoryBytes, headroom*idMemoryBytes)
+			full = p.RejectState(port.MessageIDs, int(batch.Count())*d.copies()*idMemoryBytes, class)
 		}
 		err := proto.CodeOverloaded.Errorf(
 			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit%s",

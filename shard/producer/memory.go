@@ -25,7 +25,7 @@ func (t *Table) Reserve(p *port.Partition, b *port.Batch) *proto.Error {
 	if b.Source != port.FromProducer && b.Source != port.FromTransaction || t.Has(b.Producer) {
 		return nil
 	}
-	return p.ReserveState(port.Producers, producerMemoryBytes, port.Headroom(t.Len()*producerMemoryBytes))
+	return p.ReserveState(port.Producers, producerMemoryBytes, port.NewState.Holding(t.Len()*producerMemoryBytes))
 }
 
 // LastAppend returns the time of the newest batch that the table remembers, or 0.

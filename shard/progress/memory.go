@@ -24,9 +24,9 @@ func (cs *Log) memory() int {
 // reserve returns an error if there is no memory for a group's entry. A group that the partition knows
 // may overdraw the memory a little, so that its commits continue.
 func (cs *Log) reserve(group string, growth int) *proto.Error {
-	ledger, bytes := &cs.Shard.Ledger, growth*memoryPerStoredByte
+	bytes := growth * memoryPerStoredByte
 	if _, known := cs.Table.Get(group); known {
-		return cs.ReserveState(port.Groups, bytes, -ledger.Overdraft()/2)
+		return cs.ReserveState(port.Groups, bytes, port.ExistingState)
 	}
-	return cs.ReserveState(port.Groups, offsetMemoryBytes+bytes, port.Headroom(cs.memory()))
+	return cs.ReserveState(port.Groups, offsetMemoryBytes+bytes, port.NewState.Holding(cs.memory()))
 }

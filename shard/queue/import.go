@@ -198,7 +198,7 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 			core.Quote(q.name), jobs, m.JobsBefore)
 	}
 	batch, err := q.pieces.Add(m.Piece, m.PieceStart, m.BatchBytes, m.BatchChecksum, func(bytes int) *proto.Error {
-		return q.partition.ReserveState(port.Jobs, bytes, 0)
+		return q.partition.ReserveState(port.Jobs, bytes, port.NewState)
 	})
 	if err != nil {
 		return err

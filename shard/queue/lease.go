@@ -177,7 +177,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		err.Limit = uint64(full + room)
 		return err
 	}
-	return p.ReserveState(port.Jobs, window.MemoryBytesMin, port.Headroom(p.memory()))
+	return p.ReserveState(port.Jobs, window.MemoryBytesMin, port.NewState.Holding(p.memory()))
 }
 
 // queueBegin is the pending write that starts a group in a partition for its first member.

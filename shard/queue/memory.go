@@ -37,7 +37,7 @@ func (p *Partition) EvictMemory(kind port.StateKind, _ time.Duration) (bytes int
 // memoryCapacity returns how many more unfinished jobs the shard's ledger allows the window.
 func (v *level) memoryCapacity() int {
 	w := v.window
-	room := v.queue.partition.StateRoom(port.Jobs) - port.Headroom(v.memory)
+	room := v.queue.partition.StateRoom(port.Jobs, port.NewState.Holding(v.memory))
 	return max(window.SlotsMin-w.Size(), w.SpareSlots()+max(0, room)/jobMemoryBytes)
 }
 
@@ -48,6 +48,6 @@ func (v *level) chargeMemory() {
 		ledger.Add(port.Jobs, grown)
 	}
 	if v.memory = memory; v.memoryCapacity() <= 0 {
-		v.queue.partition.RejectState(port.Jobs, 0, port.Headroom(v.memory)+jobMemoryBytes)
+		v.queue.partition.RejectState(port.Jobs, 0, port.NewState.Holding(v.memory).FollowedBy(jobMemoryBytes))
 	}
 }

@@ -38,7 +38,7 @@ func tableMemory(t *state.Table) int {
 // has a limit of its own, and must not keep a topic from accepting requests.
 func (w *writer) reserve(bytes int) *proto.Error {
 	buffers := int(w.shared.memtableBytes + w.shared.blocks.bytes)
-	return w.ReserveState(port.Schedules, bytes, port.Headroom(tableMemory(w.table))-buffers)
+	return w.ReserveState(port.Schedules, bytes, port.NewState.Holding(tableMemory(w.table)).Ignoring(buffers))
 }
 
 // reserveLarge admits a message above largeMessageBytes. Each topic keeps its next message in memory, so the
@@ -53,5 +53,5 @@ func (w *writer) reserveLarge(c *content) *proto.Error {
 		err.Code, err.Limit = proto.CodeBatchTooLarge, largeMessageBytes
 		return err
 	}
-	return w.Shard.Ledger.Reserve(port.Schedules, size, 0)
+	return w.Shard.Ledger.Reserve(port.Schedules, size, port.NewState)
 }

@@ -2,12 +2,13 @@ package shardtest
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // LimitState gives a node's shards that many bytes for their state, which they take from a pool. The pool
 // may be nil. Each startup begins with empty ledgers.
-func LimitState(bytes int, pool *core.MemoryPool) func(*port.Options) {
+func LimitState(bytes int, pool *memory.Pool) func(*port.Options) {
 	var memory *port.StateMemory
 	return func(o *port.Options) {
 		if o.Shard == 0 {

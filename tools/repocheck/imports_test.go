@@ -190,7 +190,7 @@ func ruleOf(dir string) *dirRule {
 // allows reports whether the rule lets its directory import the package.
 func (r *dirRule) allows(imported string) bool {
 	if dir, ours := strings.CutPrefix(imported, module+"/"); ours {
-		if ruleOf(dir) == r {
+		if ruleOf(dir) == r || dir == "core/memory" && slices.Contains(r.ours, "core") {
 			return true
 		}
 		return slices.ContainsFunc(r.ours, func(allowed string) bool {

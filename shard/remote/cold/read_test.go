@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
@@ -33,12 +34,12 @@ func TestABlockThatIsLargerThanTheCacheIsRead(t *testing.T) {
 	b.wait(10 * time.Minute)
 	b.slabs().Max = 1
 	const poolBytes = 1 << 20
-	pool := core.NewMemoryPool(poolBytes)
+	pool := memory.NewPool(memory.Plan{Pool: poolBytes})
 	b.Machines[0].Ledger.Limit(port.NewStateMemory(&core.MemoryPlan{State: 1 << 30, IngestLendable: 1 << 30}, 1, pool))
 	if b.want(b.replay(0), 0, 20); b.cache().ColdBytes > 4<<10 {
 		t.Errorf("the cache has %d bytes, want at most one block", b.cache().ColdBytes)
 	}
-	others := pool.Loan(0)
+	others := pool.Budget(memory.Slabs)
 	if charged := int64(poolBytes - others.Limit()); charged == 0 || charged != b.cache().ColdBytes {
 		t.Errorf("the pool is charged %d bytes, want the block's %d", charged, b.cache().ColdBytes)
 	}

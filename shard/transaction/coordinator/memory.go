@@ -28,11 +28,11 @@ func (s *state) idBytes() int {
 // transaction must leave room for its own writes and for those of the open ones. They could otherwise
 // all wait for each other's memory until they time out.
 func (c *Coordinator) reserve(id *identity, partitions int) *proto.Error {
-	ledger, keepFree := &c.shard.Ledger, 0
+	class := port.NewState
 	if id.open == nil {
-		keepFree = partitions*writeMemoryBytes + port.Headroom(ledger.Used(port.Transactions))
+		class = class.Holding(c.shard.Ledger.Used(port.Transactions)).FollowedBy(partitions * writeMemoryBytes)
 	} else if partitions == 0 {
 		return nil
 	}
-	return c.partition.ReserveState(port.Transactions, partitions*addEntryBytes*memoryPerStoredByte, keepFree)
+	return c.partition.ReserveState(port.Transactions, partitions*addEntryBytes*memoryPerStoredByte, class)
 }

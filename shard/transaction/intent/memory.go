@@ -29,7 +29,7 @@ const (
 // reserve returns an error if there is no memory for a new intent.
 func (s *State) reserve() *proto.Error {
 	const bytes = intentMemoryBytes + slotMemoryBytes + registrationMemoryBytes
-	return s.ReserveState(port.Transactions, bytes, port.Headroom(len(s.byID)*bytes))
+	return s.ReserveState(port.Transactions, bytes, port.NewState.Holding(len(s.byID)*bytes))
 }
 
 // CountMemory implements port.MemoryUser.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
@@ -254,7 +255,7 @@ func (s *scenario) windows(topic string) (int, int, error) {
 func (s *scenario) compaction(topic string) (accepted, rejected int, err error) {
 	const each = 20_000
 	padding := make([]byte, 32) // so that a few segments end
-	accepted, rejected, err = s.attempt(s.times(s.plan.Compaction.Max, each*48), 2, func(c *client, i int) error {
+	accepted, rejected, err = s.attempt(s.times(s.plan.Budgets[memory.Compaction].Max, each*48), 2, func(c *client, i int) error {
 		return s.produceToAll(c, nil, topic, 1, batchOf(each, false, func(k int) proto.Record {
 			return proto.Record{Key: strconv.AppendInt(nil, int64(i*each+k), 36), Value: padding}
 		}))
@@ -268,7 +269,7 @@ func (s *scenario) compaction(topic string) (accepted, rejected int, err error) 
 // smallRequests leaves 32 fetches waiting on each of many connections.
 func (s *scenario) smallRequests(topic string) (int, int, error) {
 	const each = 32
-	return s.attempt(min(s.times(s.plan.SmallRequests.Max, each*512), s.plan.Connections/2), 8, func(*client, int) error {
+	return s.attempt(min(s.times(s.plan.Budgets[memory.SmallRequests].Max, each*512), s.plan.Connections/2), 8, func(*client, int) error {
 		c, err := s.dial()
 		if err != nil {
 			return err
