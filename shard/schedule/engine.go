@@ -47,6 +47,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 func (e *engine) run() {
 	e.wakeAt = e.Shard.Now + recheckInterval
 	defer func() { e.Shard.Wheel.Arm(&e.timer, &e.task, e.wakeAt) }()
+	defer e.dropLargeBuffers()
 	target := e.target()
 	if target == nil {
 		e.wakeIn(retryWait)
@@ -112,6 +113,34 @@ func (e *engine) dropBuffers() {
 	if e.flusher.block.Count == 0 {
 		e.flusher.block = blockBuilder{}
 	}
+}
+
+// dropLargeBuffers frees the scratch copies of a large message after each step, so that topics don't each keep
+// theirs.
+func (e *engine) dropLargeBuffers() {
+	if e.largeCopies() > 0 {
+		e.dropBuffers()
+		e.Shard.TrackMemory()
+	}
+}
+
+// largeCopies returns the memory of the buffers that a large message has passed through, or waits in.
+func (e *engine) largeCopies() (bytes int) {
+	count := func(sizes ...int) {
+		for _, size := range sizes {
+			if size > largeBufferBytes {
+				bytes += size
+			}
+		}
+	}
+	count(e.builder.Bytes(), cap(e.intake.body), cap(e.intake.reader.batches), cap(e.flusher.block.bytes))
+	for m := e.merger.current; m != nil; m = m.outer {
+		count(cap(m.block.bytes))
+	}
+	for _, r := range e.change.records {
+		count(cap(r.value))
+	}
+	return bytes
 }
 
 // end stops all work and fails the pending requests.

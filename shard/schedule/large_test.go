@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -43,6 +44,31 @@ func TestTheLargestMessageOfATopicCanBeDelayed(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("with a limit of %v, %d messages were delivered, want all 3 unchanged", limit, len(got))
 		}
+	}
+}
+
+func TestDeliveriesOfLargeMessagesWaitForMemory(t *testing.T) {
+	const messages = 3
+	n := newNode(t, 4<<20, 1, "max.message.bytes", "4MiB")
+	pool := memory.NewPool(memory.Plan{})
+	n.Owner(n.id).Ledger.DelayedMessages = pool.Budget(memory.DelayedMessages)
+	for range messages {
+		n.schedule(record("", largestValue(2<<20), after(time.Minute)))
+		n.RunUntilIdle()
+	}
+	delivered := func() uint64 {
+		for range 10 {
+			n.pass(10 * time.Second)
+		}
+		return n.Owner(n.id).Snapshot().ScheduledDelivered
+	}
+	others := pool.Budget(memory.Slabs)
+	if others.Set(1); delivered() != 0 {
+		t.Fatal("a message was copied although the overdraft is used up")
+	}
+	others.Set(0)
+	if got := delivered(); got != messages || pool.Free() != 0 {
+		t.Errorf("with an empty pool, %d of %d messages were delivered, and %d bytes stay reserved", got, messages, -pool.Free())
 	}
 }
 

@@ -20,6 +20,10 @@ func (s *Scheduler) CountMemory(to *port.Usage) {
 	to[port.Schedules] += engineMemoryBytes + tableMemory(&s.Table)
 	if e := s.engine; e != nil {
 		to[port.Schedules] += int(e.intake.memtable.bytes+e.blocks.held.bytes) + e.importer.pieces.Len()
+		to[port.Schedules] += e.largeCopies()
+		if e.intake.unreadBytes > largeMessageBytes { // admitted, but not in the memtable yet
+			to[port.Schedules] += int(e.intake.unreadBytes)
+		}
 	}
 }
 

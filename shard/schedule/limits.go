@@ -49,7 +49,8 @@ const (
 	stepMessagesMax      = 4_096 // messages that one component handles per turn
 	messagesPerTimeCheck = 256
 	stepBytesMax         = 256 << 10
-	uncommittedBytesMax  = 1 << 20 // of blocks; a release has to wait for their commit
+	largeBufferBytes     = 2 * stepBytesMax // a scratch buffer above this is not kept for the next step
+	uncommittedBytesMax  = 1 << 20          // of blocks; a release has to wait for their commit
 	retryWait            = int64(10 * time.Millisecond)
 	// recheckInterval bounds every wait, because the wall clock may be changed in the meantime.
 	recheckInterval = int64(time.Second)

@@ -37,13 +37,14 @@ type delivery struct {
 	inFlight, done bool
 	dropped        bool // it has ended, but not with a batch to remove from the table
 	began, retryAt int64
+	memory         deliveryMemory
 }
 
 func (o *outbox) run(target *core.Topic) {
 	o.removeDelivered()
 	o.start()
 	for _, d := range o.deliveries {
-		switch {
+		switch d.yieldMemory(); {
 		case d.inFlight || d.done:
 		case d.Index != 0:
 			o.expand(d, target)
@@ -67,7 +68,6 @@ func (o *outbox) start() {
 		// The older half always continues, so that even a very slow cluster makes progress.
 		for _, d := range o.deliveries[min(deliveriesMax/2, len(o.deliveries)):] {
 			if !d.done && o.Shard.Now-d.began >= stallTime {
-				d.rpc.Cancel()
 				d.dropped, o.yielded[d.Partition] = true, o.Shard.Now
 			}
 		}
@@ -78,6 +78,9 @@ func (o *outbox) start() {
 	}
 	for _, s := range waiting[:min(len(waiting), deliveriesMax-len(o.deliveries))] {
 		d := &delivery{Staged: s, reader: reader{writer: o.writer}, began: o.Shard.Now}
+		if s.Index == 0 {
+			d.reader.admit = d.reserve
+		}
 		o.busy[s.Partition], o.deliveries = d, append(o.deliveries, d)
 	}
 }
@@ -92,6 +95,7 @@ func (o *outbox) remove(which func(*delivery) bool) {
 	o.deliveries = slices.DeleteFunc(o.deliveries, func(d *delivery) bool {
 		if which(d) {
 			delete(o.busy, d.Partition)
+			d.end()
 		}
 		return which(d)
 	})
@@ -118,7 +122,8 @@ func (o *outbox) removeDelivered() {
 }
 
 func (o *outbox) send(d *delivery, target *core.Topic) {
-	if o.Shard.Now < d.retryAt || !o.Shard.CanSendRPC() || int(d.Partition) >= len(target.Partitions) {
+	if o.Shard.Now < d.retryAt || !o.Shard.CanSendRPC() || int(d.Partition) >= len(target.Partitions) ||
+		!d.reserve(d.memory.needed) {
 		o.wakeIn(retryWait)
 		return
 	}
@@ -139,12 +144,13 @@ func (d *delivery) OnResponse(response *mail.Message) {
 	d.inFlight, d.done, d.retryAt = false, response.Code == 0, w.Shard.Now+deliveryRetryWait
 	if d.done {
 		w.shared.Counts.ScheduledDelivered += uint64(d.Count)
+		d.release()
 	}
 	w.wake()
 }
 
 func (o *outbox) end() {
 	for _, d := range o.deliveries {
-		d.rpc.Cancel()
+		d.end()
 	}
 }

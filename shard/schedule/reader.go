@@ -26,6 +26,8 @@ type reader struct {
 	next       core.Offset // the offset after the batches or the corrupt range
 	retryAt    int64
 	failures   int64
+	// admit reserves memory for a copy. If it fails, the next load reads again. It may be nil.
+	admit func(bytes int) bool
 }
 
 // load starts reading the batches at an offset, and reports whether they have arrived. If not, the
@@ -74,6 +76,14 @@ func (r *reader) ReadDone(read *segment.Read) {
 	if read.Err != nil {
 		r.next = r.offsetAfterError()
 	} else {
+		bytes := 0
+		for _, slice := range read.Slices {
+			bytes += len(slice)
+		}
+		if r.admit != nil && !r.admit(bytes) {
+			return
+		}
+		r.batches = slices.Grow(r.batches, bytes)
 		for _, slice := range read.Slices {
 			r.batches = append(r.batches, slice...)
 		}

@@ -31,6 +31,7 @@ type Shard struct {
 	runnable      core.Queue[*task]
 	memtableBytes int64
 	blocks        blockCount
+	shortUntil    int64 // until this monotonic time, a delivery is waiting for memory
 }
 
 // blockCount is a number of cursors and the memory that they hold.
