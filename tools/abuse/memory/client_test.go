@@ -1,11 +1,13 @@
 package memory
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,34 +21,74 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// client is a connection to each port. It never retries.
+// client is a connection to each port of one node. It never retries.
 type client struct {
 	*link.Link
 	kafka net.Conn
+	node  int     // its index in scenario.nodes
+	next  *client // for the next node, in a ring
 }
 
-func (s *scenario) dial() (*client, error) {
-	l, err := link.Dial(s.ctx, s.Clients, core.Version)
+func (s *scenario) dial(node int) (*client, error) {
+	l, err := link.Dial(s.ctx, s.nodes[node].Clients, core.Version)
 	if err != nil {
 		return nil, err
 	}
 	s.t.Cleanup(func() { l.Close() })
-	return &client{Link: l}, nil
+	return &client{Link: l, node: node}, nil
+}
+
+// dialAll returns a ring of clients, with one for each node.
+func (s *scenario) dialAll() (ring []*client, err error) {
+	ring = make([]*client, len(s.nodes))
+	for i := range ring {
+		if ring[i], err = s.dial(i); err != nil {
+			return nil, err
+		}
+	}
+	for i, c := range ring {
+		c.next = ring[(i+1)%len(ring)]
+	}
+	return ring, nil
+}
+
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+}
+
+// misdirected reports whether another node of the cluster should get a request.
+func (s *scenario) misdirected(err error) bool {
+	return s.cluster != nil && isAny(err, proto.CodeNotLeader, kerr.NotLeaderForPartition, kerr.NotCoordinator)
+}
+
+// unavailable reports whether a request failed because an overloaded cluster is changing its leaders.
+func (s *scenario) unavailable(err error) bool {
+	code, isCode := proto.CodeOf(err)
+	return s.cluster != nil && (kerr.IsRetriable(err) || isCode && code.Retriable())
 }
 
 // attempt calls try n times from several clients, and counts the outcomes. It stops at an error that a
 // client would not retry.
 func (s *scenario) attempt(n, clients int, try func(c *client, i int) error) (accepted, rejected int, _ error) {
-	var next, failed atomic.Int64
+	var next, succeeded, failed atomic.Int64
 	var running sync.WaitGroup
 	errs := make([]error, clients)
 	for k := range errs {
 		running.Go(func() {
-			c, err := s.dial()
+			ring, err := s.dialAll()
 			for i := int(next.Add(1)) - 1; i < n && err == nil; i = int(next.Add(1)) - 1 {
-				if err = try(c, i); errors.Is(err, proto.CodeOverloaded) || errors.Is(err, kerr.NotEnoughReplicas) ||
-					errors.Is(err, kerr.CoordinatorLoadInProgress) {
+				for hop := range ring {
+					if err = try(ring[(i+hop)%len(ring)], i); !s.misdirected(err) {
+						break
+					}
+				}
+				switch {
+				case err == nil:
+					succeeded.Add(1)
+				case isAny(err, proto.CodeOverloaded, kerr.NotEnoughReplicas, kerr.CoordinatorLoadInProgress):
 					failed.Add(1)
+					err = nil
+				case s.unavailable(err):
 					err = nil
 				}
 			}
@@ -59,14 +101,14 @@ func (s *scenario) attempt(n, clients int, try func(c *client, i int) error) (ac
 			return 0, 0, err
 		}
 	}
-	return n - int(failed.Load()), int(failed.Load()), nil
+	return int(succeeded.Load()), int(failed.Load()), nil
 }
 
 // ask sends a Kafka request of a version without tagged fields, and returns its response.
 func ask[Response kmsg.Response](s *scenario, c *client, request kmsg.Request) (_ Response, err error) {
 	response := request.ResponseKind().(Response)
 	if c.kafka == nil {
-		if c.kafka, err = net.Dial("tcp", s.Kafka); err != nil {
+		if c.kafka, err = net.Dial("tcp", s.nodes[c.node].Kafka); err != nil {
 			return response, err
 		}
 		conn := c.kafka
@@ -112,17 +154,31 @@ func firstPartitions(n int) []int32 {
 	return partitions
 }
 
-func (s *scenario) produceTo(c *client, transaction *string, topic string, partitions []int32, batch []byte) error {
-	to := kmsg.ProduceRequestTopic{Topic: topic}
-	for _, p := range partitions {
-		to.Partitions = append(to.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+// produceTo sends a batch to some partitions. It tries each node for those that the previous ones don't lead.
+func (s *scenario) produceTo(c *client, transaction *string, topic string, partitions []int32, batch []byte) (failure error) {
+	for range s.nodes {
+		to := kmsg.ProduceRequestTopic{Topic: topic}
+		for _, p := range partitions {
+			to.Partitions = append(to.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+		}
+		r, err := ask[*kmsg.ProduceResponse](s, c, &kmsg.ProduceRequest{Version: 7, TransactionID: transaction, Acks: -1,
+			TimeoutMillis: 100_000, Topics: []kmsg.ProduceRequestTopic{to}})
+		if err != nil {
+			return err
+		}
+		partitions = nil
+		for _, p := range r.Topics[0].Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); s.misdirected(err) {
+				partitions = append(partitions, p.Partition)
+			} else {
+				failure = cmp.Or(failure, err)
+			}
+		}
+		if c = c.next; len(partitions) == 0 {
+			return failure
+		}
 	}
-	r, err := ask[*kmsg.ProduceResponse](s, c, &kmsg.ProduceRequest{Version: 7, TransactionID: transaction, Acks: -1,
-		TimeoutMillis: 100_000, Topics: []kmsg.ProduceRequestTopic{to}})
-	for i := 0; err == nil && i < len(partitions); i++ {
-		err = kerr.ErrorForCode(r.Topics[0].Partitions[i].ErrorCode)
-	}
-	return err
+	return cmp.Or(failure, error(kerr.LeaderNotAvailable))
 }
 
 // batchOf builds a batch of n records. If attributes is set, their headers are the broker's attributes.

@@ -26,23 +26,25 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	for _, limit := range limits {
 		for _, l := range loads {
-			t.Run(limit+"MiB/"+l.name, func(t *testing.T) { newScenario(t, limit, l).run([]load{l}) })
+			t.Run(limit+"MiB/"+l.name, func(t *testing.T) { newScenario(t, limit, 1, l).run([]load{l}) })
 		}
 		// Batches fill the arenas a second time once the state is at its largest.
-		t.Run(limit+"MiB/together", func(t *testing.T) { newScenario(t, limit, loads...).run(loads, traffic) })
+		t.Run(limit+"MiB/together", func(t *testing.T) { newScenario(t, limit, 1, loads...).run(loads, traffic) })
+		t.Run(limit+"MiB/cluster", func(t *testing.T) { newScenario(t, limit, 3, loads...).run(loads, traffic) })
 		t.Run(limit+"MiB/follower", func(t *testing.T) { overloadFollower(t, limit) })
 	}
 }
 
-// scenario is one broker with the topics that some loads need.
+// scenario is a broker or a cluster with the topics that some loads need.
 type scenario struct {
-	*processtest.Node
-	t      *testing.T
-	ctx    context.Context
-	limit  int
-	factor int
-	plan   *core.MemoryPlan
-	topics map[string]pulsemq.TopicID
+	cluster *processtest.Cluster // nil if only one node is tested
+	nodes   []*processtest.Node
+	t       *testing.T
+	ctx     context.Context
+	limit   int
+	factor  int
+	plan    *core.MemoryPlan
+	topics  map[string]pulsemq.TopicID
 }
 
 // planScenario returns a scenario without a broker.
@@ -57,12 +59,18 @@ func planScenario(t *testing.T, limitMiB string) *scenario {
 		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
 }
 
-func newScenario(t *testing.T, limitMiB string, loads ...load) *scenario {
+func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scenario {
 	s := planScenario(t, limitMiB)
-	s.Node = processtest.Start(t, append([]string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
+	settings := append([]string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
 		"storage.compaction-interval=1s", "storage.journal-size=512MiB", "storage.journal-file-size=64MiB"},
-		strings.Fields(os.Getenv("MEMORY_SETTINGS"))...)...)
-	admin := s.Connect().Admin()
+		strings.Fields(os.Getenv("MEMORY_SETTINGS"))...)
+	if nodes == 1 {
+		s.nodes = []*processtest.Node{processtest.Start(t, settings...)}
+	} else {
+		s.cluster = processtest.StartCluster(t, nodes, settings...)
+		s.nodes = s.cluster.Nodes
+	}
+	admin := s.nodes[0].Connect().Admin()
 	for _, l := range loads {
 		if l.partitions > 0 {
 			topic, err := admin.CreateTopic(s.ctx, pulsemq.TopicSpec{Name: l.name, Partitions: l.partitions, Config: l.config})
@@ -79,17 +87,17 @@ func overloadFollower(t *testing.T, limitMiB string) {
 	cluster := processtest.NewCluster(t, 3, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
 		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
 	leader := *follower
-	leader.Node, follower.Node = cluster.Nodes[0], cluster.Nodes[2]
-	follower.Set("memory.limit=" + limitMiB + "MiB")
+	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:]
+	follower.nodes[0].Set("memory.limit=" + limitMiB + "MiB")
 	cluster.Start()
-	_, err := leader.Connect().Admin().CreateTopic(leader.ctx, pulsemq.TopicSpec{Name: "producers", Partitions: 3 * wide})
+	_, err := leader.nodes[0].Connect().Admin().CreateTopic(leader.ctx, pulsemq.TopicSpec{Name: "producers", Partitions: 3 * wide})
 	processtest.Must(t, err)
 	metadata, err := ask[*kmsg.MetadataResponse](&leader, new(client),
 		&kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("producers")}}})
 	processtest.Must(t, err)
 	var led []int32
 	for _, p := range metadata.Topics[0].Partitions {
-		if int(p.Leader) == leader.ID && len(p.Replicas) == 3 {
+		if int(p.Leader) == leader.nodes[0].ID && len(p.Replicas) == 3 {
 			led = append(led, p.Partition)
 		}
 	}
@@ -103,7 +111,7 @@ func overloadFollower(t *testing.T, limitMiB string) {
 // times returns how many items of a size make the factor times some memory.
 func (s *scenario) times(memory, itemBytes int) int { return s.factor * memory / itemBytes }
 
-// run runs each list of loads concurrently, and then crashes and restarts the broker.
+// run runs each list of loads concurrently, and then crashes and restarts the brokers.
 func (s *scenario) run(phases ...[]load) {
 	peak := s.watch()
 	for _, phase := range phases {
@@ -120,21 +128,37 @@ func (s *scenario) run(phases ...[]load) {
 		}
 		running.Wait()
 	}
-	if s.Alive() == nil {
-		s.t.Logf("%.0f MiB of state, %.0f MiB of arenas", s.Sum("pulsemq_state_memory_bytes")/(1<<20),
-			s.Sum("pulsemq_arena_touched_bytes")/(1<<20))
+	if first := s.nodes[0]; s.alive() == nil {
+		s.t.Logf("%.0f MiB of state, %.0f MiB of arenas", first.Sum("pulsemq_state_memory_bytes")/(1<<20),
+			first.Sum("pulsemq_arena_touched_bytes")/(1<<20))
 		if phases[0][0].fills {
-			processtest.Eventually(s.t, func() bool { return strings.Contains(s.Ctl.Try("health -o json").Output, "MemoryFull") })
+			processtest.Eventually(s.t, func() bool { return strings.Contains(first.Ctl.Try("health -o json").Output, "MemoryFull") })
 		}
 	}
 	s.report("under load", peak())
 
-	s.Crash()
-	s.Start()
+	if s.crash(); s.cluster != nil {
+		s.cluster.Start()
+	} else {
+		s.nodes[0].Start()
+	}
 	peak = s.watch()
 	time.Sleep(3 * time.Second) // the first counts and metrics take memory too
 	s.report("after a restart", peak())
-	s.Crash() // a clean shutdown would write every partition's segment
+	s.crash() // a clean shutdown would write every partition's segment
+}
+
+func (s *scenario) crash() {
+	for _, n := range s.nodes {
+		n.Crash()
+	}
+}
+
+func (s *scenario) alive() (err error) {
+	for _, n := range s.nodes {
+		err = cmp.Or(err, n.Alive())
+	}
+	return err
 }
 
 func (s *scenario) report(when string, peak int) {
@@ -142,15 +166,19 @@ func (s *scenario) report(when string, peak int) {
 	if peak > s.limit/10*11 {
 		s.t.Fatalf("the peak exceeds 110%% of the limit")
 	}
-	processtest.Must(s.t, s.Alive())
+	processtest.Must(s.t, s.alive())
 }
 
 var peakPattern = regexp.MustCompile(`VmHWM:\s+(\d+) kB`)
 
 // watch starts the watchdog. The function that it returns stops it, and returns the most memory that was
-// resident since the process started.
+// resident in any node since it started.
 func (s *scenario) watch() (stop func() int) {
-	pid, stopped, peak := s.PID(), make(chan struct{}), make(chan int)
+	var pids []int
+	for _, n := range s.nodes {
+		pids = append(pids, n.PID())
+	}
+	stopped, peak := make(chan struct{}), make(chan int)
 	go func() {
 		most := 0
 		for last := false; !last; {
@@ -159,13 +187,17 @@ func (s *scenario) watch() (stop func() int) {
 				last = true
 			case <-time.After(50 * time.Millisecond):
 			}
-			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-			if match := peakPattern.FindSubmatch(status); match != nil {
-				kib, _ := strconv.Atoi(string(match[1]))
-				most = kib << 10
+			for _, pid := range pids {
+				status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+				if match := peakPattern.FindSubmatch(status); match != nil {
+					kib, _ := strconv.Atoi(string(match[1]))
+					most = max(most, kib<<10)
+				}
 			}
 			if most > s.limit/10*11 {
-				_ = s.Kill()
+				for _, n := range s.nodes {
+					_ = n.Kill()
+				}
 				break
 			}
 		}

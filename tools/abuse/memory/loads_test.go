@@ -3,6 +3,7 @@ package memory
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
@@ -47,6 +49,7 @@ var loads = append([]load{
 	{"message-ids", (*scenario).messageIDs, true, 16, map[string]string{"dedup.window.ms": "1h"}},
 	{"windows", (*scenario).windows, true, queuePartitions, map[string]string{"queue.window.max": strconv.Itoa(jobs)}},
 	{"compaction", (*scenario).compaction, false, 1, map[string]string{"cleanup.policy": "compact", "segment.bytes": "16MiB"}},
+	{"delayed-messages", (*scenario).delayedMessages, false, 16, map[string]string{"max.message.bytes": "5MiB"}},
 	{"small-batches", (*scenario).smallBatches, false, wide, nil},
 	{"listings", (*scenario).listings, false, 1000, nil},
 	{"small-requests", (*scenario).smallRequests, false, 1, nil},
@@ -166,13 +169,16 @@ func (s *scenario) subscriptions(topic string) (int, int, error) {
 		request.Add = append(request.Add, proto.SubscribePartition{TopicID: s.topics[topic], Partition: p,
 			LeaderEpoch: -1, LastEpoch: -1})
 	}
-	return s.attempt(s.times(s.plan.State, each*wide*300), 4, func(*client, int) error {
-		c, err := s.dial()
+	return s.attempt(s.times(s.plan.State, each*wide*300), 4, func(to *client, _ int) error {
+		c, err := s.dial(to.node)
 		var rejected error
 		for i := 0; err == nil && i < each; i++ {
 			var r proto.SubscribeResponse
-			if err = c.Call(s.ctx, &request, &r); len(r.Errors) > 0 {
-				rejected = &r.Errors[0].Error
+			err = c.Call(s.ctx, &request, &r)
+			for k := range r.Errors {
+				if e := &r.Errors[k].Error; !s.misdirected(e) {
+					rejected = e
+				}
 			}
 		}
 		return cmp.Or(err, rejected)
@@ -261,16 +267,44 @@ func (s *scenario) compaction(topic string) (accepted, rejected int, err error) 
 		}))
 	})
 	for passes := 0.0; err == nil && passes == 0; time.Sleep(time.Second) {
-		passes, err = s.Metric("pulsemq_compactions_total")
+		passes, err = s.nodes[0].Metric("pulsemq_compactions_total")
 	}
 	return accepted, rejected, err
+}
+
+// delayedMessages schedules large messages for many partitions and the same time, and waits for their delivery.
+func (s *scenario) delayedMessages(topic string) (accepted, rejected int, err error) {
+	value, due := make([]byte, 4<<20), time.Now().Add(10*time.Second)
+	producer, err := s.nodes[0].Connect().NewProducer()
+	if err != nil {
+		return 0, 0, err
+	}
+	ctx, cancel := context.WithDeadline(s.ctx, due)
+	defer cancel()
+	n := s.times(s.plan.Budgets[memory.DelayedMessages].Max, len(value))
+	for ; accepted < n; accepted++ {
+		_, err := producer.Send(ctx, &pulsemq.Message{Topic: topic, Key: fmt.Append(nil, accepted), Value: value, DeliverAt: due})
+		if isAny(err, proto.CodeOverloaded, context.DeadlineExceeded) {
+			break
+		} else if err != nil {
+			return 0, 0, err
+		}
+	}
+	return accepted, n - accepted, process.Poll(s.ctx, 5*time.Minute, func() error {
+		delivered := 0.0
+		for _, node := range s.nodes {
+			count, _ := node.Metric("pulsemq_scheduled_delivered_total")
+			delivered += count
+		}
+		return process.Want(int(delivered) >= accepted || s.alive() != nil, "%.0f of %d messages were delivered", delivered, accepted)
+	})
 }
 
 // smallRequests leaves 32 fetches waiting on each of many connections.
 func (s *scenario) smallRequests(topic string) (int, int, error) {
 	const each = 32
-	return s.attempt(min(s.times(s.plan.Budgets[memory.SmallRequests].Max, each*512), s.plan.Connections/2), 8, func(*client, int) error {
-		c, err := s.dial()
+	return s.attempt(min(s.times(s.plan.Budgets[memory.SmallRequests].Max, each*512), s.plan.Connections/2), 8, func(to *client, _ int) error {
+		c, err := s.dial(to.node)
 		if err != nil {
 			return err
 		}
@@ -307,7 +341,7 @@ func (s *scenario) listings(topic string) (int, int, error) {
 		case 1:
 			_, err = ask[*kmsg.ListGroupsResponse](s, c, &kmsg.ListGroupsRequest{})
 		case 2:
-			r, err := process.Request(s.ctx, s.API().Base, "GET /api/v1/"+[]string{"topics", "groups"}[i/4%2], nil)
+			r, err := process.Request(s.ctx, s.nodes[c.node].API().Base, "GET /api/v1/"+[]string{"topics", "groups"}[i/4%2], nil)
 			if err != nil {
 				return closedAsOverloaded(err)
 			} else if r.Code == http.StatusServiceUnavailable || r.Code == http.StatusGatewayTimeout {
@@ -349,7 +383,7 @@ func (s *scenario) batches(topic string) (int, int, error) {
 	n := s.times(int(s.plan.Ingest), partitions*len(batch))
 	return s.attempt(n, 64, func(c *client, i int) error {
 		if i%max(1, n/100) == 0 {
-			reader, err := s.dial()
+			reader, err := s.dial(c.node)
 			if err != nil {
 				return err
 			}
