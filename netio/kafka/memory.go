@@ -152,7 +152,7 @@ func (s *session) canReserve(cost int) bool {
 	return s.reactor.Memory.Requests.Fits(s.conn.MemoryPrincipal(), cost)
 }
 
-// addReservation adds to the memory that an exchange has reserved.
+// addReservation adds memory that is already allocated to an exchange's reservation.
 func (s *session) addReservation(x *exchange, bytes int) {
 	if !x.memory.Large() {
 		s.reactor.reservations++
@@ -183,8 +183,12 @@ func (s *session) reserve(x *exchange, cost int) bool {
 		return false
 	case !s.checkMemory(x, cost):
 		return false
+	case !s.conn.Reserve(&s.reactor.Memory.Requests, &x.memory, cost): // another thread was faster
+		s.awaitMemory(x, cost)
+		return false
+	case x.memory.Large():
+		s.reactor.reservations++
 	}
-	s.addReservation(x, cost)
 	return true
 }
 
