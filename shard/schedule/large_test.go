@@ -72,6 +72,28 @@ func TestDeliveriesOfLargeMessagesWaitForMemory(t *testing.T) {
 	}
 }
 
+func TestAStalledDeliveryGivesUpItsMemory(t *testing.T) {
+	n := newNode(t, 4<<20, 2, "max.message.bytes", "4MiB")
+	pool := memory.NewPool(memory.Plan{})
+	n.Owner(n.id).Ledger.DelayedMessages = pool.Budget(memory.DelayedMessages)
+	n.setAvailable(0, false)
+	for p := range 2 {
+		n.schedule(forPartition(p, largestValue(2<<20), time.Second))
+		n.RunUntilIdle()
+	}
+	for _, p := range []int{1, 0} {
+		n.setAvailable(p, true)
+		for range 50 {
+			if n.pass(200 * time.Millisecond); pool.Free() < -3<<20 {
+				t.Fatalf("%d bytes are reserved, want one message at a time", -pool.Free())
+			}
+		}
+		if got := len(n.records(p)); got != 1 {
+			t.Errorf("partition %d has %d messages, want 1", p, got)
+		}
+	}
+}
+
 // previousLevel is the metadata of a cluster whose upgrade has not been finalized.
 type previousLevel struct{ core.View }
 
