@@ -26,7 +26,7 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
 
 // mostGranted returns the broker's memory when its state and connections are at their limits, and every kind of client
-// has reserved from every budget until it was rejected.
+// has reserved from every budget until it was rejected. It excludes each client's essential amounts (see ADR 128).
 func mostGranted(p *MemoryPlan) int {
 	pool := memory.NewPool(p.Plan)
 	state, connections := pool.Budget(memory.State), pool.Budget(memory.Connections)
@@ -39,9 +39,9 @@ func mostGranted(p *MemoryPlan) int {
 			for _, who := range []memory.Principal{{}, {Account: new(memory.Account)}, {Account: new(memory.Account), Admin: true}} {
 				bytes := b.Max
 				if use == memory.DelayedMessages {
-					bytes = int(MiB) // the default limit; the guarantees list larger messages as an exception
+					bytes = int(MiB) // the default limit on a message
 				}
-				for ; bytes >= 32<<10; bytes /= 2 {
+				for ; bytes > 32<<10; bytes /= 2 {
 					for n := 0; n < 100 && b.Reserve(new(memory.Reservation), who, bytes); n++ {
 					}
 				}

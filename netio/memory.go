@@ -67,7 +67,7 @@ func (c *Conn) MemoryPrincipal() memory.Principal {
 
 // Reserve reserves memory for the connection. It looks up permissions only for a large amount.
 func (c *Conn) Reserve(b *memory.Budget, r *memory.Reservation, bytes int) bool {
-	return b.ReserveSmall(r, bytes) || b.Reserve(r, c.MemoryPrincipal(), bytes)
+	return b.ReserveSmall(r, bytes) || b.ReserveLarge(r, c.MemoryPrincipal(), bytes)
 }
 
 // FlushDue reports whether a session should wait for the next Reactor.Turn before it builds a

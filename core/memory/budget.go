@@ -43,9 +43,12 @@ func (r *Reservation) Large() bool { return r.large > 0 }
 
 // Reserve adds to a reservation. If there is no memory, it returns false and changes nothing.
 func (b *Budget) Reserve(r *Reservation, who Principal, bytes int) bool {
-	if b.ReserveSmall(r, bytes) {
-		return true
-	}
+	return b.ReserveSmall(r, bytes) || b.ReserveLarge(r, who, bytes)
+}
+
+// ReserveLarge is like Reserve, without the exception for small amounts. It is for a client that can have many
+// reservations at once.
+func (b *Budget) ReserveLarge(r *Reservation, who Principal, bytes int) bool {
 	if overdraft, ok := b.admit(who, bytes); ok && b.borrow(bytes, overdraft) || b.admitAlone() {
 		b.Charge(r, who, bytes)
 		return true
@@ -68,7 +71,7 @@ func (b *Budget) ReserveSmall(r *Reservation, bytes int) bool {
 	return true
 }
 
-// Fits reports whether there is room for a reservation, without the exception for small ones.
+// Fits reports whether ReserveLarge would succeed.
 func (b *Budget) Fits(who Principal, bytes int) bool {
 	overdraft, ok := b.admit(who, bytes)
 	return ok && b.Used()+bytes <= b.available(overdraft) || b.admitAlone()

@@ -41,14 +41,14 @@ func TestBudgetsShareAPool(t *testing.T) {
 
 func TestEachKindOfClientLeavesSomeOverdraftForTheNext(t *testing.T) {
 	for _, stateBytes := range []int{10 * mib, 100 * mib} {
-		pool := poolWith(Requests, Size{Max: 64 * mib}, 10*mib, 8*mib)
-		state, b := pool.Budget(State), pool.Budget(Requests)
+		pool := poolWith(APIResponses, Size{Max: 64 * mib}, 10*mib, 8*mib)
+		state, b := pool.Budget(State), pool.Budget(APIResponses)
 		state.Set(stateBytes)
 		got := []int{fill(&b, Principal{}, mib), fill(&b, user(), mib), fill(&b, Principal{}, 32*kib), fill(&b, admin(), mib)}
 		if want := []int{4 * mib, 2 * mib, mib, mib}; !slices.Equal(got, want) {
 			t.Errorf("with %d bytes of state: got %v, want %v", stateBytes, got, want)
 		}
-		if !b.Reserve(new(Reservation), Principal{}, 4*kib) {
+		if small := pool.Budget(SmallRequests); !small.Reserve(new(Reservation), Principal{}, 4*kib) {
 			t.Error("a heartbeat was rejected")
 		}
 	}

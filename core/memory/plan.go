@@ -63,7 +63,7 @@ func (p *Plan) Guaranteed(process Process) (bytes int) {
 }
 
 // Essential returns what the broker's own threads can take when even the overdraft is used up. It excludes the
-// few kilobytes that each client can.
+// essential amounts of clients.
 func (p Process) Essential() (bytes int) {
 	for use := range Uses {
 		r, each := &table[use], table[use].transient

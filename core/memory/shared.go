@@ -101,7 +101,7 @@ func (c *Claim) tryAs(admin bool, bytes int) (freed <-chan struct{}) {
 		bytes = min(bytes, s.budget.ReservationMax())
 	}
 	defer c.dropEmptyAccount()
-	if s.budget.Reserve(&c.reservation, Principal{c.account(), admin}, bytes) {
+	if s.budget.ReserveLarge(&c.reservation, Principal{c.account(), admin}, bytes) {
 		return nil
 	}
 	if s.freed == nil {

@@ -105,8 +105,8 @@ var table = [Uses]row{
 		name:     "Kafka requests, and requests above 4 KiB on the client port",
 		whenFull: "Requests get `OVERLOADED`. Kafka requests wait, and their connection closes after 30 seconds.",
 		scope:    perReactor, limitShare: 8, atLeast: 16 * mib, guaranteed: 2 * mib,
-		rules: rules{leave: 2, anyone: 3, principal: 2, admin: 2,
-			small: 32 * kib, essential: 4 * kib, perClient: true, transient: 512 * kib},
+		// The essential amount is for Kafka connections, which serve one request at a time and can't be told to retry.
+		rules: rules{leave: 2, anyone: 3, principal: 2, admin: 2, essential: 32 * kib, perClient: true, transient: 512 * kib},
 	},
 	SmallRequests: {
 		name:     "Other requests on the client port",

@@ -268,6 +268,21 @@ func TestRequestsTakeTurnsWithTheOverdraftWhileTheMemoryPoolIsEmpty(t *testing.T
 	}
 }
 
+func TestACommitPassesAFloodOfSmallRequests(t *testing.T) {
+	b := newBenchOnPool(t, 64<<10, testRequestMemory, nil, memory.NewPool(memory.Plan{}))
+	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
+	for range 100 {
+		b.waits(deleting(30))
+	}
+	if b.waits(request(1, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "orders", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 32)}}})) {
+		t.Error("a commit of 32 partitions waits for memory")
+	}
+	if b.reactor.Reserved() < testRequestMemory {
+		t.Errorf("only %d bytes of the flood are counted", b.reactor.Reserved())
+	}
+}
+
 // The request is malformed, so decoding it closes the connection.
 func TestLargeRequestsAreNotDecodedWithoutMemory(t *testing.T) {
 	b := newMemoryBench(t)

@@ -45,7 +45,7 @@ func (s *session) reservePayload(h *proto.FrameHeader) bool {
 
 // reserve adds to the reservation of the request that is being read, or rejects the request.
 func (s *session) reserve(bytes int) bool {
-	if !s.conn.Reserve(&s.reactor.Memory.Requests, &s.in.memory, bytes) {
+	if !s.reactor.Memory.Requests.ReserveLarge(&s.in.memory, s.conn.MemoryPrincipal(), bytes) {
 		s.rejectUnread(netio.ErrOverloaded)
 		return false
 	}
