@@ -108,7 +108,7 @@ const (
 	GroupsBytesMax          = 12 << 20
 
 	// GroupTopicsMax limits the topics that a member subscribes to.
-	GroupTopicsMax = 100
+	GroupTopicsMax = GroupPartitionsMax
 
 	// GroupPatternBytesMax limits the length of a member's subscription pattern.
 	GroupPatternBytesMax = 255

@@ -75,6 +75,11 @@ func (c *Conn) Reserve(b *memory.Budget, r *memory.Reservation, bytes int) bool 
 // unread responses counts them only when the turn ends. Waiting limits that uncounted memory.
 func (r *Reactor) FlushDue() bool { return r.unflushed > r.Memory.Unsent.Limit()/8 }
 
+// HasRoomToSend reports whether the budget for unread responses has room for more bytes.
+func (r *Reactor) HasRoomToSend(bytes int) bool {
+	return r.unsent+r.unflushed+bytes <= r.Memory.Unsent.Limit()
+}
+
 // AwaitDrain reports whether a session should wait for the socket to accept its queued responses
 // before it builds another. If so, the session's Resume is called later. Unlike record batches,
 // these responses are on the heap, in one buffer that is copied as it grows.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // down has no condition, because an unreachable broker reports no signals.
@@ -375,6 +376,14 @@ var Table = []*Alert{down, {
 	Check:   "`pulsectl group describe GROUP` lists the topics that a group reads. Look at the groups that subscribe with a pattern, and at the alert MemoryFull.",
 	Next:    "Split the group's topics among several groups, or delete topics that it no longer needs.",
 	when:    []condition{{lowest, "pulsemq_group_topics_left_out", 1, ">", 0}},
+}, {
+	Name: "GroupAtLimit", Severity: Watch, Scope: Group, Page: "groups.md",
+	Summary: "Group %s has reached a limit",
+	Meaning: "the group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes",
+	Check:   "`pulsectl health` and the coordinator's log name the limit. The current consumers keep their partitions, but other partitions may have no consumer. `pulsectl group lag GROUP` shows those.",
+	Next:    "Depending on the limit, split the group, finalize the upgrade, delete unused groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics.",
+	when:    positive("pulsemq_group_limit_reached"),
+	detail:  func(v []float64) string { return core.GroupLimit(v[0]).String() },
 }, {
 	Name: "GroupBlocked", Severity: Watch, Scope: Group, Page: "concepts/transactions.md",
 	Summary: "Group %s is blocked by a transaction",

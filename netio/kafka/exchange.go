@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // header is a request header.
@@ -12,6 +13,7 @@ type header struct {
 	correlation int32
 	flexible    bool
 	raw         bool // a SASL message without a header; see sasl.raw
+	truncated   bool // only the start of an oversized SyncGroup is kept
 }
 
 // exchange is a request and its response. Exchanges are queued in request order. A Produce exchange
@@ -26,6 +28,9 @@ type exchange struct {
 
 	memory memory.Reservation
 	waited bool // it has reached the front of the memory wait queue
+
+	join          *mail.KafkaCommand // of a JoinGroup that waits for the coordinator
+	responseBytes int                // the expected size of a very large response
 
 	topics        []produceTopic
 	parts         []producePart

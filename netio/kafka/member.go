@@ -15,16 +15,22 @@ import (
 // forward sends a request to the group's coordinator. If that fails, it calls the rejected function
 // to build the error response.
 func (s *session) forward(command *mail.KafkaCommand, rejected func(*proto.Error) kmsg.Response) {
-	var response kmsg.Response
+	var response any
 	p := &plan{session: s}
 	p.group(command, func(a *mail.Response, e *proto.Error) {
 		if e != nil {
 			response = rejected(e)
 		} else {
-			response = a.Body.(kmsg.Response)
+			response = a.Body
 		}
 	})
-	p.then(func() kmsg.Response { return response })
+	p.then(func() kmsg.Response {
+		if wide, ok := response.(*mail.WideJoin); ok {
+			s.streamJoin(wide)
+			return nil
+		}
+		return response.(kmsg.Response)
+	})
 }
 
 func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
@@ -36,13 +42,19 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	} else {
 		command.NewMemberID = s.conn.Client.Name + "-" + rand.Text()
 	}
+	// All members wait at the same time, so neither the request's bytes nor m may stay in memory.
+	x, member := *s.exchanges.Front(), m.MemberID
+	if x.join = command; x.memory.Large() {
+		s.reactor.PutBuffer(x.body)
+		s.releaseHeld(x.held)
+		x.body, x.held = nil, 0
+	}
 	s.forward(command, func(e *proto.Error) kmsg.Response {
 		if !e.Code.Retriable() { // the response has no error message field
 			s.reactor.logRateLimited(slog.LevelWarn, "a Kafka client could not join its group",
 				[]any{"remote", s.conn.Remote(), "error", e.Error()})
 		}
-		return &kmsg.JoinGroupResponse{ErrorCode: groupCodeOf(e), Generation: -1,
-			MemberID: m.MemberID}
+		return &kmsg.JoinGroupResponse{ErrorCode: groupCodeOf(e), Generation: -1, MemberID: member}
 	})
 }
 
@@ -56,7 +68,8 @@ func memberCodeOf(e *proto.Error) int16 {
 }
 
 func (s *session) syncGroup(m *kmsg.SyncGroupRequest) {
-	s.forward(&mail.KafkaCommand{Group: m.Group, Request: m}, func(e *proto.Error) kmsg.Response {
+	command := &mail.KafkaCommand{Group: m.Group, Request: m, Truncated: (*s.exchanges.Front()).truncated}
+	s.forward(command, func(e *proto.Error) kmsg.Response {
 		return &kmsg.SyncGroupResponse{ErrorCode: memberCodeOf(e)}
 	})
 }

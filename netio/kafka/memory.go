@@ -39,7 +39,7 @@ const (
 	stepBytes         = 384
 	createdTopicBytes = 6 << 10
 
-	// joinReservedTime is how long a JoinGroup request keeps its reservation.
+	// joinReservedTime is how long a JoinGroup request keeps its reservation at most.
 	joinReservedTime = int64(time.Second)
 )
 
@@ -269,7 +269,7 @@ func (r *reactor) wakeMemoryWait(p *netio.Principal) {
 // take minutes, and the other members may need the memory to commit and rejoin. The coordinator has
 // accepted the member by now, and counts it toward its own limit.
 func (s *session) releaseJoin() {
-	if x := *s.exchanges.Front(); x.api == apiJoinGroup && s.reactor.Now()-x.received >= joinReservedTime {
+	if x := *s.exchanges.Front(); x.join != nil && (x.join.Released() || s.reactor.Now()-x.received >= joinReservedTime) {
 		s.reactor.endReservation(x)
 	}
 }
@@ -284,7 +284,7 @@ func (s *session) chargeResponse(bytes int) {
 // responseBytes estimates the memory of a shard's response. It returns 0 for responses that the
 // request's own cost already covers.
 func responseBytes(body any) (bytes int) {
-	const memberBytes, offsetBytes, groupBytes = 512, 256, 128
+	const memberBytes, offsetBytes, groupBytes, nameBytes = 512, 256, 128, 64
 	switch body := body.(type) {
 	case *proto.CreateTopicResponse:
 		return createdTopicBytes
@@ -292,6 +292,8 @@ func responseBytes(body any) (bytes int) {
 		for i := 0; body.Op == mail.OffsetsFetchAll && i < len(body.Offsets); i++ {
 			bytes += offsetBytes + len(body.Offsets[i].Metadata)
 		}
+	case *mail.WideJoin:
+		return body.Bytes
 	case []mail.ProducerState:
 		return listedBytes * len(body)
 	case []kmsg.ListGroupsResponseGroup:
@@ -304,7 +306,7 @@ func responseBytes(body any) (bytes int) {
 		}
 	case *kmsg.ConsumerGroupDescribeResponseGroup:
 		for _, m := range body.Members {
-			bytes += memberBytes + groupBytes*(len(m.SubscribedTopics)+len(m.Assignment.TopicPartitions))
+			bytes += memberBytes + nameBytes*len(m.SubscribedTopics) + groupBytes*len(m.Assignment.TopicPartitions)
 		}
 	}
 	return bytes

@@ -191,13 +191,15 @@ func (s *session) parseHeader(r *reader) {
 		limit = produceBytesMax
 	case apiFetch:
 		limit = fetchBytesMax
-	case apiSyncGroup:
-		limit = core.GroupRecordBytesMax
+	case apiSyncGroup: // closing the leader's connection would make its group rebalance forever
+		limit, h.truncated = produceBytesMax, size > s.reactor.rebalanceBytesMax()
+	case apiJoinGroup:
+		limit = s.reactor.rebalanceBytesMax()
 	case apiMetadata, apiListOffsets, apiOffsetCommit, apiOffsetFetch, apiOffsetForLeaderEpoch,
 		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
 		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
 		apiListReassignments, apiDescribeTopicPartitions, apiAddPartitionsToTxn, apiTxnOffsetCommit,
-		apiDescribeProducers:
+		apiDescribeProducers, apiConsumerHeartbeat, apiShareHeartbeat:
 		limit = max(limit, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {
@@ -248,10 +250,14 @@ func (s *session) parseBody(b []byte) []byte {
 		in.body = s.reactor.GetBuffer()
 	}
 	n := min(len(b), in.left)
-	if !s.hold(n) {
+	kept := n
+	if in.header.truncated {
+		kept = min(n, fieldsBytesMax-len(in.body))
+	}
+	if !s.hold(kept) {
 		return nil
 	}
-	in.body = append(in.body, b[:n]...)
+	in.body = append(in.body, b[:kept]...)
 	in.left -= n
 	if in.left == 0 {
 		body := in.body

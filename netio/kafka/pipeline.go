@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -82,7 +83,7 @@ func (s *session) respond(m kmsg.Response) {
 	if x.api != apiVersions {
 		m.SetVersion(x.version)
 	}
-	b := s.conn.Head()
+	b := slices.Grow(s.conn.Head(), x.responseBytes+x.responseBytes/16)
 	w := writer{b: b, flexible: x.flexible && x.api != apiVersions}
 	w.begin(x.header)
 	w.b = m.AppendTo(w.b)

@@ -75,6 +75,9 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 
 // PartDone implements netio.Parts.
 func (c *scatter) PartDone(part int, a *mail.Response, e *proto.Error) {
+	if e == nil {
+		e = c.session.expandDescription(a)
+	}
 	if e != nil {
 		c.session.reactor.Stats.Fail(e.Code)
 		c.parts.done(part, nil, e)

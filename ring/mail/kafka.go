@@ -1,6 +1,8 @@
 package mail
 
 import (
+	"sync/atomic"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -18,7 +20,20 @@ type KafkaCommand struct {
 	NewMemberID string
 	// InitialDelay is how long an empty classic group waits for more members, in nanoseconds.
 	InitialDelay int64
+	// Truncated is set if the assignments of a SyncGroup were too large, and have been discarded.
+	Truncated bool
+
+	released atomic.Bool
 }
+
+// Release is called by the coordinator when it no longer needs a Request whose response may take minutes.
+func (c *KafkaCommand) Release() {
+	c.Request = nil
+	c.released.Store(true)
+}
+
+// Released reports whether Release has been called.
+func (c *KafkaCommand) Released() bool { return c.released.Load() }
 
 // OffsetsOp is the operation that a GroupOffsets requests.
 type OffsetsOp uint8

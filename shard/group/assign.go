@@ -6,6 +6,9 @@ import "slices"
 // unless loads would then differ by more than one.
 func (g *Group) reassign(now int64) {
 	g.Epoch = g.nextEpoch()
+	if g.unusedNames {
+		g.dropUnusedNames()
+	}
 	if g.Kind == Queue {
 		g.reassignQueue()
 		return
@@ -13,26 +16,19 @@ func (g *Group) reassign(now int64) {
 	for _, m := range g.Members {
 		m.load = 0
 	}
-	subscribers := make([][]*Member, len(g.Topics)) // each topic's subscribers, sorted by ID
-	uniform := true
+	subscribers, uniform := g.subscriberLists(), true
 	for i, t := range g.Topics {
-		subscribers[i] = g.subscribers(t)
 		uniform = uniform && len(subscribers[i]) == len(g.Members)
-	}
-	free := 0
-	for i, t := range g.Topics {
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
 			if p.Target == nil {
 				p.Target = p.Holder
 			}
-			if p.Target != nil && !slices.Contains(subscribers[i], p.Target) {
+			if p.Target != nil && !p.Target.subscription.hasTopic(i) {
 				p.Target = nil
 			}
 			if p.Target != nil {
 				p.Target.load++
-			} else if len(subscribers[i]) > 0 {
-				free++
 			}
 		}
 	}
@@ -131,11 +127,14 @@ func leastLoaded(members []*Member) *Member {
 func (g *Group) balance(subscribers [][]*Member) {
 	for moved := true; moved; {
 		moved = false
+		var to *Member
 		for i, t := range g.Topics {
 			if len(subscribers[i]) < 2 {
 				continue
 			}
-			to := leastLoaded(subscribers[i])
+			if i == 0 || len(subscribers[i-1]) == 0 || &subscribers[i-1][0] != &subscribers[i][0] { // another list
+				to = leastLoaded(subscribers[i])
+			}
 			for k := len(t.Partitions) - 1; k >= 0; k-- {
 				p := &t.Partitions[k]
 				if p.Target.load-to.load < 2 {

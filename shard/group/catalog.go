@@ -3,7 +3,6 @@ package group
 import (
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -19,11 +18,10 @@ const topicScanInterval = 1e9
 // are still reading. That can happen because each command carries the catalog of the reactor
 // (network thread) that received it, and reactors learn of changes at different times.
 func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
-	moreRoom := g.LeftOut > 0 && g.SizeMax > g.catalogSizeMax // as when a memory shortage has ended
 	switch {
 	case len(g.Members) == 0 || catalog.Epoch() < g.catalogEpoch:
 		return 0
-	case !g.unresolved && (catalog.Epoch() == g.catalogEpoch && !moreRoom ||
+	case !g.unresolved && (catalog.Epoch() == g.catalogEpoch && !g.hasMoreRoom() ||
 		g.catalogEpoch != 0 && now-g.catalogAt < topicScanInterval):
 		return 0
 	}
@@ -34,20 +32,24 @@ func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
 	return g.scanned
 }
 
+// hasMoreRoom reports whether topics that were left out may fit now, as when a memory shortage has ended.
+func (g *Group) hasMoreRoom() bool { return g.LeftOut > 0 && g.SizeMax-g.membersSize() > g.catalogRoom }
+
 // resolveTopics resolves the members' subscriptions, and reports whether the topics changed.
 func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	g.catalogEpoch, g.catalogAt, g.unresolved = catalog.Epoch(), now, false
-	g.catalogSizeMax = g.SizeMax
-	found := make(map[string]*core.Topic)
-	patterns := make(map[string]*regexp.Regexp)
-	for _, m := range g.Members {
-		for _, name := range m.Names {
-			if t := catalog.TopicByName(name); t != nil && !core.TopicReserved(name) {
-				found[name] = t
-			}
+	g.catalogRoom, g.unusedTopics = g.SizeMax-g.membersSize(), false
+	found := make(map[string]*core.Topic, len(g.Topics))
+	for i := range g.listedNames().each {
+		name := g.names.list[i]
+		if t := catalog.TopicByName(name); t != nil && !core.TopicReserved(name) {
+			found[name] = t
 		}
-		if m.pattern != nil {
-			patterns[m.Pattern] = m.pattern
+	}
+	patterns := make(map[string]*regexp.Regexp)
+	for _, s := range g.subscriptions {
+		if s.compiled != nil {
+			patterns[s.pattern] = s.compiled
 		}
 	}
 	g.addPatterns(found, catalog, patterns)
@@ -61,13 +63,12 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		old[t.ID] = t
 	}
 	changed := false
-	topics, left, room := make([]*Topic, 0, len(names)), core.GroupPartitionsMax,
-		g.SizeMax-g.membersSize()
+	topics, left, room := make([]*Topic, 0, len(names)), core.GroupPartitionsMax, g.catalogRoom
 	total := 0                   // partitions that the group assigns
 	for _, name := range names { // topics already assigned have priority over new ones
 		if mine := old[found[name].ID]; mine != nil {
 			left -= len(mine.Partitions)
-			room -= topicSize(name, len(mine.Partitions))
+			room -= g.topicSize(name, mine.listed, len(mine.Partitions))
 			total += len(mine.Partitions)
 		}
 	}
@@ -75,10 +76,10 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	g.LeftOut = 0
 	for _, name := range names {
 		t := found[name]
-		mine := old[t.ID]
-		more, grown := len(t.Partitions), topicSize(name, len(t.Partitions))
+		mine, listed := old[t.ID], findName(&g.names, name, len(topics))
+		more, grown := len(t.Partitions), g.topicSize(name, listed, len(t.Partitions))
 		if mine != nil {
-			more, grown = more-len(mine.Partitions), grown-topicSize(name, len(mine.Partitions))
+			more, grown = more-len(mine.Partitions), grown-g.topicSize(name, listed, len(mine.Partitions))
 		}
 		grown += g.assignmentsSize(len(g.Members), total+max(0, more)) -
 			g.assignmentsSize(len(g.Members), total)
@@ -93,7 +94,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 			g.LeftOut++
 		}
 		if mine == nil {
-			mine, changed = &Topic{ID: t.ID, Name: name}, true
+			mine, changed = &Topic{ID: t.ID, Name: name, listed: listed}, true
 			g.useTopics(mail.OnlyTopic(name))
 		}
 		delete(old, t.ID)
@@ -104,7 +105,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		topics = append(topics, mine)
 	}
 	if len(old) > 0 { // notify members that had partitions of a removed topic
-		changed = true
+		changed, g.unusedNames = true, true
 		lost := make(map[*Member]bool)
 		for _, t := range old {
 			for i := range t.Partitions {
@@ -123,15 +124,10 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	}
 	g.Topics = topics
 	if changed {
-		g.Dirty = true
+		g.Dirty, g.topicsByID = true, nil
+		for _, s := range g.subscriptions {
+			s.topics = nil
+		}
 	}
 	return changed
-}
-
-// subscribesTo reports whether a member subscribes to a topic.
-func (m *Member) subscribesTo(t *Topic) bool {
-	if _, ok := slices.BinarySearchFunc(m.Names, t.Name, strings.Compare); ok {
-		return true
-	}
-	return m.pattern != nil && m.pattern.MatchString(t.Name)
 }

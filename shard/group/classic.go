@@ -27,6 +27,11 @@ type classic struct {
 
 	notBefore int64          // monotonic; the first rebalance waits for more members until then
 	replies   []classicReply // for the coordinator to send
+
+	outline   bool  // the record omits the metadata and assignments
+	memoryMax int   // the limit that the broker's memory puts on Group.fullSize
+	lacks     int   // the growth for the leader's last assignments, if they did not fit
+	retryAt   int64 // monotonic; when to check for the room that the group lacks
 }
 
 // classicPhase is stored: numbers are never reused.
@@ -42,7 +47,8 @@ const (
 // classicMember is the extra state of a member of a classic group.
 type classicMember struct {
 	protocols  []kmsg.JoinGroupRequestProtocol // in its order of preference
-	assignment []byte
+	assignment []byte                          // during a rebalance, the previous one
+	lacks      int                             // the growth for its last metadata, if that did not fit
 
 	// The JoinGroup or SyncGroup that is waiting for the other members. The client sends no
 	// heartbeats meanwhile, so its session does not expire.
@@ -51,7 +57,7 @@ type classicMember struct {
 
 type classicReply struct {
 	request  *mail.Request
-	response kmsg.Response
+	response any // a kmsg response or a *mail.WideJoin
 }
 
 // awaitsRebalance reports whether a classic member is waiting for the rebalance.
@@ -69,7 +75,7 @@ func (m *classicMember) metadata(protocol string) ([]byte, bool) {
 	return nil, false
 }
 
-func (c *classic) reply(r *mail.Request, response kmsg.Response) {
+func (c *classic) reply(r *mail.Request, response any) {
 	c.replies = append(c.replies, classicReply{r, response})
 }
 
@@ -89,6 +95,7 @@ func (c *classic) removed(m *Member, left int) {
 	c.interrupt(m, kafkaUnknownMember)
 	if left == 0 {
 		c.phase, c.protocol, c.leader, c.notBefore = classicEmpty, "", "", 0
+		c.outline, c.lacks = false, 0
 		c.nextGeneration()
 	}
 }
@@ -131,14 +138,17 @@ func (g *Group) rebalance(now int64) {
 // beginGeneration starts a generation and responds to the members that joined.
 func (g *Group) beginGeneration(now int64) {
 	c := g.classic
+	if g.wide {
+		g.dropUnusedPackedNames()
+	}
 	c.nextGeneration()
 	c.phase, c.protocol, g.Epoch = classicSyncing, g.electProtocol(), g.nextEpoch()
 	deadline := now + g.rebalanceTimeout()
 	for _, m := range g.Members {
-		m.Version, m.RebalanceDeadline, m.classic.assignment = g.Epoch, deadline, nil
+		m.Version, m.RebalanceDeadline = g.Epoch, deadline
 		if r := m.classic.join; r != nil {
 			m.classic.join, m.LastHeartbeat = nil, now
-			c.reply(r, g.joinResponse(m))
+			c.reply(r, g.forReactor(g.joinResponse(m)))
 		}
 	}
 }

@@ -61,8 +61,9 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	c.configure(e)
 	request := *r
 	if response := e.joinClassic(&request, b, command, &c.pending, c.shard().Now); response != nil {
-		e.classic.reply(&request, response)
+		e.classic.reply(&request, e.forReactor(response))
 	}
+	command.Kafka.Release()
 	c.Changed(e)
 	return nil
 }
@@ -98,16 +99,22 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 		pending.add(m.ID)
 		return joinError(m.ID, kafkaMemberIDRequired)
 	}
+	protocolType := c.protocolType // it differs only if the group is empty
+	if c.protocolType = b.ProtocolType; !g.fitClassic(m, old, now) {
+		c.protocolType, g.wide = protocolType, g.wide && len(g.Members) > 0
+		return joinError(b.MemberID, kafkaGroupMaxSizeReached)
+	}
+	outlined := old != nil && g.isOutlined(old)
 	if old != nil && old.ID == m.ID && sameProtocols(old.classic, m.classic) &&
 		(c.phase == classicSyncing || c.phase == classicStable && m.ID != c.leader) {
 		old.LastHeartbeat = now
 		return g.joinResponse(old) // it missed the response
 	}
 	if delay := command.Kafka.InitialDelay; c.phase == classicEmpty {
-		c.protocolType, c.leader, c.notBefore = b.ProtocolType, m.ID, now+min(delay, m.RebalanceTimeout)
+		c.leader, c.notBefore = m.ID, now+min(delay, m.RebalanceTimeout)
 	}
 	g.putClassic(m, old)
-	if old != nil && old.ID != m.ID && c.phase == classicStable && g.electProtocol() == c.protocol {
+	if old != nil && old.ID != m.ID && !outlined && c.phase == classicStable && g.electProtocol() == c.protocol {
 		// A static member has returned, and no rebalance is needed. If it is the leader, it must
 		// not compute new assignments. A client that does not support SkipAssignment is told that
 		// another member is the leader.
@@ -122,6 +129,7 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 	return nil
 }
 
+// newClassicMember returns a member whose metadata still points into the request.
 func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now int64) *Member {
 	m := &Member{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
 		Host: command.Host, LastHeartbeat: now, classic: &classicMember{},
@@ -136,7 +144,7 @@ func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now 
 	for _, p := range b.Protocols {
 		if _, twice := m.classic.metadata(p.Name); !twice {
 			m.classic.protocols = append(m.classic.protocols,
-				kmsg.JoinGroupRequestProtocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
+				kmsg.JoinGroupRequestProtocol{Name: p.Name, Metadata: p.Metadata})
 		}
 	}
 	return m
@@ -158,13 +166,8 @@ func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) 
 		!slices.ContainsFunc(m.classic.protocols, common) {
 		return nil, kafkaInconsistentProtocol
 	}
-	more := m.size()
-	if old != nil {
-		more -= old.size() - len(old.classic.assignment)
-	} else if others == 0 {
-		more += len(b.ProtocolType) + textPrefixSize + core.GroupNameBytesMax
-	}
-	if others >= core.GroupMembersMax || more > 0 && g.Size()+more > g.SizeMax {
+	if others >= core.GroupMembersMax {
+		g.reached = core.GroupLimitMembers
 		return nil, kafkaGroupMaxSizeReached
 	}
 	return old, kafkaNone
@@ -208,11 +211,27 @@ func (g *Group) joinResponse(m *Member) *kmsg.JoinGroupResponse {
 		return response
 	}
 	for _, each := range g.Members {
+		if each != m && g.isOutlined(each) {
+			continue
+		}
 		metadata, _ := each.classic.metadata(c.protocol)
 		response.Members = append(response.Members, kmsg.JoinGroupResponseMember{
 			MemberID: each.ID, InstanceID: nullable(each.Instance), ProtocolMetadata: metadata})
 	}
 	return response
+}
+
+// forReactor returns the body of a JoinGroup response. The reactor unpacks the metadata of a wide group.
+func (g *Group) forReactor(response *kmsg.JoinGroupResponse) any {
+	if !g.wide || len(response.Members) == 0 {
+		return response
+	}
+	wide := &mail.WideJoin{Response: response, Bytes: g.fullSize()}
+	for i := range response.Members {
+		m := &response.Members[i]
+		wide.Metadata, m.ProtocolMetadata = append(wide.Metadata, unpacker{m.ProtocolMetadata, g.names.list}), nil
+	}
+	return wide
 }
 
 func joinError(member string, code int16) *kmsg.JoinGroupResponse {

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"bytes"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -29,7 +27,7 @@ func (e *groupState) classicMember(id, instance string, generation int32) (*Memb
 	return m, kafkaNone
 }
 
-func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
+func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest, truncated bool) {
 	e := c.ByName[b.Group]
 	m, code := e.classicMember(b.MemberID, textOf(b.InstanceID), b.Generation)
 	switch {
@@ -46,17 +44,17 @@ func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
 	}
 	request := *r
 	c.configure(e)
-	e.syncClassic(&request, m, b.GroupAssignment, c.shard().Now)
+	e.syncClassic(&request, m, b.GroupAssignment, truncated, c.shard().Now)
 	c.Changed(e)
 }
 
 // syncClassic sends members their assignments as soon as the leader has provided them.
 func (g *Group) syncClassic(r *mail.Request, m *Member,
-	assignments []kmsg.SyncGroupRequestGroupAssignment, now int64) {
+	assignments []kmsg.SyncGroupRequestGroupAssignment, truncated bool, now int64) {
 	c := g.classic
 	c.interrupt(m, kafkaRebalanceInProgress)
 	m.classic.sync, m.RebalanceDeadline = r, 0
-	if c.phase == classicSyncing && m.ID == c.leader && !g.assignClassic(assignments) {
+	if c.phase == classicSyncing && m.ID == c.leader && !g.assignClassic(assignments, truncated, now) {
 		c.interrupt(m, kafkaGroupMaxSizeReached)
 		g.rebalance(now)
 	}
@@ -67,32 +65,17 @@ func (g *Group) syncClassic(r *mail.Request, m *Member,
 		if r := m.classic.sync; r != nil {
 			m.classic.sync, m.LastHeartbeat = nil, now
 			c.reply(r, &kmsg.SyncGroupResponse{ProtocolType: nullable(c.protocolType),
-				Protocol: nullable(c.protocol), MemberAssignment: m.classic.assignment})
+				Protocol: nullable(c.protocol), MemberAssignment: g.decode(m.classic.assignment)})
 		}
 	}
-}
-
-// assignClassic returns false when the group's record has no room for the assignments.
-func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
-	size := g.Size()
-	for i := range assignments {
-		size += len(assignments[i].MemberAssignment)
-	}
-	if size > g.SizeMax {
-		return false
-	}
-	for i := range assignments {
-		if m := g.Member(assignments[i].MemberID); m != nil {
-			m.classic.assignment = bytes.Clone(assignments[i].MemberAssignment)
-		}
-	}
-	g.classic.phase, g.Dirty = classicStable, true
-	return true
 }
 
 func (c *Coordinator) heartbeatClassic(r *mail.Request, b *kmsg.HeartbeatRequest) {
 	e := c.ByName[b.Group]
 	_, code := e.classicMember(b.MemberID, textOf(b.InstanceID), b.Generation)
+	if code == kafkaNone {
+		c.retryGrowth(e)
+	}
 	if code == kafkaNone && e.classic.phase == classicJoining {
 		code = kafkaRebalanceInProgress
 	}

@@ -15,12 +15,17 @@ import (
 //	for each member: assignment | protocols uvarint, each: name | metadata
 //
 // It needs core.LevelCluster, because earlier releases treat data after the topics as corruption.
+// With flagWide, the assignments and metadata are packed.
 func (g *Group) appendClassic(b []byte) []byte {
 	c := g.classic
 	if c == nil {
 		return b
 	}
-	b = binary.AppendUvarint(append(b, byte(c.phase)), uint64(c.generation))
+	phase := c.phase
+	if c.outline || g.lacking() > 0 { // the next coordinator must ask the members for what is missing
+		phase = classicJoining
+	}
+	b = binary.AppendUvarint(append(b, byte(phase)), uint64(c.generation))
 	b = appendText(appendText(b, c.protocolType), c.protocol)
 	leader, ok := g.memberIndex(c.leader)
 	if !ok {
@@ -28,10 +33,18 @@ func (g *Group) appendClassic(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(leader+1))
 	for _, m := range g.Members {
-		b = appendText(b, string(m.classic.assignment))
+		assignment := m.classic.assignment
+		if c.outline || phase == classicSyncing {
+			assignment = nil
+		}
+		b = appendText(b, string(assignment))
 		b = binary.AppendUvarint(b, uint64(len(m.classic.protocols)))
 		for _, p := range m.classic.protocols {
-			b = appendText(appendText(b, p.Name), string(p.Metadata))
+			if b = appendText(b, p.Name); c.outline {
+				b = appendText(b, omittedMetadata)
+			} else {
+				b = appendText(b, string(p.Metadata))
+			}
 		}
 	}
 	return b
@@ -50,10 +63,11 @@ func (r *recordReader) classic(g *Group, now int64) {
 	}
 	deadline := now + g.rebalanceTimeout()
 	for _, m := range g.Members {
-		m.classic = &classicMember{assignment: r.blob()}
+		m.classic = &classicMember{assignment: r.blob(g)}
+		g.subscribe(m, nil)
 		for n := r.count(); n > 0 && !r.bad; n-- {
 			m.classic.protocols = append(m.classic.protocols,
-				kmsg.JoinGroupRequestProtocol{Name: r.text(), Metadata: r.blob()})
+				kmsg.JoinGroupRequestProtocol{Name: r.text(), Metadata: r.blob(g)})
 		}
 		r.bad = r.bad || len(m.classic.protocols) == 0
 		if c.phase != classicStable {
@@ -65,7 +79,11 @@ func (r *recordReader) classic(g *Group, now int64) {
 		len(g.Topics) > 0 || (c.phase == classicEmpty) != (len(g.Members) == 0)
 }
 
-func (r *recordReader) blob() []byte { return bytes.Clone(r.bytes(uint64(r.int()))) }
+func (r *recordReader) blob(g *Group) []byte {
+	b := bytes.Clone(r.bytes(uint64(r.int())))
+	r.bad = r.bad || g.wide && !packed(b).valid(len(g.names.list))
+	return b
+}
 
 // size returns the maximum size of this part of the record, whichever protocol is elected.
 func (c *classic) size() int {
@@ -85,7 +103,39 @@ func (m *classicMember) size() int {
 	}
 	size := textPrefixSize + len(m.assignment) + 1
 	for i := range m.protocols {
-		size += 2*textPrefixSize + len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
+		size += 2*textPrefixSize + len(m.protocols[i].Name) + max(len(m.protocols[i].Metadata), len(omittedMetadata))
+	}
+	return size
+}
+
+// joinSize is the size of a classic member without its assignment.
+func (m *Member) joinSize() int { return m.size() - len(m.classic.assignment) }
+
+// omittedMetadata replaces the members' metadata in an outline. An outline is the record of a group that is
+// too large to store: it has no assignments, and is in the phase classicJoining. To earlier releases, this
+// value is a subscription without topics.
+const omittedMetadata = "\x00\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x07omitted"
+
+func (g *Group) storesOutline() bool { return g.classic != nil && g.classic.outline }
+
+// isOutlined reports whether a member comes from an outline, and has not rejoined since.
+func (g *Group) isOutlined(m *Member) bool {
+	b := m.classic.protocols[0].Metadata
+	return g.decodedLen(b) == len(omittedMetadata) && string(g.decode(b)) == omittedMetadata
+}
+
+func (g *Group) outlineSize() int {
+	size := g.headerSize()
+	for _, m := range g.Members {
+		size += m.outlineSize()
+	}
+	return size
+}
+
+func (m *Member) outlineSize() int {
+	size := m.joinSize()
+	for i := range m.classic.protocols {
+		size -= max(0, len(m.classic.protocols[i].Metadata)-len(omittedMetadata))
 	}
 	return size
 }

@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -104,9 +105,9 @@ func TestClassicStaticMember(t *testing.T) {
 	expect(t, "the old process", n.join("", m)().ErrorCode, fencedInstance)
 }
 
-func TestClassicRecordIsBounded(t *testing.T) {
+func TestClassicGroupIsBounded(t *testing.T) {
 	n := newKafkaNode(t, 1)
-	huge := make([]byte, core.GroupRecordBytesMax)
+	huge := bytes.Repeat([]byte{1}, 5<<20)
 	m := joinRequest("", "range")
 	m.Protocols[0].Metadata = huge
 	expect(t, "metadata", n.join("a", m)().ErrorCode, groupMaxSizeReached)

@@ -27,7 +27,7 @@ const groupsPageMax = 1_000
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
-	if c.partition.Commits.Len()+len(c.newReplies) >= groupRepliesMax {
+	if c.partition.Commits.Len()+len(c.newReplies)+c.delayedReplies >= groupRepliesMax {
 		c.groups.Reject(r, errOverloadedGroups)
 		return ""
 	}
@@ -187,7 +187,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		if errors.As(rejected, &room) {
 			full.Limit = uint64(max(0, room.Max))
 		}
-		if e.record == nil && !e.dirty { // the group was created for this member
+		if c.reportLimit(e); e.record == nil && !e.dirty { // the group was created for this member
 			c.remove(e)
 		}
 		return full
@@ -341,17 +341,16 @@ func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest,
 	if len(e.Members) == 0 {
 		response.EmptySinceMs = e.EmptySince
 	}
-	for _, m := range e.Members {
+	assignments, leaving := e.describedAssignments(catalog), e.partitionsByMember(false, revokedFrom)
+	for i, m := range e.Members {
 		response.Members = append(response.Members, proto.GroupMember{
 			MemberID: m.ID, InstanceID: m.Instance, ClientName: m.Client, Host: m.Host,
 			MemberEpoch:        m.Epoch,
 			SessionTimeoutMs:   uint32(m.SessionTimeout / int64(time.Millisecond)),
 			RebalanceTimeoutMs: uint32(m.RebalanceTimeout / int64(time.Millisecond)),
 			HeardMs:            (c.shard().Now - m.LastHeartbeat) / int64(time.Millisecond),
-			Assignment:         describedAssignment(e.Group, m, catalog),
-			Leaving: partitionsWhere(e.Group, func(p *Partition) bool {
-				return p.Holder == m && p.Target != m
-			}),
+			Assignment:         assignments[i],
+			Leaving:            leaving[i],
 		})
 	}
 	c.reply(r, e, response, nil)

@@ -33,7 +33,8 @@ type Coordinator struct {
 	Tally      tally
 	epochFloor int64
 
-	patternMemory int // the total of ByName
+	extraMemory    int // the total of ByName
+	delayedReplies int // in the pacers of ByName
 
 	// groups whose record must be stored, in the order in which they changed
 	dirty          []*groupState
@@ -59,13 +60,15 @@ type groupState struct {
 	timer       port.Timer
 	record      []byte     // as last appended; nil: it is not in the log
 	size        int        // in coordinator.size
-	patterns    int        // in coordinator.patternMemory
+	extra       int        // in coordinator.extraMemory
 	tally       tally      // in coordinator.tally
 	stored      core.Index // index of the last frame about this group
 	dirty       bool       // in coordinator.dirty
 	heartbeats  map[*Member]*heartbeat
 	deletion    *deletion
 	joinPause   joinPause
+	pacer       *pacer // nil until a record is large
+	report      limitReport
 	// neededAt is when a queue group's expiry was last canceled because its state was still needed.
 	// It is in milliseconds of the steady clock.
 	neededAt         int64
@@ -144,7 +147,7 @@ func (c *Coordinator) stampMillis() int64 { return c.shard().StampMillis() }
 func (c *Coordinator) add(g *Group) *groupState {
 	e := &groupState{Group: g, coordinator: c}
 	if old := c.ByName[g.Name]; old != nil {
-		c.size, c.patternMemory = c.size-old.size, c.patternMemory-old.patterns
+		c.size, c.extraMemory = c.size-old.size, c.extraMemory-old.extra
 		c.Tally.subtract(&old.tally)
 	} else {
 		i, _ := slices.BinarySearch(c.sorted, g.Name)
@@ -163,7 +166,7 @@ func (c *Coordinator) remove(e *groupState) {
 	}
 	delete(c.ByName, e.Name)
 	c.ByName = core.ShrinkMap(c.ByName, &c.peak)
-	c.size, c.patternMemory = c.size-e.size, c.patternMemory-e.patterns
+	c.size, c.extraMemory = c.size-e.size, c.extraMemory-e.extra
 	c.Tally.subtract(&e.tally)
 	i, _ := slices.BinarySearch(c.sorted, e.Name)
 	c.sorted = core.ShrinkSlice(slices.Delete(c.sorted, i, i+1))
@@ -177,9 +180,9 @@ func (c *Coordinator) updateSize(e *groupState) {
 	size := e.Size() + len(e.Name) + groupEntryOverhead
 	c.size += size - e.size
 	e.size = size
-	patterns := e.patternMemory()
-	c.patternMemory += patterns - e.patterns
-	e.patterns = patterns
+	extra := e.extraMemory()
+	c.extraMemory += extra - e.extra
+	e.extra = extra
 }
 
 // tally holds totals over groups for metrics. It is updated incrementally, because there may be a
@@ -225,12 +228,27 @@ func (c *Coordinator) Check() error {
 	return nil
 }
 
-// configure sets a group's size limit and the rules for its patterns.
+// recordRoom returns the limit that a frame and the state file put on a group's record.
+func (c *Coordinator) recordRoom(e *groupState) int {
+	return min(e.size+core.GroupsBytesMax-c.size-len(e.Name)-groupEntryOverhead, core.GroupRecordBytesMax)
+}
+
+// configure sets a group's size limits, and the rules for its record and patterns.
 func (c *Coordinator) configure(e *groupState) {
-	left := e.size + min(core.GroupsBytesMax-c.size, c.growthMax()) - len(e.Name) - groupEntryOverhead
-	e.SizeMax = min(left, core.GroupRecordBytesMax)
+	if e.SizeMax, e.sizeLimit = c.recordRoom(e), core.GroupLimitSize; e.SizeMax < core.GroupRecordBytesMax {
+		e.sizeLimit = core.GroupLimitCoordinator
+	}
+	growth := c.growthMax()
+	if room := e.size + growth - len(e.Name) - groupEntryOverhead; room < e.SizeMax {
+		e.SizeMax, e.sizeLimit = room, core.GroupLimitMemory
+	}
+	if e.classic != nil {
+		e.classic.memoryMax = e.fullSize() + growth
+	}
 	view := c.shard().Ports.View()
-	e.configurePatterns(&c.shard().Options, view != nil && view.Level() >= core.LevelOperations)
+	mayStore := view != nil && view.Level() >= core.LevelOperations
+	e.mayStoreWide = e.mayStoreWide || mayStore
+	e.configurePatterns(&c.shard().Options, mayStore)
 }
 
 // topicScansPerSecond limits how many topics a coordinator checks against patterns. Many patterns
@@ -259,6 +277,11 @@ func (c *Coordinator) scheduleFlush() {
 
 // reply responds once the group's record is durable. e may be nil.
 func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto.Error) {
+	if e != nil && e.pacer != nil && e.pacer.timer.Armed {
+		e.pacer.replies = append(e.pacer.replies, &groupReply{request: *r, group: e, body: body, err: err})
+		c.delayedReplies++
+		return
+	}
 	if e != nil && (e.Dirty || c.inFlight(e)) {
 		c.newReplies = append(c.newReplies, &groupReply{request: *r, group: e, body: body, err: err})
 		c.scheduleFlush()

@@ -81,7 +81,7 @@ func (c *Coordinator) flush() bool {
 			if c.ByName[e.Name] != e { // deleted
 				kind, body = groupEntryTombstone, binary.BigEndian.AppendUint64(nil, uint64(e.LastEpoch))
 			} else {
-				record = e.AppendRecord(nil)
+				record = e.AppendRecord(make([]byte, 0, min(e.size, len(e.record)+len(e.record)/16)))
 				body = record
 			}
 			if n > 0 && len(payload)+groupEntryOverhead+len(e.Name)+len(body) > groupFrameBytesMax {
@@ -102,6 +102,7 @@ func (c *Coordinator) flush() bool {
 		}
 		for i, e := range c.dirty[:n] {
 			e.record, e.dirty, e.Dirty, e.stored = records[i], false, false, index
+			e.pace(m.Now)
 		}
 		c.dirty = slices.Delete(c.dirty, 0, n)
 	}
@@ -140,6 +141,7 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	for _, name := range c.sorted {
 		e := c.ByName[name]
 		e.failHeartbeats(why)
+		c.endDelay(e)
 		m.Wheel.Disarm(&e.timer)
 		if d := e.deletion; d != nil {
 			if d.cancelRPCs(); d.request != nil {

@@ -28,15 +28,17 @@ func coordinatorOf(n *shardtest.Node, group string) *group.Coordinator {
 func TestGroupsAreBoundedByBytes(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Groups()
-	names := make([]string, core.GroupTopicsMax)
-	for i := range names {
-		names[i] = fmt.Sprintf("%0*d", core.TopicNameBytesMax, i)
+	namesOf := func(member int) (names []string) { // members that list the same names would share them
+		for i := range 100 {
+			names = append(names, fmt.Sprintf("%0*d", core.TopicNameBytesMax, 100*member+i))
+		}
+		return names
 	}
 	join := func(name string, member int) *proto.Error {
 		return n.One(n.GroupRequest(name, &proto.JoinGroupRequest{
 			Group: name, MemberID: fmt.Sprint("member-", member),
 			ClientName:       strings.Repeat("c", 255),
-			SessionTimeoutMs: 1_800_000, RebalanceTimeoutMs: 1_800_000, Topics: names,
+			SessionTimeoutMs: 1_800_000, RebalanceTimeoutMs: 1_800_000, Topics: namesOf(member),
 		})).Err
 	}
 	fill := func(c *group.Coordinator, name string) {
@@ -47,7 +49,7 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 		c.Allow(e)
 		for member := range 30 {
 			j := &group.JoinParams{ID: fmt.Sprint("first-", member), Client: "c",
-				SessionTimeout: int64(time.Hour), RebalanceTimeout: int64(time.Hour), Names: names}
+				SessionTimeout: int64(time.Hour), RebalanceTimeout: int64(time.Hour), Names: namesOf(member)}
 			if _, err := e.Join(j, n.View, n.Clock.Monotonic()); err != nil {
 				break
 			}

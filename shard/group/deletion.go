@@ -165,10 +165,8 @@ func (d *deletion) OnResponse(response *mail.Message) {
 	m.Wheel.Disarm(&e.timer)
 	e.Dirty = true
 	if !e.dirty {
-		e.dirty = true
-		c.dirty = append(c.dirty, e)
+		c.store(e)
 	}
-	c.scheduleFlush()
 	if d.request == nil {
 		c.expired = append(c.expired, e.Name)
 	} else {

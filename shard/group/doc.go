@@ -5,6 +5,7 @@
 //	command.go      handles group commands at the coordinator
 //	coordinator.go  the groups of one partition; coordinator_log.go stores what changed in a turn
 //	group.go        one group: its members, and which partitions each of them has
+//	subscription.go what members read; names.go and packed.go keep each topic name once
 //	deletion.go     deletes a group and its offsets on all shards
 //	kafka.go        Kafka requests; classic.go implements client-side assignment
 //
@@ -41,5 +42,6 @@
 // # Storage
 //
 // The record (record.go) holds everything except heartbeat times. After the coordinator restarts,
-// every member gets a full session timeout, and no partitions move.
+// every member gets a full session timeout, and no partitions move. The exception is a classic group
+// that is too large to store (classic_size.go).
 package group

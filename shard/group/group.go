@@ -34,6 +34,17 @@ type Group struct {
 	Members    []*Member
 	Topics     []*Topic // subscribed topics that exist, sorted by name
 
+	topicsByID map[core.TopicID]*Topic // nil until a lookup needs it
+
+	names         nameTable
+	subscriptions []*subscription // those that have members
+	// unusedNames and unusedTopics are set if names or Topics may have entries that nobody needs.
+	unusedNames, unusedTopics bool
+	// wide is set once the record refers to names by index, and until the group is empty. The metadata and
+	// assignments of a classic group are then packed.
+	wide         bool
+	mayStoreWide bool // the feature level allows flagWide
+
 	// nil unless its members use, or last used, Kafka's classic protocol
 	classic       *classic
 	shareSettings mail.ShareSettings // for a queue group
@@ -56,18 +67,20 @@ type Group struct {
 	timesEmptied uint64
 
 	// SizeMax is the limit on Size. The coordinator sets it from its remaining space.
-	SizeMax int
+	SizeMax   int
+	sizeLimit core.GroupLimit // the reason for SizeMax
+	reached   core.GroupLimit // for the coordinator to report
 	// AssignmentsMax limits the number of (member, partition) pairs in a queue group. Each
 	// partition gets at least one member, even if that exceeds the limit.
 	AssignmentsMax int
 	// LeftOut counts the new or grown topics that did not fit in the last scan.
 	LeftOut int
 
-	catalogEpoch   uint64 // epoch of the view that Topics came from; 0 if none
-	catalogAt      int64  // monotonic time of that scan
-	catalogSizeMax int    // SizeMax at that scan
-	unresolved     bool   // a subscription has not been resolved yet
-	scanned        int    // topics checked against patterns in this scan
+	catalogEpoch uint64 // epoch of the view that Topics came from; 0 if none
+	catalogAt    int64  // monotonic time of that scan
+	catalogRoom  int    // bytes available for topics at that scan
+	unresolved   bool   // a subscription has not been resolved yet
+	scanned      int    // topics checked against patterns in this scan
 }
 
 // Topic is a topic whose partitions the group assigns.
@@ -75,6 +88,8 @@ type Topic struct {
 	ID         core.TopicID
 	Name       string
 	Partitions []Partition
+
+	listed int // the index of Name in Group.names, or -1
 }
 
 // Partition is the assignment state of one partition.
@@ -95,8 +110,6 @@ type Member struct {
 	Epoch            int64 // the member epoch
 	SessionTimeout   int64 // nanoseconds
 	RebalanceTimeout int64
-	Names            []string // topic names, sorted
-	Pattern          string
 	Version          int64 // version of the latest assignment
 	Away             bool  // a static member that has left and will come back
 
@@ -108,9 +121,11 @@ type Member struct {
 	classic  *classicMember  // in a classic group
 	consumer *consumerMember // for Kafka's consumer protocol
 
-	pattern *regexp.Regexp
-	load    int // number of partitions assigned; valid during a rebalance
-	marked  int // set by queueAssignor.mark; valid during a rebalance
+	subscription *subscription // nil in a classic group
+
+	index  int // in Group.Members; set by indexMembers
+	load   int // number of partitions assigned; valid during a rebalance
+	marked int // set by queueAssignor.mark; valid during a rebalance
 }
 
 // Catalog is the metadata view in which a group looks up topics.
@@ -145,6 +160,12 @@ func (g *Group) memberIndex(id string) (int, bool) {
 	return slices.BinarySearchFunc(g.Members, id, func(m *Member, id string) int {
 		return strings.Compare(m.ID, id)
 	})
+}
+
+func (g *Group) indexMembers() {
+	for i, m := range g.Members {
+		m.index = i
+	}
 }
 
 // StaticMember finds the member of an instance.
@@ -209,6 +230,7 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 	core.Assert(ok && g.Members[i] == m, "a member is in its group")
 	g.Members = slices.Delete(g.Members, i, i+1)
 	g.Dirty = true
+	g.subscribe(m, nil)
 	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m {
 			p.Holder = nil
@@ -227,11 +249,13 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 		g.EmptySince = max(1, wallMillis)
 		g.timesEmptied++
 		g.Topics, g.catalogEpoch, g.unresolved = nil, 0, false
+		g.topicsByID, g.names, g.subscriptions, g.wide = nil, nameTable{}, nil, false
 	}
 }
 
 // Fence removes every member and returns an epoch higher than any issued before.
 func (g *Group) Fence(wallMillis int64) int64 {
+	g.Topics = nil // so that each removal doesn't visit them
 	for len(g.Members) > 0 {
 		g.remove(g.Members[len(g.Members)-1], wallMillis)
 	}
@@ -294,13 +318,6 @@ func (g *Group) Stable() bool {
 		g.classic.phase == classicStable
 	g.eachPartition(func(_ *Topic, p *Partition) { settled = settled && p.Holder == p.Target })
 	return settled
-}
-
-// isRevoking reports whether a member still holds a revoked partition.
-func (g *Group) isRevoking(m *Member) bool {
-	found := false
-	g.eachPartition(func(_ *Topic, p *Partition) { found = found || p.Holder == m && p.Target != m })
-	return found
 }
 
 func (g *Group) eachPartition(visit func(*Topic, *Partition)) {

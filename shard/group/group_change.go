@@ -10,19 +10,24 @@ import (
 // Commands, timeouts and metadata updates change a group. This file handles the consequences,
 // including making the change durable.
 
+// topicVisitsMax limits the work for new assignments at one time. Each visits all of the group's topics.
+const topicVisitsMax = 16 << 10
+
 // Changed must be called after a group may have changed. It schedules the record to be stored,
 // sends new assignments to waiting members, and arms the next deadline.
 func (c *Coordinator) Changed(e *groupState) {
 	m := c.shard()
+	c.reportLimit(e)
 	if e.Dirty && c.ByName[e.Name] == e {
+		if e.classic != nil && len(e.Members) > 0 {
+			e.classic.outline = e.wide && !e.mayStoreWide || e.fullSize() > c.recordRoom(e)
+		}
 		before := c.memory()
 		c.updateSize(e)
 		m.Ledger.Add(port.Groups, c.memory()-before)
 	}
 	if e.Dirty && !e.dirty {
-		e.dirty = true
-		c.dirty = append(c.dirty, e)
-		c.scheduleFlush()
+		c.store(e)
 	}
 	if settled := e.Stable(); settled && e.rebalancingSince != 0 {
 		m.Counts.Rebalances++
@@ -47,8 +52,13 @@ func (c *Coordinator) Changed(e *groupState) {
 			}
 			return slices.Compare([]byte(a.member.ID), []byte(b.member.ID))
 		})
-		for _, b := range due {
-			b.end()
+		atOnce := 1 + topicVisitsMax/max(1, len(e.Topics))
+		for i, b := range due {
+			if i < atOnce || b.membershipEnded() {
+				b.end()
+			} else {
+				m.Wheel.Arm(&b.timer, b, m.Now+int64(i/atOnce-1)*port.TimerSlack)
+			}
 		}
 	}
 	e.sendClassicReplies()

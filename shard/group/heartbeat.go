@@ -89,3 +89,59 @@ func partitionsWhere(g *Group,
 	}
 	return topics
 }
+
+// assignments is assignment for all members, in one pass.
+func (g *Group) assignments() []proto.GroupAssignment {
+	all := make([]proto.GroupAssignment, len(g.Members))
+	for i, topics := range g.partitionsByMember(true, readerOf) {
+		all[i] = proto.GroupAssignment{Version: g.Members[i].Version, Settled: true, Topics: topics}
+	}
+	g.eachPartition(func(_ *Topic, p *Partition) {
+		if p.Target != nil && p.Holder != p.Target {
+			all[p.Target.index].Settled = false
+		}
+	})
+	return all
+}
+
+func readerOf(p *Partition) *Member {
+	if p.Holder != p.Target {
+		return nil
+	}
+	return p.Holder
+}
+
+func revokedFrom(p *Partition) *Member {
+	if p.Holder == p.Target {
+		return nil
+	}
+	return p.Holder
+}
+
+// partitionsByMember returns a list for each member. It adds each partition to the list of the member that
+// memberOf returns, if any, and optionally to those of its workers.
+func (g *Group) partitionsByMember(workers bool, memberOf func(*Partition) *Member) [][]proto.AssignedTopic {
+	g.indexMembers()
+	lists := make([][]proto.AssignedTopic, len(g.Members))
+	add := func(m *Member, t *Topic, number int, epoch int64) {
+		list := lists[m.index]
+		if len(list) == 0 || list[len(list)-1].TopicID != t.ID {
+			list = append(list, proto.AssignedTopic{TopicID: t.ID, Name: t.Name})
+			lists[m.index] = list
+		}
+		last := &list[len(list)-1]
+		last.Partitions = append(last.Partitions, proto.AssignedPartition{Partition: uint32(number), OwnerEpoch: epoch})
+	}
+	for _, t := range g.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if m := memberOf(p); m != nil {
+				add(m, t, i, p.Epoch)
+			}
+			for k := 0; workers && k < len(p.Workers); k++ {
+				add(p.Workers[k], t, i, p.Workers[k].Epoch)
+			}
+		}
+	}
+	return lists
+}

@@ -33,7 +33,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.JoinGroupRequest:
 		return c.joinClassic(r, b, command)
 	case *kmsg.SyncGroupRequest:
-		c.syncClassic(r, b)
+		c.syncClassic(r, b, command.Kafka.Truncated)
 	case *kmsg.HeartbeatRequest:
 		c.heartbeatClassic(r, b)
 	case *kmsg.LeaveGroupRequest:

@@ -38,6 +38,7 @@ type consumerMember struct {
 	sent   int64                   // the version of the last assignment that it was sent
 	owned  map[topicPartition]bool // partitions it listed or was sent since; nil if unknown
 	ranged bool                    // it has asked for the assignor "range"
+	limit  core.GroupLimit         // why its last subscription was accepted only in part
 }
 
 type topicPartition struct {
@@ -150,6 +151,7 @@ func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	if m.consumer == nil {
 		m.consumer = &consumerMember{}
 	}
+	e.reached = m.consumer.limit
 	if c.canScanTopics() {
 		c.scanBudget -= e.Refresh(command.View, now)
 	}
@@ -163,7 +165,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 		Host: command.Host, SessionTimeout: int64(consumerSessionTimeout)}
 	state := consumerMember{}
 	if m != nil && b.MemberEpoch != joinEpoch {
-		j.RebalanceTimeout, j.Names, j.Pattern = m.RebalanceTimeout, m.Names, m.Pattern
+		j.RebalanceTimeout, j.Names, j.Pattern = m.RebalanceTimeout, namesIn(g.names.list, m.subscription.names), m.subscription.pattern
 		if m.consumer != nil {
 			state = *m.consumer
 		}
@@ -172,7 +174,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 		j.RebalanceTimeout, state.sent = int64(b.RebalanceTimeoutMillis)*int64(time.Millisecond), 0
 	}
 	if b.SubscribedTopicNames != nil {
-		j.Names = b.SubscribedTopicNames
+		j.Names, state.limit = b.SubscribedTopicNames, core.GroupLimitNone
 	}
 	if b.SubscribedTopicRegex != nil {
 		j.Pattern = *b.SubscribedTopicRegex
@@ -190,7 +192,16 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 		return nil, consumerError(kafkaUnsupportedAssignor,
 			"group.remote.assignor must be uniform, or range with a single topic; for other assignors, use group.protocol=classic")
 	}
+	old := m
 	m, err := g.Join(j, command.View, now)
+	if err != nil && old != nil {
+		// Clients stop at this error, and some send a longer list whenever their pattern matches a new topic.
+		// The member therefore keeps reading the topics that it already had.
+		j.Names, state.limit = slices.DeleteFunc(slices.Clone(j.Names), func(name string) bool {
+			return !old.subscription.lists(findName(&g.names, name, 0))
+		}), g.reached
+		m, err = g.Join(j, command.View, now)
+	}
 	if err != nil {
 		return nil, consumerError(kafkaGroupMaxSizeReached, err.Error())
 	}
@@ -262,12 +273,27 @@ func (g *Group) holder(id topicPartition) *Member { return g.partition(id).Holde
 
 // partition returns a partition's assignment, which is zero if the group does not read it.
 func (g *Group) partition(id topicPartition) Partition {
-	for _, t := range g.Topics {
-		if t.ID == id.topic && id.number >= 0 && int(id.number) < len(t.Partitions) {
-			return t.Partitions[id.number]
-		}
+	if t := g.topic(id.topic); t != nil && id.number >= 0 && int(id.number) < len(t.Partitions) {
+		return t.Partitions[id.number]
 	}
 	return Partition{}
+}
+
+// topic returns one of the group's topics, or nil.
+func (g *Group) topic(id core.TopicID) *Topic {
+	if len(g.Topics) <= linearNamesMax {
+		if i := slices.IndexFunc(g.Topics, func(t *Topic) bool { return t.ID == id }); i >= 0 {
+			return g.Topics[i]
+		}
+		return nil
+	}
+	if g.topicsByID == nil {
+		g.topicsByID = make(map[core.TopicID]*Topic, len(g.Topics))
+		for _, t := range g.Topics {
+			g.topicsByID[t.ID] = t
+		}
+	}
+	return g.topicsByID[id]
 }
 
 func partitionNumbers(t proto.AssignedTopic) []int32 {

@@ -6,6 +6,7 @@ import "github.com/pulsemq/pulsemq/shard/progress"
 type Members struct {
 	Group   string
 	Members int `group:"pulsemq_group_size Consumers in a group."`
+	Limit   int `group:"pulsemq_group_limit_reached The limit that a group reached in the last 5 minutes: 0 none, 1 consumers, 2 size, 3 feature level, 4 coordinator, 5 memory."`
 	// TimesEmptied counts how often the group became empty since it was loaded or created.
 	TimesEmptied uint64
 }
@@ -29,7 +30,7 @@ func GroupMembers(coordinators []*Coordinator) []Members {
 		c := coordinators[first]
 		e := c.ByName[c.sorted[next[first]]]
 		next[first]++
-		list = append(list, Members{e.Name, len(e.Members), e.timesEmptied})
+		list = append(list, Members{e.Name, len(e.Members), int(e.report.at(c.shard().Now)), e.timesEmptied})
 	}
 	return list
 }

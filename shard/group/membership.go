@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -10,31 +11,10 @@ import (
 
 // Join adds a member or updates its subscription. The pattern must already be validated.
 func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error) {
-	pattern, err := compile(j.Pattern)
+	m := g.Member(j.ID)
+	s, err := g.admit(j, cmp.Or(m, g.StaticMember(j.Instance)))
 	if err != nil {
 		return nil, err
-	}
-	names := slices.Clone(j.Names)
-	slices.Sort(names)
-	names = slices.Compact(names)
-	m := g.Member(j.ID)
-	known := m
-	if known == nil {
-		known = g.StaticMember(j.Instance)
-	}
-	more := joinSize(j, names)
-	if known != nil {
-		more -= known.size()
-	}
-	if known == nil && len(g.Members) >= core.GroupMembersMax {
-		return nil, errFull
-	}
-	if known == nil {
-		more += g.assignmentsSize(len(g.Members)+1, g.partitions()) -
-			g.assignmentsSize(len(g.Members), g.partitions())
-	}
-	if size := g.Size(); more > 0 && size+more > g.SizeMax {
-		return nil, &TooLargeError{Size: size, More: more, Max: g.SizeMax}
 	}
 	if m == nil {
 		m = g.StaticMember(j.Instance)
@@ -56,13 +36,11 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 	}
 	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host =
 		j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
-	wanted := m.pattern == nil && m.Pattern == "" && m.Names == nil || m.Pattern != j.Pattern ||
-		!slices.Equal(m.Names, names)
-	m.Names, m.Pattern, m.pattern = names, j.Pattern, pattern
-	if wanted {
-		g.Dirty = true
-		g.unresolved = true
-		if catalog.Epoch() >= g.catalogEpoch {
+	if s != m.subscription {
+		g.subscribe(m, s)
+		g.unresolved = g.unresolved || s.members == 1 || g.unusedTopics || g.hasMoreRoom() ||
+			catalog.Epoch() > g.catalogEpoch
+		if g.unresolved && catalog.Epoch() >= g.catalogEpoch {
 			// If the catalog is older than the last one used, the group keeps its known topics
 			// until a newer catalog arrives.
 			g.resolveTopics(catalog, now)
@@ -72,6 +50,29 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 		g.Refresh(catalog, now)
 	}
 	return m, nil
+}
+
+// admit returns the subscription of a member that may join. It replaces old, unless that is nil.
+func (g *Group) admit(j *JoinParams, old *Member) (s *subscription, err error) {
+	if old == nil && len(g.Members) >= core.GroupMembersMax {
+		g.reached = core.GroupLimitMembers
+		return nil, errFull
+	}
+	size, names := g.Size(), len(g.names.list)
+	if s = g.subscriptionTo(j.Names, j.Pattern); s.compiled == nil {
+		s.compiled, err = compile(j.Pattern)
+	}
+	if err == nil {
+		err = g.fit(j, s, old, size)
+	}
+	if err != nil {
+		g.names.truncate(names)
+		return nil, err
+	}
+	if len(g.names.list) > names {
+		g.findTopicNames()
+	}
+	return s, nil
 }
 
 // Leave ends a membership. A static member that will return stays until its session expires.

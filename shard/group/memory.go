@@ -9,9 +9,10 @@ import (
 
 // These estimate the heap of both of a leader's instances.
 const (
-	groupMemoryBytes    = 1000
-	memoryPerStoredByte = 12
-	memberMemoryBytes   = 2000 // a typical one; Coordinator.Changed records the rest
+	groupMemoryBytes        = 1000
+	memoryPerStoredByte     = 12
+	memberMemoryBytes       = 2000 // a typical one; Coordinator.Changed records the rest
+	subscriptionMemoryBytes = 250
 	// A compiled pattern grows with its length, unless it has a count such as {100}.
 	patternMemoryPerByte      = 400
 	countedPatternMemoryBytes = 200 << 10
@@ -21,13 +22,17 @@ const (
 func (c *Coordinator) CountMemory(to *port.Usage) { to[port.Groups] += c.memory() }
 
 func (c *Coordinator) memory() int {
-	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.patternMemory
+	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.extraMemory
 }
 
-// patternMemory returns the memory of the members' compiled patterns.
-func (g *Group) patternMemory() (bytes int) {
-	for _, m := range g.Members {
-		if bytes += len(m.Pattern) * patternMemoryPerByte; strings.Contains(m.Pattern, "{") {
+// extraMemory returns the memory that the size of the record doesn't cover.
+func (g *Group) extraMemory() (bytes int) {
+	if g.storesOutline() {
+		return (g.fullSize() - g.outlineSize()) * memoryPerStoredByte
+	}
+	for _, s := range g.subscriptions {
+		bytes += subscriptionMemoryBytes + len(g.Topics)/4
+		if bytes += len(s.pattern) * patternMemoryPerByte; strings.Contains(s.pattern, "{") {
 			bytes += countedPatternMemoryBytes
 		}
 	}

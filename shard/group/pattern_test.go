@@ -15,12 +15,12 @@ func TestAnOversizedPatternIsNeverCompiled(t *testing.T) {
 	if _, err := compile(pattern); !errors.Is(err, core.ErrPatternTooLarge) {
 		t.Errorf("got %v, want ErrPatternTooLarge", err)
 	}
-	stored := &Group{Members: []*Member{{ID: "a", Pattern: pattern}}}
+	stored := &Group{Members: []*Member{{ID: "a", subscription: &subscription{pattern: pattern}}}}
 	g, err := parseRecord("g", stored.AppendRecord(nil), 1)
 	if err != nil {
 		t.Fatalf("a group that an earlier release stored does not open: %v", err)
 	}
-	if m := g.Members[0]; m.Pattern != pattern || m.pattern != nil {
+	if m := g.Members[0]; m.subscription.pattern != pattern || m.subscription.compiled != nil {
 		t.Errorf("want the pattern kept but not compiled, got %+v", m)
 	}
 }

@@ -7,10 +7,8 @@ import "slices"
 // Members with the same subscription differ in load by at most one, and nothing moves needlessly.
 // Changes take effect immediately, because each message is leased to one member.
 func (g *Group) reassignQueue() {
-	readers := make([][]*Member, len(g.Topics)) // per topic, sorted by ID
-	wanted := 0
+	readers, wanted := g.subscriberLists(), 0
 	for i, t := range g.Topics {
-		readers[i] = g.subscribers(t)
 		if len(readers[i]) > 0 {
 			wanted += len(t.Partitions)
 		}
@@ -20,11 +18,10 @@ func (g *Group) reassignQueue() {
 		m.load, m.marked = 0, 0
 	}
 	for i, t := range g.Topics {
-		s.mark(readers[i])
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
 			for j := len(p.Workers) - 1; j >= 0; j-- {
-				if m := p.Workers[j]; m.marked == s.marks {
+				if m := p.Workers[j]; m.subscription.hasTopic(i) {
 					m.load++
 				} else {
 					p.Workers = slices.Delete(p.Workers, j, j+1)
@@ -38,14 +35,17 @@ func (g *Group) reassignQueue() {
 			s.resize(&t.Partitions[k], readers[i])
 		}
 	}
-	for moved := true; moved; { // terminates: each move brings two loads closer
+	for moved := len(g.Members) > 0; moved; { // terminates: each move brings two loads closer
 		moved = false
+		lowest := leastLoaded(g.Members).load
 		for i, t := range g.Topics {
 			if s.workersMax >= len(readers[i]) { // every subscriber already has it
 				continue
 			}
 			for k := range t.Partitions {
-				moved = s.balance(&t.Partitions[k], readers[i]) || moved
+				if s.balance(&t.Partitions[k], readers[i], lowest) {
+					moved, lowest = true, leastLoaded(g.Members).load
+				}
 			}
 		}
 	}
@@ -59,6 +59,7 @@ type queueAssignor struct {
 	workersMax int // maximum members per partition
 	changed    map[*Member]bool
 	marks      int
+	idle       []*Member // reused by resize
 }
 
 // mark gives the members a new tag that no other member has. The tag is valid until the next call.
@@ -79,13 +80,15 @@ func (s *queueAssignor) resize(p *Partition, readers []*Member) {
 		return
 	}
 	s.mark(p.Workers)
-	idle := make([]*Member, 0, len(readers)-len(p.Workers))
+	idle := s.idle[:0]
 	for _, m := range readers {
 		if m.marked != s.marks {
 			idle = append(idle, m)
 		}
 	}
-	if len(p.Workers)+len(idle) > want {
+	if s.idle = idle; want == len(p.Workers)+1 {
+		idle[0] = leastLoaded(idle)
+	} else if len(p.Workers)+len(idle) > want {
 		slices.SortStableFunc(idle, func(a, b *Member) int { return a.load - b.load })
 	}
 	for _, m := range idle[:want-len(p.Workers)] {
@@ -94,9 +97,12 @@ func (s *queueAssignor) resize(p *Partition, readers []*Member) {
 }
 
 // balance moves a partition from its busiest member to a subscriber whose load is at least two
-// lower.
-func (s *queueAssignor) balance(p *Partition, readers []*Member) bool {
+// lower. No member's load is below lowest.
+func (s *queueAssignor) balance(p *Partition, readers []*Member, lowest int) bool {
 	from := busiest(p.Workers)
+	if p.Workers[from].load-lowest < 2 {
+		return false
+	}
 	var to *Member
 	for _, m := range readers {
 		if p.Workers[from].load-m.load >= 2 && (to == nil || m.load < to.load) &&
@@ -134,16 +140,6 @@ func busiest(members []*Member) int {
 		}
 	}
 	return best
-}
-
-// subscribers returns a topic's subscribers, sorted by ID.
-func (g *Group) subscribers(t *Topic) (readers []*Member) {
-	for _, m := range g.Members {
-		if m.subscribesTo(t) {
-			readers = append(readers, m)
-		}
-	}
-	return readers
 }
 
 // HasWorker reports whether a member may lease jobs from the partition.

@@ -21,6 +21,13 @@ import (
 // Strings are a uvarint length and bytes, and numbers are uvarints. A classic group's record has
 // more fields (classic_record.go). A queue group's record ends with its settings, if it has any
 // (kafka_share.go).
+//
+// A record with flagWide has these fields before the members:
+//
+//	names | subscriptions uvarint, each: pattern | size of its names | spans uvarint, each: gap | length
+//
+// A member then has its subscription's index+1 instead of a pattern and names. A topic has the index+1 of
+// its name, or 0 and the name.
 const recordVersion = 1
 
 // flagFetchesClaim is the bit of the kind byte that stores Group.fetchesClaim. It needs
@@ -34,9 +41,15 @@ const flagDeadLetters = 0x20
 // core.LevelJobs.
 const flagUsedTopics = 0x40
 
+// flagWide is the bit of the kind byte for Group.wide. It needs core.LevelOperations.
+const flagWide = 0x10
+
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
-	kind := byte(g.Kind)
+	kind, wide := byte(g.Kind), g.wide && !g.storesOutline()
+	if wide {
+		kind |= flagWide
+	}
 	if g.fetchesClaim {
 		kind |= flagFetchesClaim
 	}
@@ -51,10 +64,22 @@ func (g *Group) AppendRecord(b []byte) []byte {
 	for _, n := range []int64{g.LastEpoch, g.Epoch, g.EmptySince} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
+	if wide {
+		b = binary.AppendUvarint(appendNames(b, g.names.list), uint64(len(g.subscriptions)))
+		for i, s := range g.subscriptions {
+			b, s.index = s.appendTo(b), i
+		}
+	}
+	b = g.appendTopics(g.appendMembers(b, wide))
+	if s := g.shareSettings; s.Earliest != 0 || s.LeaseMillis != 0 {
+		return appendShareSettings(b, s)
+	}
+	return g.appendClassic(b)
+}
+
+func (g *Group) appendMembers(b []byte, wide bool) []byte {
 	b = binary.AppendUvarint(b, uint64(len(g.Members)))
-	index := make(map[*Member]uint64, len(g.Members)+1)
-	for i, m := range g.Members {
-		index[m] = uint64(i) + 1
+	for _, m := range g.Members {
 		for _, text := range []string{m.ID, m.Instance, m.Client, m.Host} {
 			b = appendText(b, text)
 		}
@@ -67,47 +92,60 @@ func (g *Group) AppendRecord(b []byte) []byte {
 			away = 1
 		}
 		b = append(b, away)
-		b = appendText(b, m.Pattern)
-		b = binary.AppendUvarint(b, uint64(len(m.Names)))
-		for _, name := range m.Names {
-			b = appendText(b, name)
+		switch s := m.subscription; {
+		case s == nil && wide:
+			b = append(b, 0)
+		case s == nil:
+			b = append(b, 0, 0)
+		case wide:
+			b = binary.AppendUvarint(b, uint64(s.index+1))
+		default:
+			b = appendNames(appendText(b, s.pattern), sortedNames(g.names.list, s.names))
 		}
 	}
+	return b
+}
+
+func (g *Group) appendTopics(b []byte) []byte {
+	var readers [][]*Member
+	if g.indexMembers(); g.Kind == Queue {
+		readers = g.subscriberLists()
+	}
 	b = binary.AppendUvarint(b, uint64(len(g.Topics)))
-	for _, t := range g.Topics {
-		b = append(b, t.ID[:]...)
-		b = appendText(b, t.Name)
-		b = binary.AppendUvarint(b, uint64(len(t.Partitions)))
-		readers := -1
-		if g.Kind == Queue {
-			readers = len(g.subscribers(t))
+	for i, t := range g.Topics {
+		if b = append(b, t.ID[:]...); g.wide {
+			b = binary.AppendUvarint(b, uint64(t.listed+1))
 		}
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
+		if !g.wide || t.listed < 0 {
+			b = appendText(b, t.Name)
+		}
+		b = binary.AppendUvarint(b, uint64(len(t.Partitions)))
+		for k := range t.Partitions {
+			p := &t.Partitions[k]
 			if g.Kind == Queue {
-				b = appendShared(b, p, index, readers)
-				continue
-			}
-			b = binary.AppendUvarint(b, index[p.Holder])
-			b = binary.AppendUvarint(b, index[p.Target])
-			if p.Holder != nil {
+				b = appendShared(b, p, len(readers[i]))
+			} else if b = appendMember(appendMember(b, p.Holder), p.Target); p.Holder != nil {
 				b = binary.AppendUvarint(b, uint64(p.Epoch))
 			}
 		}
 	}
-	if s := g.shareSettings; s.Earliest != 0 || s.LeaseMillis != 0 {
-		return appendShareSettings(b, s)
-	}
-	return g.appendClassic(b)
+	return b
 }
 
-func appendShared(b []byte, p *Partition, index map[*Member]uint64, readers int) []byte {
+func appendMember(b []byte, m *Member) []byte {
+	if m == nil {
+		return append(b, 0)
+	}
+	return binary.AppendUvarint(b, uint64(m.index+1))
+}
+
+func appendShared(b []byte, p *Partition, readers int) []byte {
 	if len(p.Workers) == readers {
 		return append(b, 0)
 	}
 	b = binary.AppendUvarint(b, uint64(len(p.Workers)))
 	for _, m := range p.Workers {
-		b = binary.AppendUvarint(b, index[m])
+		b = appendMember(b, m)
 	}
 	return b
 }
@@ -125,7 +163,8 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), version, recordVersion)
 	}
 	kind := r.byte()
-	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters)),
+	g := &Group{Name: name, Kind: Kind(kind &^ (flagFetchesClaim | flagUsedTopics | flagDeadLetters | flagWide)),
+		wide: kind&flagWide != 0, mayStoreWide: kind&flagWide != 0,
 		fetchesClaim: kind&flagFetchesClaim != 0,
 		SizeMax:      core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 	if kind&flagUsedTopics != 0 {
@@ -135,58 +174,89 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	g.deadLetters = deadLetterMatching{inherited: stored, mayStore: stored,
 		undecided: !stored && g.Kind != Queue && kind&flagUsedTopics == 0}
 	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
-	for n := r.count(); n > 0 && !r.bad; n-- {
-		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}
-		m.Epoch, m.SessionTimeout, m.RebalanceTimeout, m.Version = r.int(), r.int()*int64(time.Millisecond),
-			r.int()*int64(time.Millisecond), r.int()
-		m.Away = r.byte() == 1
-		m.Pattern = r.text()
-		for k := r.count(); k > 0 && !r.bad; k-- {
-			m.Names = append(m.Names, r.text())
-		}
+	r.members(g, now)
+	for _, s := range g.subscriptions {
 		// Earlier releases stored patterns of any size. One that is too large matches no topic.
 		var err error
-		m.pattern, err = compile(m.Pattern)
-		if err != nil && !errors.Is(err, core.ErrPatternTooLarge) {
+		if s.compiled, err = compile(s.pattern); err != nil && !errors.Is(err, core.ErrPatternTooLarge) {
 			return nil, fmt.Errorf("stored group %s: %w", core.Quote(name), err)
 		}
-		g.Members = append(g.Members, m)
 	}
-	for n := r.count(); n > 0 && !r.bad; n-- {
-		t := &Topic{}
-		copy(t.ID[:], r.bytes(uint64(len(t.ID))))
-		t.Name = r.text()
-		var readers []*Member
-		if g.Kind == Queue {
-			readers = g.subscribers(t)
-		}
-		for k := r.count(); k > 0 && !r.bad; k-- {
-			if g.Kind == Queue {
-				t.Partitions = append(t.Partitions, Partition{Workers: r.shared(g, readers)})
-				continue
-			}
-			p := Partition{Holder: r.member(g), Target: r.member(g)}
-			if p.Holder != nil {
-				p.Epoch = r.int()
-			}
-			t.Partitions = append(t.Partitions, p)
-		}
-		g.Topics = append(g.Topics, t)
-	}
+	r.topics(g)
 	if g.Kind == Queue && len(r.b) == shareSettingsBytes {
 		g.shareSettings, r.b = parseShareSettings(r.b)
 	}
 	r.classic(g, now)
-	if r.bad || len(r.b) != 0 {
+	unsubscribed := func(m *Member) bool { return m.subscription == nil }
+	if r.bad || len(r.b) != 0 || g.classic == nil && slices.ContainsFunc(g.Members, unsubscribed) {
 		return nil, fmt.Errorf("stored group %s is corrupt: %d of its %d bytes are unexpected",
 			core.Quote(name), len(r.b), len(b))
 	}
-	for _, m := range g.Members {
-		if g.isRevoking(m) {
-			m.RebalanceDeadline = now + m.RebalanceTimeout
+	var readers [][]*Member
+	for i, t := range g.Topics {
+		for k := range t.Partitions {
+			switch p := &t.Partitions[k]; {
+			case g.Kind == Queue && p.Workers == nil:
+				if readers == nil {
+					readers = g.subscriberLists()
+				}
+				p.Workers = slices.Clone(readers[i])
+			case p.Holder != nil && p.Holder != p.Target:
+				p.Holder.RebalanceDeadline = now + p.Holder.RebalanceTimeout
+			}
 		}
 	}
 	return g, nil
+}
+
+func (r *recordReader) members(g *Group, now int64) {
+	if g.wide {
+		names := r.names()
+		g.names = nameTable{list: names, size: namesSize(names)}
+		for n := r.count(); n > 0 && !r.bad; n-- {
+			g.subscriptions = append(g.subscriptions, r.subscription(len(names)))
+		}
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}
+		m.Epoch, m.SessionTimeout, m.RebalanceTimeout, m.Version = r.int(), r.int()*int64(time.Millisecond),
+			r.int()*int64(time.Millisecond), r.int()
+		if m.Away = r.byte() == 1; !g.wide {
+			pattern := r.text()
+			g.subscribe(m, g.subscriptionTo(r.names(), pattern))
+		} else if i := r.index(len(g.subscriptions) + 1); i > 0 {
+			m.subscription = g.subscriptions[i-1]
+			m.subscription.members++
+		}
+		g.Members = append(g.Members, m)
+	}
+}
+
+func (r *recordReader) topics(g *Group) {
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		t := &Topic{listed: -1}
+		if copy(t.ID[:], r.bytes(uint64(len(t.ID)))); g.wide {
+			t.listed = r.index(len(g.names.list)+1) - 1
+		}
+		if t.listed < 0 {
+			t.Name = r.text()
+		} else {
+			t.Name = g.names.list[t.listed]
+		}
+		t.Partitions = make([]Partition, r.count())
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if g.Kind == Queue {
+				p.Workers = r.shared(g)
+			} else if p.Holder, p.Target = r.member(g), r.member(g); p.Holder != nil {
+				p.Epoch = r.int()
+			}
+		}
+		g.Topics = append(g.Topics, t)
+	}
+	if !g.wide {
+		g.findTopicNames()
+	}
 }
 
 // recordReader reads values in sequence. After a failure, it returns zeros.
@@ -232,13 +302,23 @@ func (r *recordReader) count() int64 {
 	return n
 }
 
+// index reads a number that must be below limit.
+func (r *recordReader) index(limit int) int {
+	n := r.int()
+	if n >= int64(limit) {
+		r.bad = true
+		return 0
+	}
+	return int(n)
+}
+
 func (r *recordReader) text() string { return string(r.bytes(uint64(r.int()))) }
 
-// shared reads the members that share a partition.
-func (r *recordReader) shared(g *Group, readers []*Member) []*Member {
+// shared reads the members that share a partition. It returns nil for all subscribers.
+func (r *recordReader) shared(g *Group) []*Member {
 	n := r.count()
 	if n == 0 {
-		return slices.Clone(readers)
+		return nil
 	}
 	list := make([]*Member, 0, n)
 	for ; n > 0 && !r.bad; n-- {

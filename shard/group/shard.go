@@ -18,6 +18,8 @@ type Shard struct {
 	groupsDirty []*Coordinator // with records for this turn's frames
 	payload     []byte         // payload of one frame; reused
 	Counts      Counters
+
+	limitQuietUntil int64 // monotonic; see limitLogInterval
 }
 
 // Counters counts a shard's group activity since startup.

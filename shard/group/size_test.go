@@ -13,7 +13,7 @@ import (
 func largeJoining(id string) *JoinParams {
 	j := &JoinParams{ID: id, Client: strings.Repeat("c", 255), Host: "h", SessionTimeout: int64(time.Minute),
 		RebalanceTimeout: int64(time.Minute)}
-	for i := range core.GroupTopicsMax {
+	for i := range 100 {
 		j.Names = append(j.Names, fmt.Sprintf("%0*d", core.TopicNameBytesMax, i))
 	}
 	return j

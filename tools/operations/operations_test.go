@@ -124,6 +124,7 @@ var scenarios = map[string][]series{
 	"MirrorProblem":        {steady("topic_mirror_problem_partitions", "topic=t", 1)},
 	"QueueWithoutGroup":    {steady("topic_partitions_without_queue_group", "topic=t", 1)},
 	"GroupSkipsTopics":     {steady("group_topics_left_out", "", 1)},
+	"GroupAtLimit":         {steady("group_limit_reached", "group=g", 2)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
 
 	"a group catches up":        group("g", 2, 300, -5),

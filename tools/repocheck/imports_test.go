@@ -144,7 +144,7 @@ var dirRules = []dirRule{
 	{"admin/history", nil, nil},
 	{"admin/words", nil, nil},
 	{"admin/console", nil, nil},
-	{"admin/alert", []string{"admin/history", "admin/report", "admin/words"}, nil},
+	{"admin/alert", []string{"core", "admin/history", "admin/report", "admin/words"}, nil},
 	{"admin/operate", []string{"core", "proto", "clients/go", "shard/queue/deadletter",
 		"admin/alert", "admin/report", "admin/words"}, nil},
 	{"admin/jobstate", []string{"core", "proto", "clients/go", "shard/queue/deadletter"}, nil},
