@@ -32,6 +32,8 @@ type classic struct {
 	memoryMax int   // the limit that the broker's memory puts on Group.fullSize
 	lacks     int   // the growth for the leader's last assignments, if they did not fit
 	retryAt   int64 // monotonic; when to check for the room that the group lacks
+	// orphans are the assignments of members that left while the group lacked room. They are not stored.
+	orphans [][]byte
 }
 
 // classicPhase is stored: numbers are never reused.
@@ -95,7 +97,7 @@ func (c *classic) removed(m *Member, left int) {
 	c.interrupt(m, kafkaUnknownMember)
 	if left == 0 {
 		c.phase, c.protocol, c.leader, c.notBefore = classicEmpty, "", "", 0
-		c.outline, c.lacks = false, 0
+		c.outline, c.lacks, c.orphans = false, 0, nil
 		c.nextGeneration()
 	}
 }

@@ -78,6 +78,9 @@ func (g *Group) rewrite(metadata, assignment func([]byte) []byte) {
 	for _, m := range g.Members {
 		m.classic.assignment = assignment(m.classic.assignment)
 	}
+	for i, b := range g.classic.orphans {
+		g.classic.orphans[i] = assignment(b)
+	}
 }
 
 // packFor packs the group if its record has no room for more bytes.
@@ -130,7 +133,7 @@ func (g *Group) fitClassic(m, old *Member, now int64) bool {
 	}
 	after := g.fullSize() + m.joinSize() - replaced
 	reached := g.classicLimit(before, after, classicBytesMax)
-	if old == nil {
+	if old == nil && len(g.classic.orphans) == 0 { // it replaces nobody
 		reached = cmp.Or(g.leaderLimit(m), g.classicLimit(before, after+g.lacking(), classicJoinBytesMax))
 	}
 	if reached == core.GroupLimitNone {
@@ -188,7 +191,7 @@ func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment
 		for i, m := range g.Members {
 			more += len(next[i]) - len(m.classic.assignment)
 		}
-		return more
+		return more - c.orphanBytes()
 	}
 	for _, a := range assignments {
 		if i, ok := g.memberIndex(a.MemberID); ok {
@@ -207,19 +210,37 @@ func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment
 		g.reached, c.lacks, c.retryAt = reached, more, now+growthRetryTime
 	}
 	keep := g.lacking() > 0 && c.protocolType == consumerProtocolType &&
-		slices.ContainsFunc(g.Members, func(m *Member) bool { return len(m.classic.assignment) > 0 })
+		(len(c.orphans) > 0 || slices.ContainsFunc(g.Members, g.hasAssignment))
 	if c.lacks > 0 && !keep {
 		return false
 	}
 	for i, m := range g.Members {
-		if !keep {
-			m.classic.assignment = next[i]
-		} else if len(m.classic.assignment) == 0 {
+		switch {
+		case !keep:
+			m.classic.assignment, c.orphans = next[i], nil
+		case g.hasAssignment(m):
+		case len(c.orphans) > 0:
+			m.classic.assignment = c.orphans[0]
+			c.orphans = slices.Delete(c.orphans, 0, 1)
+		default:
 			m.classic.assignment = g.encode([]byte(emptyConsumerBytes))
 		}
 	}
 	c.phase, g.Dirty = classicStable, true
 	return true
+}
+
+// hasAssignment reports whether a consumer may have partitions.
+func (g *Group) hasAssignment(m *Member) bool {
+	b := m.classic.assignment
+	return len(b) > 0 && (g.decodedLen(b) != len(emptyConsumerBytes) || string(g.decode(b)[2:]) != emptyConsumerBytes[2:])
+}
+
+func (c *classic) orphanBytes() (total int) {
+	for _, b := range c.orphans {
+		total += len(b)
+	}
+	return total
 }
 
 // retryGrowth rebalances a stable group once it has the room that it lacked.

@@ -243,6 +243,9 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 		}
 	})
 	if g.classic != nil {
+		if g.hasAssignment(m) && g.lacking() > 0 {
+			g.classic.orphans = append(g.classic.orphans, m.classic.assignment)
+		}
 		g.classic.removed(m, len(g.Members))
 	}
 	if len(g.Members) == 0 {

@@ -33,6 +33,9 @@ func (g *Group) Size() int {
 // fullSize is like Size, but includes what an outline omits.
 func (g *Group) fullSize() int {
 	size := g.membersSize()
+	if g.classic != nil {
+		size += g.classic.orphanBytes()
+	}
 	for _, t := range g.Topics {
 		size += g.topicSize(t.Name, t.listed, len(t.Partitions))
 	}

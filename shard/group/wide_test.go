@@ -159,6 +159,23 @@ func TestClassicMembersKeepReadingAtTheSizeLimit(t *testing.T) {
 	}
 }
 
+func TestARestartedConsumerTakesOverAtTheSizeLimit(t *testing.T) {
+	n, huge := newKafkaNode(t, 1), bytes.Repeat([]byte{1}, 5<<20)
+	n.join("0", joinWith("", nil))
+	n.join("1", joinWith("", nil))
+	n.join("", joinWith("0", nil))
+	n.assign(2, []byte("first"), []byte("second"))
+	n.join("", joinWith("0", nil))
+	n.join("", joinWith("1", nil))
+	n.assign(3, huge)
+	later[kmsg.LeaveGroupResponse](n, "", &kmsg.LeaveGroupRequest{Group: "g", MemberID: "1"})
+	n.join("2", joinWith("", nil))
+	n.join("", joinWith("0", nil))
+	n.assign(4, huge)
+	expect(t, "assignment", string(n.sync("2", 4)().MemberAssignment), "second")
+	expect(t, "one more", n.join("3", joinWith("", nil))().ErrorCode, groupMaxSizeReached)
+}
+
 func TestClassicGroupRebalancesOnceThereIsMemory(t *testing.T) {
 	n := &kafkaNode{Node: shardtest.New(t, 1, shardtest.LimitState(16<<20, nil)), responses: map[uint64]mail.Response{}}
 	n.Groups()
