@@ -26,6 +26,8 @@ enums:
       - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5).'}
       - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.'}
       - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit. Needs feature level 9.'}
+      - {name: add_acl, value: 13, doc: 'Stores an ACL if it does not exist. The change''s principal must be empty, because the ACL has its own. Needs feature level 10.'}
+      - {name: remove_acl, value: 14, doc: 'Removes the ACL that matches exactly, if there is one. The change''s principal must be empty. Needs feature level 10.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -46,6 +48,36 @@ enums:
       - {name: join, value: 5, doc: 'Join a group and use its offsets and leases.'}
       - {name: operate, value: 6, doc: 'On the cluster: view all topics, groups, brokers and metrics, but no records.'}
       - {name: secure, value: 7, doc: 'On the cluster: manage users, grants and quotas.'}
+  - name: acl_resource
+    type: u8
+    doc: The type of resource that an ACL applies to. The numbers are Kafka's.
+    values:
+      - {name: unknown, value: 0, doc: 'Not valid in an ACL.'}
+      - {name: topic, value: 2, doc: 'Topics.'}
+      - {name: group, value: 3, doc: 'Consumer groups and queue groups.'}
+      - {name: cluster, value: 4, doc: 'The cluster, whose name is kafka-cluster.'}
+      - {name: transactional_id, value: 5, doc: 'Transactional IDs.'}
+      - {name: delegation_token, value: 6, doc: 'Delegation tokens. Such an ACL has no effect.'}
+      - {name: user, value: 7, doc: 'The owners of delegation tokens. Such an ACL has no effect.'}
+  - name: acl_operation
+    type: u8
+    doc: The operation that an ACL allows or denies. The numbers are Kafka's.
+    values:
+      - {name: unknown, value: 0, doc: 'Not valid in an ACL.'}
+      - {name: all, value: 2, doc: 'Every operation.'}
+      - {name: read, value: 3, doc: 'Consume from a topic, or join a group.'}
+      - {name: write, value: 4, doc: 'Produce to a topic, or use a transactional ID.'}
+      - {name: create, value: 5, doc: 'Create a topic.'}
+      - {name: delete, value: 6, doc: 'Delete a topic, its records or a group.'}
+      - {name: alter, value: 7, doc: 'Add partitions. On the cluster, manage users, ACLs and nodes.'}
+      - {name: describe, value: 8, doc: 'View a resource.'}
+      - {name: cluster_action, value: 9, doc: 'Act as a Kafka broker.'}
+      - {name: describe_configs, value: 10, doc: 'View settings.'}
+      - {name: alter_configs, value: 11, doc: 'Change settings.'}
+      - {name: idempotent_write, value: 12, doc: 'Get a producer ID.'}
+      - {name: create_tokens, value: 13, doc: 'Create delegation tokens. It has no effect.'}
+      - {name: describe_tokens, value: 14, doc: 'View delegation tokens. It has no effect.'}
+      - {name: two_phase_commit, value: 15, doc: 'Use two-phase commit. It has no effect.'}
 request:
   doc: Lists the changes.
   fields:
@@ -70,6 +102,17 @@ structs:
       - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret: how long the old password stays valid. At most one year.'}
       - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota and set_transaction_quota.'}
       - {tag: 5, name: verifier, type: access_verifier, doc: 'For set_verifier.'}
+      - {tag: 6, name: acl, type: access_acl, doc: 'For add_acl and remove_acl.'}
+  - name: access_acl
+    doc: An access control entry, as in Kafka. It is stored as given.
+    fields:
+      - {name: principal, type: string, doc: 'In Kafka''s spelling, such as User:alice, `User:*` or User:CN=shop,O=Example.'}
+      - {name: host, type: string, doc: 'The client''s IP address, or `*` for any.'}
+      - {name: resource, type: acl_resource, doc: 'The resource type.'}
+      - {name: name, type: string, doc: 'The resource''s name, or `*` for any.'}
+      - {name: prefix, type: bool, doc: 'True if name is a prefix.'}
+      - {name: operation, type: acl_operation, doc: 'The operation.'}
+      - {name: deny, type: bool, doc: 'True to deny the operation, which overrides grants and other ACLs.'}
   - name: access_grant
     doc: A permission on one name, or on all names with a prefix.
     fields:

@@ -35,6 +35,10 @@ func camel(s string) string {
 			b.WriteString("ID")
 		case "ids":
 			b.WriteString("IDs")
+		case "acl":
+			b.WriteString("ACL")
+		case "acls":
+			b.WriteString("ACLs")
 		default:
 			b.WriteString(strings.ToUpper(w[:1]) + w[1:])
 		}
