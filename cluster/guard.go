@@ -78,7 +78,8 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	case *access.Alteration:
 		g.Seen = r.MetadataEpoch
 		for i := range r.Changes {
-			add("principal", r.Changes[i].Principal)
+			name, _ := access.ChangedPrincipal(&r.Changes[i])
+			add("principal", name)
 		}
 	case *proto.AlterClusterRequest:
 		g.Seen = r.MetadataEpoch

@@ -14,15 +14,15 @@ import (
 )
 
 func permissions(texts ...string) *Permissions {
-	p := new(Permissions)
+	var grants []Grant
 	for _, text := range texts {
 		g, err := ParseGrant(text)
 		if err != nil || GrantText(g) != text {
 			panic(fmt.Sprint(text, err))
 		}
-		p.add([]Grant{*g})
+		grants = append(grants, *g)
 	}
-	return p
+	return NewPermissions(grants...)
 }
 
 func TestGrants(t *testing.T) {

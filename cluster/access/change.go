@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -40,8 +41,11 @@ type Alteration struct {
 func (a *Alteration) Level() core.Level {
 	level := core.LevelCluster
 	for _, c := range a.Changes {
+		if changesACL(&c) || c.ACL != nil {
+			return core.LevelOperations
+		}
 		if c.Op == proto.AccessOpSetTransactionQuota || c.Quota != nil && c.Quota.TransactionalIDs != 0 {
-			return core.LevelJobs
+			level = max(level, core.LevelJobs)
 		}
 		if c.Grant != nil && c.Grant.Resource == proto.ResourceTransaction {
 			level = max(level, core.LevelTransactions)
@@ -57,6 +61,19 @@ func (a *Alteration) Level() core.Level {
 	return level
 }
 
+func changesACL(c *proto.AccessChange) bool {
+	return c.Op == proto.AccessOpAddACL || c.Op == proto.AccessOpRemoveACL
+}
+
+// ChangedPrincipal returns the principal that a change is about, and whether it is valid. An invalid
+// name must not be logged, because it could be a misplaced password.
+func ChangedPrincipal(c *proto.AccessChange) (name string, valid bool) {
+	if changesACL(c) && c.ACL != nil {
+		return PrincipalOf(c.ACL.Principal), ACLProblem(c.ACL) == ""
+	}
+	return c.Principal, NameProblem(c.Principal) == ""
+}
+
 var invalid = proto.CodeInvalidRequest.Errorf
 
 // Apply returns the policy after all changes, or an error if any of them is invalid.
@@ -64,7 +81,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	if n := len(a.Changes); n == 0 || n > ChangesMax {
 		return nil, invalid("the request has %d changes, but must have 1 to %d", n, ChangesMax)
 	}
-	d := draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool)}
+	d := draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool)}
 	d.entries = slices.Clone(p.entries)
 	if p == Empty {
 		d.key = a.Key
@@ -81,10 +98,14 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 			d.bytes += size(e)
 		}
 	}
+	d.acls = p.acls.with(d.wanted)
 	switch {
 	case len(d.entries) > principalsMax+len(builtIn) || d.bytes > policyBytesMax:
 		return nil, invalid("this change would result in %d principals using %d bytes, but the limits are %d principals and %d bytes: use roles and prefix grants",
 			len(d.entries)-len(builtIn), d.bytes, principalsMax, policyBytesMax)
+	case d.Bytes() > policyBytesMax:
+		return nil, invalid("after this change, users, grants and ACLs would use %d bytes, but the limit is %d: use prefixes, or delete unused ACLs",
+			d.Bytes(), policyBytesMax)
 	case d.hadUser && !p.hadUser && !d.HasAdministrator():
 		return nil, invalid("creating the first user turns authentication on, so that user must be an administrator (pulsectl user create NAME --admin)")
 	}
@@ -98,6 +119,7 @@ type draft struct {
 	Policy
 	alteration *Alteration
 	copied     map[*Entry]bool
+	wanted     map[ACL]bool // the ACLs to add (true) and to remove (false)
 }
 
 // MustBeCreated reports whether a principal is a user or a role, which must be created before use.
@@ -160,6 +182,9 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 }
 
 func (d *draft) apply(c *proto.AccessChange) *proto.Error {
+	if changesACL(c) {
+		return d.changeACL(c)
+	}
 	if err := d.allowed(c); err != nil {
 		return err
 	}
@@ -169,6 +194,7 @@ func (d *draft) apply(c *proto.AccessChange) *proto.Error {
 		d.hadUser = d.hadUser || Kind(e.Name) == User
 	case proto.AccessOpDelete:
 		d.remove(e)
+		d.removeAllows(e.Name)
 		if Kind(e.Name) == Role {
 			d.unassignAll(e.Name)
 		}
@@ -188,6 +214,31 @@ func (d *draft) apply(c *proto.AccessChange) *proto.Error {
 		return setQuota(e, c.Op, c.Quota)
 	}
 	return nil
+}
+
+func (d *draft) changeACL(c *proto.AccessChange) *proto.Error {
+	if c.ACL == nil || c.Principal != "" {
+		return invalid("%v requires the acl field and an empty principal field", c.Op)
+	}
+	if problem := ACLProblem(c.ACL); problem != "" {
+		return invalid("%s", problem)
+	}
+	d.wanted[*c.ACL] = c.Op == proto.AccessOpAddACL
+	return nil
+}
+
+// removeAllows keeps a later principal with the same name from inheriting a deleted one's access.
+func (d *draft) removeAllows(principal string) {
+	for a := range d.wanted {
+		if !a.Deny && strings.EqualFold(a.Principal, principal) && PrincipalOf(a.Principal) == principal {
+			d.wanted[a] = false
+		}
+	}
+	for _, a := range sortedACLs(d.acls.of(principal)) {
+		if !a.Deny {
+			d.wanted[a] = false
+		}
+	}
 }
 
 func (d *draft) unassignAll(role string) {

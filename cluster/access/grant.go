@@ -12,7 +12,7 @@ import (
 type Grant = proto.AccessGrant
 
 // PermissionSet is a set of permissions.
-type PermissionSet uint8
+type PermissionSet uint32
 
 // Has reports whether a permission is in the set. proto.RightNone never is.
 func (s PermissionSet) Has(permission proto.Right) bool { return s&(1<<permission) != 0 }

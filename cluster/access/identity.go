@@ -1,6 +1,8 @@
 package access
 
 import (
+	"encoding/binary"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -12,6 +14,13 @@ type Identity struct {
 	Name   string   // the principal's name, including its kind
 	Groups []string // a token's groups, as sorted principal names
 	Via    string   // the authentication method, for the audit log
+
+	// Subject is a certificate's distinguished name, spelled as Kafka spells it.
+	Subject string
+	// Host is the client's address. If it is zero, the denies of all hosts apply, and the allows of none.
+	Host netip.Addr
+	// Proxy is the connection's real address if the connection claims to act for Host.
+	Proxy netip.Addr
 
 	// Expires is the expiry time of the token or certificate. It is zero for other authentication
 	// methods.
@@ -64,9 +73,40 @@ func (p *Policy) Sources(id *Identity) []*Entry {
 
 // Permissions returns the effective permissions of an identity.
 func (p *Policy) Permissions(id *Identity) *Permissions {
-	permissions := new(Permissions)
-	for _, e := range p.Sources(id) {
-		permissions.add(e.Grants)
+	sources, granted := p.Sources(id), new(rules)
+	for _, e := range sources {
+		granted.addGrants(e.Grants)
+	}
+	permissions := &Permissions{layers: []*rules{granted}}
+	for _, b := range p.bucketsOf(id, sources) {
+		if b.matchesHost(id) {
+			permissions.layers = append(permissions.layers, b.rules())
+		}
 	}
 	return permissions
+}
+
+// ACLKey identifies the ACLs that apply to an identity. Identities with the same name, groups and key
+// have the same permissions.
+func (p *Policy) ACLKey(id *Identity) string {
+	if len(p.acls.buckets) == 0 {
+		return ""
+	}
+	var key []byte
+	for _, b := range p.bucketsOf(id, p.Sources(id)) {
+		if b.matchesHost(id) {
+			i, _ := p.acls.find(b.bucketKey)
+			key = binary.AppendUvarint(key, uint64(i))
+		}
+	}
+	return string(key)
+}
+
+// HostOf parses an IP address, with or without a port, for Identity.Host. It returns zero for other text.
+func HostOf(remote string) netip.Addr {
+	host, _ := netip.ParseAddr(remote)
+	if withPort, err := netip.ParseAddrPort(remote); err == nil {
+		host = withPort.Addr()
+	}
+	return host.Unmap().WithZone("")
 }

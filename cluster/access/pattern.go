@@ -19,21 +19,23 @@ const (
 // expression. It checks the literal text at the start of each alternative, so it may return too few
 // permissions but never too many.
 func (p *Permissions) OnPattern(pattern string) PermissionSet {
-	topics := &p.on[proto.ResourceTopic]
+	onPrefix := func(prefix string) PermissionSet {
+		return p.covering(proto.ResourceTopic, selector{prefix, true}).allowed &^ p.anywhere(proto.ResourceTopic).denied
+	}
 	if len(pattern) > core.KafkaPatternBytesMax {
-		return topics.forPrefix("")
+		return onPrefix("")
 	}
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return topics.forPrefix("")
+		return onPrefix("")
 	}
 	if core.CheckPattern(pattern) == nil {
 		re = re.Simplify() // expands counted repetitions
 	}
 	prefixes, _ := literalPrefixes(re)
-	permissions := topics.forPrefix(prefixes[0])
+	permissions := onPrefix(prefixes[0])
 	for _, prefix := range prefixes[1:] {
-		permissions &= topics.forPrefix(prefix)
+		permissions &= onPrefix(prefix)
 	}
 	return permissions
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -10,19 +11,7 @@ import (
 // Permissions are the permissions of one identity under one policy. They are immutable and safe for
 // concurrent use. The zero value allows nothing.
 type Permissions struct {
-	on [len(grantable)]names // by resource
-}
-
-// names holds the permissions on one kind of resource.
-type names struct {
-	exact    map[string]PermissionSet
-	prefixes []prefix
-	anywhere PermissionSet // on at least one name
-}
-
-type prefix struct {
-	text        string
-	permissions PermissionSet
+	layers []*rules // the identity's grants, and the buckets of ACLs that apply to it
 }
 
 var (
@@ -37,62 +26,62 @@ var (
 
 // NewPermissions returns the permissions given by grants, which must be valid.
 func NewPermissions(grants ...Grant) *Permissions {
-	p := new(Permissions)
-	p.add(grants)
-	return p
+	granted := new(rules)
+	granted.addGrants(grants)
+	return &Permissions{layers: []*rules{granted}}
 }
 
-func (p *Permissions) add(grants []Grant) {
-	for _, g := range grants {
-		p.on[g.Resource].add(g.Name, g.Prefix, 1<<g.Right|see)
-		if g.Right == proto.RightOperate {
-			p.on[proto.ResourceTopic].add("", true, see)
-			p.on[proto.ResourceGroup].add("", true, see)
-			p.on[proto.ResourceTransaction].add("", true, see)
-		}
+func (p *Permissions) covering(resource proto.Resource, s selector) (e effect) {
+	for _, layer := range p.layers {
+		e = e.plus(layer[resource].covering(s))
 	}
+	return e
 }
 
-func (n *names) add(name string, isPrefix bool, permissions PermissionSet) {
-	n.anywhere |= permissions
-	if isPrefix {
-		n.prefixes = append(n.prefixes, prefix{name, permissions})
-		return
+func (p *Permissions) anywhere(resource proto.Resource) (e effect) {
+	for _, layer := range p.layers {
+		e = e.plus(layer[resource].anywhere)
 	}
-	if n.exact == nil {
-		n.exact = make(map[string]PermissionSet)
-	}
-	n.exact[name] |= permissions
+	return e
 }
 
-// forPrefix returns the permissions that apply to every name with the given prefix.
-func (n *names) forPrefix(text string) (permissions PermissionSet) {
-	for _, p := range n.prefixes {
-		if strings.HasPrefix(text, p.text) {
-			permissions |= p.permissions
-		}
-	}
-	return permissions
-}
-
-// On returns the permissions on a topic, a group, a transactional ID or the cluster. For the
-// cluster, name is empty.
-func (p *Permissions) On(resource proto.Resource, name string) PermissionSet {
+func (p *Permissions) effectOn(resource proto.Resource, name string) effect {
 	if resource == proto.ResourceTopic {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
 		if core.IsArchiveTopic(name) {
-			name = "" // it could have any topic's jobs, so only a grant on all topics applies
+			name = "" // it could have any topic's jobs
 		}
 	}
-	n := &p.on[resource]
-	permissions := n.exact[name] | n.forPrefix(name)
+	e := p.covering(resource, selector{name: name})
+	if name == "" {
+		e.denied = p.anywhere(resource).denied
+	}
+	return e
+}
+
+// On returns the permissions on a topic, a group, a transactional ID or the cluster. An empty name
+// stands for the cluster, or for all resources of the type.
+func (p *Permissions) On(resource proto.Resource, name string) PermissionSet {
+	permissions := p.effectOn(resource, name).permissions()
+	if c := composites[resource]; permissions&c.parts == c.parts {
+		permissions |= c.whole
+	}
 	switch {
 	case resource == proto.ResourceTopic && core.IsCoordinatorTopic(name):
-		permissions |= see // clients need it to find their coordinator
+		permissions |= see | 1<<DescribeConfigs // clients need it to find their coordinator
+	case resource == proto.ResourceTopic:
+		// As in Kafka, these ACLs on the cluster apply whatever the topic's own ACLs say.
+		permissions |= p.anywhere(proto.ResourceCluster).permissions() & (1<<Create | 1<<Delete)
 	case resource == proto.ResourceTransaction && proto.IsSDKTransactionalID(name):
 		permissions &^= produce // no grant gives the use of an SDK's ID; see OwnsTransaction
 	}
 	return permissions
+}
+
+// Denies reports whether an ACL denies a permission. With an empty name, a deny on any resource of the
+// type counts.
+func (p *Permissions) Denies(resource proto.Resource, name string, permission proto.Right) bool {
+	return p.anywhere(resource).denied.Has(permission) && p.effectOn(resource, name).denied.Has(permission)
 }
 
 // OwnsTransaction reports whether id is one of the transactional IDs that the broker makes for a
@@ -107,22 +96,62 @@ func (p *Permissions) SeesGroup(name string) bool {
 	return p.On(proto.ResourceGroup, name)&see != 0
 }
 
-// OnAnyTopic returns the permissions that apply to at least one topic.
-func (p *Permissions) OnAnyTopic() PermissionSet { return p.on[proto.ResourceTopic].anywhere }
+// ReadsTopic reports whether a subscription's pattern may match a topic.
+func (p *Permissions) ReadsTopic(name string) bool {
+	return p.On(proto.ResourceTopic, name)&(see|consume) == see|consume
+}
+
+// OnAnyTopic reports whether the produce or consume permission applies to at least one topic.
+func (p *Permissions) OnAnyTopic(permission proto.Right) bool {
+	return p.anywhere(proto.ResourceTopic).permissions().Has(permission) ||
+		p.allowsAny(proto.ResourceTopic, allNames, 1<<permission)
+}
+
+// allowsAny reports whether one of the wanted permissions applies to one of the selected names.
+func (p *Permissions) allowsAny(resource proto.Resource, within selector, wanted PermissionSet) bool {
+	whole := p.covering(resource, within)
+	if wanted &^= whole.denied; whole.allowed&wanted != 0 {
+		return true
+	}
+	for _, layer := range p.layers {
+		if !within.prefix || layer[resource].anywhere.allowed&wanted == 0 {
+			continue
+		}
+		for s := range layer[resource].all {
+			if strings.HasPrefix(s.name, within.name) && p.covering(resource, s).permissions()&wanted != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
 
 // KeepsReading reports whether p retains every "consume" and "join" permission from an earlier set
 // of permissions. Only these two matter, because a client keeps using them after the request that
 // checked them has ended.
 func (p *Permissions) KeepsReading(before *Permissions) bool {
-	const reading = consume | join
-	for i := range p.on {
-		for name, had := range before.on[i].exact {
-			if had&reading&^p.On(proto.Resource(i), name) != 0 {
+	return p.keeps(before, proto.ResourceTopic, consume) && p.keeps(before, proto.ResourceGroup, join)
+}
+
+// keeps looks for an allow that is gone, and for a deny that is new. It skips the layers that are shared.
+func (p *Permissions) keeps(before *Permissions, resource proto.Resource, permission PermissionSet) bool {
+	for _, layer := range before.layers {
+		if slices.Contains(p.layers, layer) {
+			continue
+		}
+		for s, e := range layer[resource].all {
+			if e.allowed&permission != 0 && p.covering(resource, s).allowed&permission == 0 &&
+				before.covering(resource, s).denied&permission == 0 {
 				return false
 			}
 		}
-		for _, had := range before.on[i].prefixes {
-			if had.permissions&reading&^p.on[i].forPrefix(had.text) != 0 {
+	}
+	for _, layer := range p.layers {
+		if layer[resource].anywhere.denied&permission == 0 || slices.Contains(before.layers, layer) {
+			continue
+		}
+		for s, e := range layer[resource].all {
+			if e.denied&permission != 0 && before.allowsAny(resource, s, permission) {
 				return false
 			}
 		}

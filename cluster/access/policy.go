@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,13 +16,14 @@ import (
 // read-only.
 type Entry = proto.AccessPrincipal
 
-// Policy is an immutable snapshot of a cluster's users, roles, grants and quotas.
+// Policy is an immutable snapshot of a cluster's users, roles, grants, ACLs and quotas.
 //
 // Invariants: entries are sorted by name; every assigned role has an entry; bytes is the sum of
 // their sizes, excluding the built-in roles.
 type Policy struct {
 	entries []*Entry
 	bytes   int
+	acls    *aclSet
 	hadUser bool
 	key     Key
 }
@@ -30,16 +32,16 @@ type Policy struct {
 type Key = [32]byte
 
 // Empty is the policy before the first change.
-var Empty = &Policy{entries: builtIn}
+var Empty = &Policy{entries: builtIn, acls: noACLs}
 
 // Of returns the policy in a metadata view. It is not a method of core.View because core does not
 // import this package.
 func Of(view core.View) *Policy { return view.(interface{ Access() *Policy }).Access() }
 
-// NewPolicy builds a policy from entries that a broker listed. The policy allows and denies the
-// same requests as that broker.
+// NewPolicy builds a policy from entries that a broker listed. With that broker's ACLs added
+// (see WithACLs), it allows and denies the same requests.
 func NewPolicy(entries []Entry) (*Policy, error) {
-	p := &Policy{entries: slices.Clone(builtIn)}
+	p := &Policy{entries: slices.Clone(builtIn), acls: noACLs}
 	for i := range entries {
 		e := &entries[i]
 		if BuiltIn(e.Name) {
@@ -58,7 +60,7 @@ func NewPolicy(entries []Entry) (*Policy, error) {
 }
 
 // Bytes returns the approximate size of the policy in a snapshot.
-func (p *Policy) Bytes() int { return p.bytes }
+func (p *Policy) Bytes() int { return p.bytes + p.acls.bytes }
 
 // HadUser reports whether a user was ever created. It stays true, because deleting the last user
 // would otherwise open the cluster to everyone.
@@ -97,6 +99,11 @@ func (p *Policy) Manageable() bool {
 	return p.HasAdministrator() || slices.ContainsFunc(p.entries, func(e *Entry) bool {
 		return Kind(e.Name) != Role && !e.Disabled &&
 			p.Permissions(&Identity{Name: e.Name}).On(proto.ResourceCluster, "")&secure != 0
+	}) || slices.ContainsFunc(p.acls.buckets, func(b *aclBucket) bool {
+		e := p.Entry(b.principal)
+		missingUser := e == nil && Kind(b.principal) == User && NameProblem(b.principal) == ""
+		return (canAuthenticate(Kind(b.principal)) || Kind(b.principal) == Group) && !missingUser &&
+			(e == nil || !e.Disabled) && p.Permissions(&Identity{Name: b.principal, Host: b.network.Addr()}).IsAdmin()
 	})
 }
 
@@ -131,17 +138,29 @@ func Page(entries []*Entry, after string) (page []Entry, more bool) {
 	return page, false
 }
 
+// The flags of a stored policy.
+const (
+	flagHadUser = 1 << iota
+	flagACLs    // needs core.LevelOperations
+)
+
 // Append appends the stored form of the policy, which is no bytes for Empty. Entries use the wire
 // layout, which is just as stable.
 //
-//	key 32 bytes | had a user u8 | the payload of a DESCRIBE_ACCESS response, with verifiers
+//	key 32 bytes | flags u8
+//	| with flagACLs: length u32, the payload of an ALTER_ACCESS request that adds them
+//	| the payload of a DESCRIBE_ACCESS response, with verifiers
 func (p *Policy) Append(b []byte) []byte {
 	if p == Empty {
 		return b
 	}
 	b = append(append(b, p.key[:]...), 0)
 	if p.hadUser {
-		b[len(b)-1] = 1
+		b[len(b)-1] = flagHadUser
+	}
+	if len(p.acls.buckets) > 0 {
+		b[len(b)-1] |= flagACLs
+		b = p.acls.append(b)
 	}
 	var stored proto.DescribeAccessResponse
 	for _, e := range p.entries {
@@ -161,14 +180,50 @@ func ParsePolicy(b []byte) (*Policy, error) {
 	if len(b) <= keyBytes {
 		return nil, errors.New("the stored users and grants are truncated")
 	}
+	flags, rest, acls := b[keyBytes], b[keyBytes+1:], noACLs
+	if flags&flagACLs != 0 {
+		var err error
+		if acls, rest, err = parseACLs(rest); err != nil {
+			return nil, fmt.Errorf("stored ACLs: %w", err)
+		}
+	}
 	var stored proto.DescribeAccessResponse
-	if err := stored.Decode(bytes.Clone(b[keyBytes+1:])); err != nil {
+	if err := stored.Decode(bytes.Clone(rest)); err != nil {
 		return nil, fmt.Errorf("users and grants: %w", err)
 	}
 	p, err := NewPolicy(stored.Principals)
 	if err != nil {
 		return nil, err
 	}
-	p.key, p.hadUser = Key(b), b[keyBytes] != 0
+	p.key, p.hadUser, p.acls = Key(b), flags&flagHadUser != 0, acls
 	return p, nil
+}
+
+func (s *aclSet) append(b []byte) []byte {
+	var stored proto.AlterAccessRequest
+	for _, bucket := range s.buckets {
+		for i := range bucket.acls {
+			stored.Changes = append(stored.Changes, proto.AccessChange{Op: proto.AccessOpAddACL, ACL: &bucket.acls[i]})
+		}
+	}
+	return stored.AppendTo(binary.BigEndian.AppendUint32(b, uint32(stored.Size())))
+}
+
+func parseACLs(b []byte) (s *aclSet, rest []byte, err error) {
+	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
+		return nil, nil, errors.New("the list is truncated")
+	}
+	end := 4 + int(binary.BigEndian.Uint32(b))
+	var stored proto.AlterAccessRequest
+	if err := stored.Decode(b[4:end]); err != nil {
+		return nil, nil, err
+	}
+	wanted := make(map[ACL]bool, len(stored.Changes))
+	for _, c := range stored.Changes {
+		if c.ACL == nil || ACLProblem(c.ACL) != "" {
+			return nil, nil, errors.New("this build cannot read one of them")
+		}
+		wanted[*c.ACL] = true
+	}
+	return noACLs.with(wanted), b[end:], nil
 }

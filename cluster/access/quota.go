@@ -52,17 +52,22 @@ func (p *Permissions) IsAdmin() bool { return p.On(proto.ResourceCluster, "")&se
 // Creatable returns the names and prefixes under which p allows creating topics or groups. Existing
 // topics and groups that match them count toward the principal's quota.
 func (p *Permissions) Creatable(resource proto.Resource) (names, prefixes []string) {
-	const creating = manage | join
-	for name, permissions := range p.on[resource].exact {
-		if permissions&creating != 0 {
-			names = append(names, name)
-		}
+	const creating = 1<<Create | 1<<AlterConfigs | 1<<Alter | join
+	if resource == proto.ResourceTopic && p.On(proto.ResourceCluster, "").Has(Create) {
+		return nil, []string{""}
 	}
-	for _, prefix := range p.on[resource].prefixes {
-		if prefix.permissions&creating != 0 {
-			prefixes = append(prefixes, prefix.text)
+	for _, layer := range p.layers {
+		for s, e := range layer[resource].all {
+			switch {
+			case e.allowed&creating == 0:
+			case s.prefix:
+				prefixes = append(prefixes, s.name)
+			default:
+				names = append(names, s.name)
+			}
 		}
 	}
 	slices.Sort(names)
-	return names, prefixes
+	slices.Sort(prefixes)
+	return slices.Compact(names), slices.Compact(prefixes)
 }

@@ -77,6 +77,10 @@ func ChangeText(c *proto.AccessChange) string {
 		if c.Grant != nil {
 			text += " " + GrantText(c.Grant)
 		}
+	case proto.AccessOpAddACL, proto.AccessOpRemoveACL:
+		if c.ACL != nil {
+			text += " " + ACLText(c.ACL)
+		}
 	case proto.AccessOpAssign, proto.AccessOpUnassign:
 		text += " " + c.Role
 	case proto.AccessOpSetSecret:

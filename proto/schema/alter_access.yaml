@@ -14,7 +14,7 @@ enums:
     doc: The operation that a change applies to its principal.
     values:
       - {name: create, value: 0, doc: 'Creates a user or a role.'}
-      - {name: delete, value: 1, doc: 'Deletes the principal with its passwords, grants and quota. A deleted role is unassigned everywhere.'}
+      - {name: delete, value: 1, doc: 'Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is unassigned everywhere.'}
       - {name: disable, value: 2, doc: 'Closes the principal''s connections and rejects its authentication.'}
       - {name: enable, value: 3, doc: 'Reverses disable.'}
       - {name: set_secret, value: 4, doc: 'Sets a user''s password. The old password stays valid for keep_old_ms. To use keep_old_ms, give both passwords the same salt.'}

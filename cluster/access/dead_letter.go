@@ -1,0 +1,48 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// DeadLetterRoute is a topic and the dead-letter topic to which the broker copies its failed jobs.
+type DeadLetterRoute struct{ From, To string }
+
+// DeadLetterRoutes returns the routes of all topics, in the order of their names.
+func DeadLetterRoutes(view core.View) (routes []DeadLetterRoute) {
+	view.TopicsAfter("", func(t *core.Topic) bool {
+		if to := t.Config.Queue.DeadLetterTopic; to != "" {
+			routes = append(routes, DeadLetterRoute{t.Name, to})
+		}
+		return true
+	})
+	return routes
+}
+
+// WithDeadLetters extends each deny on reading a topic to its dead-letter topic. Otherwise, an allow
+// on a prefix would expose the failed jobs of a topic that is denied.
+func (p *Permissions) WithDeadLetters(routes []DeadLetterRoute) *Permissions {
+	if len(routes) == 0 || !p.Denies(proto.ResourceTopic, "", proto.RightConsume) {
+		return p
+	}
+	inherited := new(rules)
+	next := &Permissions{layers: append(slices.Clip(p.layers), inherited)}
+	denied := func(topic string) bool { return next.Denies(proto.ResourceTopic, topic, proto.RightConsume) }
+	for _, route := range routes {
+		// A dead-letter topic can have one of its own.
+		for denied(route.From) && !denied(route.To) {
+			inherited.addACL(&ACL{Resource: proto.ACLResourceTopic, Name: route.To,
+				Operation: proto.ACLOperationRead, Deny: true})
+			i, found := slices.BinarySearchFunc(routes, route.To,
+				func(r DeadLetterRoute, name string) int { return strings.Compare(r.From, name) })
+			if !found {
+				break
+			}
+			route = routes[i]
+		}
+	}
+	return next
+}
