@@ -90,7 +90,7 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, permission proto.R
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="PulseMQ"`)
 		http.Error(w, err.Error(), http.StatusUnauthorized)
-	case !policy.Permissions(id).On(proto.ResourceCluster, "").Has(permission):
+	case !permissionsOf(r, policy, *id).On(proto.ResourceCluster, "").Has(permission):
 		g.record(r, id, core.AuditAccess, core.AuditDenied, permission.String())
 		http.Error(w, id.Name+" does not have the "+permission.String()+" permission on the cluster",
 			http.StatusForbidden)
@@ -101,6 +101,11 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, permission proto.R
 		return true
 	}
 	return false
+}
+
+func permissionsOf(r *http.Request, policy *access.Policy, id access.Identity) *access.Permissions {
+	id.Host = access.HostOf(r.RemoteAddr)
+	return policy.Permissions(&id)
 }
 
 func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identity, error) {

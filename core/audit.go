@@ -16,9 +16,12 @@ type AuditEvent struct {
 	ForwardedFor string `json:"forwarded_for,omitempty"`
 }
 
+// APIClient is the client name of a connection that the HTTP API shares among several addresses.
+const APIClient = "admin-api"
+
 // APIClientPrefix starts the client name of a connection that the HTTP API opens for a caller. The
 // caller's IP address follows it.
-const APIClientPrefix = "admin-api for "
+const APIClientPrefix = APIClient + " for "
 
 // The event types of the audit log.
 const (

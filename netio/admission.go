@@ -29,7 +29,7 @@ func (c *Conn) expectLogin() {
 // enforcePolicy applies the latest access policy before the session receives input or records. It
 // also closes a connection that sends too much without authenticating.
 func (c *Conn) enforcePolicy() {
-	if c.login.policy != c.reactor.auth.policy {
+	if c.login.version != c.reactor.auth.version {
 		c.checkAccess()
 	}
 	if !c.LoggedIn() && c.received > unauthenticatedBytesMax {
@@ -42,7 +42,7 @@ func (c *Conn) enforcePolicy() {
 func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
 	g := &r.auth
-	l.policy = g.policy
+	l.version = g.version
 	required, enabled := c.loginRequired(), c.loginEnabled()
 	if g.Security == nil || !c.Open() || !enabled && l.transport.identity == nil {
 		return
@@ -106,21 +106,20 @@ func (c *Conn) BeginAccessChange() {
 func (c *Conn) EndAccessChange() { c.login.changingAccess = false }
 
 func (c *Conn) checkLogin() {
-	l := &c.login
-	c.Principal.applyPolicy(l.policy)
+	g, l := &c.reactor.auth, &c.login
+	keepsReading := l.authorization.version == g.version || c.authorize(l.authorization.permissions)
 	if l.endReason == "" {
-		l.endReason = l.policy.InvalidReason(l.identity, c.reactor.Wall())
+		l.endReason = g.policy.InvalidReason(l.identity, c.reactor.Wall())
 		l.graceUntil = c.reactor.now + int64(ownChangeGrace)
 	}
 	if l.endReason != "" {
 		if !l.changingAccess || c.reactor.now >= l.graceUntil {
 			c.endLogin(l.endReason)
 		}
-	} else if l.hasRead && l.readRevocations != c.Principal.readRevocations {
+	} else if !keepsReading {
 		// The client has lost a permission to read, so close its connection. In every protocol,
 		// that ends its subscriptions, long polls and leases. Its permissions are checked again
 		// when it reconnects.
 		c.endLogin(reasonReadRevoked)
 	}
-	l.readRevocations = c.Principal.readRevocations
 }

@@ -82,8 +82,8 @@ func (c *Conn) TrySubmit(shard core.ShardID, request *mail.Request) bool {
 	if !c.reactor.backlogHasSpace(shard) {
 		return false
 	}
-	if quota := c.Principal.creation; quota != nil {
-		attachQuota(request, quota)
+	if a := c.login.authorization; a != nil && a.creation != nil {
+		attachQuota(request, a.creation)
 	}
 	c.Submit(shard, request)
 	return true

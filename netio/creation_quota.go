@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -8,15 +9,15 @@ import (
 // Only shards know whether a request creates a topic or a group, so they enforce the quotas on
 // those. Conn.TrySubmit attaches the quota to the requests of every protocol.
 
-// creationQuota returns the principal's quota in the form that shards need, or nil.
-func (p *Principal) creationQuota() *mail.Quota {
-	if p.quota.Topics|p.quota.Partitions|p.quota.Groups == 0 {
+// creationQuota returns a principal's quota in the form that shards need, or nil.
+func creationQuota(principal string, quota proto.AccessQuota, permissions *access.Permissions) *mail.Quota {
+	if quota.Topics|quota.Partitions|quota.Groups == 0 {
 		return nil
 	}
-	q := &mail.Quota{Principal: p.Name, Topics: int(p.quota.Topics),
-		Partitions: int(p.quota.Partitions), Groups: int(p.quota.Groups)}
-	q.TopicScope.Names, q.TopicScope.Prefixes = p.permissions.Creatable(proto.ResourceTopic)
-	q.GroupScope.Names, q.GroupScope.Prefixes = p.permissions.Creatable(proto.ResourceGroup)
+	q := &mail.Quota{Principal: principal, Topics: int(quota.Topics),
+		Partitions: int(quota.Partitions), Groups: int(quota.Groups)}
+	q.TopicScope.Names, q.TopicScope.Prefixes = permissions.Creatable(proto.ResourceTopic)
+	q.GroupScope.Names, q.GroupScope.Prefixes = permissions.Creatable(proto.ResourceGroup)
 	return q
 }
 

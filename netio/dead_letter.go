@@ -91,7 +91,9 @@ func usedByGroup(view core.View, target string) bool {
 
 // mayDeadLetter reports whether the connection may dead-letter a topic's messages. The consume
 // permission is enough, because client libraries dead-letter messages that they fail to process.
+// It is not enough if an ACL denies writing, because a replay would write the message to the topic.
 func (c *Conn) mayDeadLetter(topic string) bool {
 	permissions := c.Permissions().On(proto.ResourceTopic, topic)
-	return permissions.Has(proto.RightProduce) || permissions.Has(proto.RightConsume)
+	return permissions.Has(proto.RightProduce) ||
+		permissions.Has(proto.RightConsume) && !c.Permissions().Denies(proto.ResourceTopic, topic, proto.RightProduce)
 }

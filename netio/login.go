@@ -180,7 +180,7 @@ func (c *Conn) setIdentity(id *access.Identity) *proto.Error {
 		c.recordLoginFailure(id, why)
 		return errLoginFailed
 	}
-	before := c.Principal
+	before, had := c.Principal, c.Permissions()
 	p, connections := g.acquire(id)
 	if limit := int(p.quota.Connections); limit > 0 && connections > limit && p.Name != before.Name {
 		g.release(p, c.reactor.now)
@@ -193,10 +193,10 @@ func (c *Conn) setIdentity(id *access.Identity) *proto.Error {
 		return e
 	}
 	g.release(before, c.reactor.now)
-	c.Principal, l.identity, l.readRevocations = p, id, p.readRevocations
+	c.Principal, l.identity = p, id
 	c.reactor.Stats.Logins++
 	c.Audit(core.AuditLogin, core.AuditOK, "", "")
-	if l.hasRead && !p.permissions.KeepsReading(before.permissions) { // a token with fewer groups
+	if !c.authorize(had) { // a token with fewer groups
 		c.endLogin(reasonReadRevoked)
 	}
 	return nil

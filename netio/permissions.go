@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // Sessions check permissions here before forwarding a request; shards check nothing. The Allow
@@ -17,8 +18,11 @@ const usedMax = 10_000
 
 // Permissions returns the connection's current permissions, which other threads may also use.
 func (c *Conn) Permissions() *access.Permissions {
-	if c.login.endReason != "" {
+	switch {
+	case c.login.endReason != "" || !c.LoggedIn():
 		return unauthenticated.permissions
+	case c.login.authorization != nil:
+		return c.login.authorization.permissions
 	}
 	return c.Principal.permissions
 }
@@ -35,6 +39,7 @@ func (c *Conn) Allow(resource proto.Resource, name string, permission proto.Righ
 		return c.deny(resource, name, permission)
 	}
 	c.recordUse(permission)
+	permission = access.GrantFor(resource, permission)
 	p, o := c.Principal, object{resource, name}
 	if p.identity != nil && permission != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
 		!p.used[o].Has(permission) {
@@ -44,17 +49,26 @@ func (c *Conn) Allow(resource proto.Resource, name string, permission proto.Righ
 	return nil
 }
 
+// AllowUnlessDenied is for a request that is authorized by another permission, but would let the client
+// get around a deny ACL.
+func (c *Conn) AllowUnlessDenied(resource proto.Resource, name string, permission proto.Right) *proto.Error {
+	if c.Permissions().Denies(resource, name, permission) {
+		return c.deny(resource, name, permission)
+	}
+	return nil
+}
+
 // AllowTopic is like Allow, but fast enough to call for every batch and fetch. Repeated calls
 // neither allocate nor read the topic's name.
 func (c *Conn) AllowTopic(t *core.Topic, permission proto.Right) *proto.Error {
-	p := c.Principal
-	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(permission) {
+	a := c.login.authorization
+	if c.Principal == Anonymous || a != nil && a.usedTopics[t.Partitions[0].ID].Has(permission) {
 		c.recordUse(permission)
 		return nil
 	}
 	e := c.Allow(proto.ResourceTopic, t.Name, permission)
-	if e == nil && p.identity != nil {
-		cacheUsed(p.usedTopics, t.Partitions[0].ID, permission)
+	if e == nil && a != nil {
+		cacheUsed(a.usedTopics, t.Partitions[0].ID, permission)
 	}
 	return e
 }
@@ -105,7 +119,7 @@ func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, permission p
 func (c *Conn) AllowTransaction(id string, permission proto.Right) *proto.Error {
 	if permission != proto.RightManage && c.login.endReason == "" &&
 		access.OwnsTransaction(c.Principal.Name, id) {
-		return nil
+		return c.AllowUnlessDenied(proto.ResourceTransaction, id, permission)
 	}
 	return c.Allow(proto.ResourceTransaction, id, permission)
 }
@@ -116,20 +130,33 @@ func (c *Conn) VisibleTransactions() func(id string) bool {
 	principal, permissions := c.Principal.Name, c.Permissions()
 	return func(id string) bool {
 		return permissions.On(proto.ResourceTransaction, id).Has(proto.RightSee) ||
-			access.OwnsTransaction(principal, id)
+			access.OwnsTransaction(principal, id) && !permissions.Denies(proto.ResourceTransaction, id, proto.RightSee)
 	}
 }
 
 // AllowAnyTopic requires a permission on at least one topic.
 func (c *Conn) AllowAnyTopic(permission proto.Right) *proto.Error {
-	if c.Permissions().OnAnyTopic().Has(permission) {
+	if c.Permissions().OnAnyTopic(permission) {
 		return nil
 	}
 	return c.denial("topic:*", permission, "any topic")
 }
 
-// AllowPattern requires a permission on all topics that a regular expression can ever match.
+// Readable returns the topics that the connection's patterns may match, for a group's coordinator.
+func (c *Conn) Readable() mail.TopicAccess {
+	if p := c.Permissions(); !p.ReadsTopic("") {
+		return p
+	}
+	return nil
+}
+
+// AllowPattern authorizes a subscription by regular expression. The coordinator leaves out the topics
+// that are not Readable. Release 0.4's coordinator does not, so until the upgrade is finalized, the
+// client needs the permission on all topics that the pattern can ever match.
 func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error {
+	if c.reactor.view.Level() >= core.LevelOperations {
+		return c.AllowAnyTopic(permission)
+	}
 	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(permission) {
 		return nil
 	}
@@ -138,11 +165,15 @@ func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error
 }
 
 // AllowSettings requires the produce permission on the dead-letter topic named in a topic's
-// settings. Otherwise, dead-lettering could write to a topic that the caller may not.
-func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
+// settings. Otherwise, dead-lettering could write to a topic that the caller may not. A caller that is
+// denied reading the topic can't redirect its failed jobs either.
+func (c *Conn) AllowSettings(topic string, settings []proto.TopicConfig) *proto.Error {
 	for _, s := range settings {
 		if target := strings.TrimSpace(s.Value); s.Key == "dead.letter.topic" && target != "" {
 			if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
+				return e
+			}
+			if e := c.AllowUnlessDenied(proto.ResourceTopic, topic, proto.RightConsume); e != nil {
 				return e
 			}
 		}
@@ -162,7 +193,8 @@ func (c *Conn) AllowQueueSettings(settings []proto.TopicConfig) *proto.Error {
 		if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
 			return e
 		}
-		if !c.May(proto.ResourceTopic, "", proto.RightConsume) && !c.May(proto.ResourceTopic, "", proto.RightManage) {
+		if c.Permissions().Denies(proto.ResourceTopic, "", proto.RightConsume) ||
+			!c.May(proto.ResourceTopic, "", proto.RightConsume) && !c.May(proto.ResourceTopic, "", proto.RightManage) {
 			return c.denial("topic:*", proto.RightConsume,
 				"all topics; a group's dead.letter.topic receives failed jobs from any topic, so setting it needs consume or manage on topic:*")
 		}
@@ -187,6 +219,13 @@ func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right
 	on := resource.String() + " " + core.Quote(name)
 	if resource == proto.ResourceCluster {
 		on = "the cluster"
+	}
+	denied := c.Permissions().Denies(resource, name, permission)
+	if permission = access.GrantFor(resource, permission); denied {
+		if on += ": an ACL denies it"; permission == proto.RightConsume {
+			on += ", on this topic or on one that dead-letters to it"
+		}
+		return c.denial(access.Object(resource, name), permission, on)
 	}
 	// Clients look up a topic before they use it, so both producers and consumers are denied the
 	// "see" permission first. Name the permissions that they really need.

@@ -66,6 +66,9 @@ type authState struct {
 	policy  *access.Policy
 	changes uint64 // number of view changes
 
+	deadLetters []access.DeadLetterRoute // nil if the policy has no denies
+	version     uint64                   // number of changes to policy or deadLetters
+
 	principals      map[string]*Principal    // connected principals, by name and groups
 	unauthenticated core.Queue[mail.ConnRef] // recent connections, oldest first
 	overflow        core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
@@ -74,7 +77,8 @@ type authState struct {
 // update updates the policy from the current event's view.
 func (g *authState) update(view core.View) {
 	if g.Security != nil && view != g.view {
-		g.view, g.policy = view, access.Of(view)
+		g.view = view
+		g.usePolicy(view)
 		g.changes++
 	}
 }
@@ -90,12 +94,13 @@ type transportAuth struct {
 
 // loginState is a connection's authentication state.
 type loginState struct {
-	authenticator   *login.Authenticator // nil selects Security.Logins
-	transport       transportAuth
-	identity        *access.Identity // nil until authenticated
-	policy          *access.Policy   // as of the last checkAccess
-	readRevocations uint32           // Principal.readRevocations at the last checkAccess
-	hasRead         bool             // has used the consume or join permission
+	authenticator *login.Authenticator // nil selects Security.Logins
+	transport     transportAuth
+	identity      *access.Identity // nil until authenticated
+	authorization *authorization   // nil until authenticated
+	version       uint64           // authState.version at the last checkAccess
+	proxy         bool             // see Conn.DetectProxy
+	hasRead       bool             // has used the consume or join permission
 
 	exchange *login.Exchange
 	stepping bool
@@ -117,13 +122,12 @@ func (g *authState) acquire(id *access.Identity) (p *Principal, connections int)
 	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
 	if p = g.principals[key]; p == nil {
 		p = &Principal{Name: id.Name, permissions: unauthenticated.permissions, key: key, identity: id,
-			hash:       proto.CRC([]byte(id.Name)) | 1,
-			used:       make(map[object]access.PermissionSet),
-			usedTopics: make(map[core.PartitionID]access.PermissionSet)}
+			hash: proto.CRC([]byte(id.Name)) | 1,
+			used: make(map[object]access.PermissionSet)}
 		g.principals[key] = p
 	}
 	p.connections++
-	p.applyPolicy(g.policy)
+	p.applyPolicy(g)
 	p.meter, connections = g.meters.acquire(p.Name)
 	return p, connections
 }

@@ -116,4 +116,4 @@ func ACLAffects(a *ACL, resource proto.Resource, name string, permission proto.R
 }
 
 // ACLBytes returns an upper estimate of an ACL's encoded size.
-func ACLBytes(a *ACL) int { return len(a.Principal) + len(a.Host) + len(a.Name) + 24 }
+func ACLBytes(a *ACL) int { return len(a.Principal) + len(a.Host) + len(a.Name) + 32 }

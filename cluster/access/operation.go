@@ -13,6 +13,7 @@ import (
 const (
 	Create proto.Right = iota + 16
 	Delete
+	DeleteRecords
 	Alter // add partitions
 	DescribeConfigs
 	AlterConfigs
@@ -56,6 +57,7 @@ var meanings = [len(grantable)][]meaning{
 		{proto.RightProduce, produce, opWrite},
 		{Create, manage, opCreate},
 		{Delete, manage, opDelete},
+		{DeleteRecords, manage, opDelete},
 		{Alter, manage, opAlter},
 		{DescribeConfigs, see, opDescribeConfigs},
 		{AlterConfigs, manage, opAlterConfigs},

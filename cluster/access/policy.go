@@ -148,7 +148,7 @@ const (
 // layout, which is just as stable.
 //
 //	key 32 bytes | flags u8
-//	| with flagACLs: length u32, the payload of an ALTER_ACCESS request that adds them
+//	| with flagACLs: for each ACL, length u16 and an ALTER_ACCESS payload that adds it; then 0 u16
 //	| the payload of a DESCRIBE_ACCESS response, with verifiers
 func (p *Policy) Append(b []byte) []byte {
 	if p == Empty {
@@ -184,7 +184,7 @@ func ParsePolicy(b []byte) (*Policy, error) {
 	if flags&flagACLs != 0 {
 		var err error
 		if acls, rest, err = parseACLs(rest); err != nil {
-			return nil, fmt.Errorf("stored ACLs: %w", err)
+			return nil, err
 		}
 	}
 	var stored proto.DescribeAccessResponse
@@ -200,30 +200,29 @@ func ParsePolicy(b []byte) (*Policy, error) {
 }
 
 func (s *aclSet) append(b []byte) []byte {
-	var stored proto.AlterAccessRequest
+	stored := proto.AlterAccessRequest{Changes: []proto.AccessChange{{Op: proto.AccessOpAddACL}}}
 	for _, bucket := range s.buckets {
 		for i := range bucket.acls {
-			stored.Changes = append(stored.Changes, proto.AccessChange{Op: proto.AccessOpAddACL, ACL: &bucket.acls[i]})
+			stored.Changes[0].ACL = &bucket.acls[i]
+			b = stored.AppendTo(binary.BigEndian.AppendUint16(b, uint16(stored.Size())))
 		}
 	}
-	return stored.AppendTo(binary.BigEndian.AppendUint32(b, uint32(stored.Size())))
+	return binary.BigEndian.AppendUint16(b, 0)
 }
 
 func parseACLs(b []byte) (s *aclSet, rest []byte, err error) {
-	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-		return nil, nil, errors.New("the list is truncated")
-	}
-	end := 4 + int(binary.BigEndian.Uint32(b))
-	var stored proto.AlterAccessRequest
-	if err := stored.Decode(b[4:end]); err != nil {
-		return nil, nil, err
-	}
-	wanted := make(map[ACL]bool, len(stored.Changes))
-	for _, c := range stored.Changes {
-		if c.ACL == nil || ACLProblem(c.ACL) != "" {
-			return nil, nil, errors.New("this build cannot read one of them")
+	wanted := make(map[ACL]bool)
+	for len(b) >= 2 {
+		length := int(binary.BigEndian.Uint16(b))
+		if b = b[2:]; length == 0 {
+			return noACLs.with(wanted), b, nil
 		}
-		wanted[*c.ACL] = true
+		var stored proto.AlterAccessRequest
+		if length > len(b) || stored.Decode(b[:length]) != nil || len(stored.Changes) != 1 ||
+			stored.Changes[0].ACL == nil || ACLProblem(stored.Changes[0].ACL) != "" {
+			break
+		}
+		wanted[*stored.Changes[0].ACL], b = true, b[length:]
 	}
-	return noACLs.with(wanted), b[end:], nil
+	return nil, nil, errors.New("the stored ACLs are truncated, or this build cannot read one of them")
 }

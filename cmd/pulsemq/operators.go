@@ -63,7 +63,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	if err != nil {
 		return nil, err
 	}
-	name := "admin-api"
+	name := core.APIClient
 	if login.Address != "" {
 		name = core.APIClientPrefix + login.Address
 	}

@@ -21,14 +21,14 @@ var (
 )
 
 // allowSecurity checks that the client may read and change users and grants.
-func (s *session) allowSecurity() *proto.Error {
+func (s *session) allowSecurity() *proto.Error { return s.allowAccess(proto.RightSecure) }
+
+// allowAccess checks that the client is authenticated and has a permission on the cluster.
+func (s *session) allowAccess(permission proto.Right) *proto.Error {
 	if s.conn.Principal == netio.Anonymous {
 		return errSecurityDisabled
 	}
-	if s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure) != nil {
-		return errClusterNotAllowed
-	}
-	return nil
+	return s.allowCluster(permission)
 }
 
 // policy returns the users and grants in the reactor's current metadata, including changes that
@@ -50,10 +50,11 @@ func (a *accessEdit) add(c proto.AccessChange) {
 	if a.changes == nil {
 		a.changes = make(map[string][]proto.AccessChange)
 	}
-	if a.changes[c.Principal] == nil {
-		a.principals = append(a.principals, c.Principal)
+	name, _ := access.ChangedPrincipal(&c)
+	if a.changes[name] == nil {
+		a.principals = append(a.principals, name)
 	}
-	a.changes[c.Principal] = append(a.changes[c.Principal], c)
+	a.changes[name] = append(a.changes[name], c)
 }
 
 // applyEdit changes one principal after the other, and then calls done with the errors by
@@ -87,13 +88,13 @@ func (s *session) applyEdit(edit *accessEdit, done func(failed map[string]*proto
 	proceed(edit.principals)
 }
 
-// alterAccess applies changes of one principal atomically, and then calls next.
+// alterAccess applies changes atomically, and then calls next.
 func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Error)) {
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
 		Changes: changes}
 	rand.Read(a.Key[:])
-	if !s.conn.May(proto.ResourceCluster, "", proto.RightSecure) { // lost by an earlier step
+	if !s.mayApply(changes) { // lost by an earlier step
 		next(errClusterNotAllowed)
 		return
 	}
@@ -124,7 +125,19 @@ func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Err
 	})
 }
 
+// mayApply reports whether the client may make changes. Setting a quota can require creating its user.
+func (s *session) mayApply(changes []proto.AccessChange) bool {
+	onlyQuotas := !slices.ContainsFunc(changes, func(c proto.AccessChange) bool {
+		return c.Op != proto.AccessOpCreate && c.Op != proto.AccessOpSetQuota
+	})
+	return s.conn.Permissions().IsAdmin() || onlyQuotas && s.conn.May(proto.ResourceCluster, "", access.AlterQuotas)
+}
+
+// revokesSecure reports whether a change can take the secure permission away.
 func revokesSecure(c proto.AccessChange) bool {
+	if c.ACL != nil {
+		return c.ACL.Resource == proto.ACLResourceCluster && c.ACL.Deny == (c.Op == proto.AccessOpAddACL)
+	}
 	return c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure
 }
 
@@ -133,7 +146,8 @@ func revokesSecure(c proto.AccessChange) bool {
 func (s *session) auditAccess(outcome string) {
 	for i := range s.unaudited {
 		c := &s.unaudited[i]
-		s.conn.Audit(core.AuditPolicy, outcome, c.Principal, access.ChangeText(c))
+		name, _ := access.ChangedPrincipal(c)
+		s.conn.Audit(core.AuditPolicy, outcome, name, access.ChangeText(c))
 	}
 	s.unaudited = nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -76,13 +77,13 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 	case kmsg.ConfigResourceTypeGroupConfig:
 		p.alterGroupConfigs(alter.Name, changes, alter.ValidateOnly, done)
 	case kmsg.ConfigResourceTypeTopic:
-		topic := s.topic(alter.Name, proto.RightManage)
+		topic := s.topic(alter.Name, access.AlterConfigs)
 		e := topic.err
 		if e == nil {
 			e = s.translateChanges(topic.Topic, changes, alter)
 		}
 		if e == nil {
-			e = s.conn.AllowSettings(alter.Set)
+			e = s.conn.AllowSettings(alter.Name, alter.Set)
 		}
 		if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
 			done(nil, e)

@@ -131,7 +131,8 @@ func (p *plan) group(command *mail.KafkaCommand, done resultFunc) {
 func (s *session) groupRequest(command *mail.KafkaCommand) mail.Request {
 	command.Client = s.conn.Client.Name
 	return mail.Request{Kind: mail.RequestGroup, LeaderEpoch: -1,
-		Body: &mail.GroupCommand{Kafka: command, View: s.reactor.View(), Host: s.conn.Remote()}}
+		Body: &mail.GroupCommand{Kafka: command, View: s.reactor.View(), Host: s.conn.Remote(),
+			Readable: s.conn.Readable()}}
 }
 
 // groupCodeOf maps an error to its Kafka code for group requests, where clients retry different

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -41,7 +42,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			continue
 		}
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
-		p.shareGroup(proto.RightSee, group, func(_ *mail.Response, e *proto.Error) {
+		p.shareGroup(access.DescribeConfigs, group, func(_ *mail.Response, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {
 				show(append(groupConfigs(group.Settings), s.queueConfigs(requested)...), nil)
 			} else {
@@ -105,14 +106,14 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 	*proto.Error) {
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
-		topic := s.topic(name, proto.RightSee)
+		topic := s.topic(name, access.DescribeConfigs)
 		if topic.err != nil {
 			return nil, topic.err
 		}
 		return topicConfigs(topic.Topic, s.replicasOf(topic.Topic)), nil
 	case kind != kmsg.ConfigResourceTypeBroker:
 		return nil, proto.CodeInvalidRequest.Errorf("only topics, groups and brokers have settings")
-	case s.allowOperator() != nil:
+	case s.allowCluster(access.DescribeConfigs) != nil:
 		return nil, errClusterNotAllowed
 	case name == "": // cluster-wide dynamic settings, of which there are none
 		return nil, nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -25,7 +26,8 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 			return
 		}
 		for _, g := range a.Body.([]kmsg.ListGroupsResponseGroup) {
-			if s.conn.May(proto.ResourceGroup, g.Group, proto.RightSee) {
+			if s.conn.May(proto.ResourceGroup, g.Group, proto.RightSee) ||
+				s.conn.May(proto.ResourceCluster, "", access.DescribeCluster) {
 				response.Groups = append(response.Groups, g)
 			}
 		}

@@ -47,7 +47,7 @@ var worstCases = []kmsg.Request{
 	&kmsg.ListTransactionsRequest{},
 	&kmsg.FindCoordinatorRequest{CoordinatorType: coordinatorTypeTransaction},
 	&kmsg.DescribeACLsRequest{},
-	&kmsg.CreateACLsRequest{Creations: []acl{aclTarget{principal: "user:app", name: "t"}.acl(kmsg.ACLOperationAll)}},
+	&kmsg.CreateACLsRequest{Creations: []acl{kafkaACL(new(aclTarget{principal: "user:app", name: "t"}.acl(kmsg.ACLOperationAll)))}},
 	&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filterFor(nil)}},
 	&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig}}},
 	&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}},

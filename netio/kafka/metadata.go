@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -27,7 +28,7 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 				s.reactor.View().TopicByName(*name) != nil:
 			case !s.reactor.settings.AutoCreate:
 				s.logMissingTopic(*name)
-			case s.conn.May(proto.ResourceTopic, *name, proto.RightManage):
+			case s.conn.May(proto.ResourceTopic, *name, access.Create) && s.canSee(*name):
 				missing = append(missing, *name)
 			}
 		}

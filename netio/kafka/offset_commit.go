@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -114,7 +115,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsDelete}}
 	response := &kmsg.OffsetDeleteResponse{}
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, proto.RightSee)
+		topic := s.topic(t.Topic, access.ResetOffsets)
 		results := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -24,7 +25,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 				s.logChange("a topic was altered", "topic", t.Topic, "partitions", t.Count)
 			}
 		}
-		switch topic := s.topic(t.Topic, proto.RightManage); {
+		switch topic := s.topic(t.Topic, access.Alter); {
 		case topic.err != nil:
 			done(nil, topic.err)
 		case int(t.Count) <= len(topic.Partitions):
@@ -63,7 +64,7 @@ var errCompactedTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p, response := &plan{session: s}, &kmsg.DeleteRecordsResponse{}
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, proto.RightManage)
+		topic := s.topic(t.Topic, access.DeleteRecords)
 		if topic.err == nil && topic.Config.Cleanup == core.CleanupCompact {
 			topic.err = errCompactedTopic
 		}
@@ -117,7 +118,7 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 	s.chargeResponse(len(p.steps) * stepBytes) // a small request can ask for all partitions
 	p.then(func() kmsg.Response {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		if s.conn.May(proto.ResourceCluster, "", proto.RightOperate) {
+		if s.conn.May(proto.ResourceCluster, "", access.DescribeCluster) {
 			dir.Dir = s.reactor.settings.DataDir
 		}
 		for _, t := range topics {

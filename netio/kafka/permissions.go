@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -67,8 +68,8 @@ func (s *session) allowGroup(group string, permission proto.Right) *proto.Error 
 	return nil
 }
 
-func (s *session) allowOperator() *proto.Error {
-	if s.conn.Allow(proto.ResourceCluster, "", proto.RightOperate) != nil {
+func (s *session) allowCluster(permission proto.Right) *proto.Error {
+	if s.conn.Allow(proto.ResourceCluster, "", permission) != nil {
 		return errClusterNotAllowed
 	}
 	return nil
@@ -79,7 +80,7 @@ func (s *session) allowOperator() *proto.Error {
 // with the manage permission on the group is checked as an administrator, and any other as a member.
 func (s *session) memberPermissions(group string) (onGroup, onTopics proto.Right) {
 	if s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
-		return proto.RightManage, proto.RightSee
+		return proto.RightManage, access.ResetOffsets
 	}
 	return proto.RightJoin, proto.RightConsume
 }
@@ -87,7 +88,7 @@ func (s *session) memberPermissions(group string) (onGroup, onTopics proto.Right
 // allowCommand authorizes a coordinator request. A classic member's subscription is opaque, so its
 // topics are authorized when it fetches.
 func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
-	permission := proto.RightManage
+	permission := access.Delete
 	var topics []string
 	var pattern string
 	switch m := command.Request.(type) {
@@ -107,13 +108,15 @@ func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 		switch m.Op {
 		case mail.OffsetsFetch, mail.OffsetsFetchAll:
 			permission = proto.RightSee
+		case mail.OffsetsSeekQueue:
+			permission = access.ResetOffsets
 		case mail.OffsetsCommit:
 			permission, _ = s.memberPermissions(command.Group)
 		}
 	}
 	e := s.allowGroup(command.Group, permission)
 	for i := 0; e == nil && i < len(topics); i++ {
-		e = s.conn.Allow(proto.ResourceTopic, topics[i], proto.RightConsume)
+		e = s.conn.Allow(proto.ResourceTopic, topics[i], access.Subscribe)
 	}
 	if e == nil && len(pattern) > core.KafkaPatternBytesMax {
 		e = proto.CodeInvalidRequest.Errorf("the pattern is %d bytes; the limit is %d",

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -24,7 +25,8 @@ type producerIDParts struct {
 }
 
 func (w *producerIDParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
-	if w.session.conn.AllowAnyTopic(proto.RightProduce) != nil {
+	if c := w.session.conn; !c.May(proto.ResourceCluster, "", access.IdempotentWrite) &&
+		c.AllowAnyTopic(proto.RightProduce) != nil {
 		return 0, errClusterNotAllowed
 	}
 	return w.session.admin(q, &proto.InitProducerRequest{})

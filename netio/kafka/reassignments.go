@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -19,7 +20,7 @@ func (s *session) listReassignments(m *kmsg.ListPartitionReassignmentsRequest) {
 			response.Topics = s.reassignments(m, a.Body.(*proto.DescribeClusterResponse).Moves)
 		}
 	}
-	if e := s.allowOperator(); e != nil {
+	if e := s.allowCluster(access.DescribeCluster); e != nil {
 		done(nil, e)
 	} else {
 		p.admin(&proto.DescribeClusterRequest{Moves: true}, done)

@@ -22,9 +22,9 @@ func verifiersOf(user *access.Entry) []proto.AccessVerifier {
 	return user.Secrets[0].AllVerifiers()
 }
 
-// allowUsers is allowSecurity for the SCRAM requests, which have no code for disabled security.
-func (s *session) allowUsers() (int16, *string) {
-	e := s.allowSecurity()
+// allowUsers is allowAccess for the SCRAM requests, which have no code for disabled security.
+func (s *session) allowUsers(permission proto.Right) (int16, *string) {
+	e := s.allowAccess(permission)
 	if e != nil {
 		return int16(codeClusterNotAllowed), &e.Text
 	}
@@ -33,7 +33,7 @@ func (s *session) allowUsers() (int16, *string) {
 
 func (s *session) describeSCRAMUsers(m *kmsg.DescribeUserSCRAMCredentialsRequest) {
 	response, policy := &kmsg.DescribeUserSCRAMCredentialsResponse{}, s.policy()
-	if response.ErrorCode, response.ErrorMessage = s.allowUsers(); response.ErrorCode != 0 {
+	if response.ErrorCode, response.ErrorMessage = s.allowUsers(access.ListACLs); response.ErrorCode != 0 {
 		s.respond(response)
 		return
 	}
@@ -121,7 +121,7 @@ func (u *userChange) removesAll(current []proto.AccessVerifier) bool {
 }
 
 func (s *session) alterSCRAMUsers(m *kmsg.AlterUserSCRAMCredentialsRequest) {
-	denied, why := s.allowUsers()
+	denied, why := s.allowUsers(proto.RightSecure)
 	if denied == 0 && s.reactor.View().Level() < core.LevelSafeguards {
 		denied = int16(codeUnsupportedVersion)
 		why = new("changing SCRAM credentials needs feature level 5: run pulsectl upgrade finalize first")

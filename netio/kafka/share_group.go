@@ -1,10 +1,12 @@
 package kafka
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -130,11 +132,11 @@ func (p *plan) alterGroupConfigs(group string, changes []configChange, validateO
 	if p.session.reactor.View().Level() < core.LevelCluster {
 		e = proto.CodeInvalidRequest.Errorf("cannot change group settings until the upgrade from 0.1 is finalized: run pulsectl upgrade finalize")
 	}
-	if e != nil || validateOnly {
+	if e = cmp.Or(p.session.allowGroup(group, access.AlterConfigs), e); e != nil || validateOnly {
 		done(nil, e)
 		return
 	}
-	p.shareGroup(proto.RightManage, &mail.ShareGroup{Group: group, Settings: settings}, done)
+	p.shareGroup(access.AlterConfigs, &mail.ShareGroup{Group: group, Settings: settings}, done)
 }
 
 func groupConfigs(settings mail.ShareSettings) []describedConfig {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -64,7 +65,7 @@ func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsSeekQueue}}
 	response := &kmsg.AlterShareGroupOffsetsResponse{}
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, proto.RightSee)
+		topic := s.topic(t.Topic, access.ResetOffsets)
 		result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic,
 			Partitions: make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition,
 				len(t.Partitions))}
@@ -97,7 +98,7 @@ func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 	response := &kmsg.DeleteShareGroupOffsetsResponse{
 		Topics: make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(topics))}
 	for i, t := range topics {
-		r, topic := &response.Topics[i], s.topic(t.Topic, proto.RightSee)
+		r, topic := &response.Topics[i], s.topic(t.Topic, access.ResetOffsets)
 		if r.Topic = t.Topic; !hasOffsets(topic, 0) {
 			r.ErrorCode, r.ErrorMessage = errorOf(cmp.Or(topic.err, errUnknownTopic))
 			continue

@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -30,7 +31,7 @@ type createTopicsParts struct {
 
 func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	requested := &c.request.Topics[part]
-	if e := c.session.conn.Allow(proto.ResourceTopic, requested.Topic, proto.RightManage); e != nil {
+	if e := c.session.conn.Allow(proto.ResourceTopic, requested.Topic, access.Create); e != nil {
 		return 0, e
 	}
 	m := &proto.CreateTopicRequest{Name: requested.Topic, ValidateOnly: c.request.ValidateOnly,
@@ -76,7 +77,7 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 		m.Configs = append(m.Configs, entries...)
 	}
 	c.settings[part] = m.Configs
-	if e := c.session.conn.AllowSettings(m.Configs); e != nil {
+	if e := c.session.conn.AllowSettings(m.Name, m.Configs); e != nil {
 		return 0, e
 	}
 	return c.session.admin(q, m)
@@ -94,7 +95,9 @@ func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	t.TopicID, t.NumPartitions, t.ReplicationFactor = created.TopicID, int32(created.Partitions),
 		int16(created.Replicas)
 	c.session.reactor.Refresh()
-	if topic := c.session.reactor.View().TopicByID(created.TopicID); topic != nil {
+	if !c.session.conn.May(proto.ResourceTopic, t.Topic, access.DescribeConfigs) {
+		t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor = int16(codeTopicNotAllowed), -1, -1
+	} else if topic := c.session.reactor.View().TopicByID(created.TopicID); topic != nil {
 		for _, config := range topicConfigs(topic, c.session.replicasOf(topic)) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: config.Name,
 				Value: config.Value, ReadOnly: config.ReadOnly, Source: int8(config.Source)})
@@ -139,9 +142,12 @@ func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	t := &d.response.Topics[part]
 	var topic authorizedTopic
 	if t.TopicID != (core.TopicID{}) {
-		topic = d.session.topicByID(t.TopicID, proto.RightManage)
+		topic = d.session.topicByID(t.TopicID, access.Delete)
 	} else {
-		topic = d.session.topic(textOf(t.Topic), proto.RightManage)
+		topic = d.session.topic(textOf(t.Topic), access.Delete)
+	}
+	if c := d.session.conn; topic.err == nil && !c.May(proto.ResourceCluster, "", access.Delete) {
+		topic.err = c.AllowTopic(topic.Topic, proto.RightSee) // Kafka requires Describe too
 	}
 	if topic.err != nil {
 		return 0, topic.err

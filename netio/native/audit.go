@@ -36,8 +36,8 @@ func (s *session) audit(c *change, outcome string) {
 
 func (s *session) auditAccess(changes accessChanges, outcome string) {
 	for i := range min(len(changes), access.ChangesMax) {
-		if c := &changes[i]; access.NameProblem(c.Principal) == "" {
-			s.conn.Audit(core.AuditPolicy, outcome, c.Principal, access.ChangeText(c))
+		if name, valid := access.ChangedPrincipal(&changes[i]); valid {
+			s.conn.Audit(core.AuditPolicy, outcome, name, access.ChangeText(&changes[i]))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -23,6 +24,9 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		s.reactor.Stats.Fail(e.Code)
 		s.push(id, e)
 		return
+	}
+	if e == nil && !core.IsCoordinatorTopic(topic.Name) {
+		e = s.conn.AllowUnlessDenied(proto.ResourceTopic, topic.Name, access.DescribeConfigs)
 	}
 	if e != nil {
 		s.reject(id, e)

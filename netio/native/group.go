@@ -79,7 +79,7 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		s.reject(id, e)
 		return
 	}
-	command := &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote()}
+	command := &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote(), Readable: s.conn.Readable()}
 	if m.Command() == proto.CommandListGroups {
 		command.Visible = s.conn.Permissions().SeesGroup
 	}

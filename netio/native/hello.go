@@ -40,6 +40,7 @@ func (s *session) hello(id uint64, p []byte) {
 		r.countWindows()
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.clientName = m.ClientName
+		s.conn.DetectProxy()
 		s.predatesTransactions = len(m.Commands) > 0 && !slices.ContainsFunc(m.Commands,
 			func(c proto.CommandRange) bool { return c.Command == proto.CommandInitTransaction })
 		s.state = stateOpen

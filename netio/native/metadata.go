@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -59,7 +60,7 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 		if target, ok := proto.ScheduledFor(name); ok && s.checkScheduleTopic(target) == nil {
 			missing.Names = append(missing.Names, name)
 		} else if s.reactor.settings.AutoCreate && core.TopicNameProblem(name) == "" &&
-			s.conn.May(proto.ResourceTopic, name, proto.CommandCreateTopic.Need().Topic) {
+			s.conn.May(proto.ResourceTopic, name, access.Create) && s.conn.May(proto.ResourceTopic, name, proto.RightSee) {
 			s.conn.Audit(core.AuditChange, core.AuditUnknown, "topic:"+name, "topics.auto-create")
 			missing.Names = append(missing.Names, name)
 		}

@@ -3,6 +3,7 @@ package native
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -26,6 +27,24 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 	return nil
 }
 
+// needOf is like Command.Need, but narrows manage to the ACL operation that the command performs.
+func needOf(command proto.Command) proto.Need {
+	need := command.Need()
+	switch command {
+	case proto.CommandCreateTopic:
+		need.Topic = access.Create
+	case proto.CommandDeleteTopic:
+		need.Topic = access.Delete
+	case proto.CommandDeleteRecords:
+		need.Topic = access.DeleteRecords
+	case proto.CommandDeleteGroup:
+		need.Group = access.Delete
+	case proto.CommandAlterQueue:
+		need.Group = access.AlterConfigs
+	}
+	return need
+}
+
 // scope is one request's view of the reactor. It finds only the topics on which the connection has
 // the permission that the request needs.
 type scope struct {
@@ -36,14 +55,14 @@ type scope struct {
 
 // scope returns the scope of the current request.
 func (s *session) scope() scope {
-	return scope{s.reactor, s.conn, s.in.header.Command.Need().Topic}
+	return scope{s.reactor, s.conn, needOf(s.in.header.Command).Topic}
 }
 
 // groupScope authorizes a command on a group, and returns the scope for its topics.
 func (s *session) groupScope(command proto.Command, group string) (scope, *proto.Error) {
-	need := command.Need()
+	need := needOf(command)
 	if need.Managers && s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
-		need.Group, need.Topic = proto.RightManage, proto.RightSee
+		need.Group, need.Topic = proto.RightManage, access.ResetOffsets
 	}
 	return scope{s.reactor, s.conn, need.Topic}, s.conn.Allow(proto.ResourceGroup, group,
 		need.Group)
@@ -90,12 +109,13 @@ func (s scope) hides(id core.TopicID) bool {
 
 // allowChange authorizes CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
 func (s *session) allowChange(m proto.Message) (e *proto.Error) {
-	var settings []proto.TopicConfig
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
-		e, settings = s.scope().allow(m.Name, core.TopicID{}), m.Configs
+		if e = s.scope().allow(m.Name, core.TopicID{}); e == nil {
+			e = s.conn.AllowSettings(m.Name, m.Configs)
+		}
 	case *proto.AlterTopicRequest:
-		e, settings = s.scope().allow(m.Name, m.TopicID), m.Set
+		e = s.allowAlterTopic(m)
 	case *proto.AlterQueueRequest:
 		if _, e = s.groupScope(m.Command(), m.Group); e == nil {
 			e = s.conn.AllowQueueSettings(m.Set)
@@ -103,10 +123,24 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 	case *proto.DeleteTopicRequest:
 		e = s.scope().allow(m.Name, m.TopicID)
 	}
-	if e != nil {
+	return e
+}
+
+func (s *session) allowAlterTopic(m *proto.AlterTopicRequest) *proto.Error {
+	if m.Partitions != 0 {
+		e := scope{s.reactor, s.conn, access.Alter}.allow(m.Name, m.TopicID)
+		if e != nil || len(m.Set)+len(m.Unset) == 0 {
+			return e
+		}
+	}
+	if e := (scope{s.reactor, s.conn, access.AlterConfigs}).allow(m.Name, m.TopicID); e != nil {
 		return e
 	}
-	return s.conn.AllowSettings(settings)
+	name := m.Name
+	if t := s.reactor.View().TopicByID(m.TopicID); t != nil {
+		name = t.Name
+	}
+	return s.conn.AllowSettings(name, m.Set)
 }
 
 // allowGroupCommand authorizes a command for a group's coordinator.

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -24,6 +25,9 @@ func (s *session) describeQueueConfig(id uint64, p []byte) {
 		s.reject(id, proto.CodeInvalidName.Errorf("%s", problem))
 		return
 	} else if _, e := s.groupScope(m.Command(), m.Group); e != nil {
+		s.reject(id, e)
+		return
+	} else if e := s.conn.AllowUnlessDenied(proto.ResourceGroup, m.Group, access.DescribeConfigs); e != nil {
 		s.reject(id, e)
 		return
 	}

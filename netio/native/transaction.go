@@ -93,7 +93,7 @@ func (s *session) parseTransaction(m proto.Message) (*mail.TransactionCommand, *
 		id, e := s.transactionalID(m.Name)
 		// An ID takes space in its coordinator and can evict other IDs, so only a principal that can
 		// take part in a transaction gets one.
-		if e == nil && !s.conn.Permissions().OnAnyTopic().Has(proto.RightConsume) {
+		if e == nil && !s.conn.Permissions().OnAnyTopic(proto.RightConsume) {
 			e = s.conn.AllowAnyTopic(proto.RightProduce)
 		}
 		return &mail.TransactionCommand{Op: mail.TransactionInit, ID: id, Native: true, NewEpoch: true,

@@ -159,7 +159,11 @@ func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 		return nil, fmt.Errorf("the certificate has %d names of the type that tls.client-name selects; it must have exactly one",
 			len(names))
 	}
-	id := &access.Identity{Name: access.Cert + names[0], Via: "certificate", Expires: leaf.NotAfter}
+	subject, err := distinguishedName(leaf.RawSubject)
+	if err != nil {
+		return nil, fmt.Errorf("invalid subject in the certificate: %w", err)
+	}
+	id := &access.Identity{Name: access.Cert + names[0], Subject: subject, Via: "certificate", Expires: leaf.NotAfter}
 	if problem := access.NameProblem(id.Name); problem != "" {
 		return nil, errors.New("invalid name in the certificate: " + problem)
 	}

@@ -18,12 +18,17 @@ type GroupCommand struct {
 	Host string
 	// Visible reports whether LIST_GROUPS may show a group. If it is nil, all groups are visible.
 	Visible func(group string) bool
+	// Readable limits the topics that the client's pattern matches. If it is nil, there is no limit.
+	Readable TopicAccess
 	// Moved asks for a Kafka listing of the groups that this node coordinated until a moment ago. It
 	// goes to a partition that another node leads.
 	Moved bool
 	// Quota is nil unless the shard has to check the client's quota before it creates a group.
 	Quota *Quota
 }
+
+// TopicAccess is a client's permission to read topics. It is immutable and comparable.
+type TopicAccess interface{ ReadsTopic(name string) bool }
 
 // CreateGroupsTopic asks the metadata shard to create core.GroupsTopic.
 type CreateGroupsTopic struct{}

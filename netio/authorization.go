@@ -1,0 +1,83 @@
+package netio
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// authorization is what a principal may do under one policy. ACLs can name a host or a certificate, so a
+// principal can have several. Connections to which the same ACLs apply share one.
+type authorization struct {
+	version     uint64 // see authState.version
+	permissions *access.Permissions
+	creation    *mail.Quota // nil without a quota on topics, partitions or groups
+	// usedTopics holds the permissions that have been checked. Its key is the first partition, for speed.
+	usedTopics map[core.PartitionID]access.PermissionSet
+
+	// These cache the last result of keepsReading.
+	compared *access.Permissions
+	kept     bool
+}
+
+func (a *authorization) keepsReading(before *access.Permissions) bool {
+	if a.compared != before {
+		a.compared, a.kept = before, a.permissions.KeepsReading(before)
+	}
+	return a.kept
+}
+
+// usePolicy takes the policy from a new view.
+func (g *authState) usePolicy(view core.View) {
+	policy := access.Of(view)
+	var routes []access.DeadLetterRoute
+	if policy != nil && policy.HasDenies() {
+		routes = access.DeadLetterRoutes(view)
+	}
+	if policy != g.policy || !slices.Equal(routes, g.deadLetters) {
+		g.policy, g.deadLetters = policy, routes
+		g.version++
+	}
+}
+
+// authorizationOf returns the authorization for one of the principal's identities.
+func (p *Principal) authorizationOf(g *authState, id *access.Identity) *authorization {
+	key := g.policy.ACLKey(id)
+	if a := p.authorizations[key]; a != nil {
+		return a
+	}
+	a := &authorization{version: g.version, permissions: access.Everything,
+		usedTopics: make(map[core.PartitionID]access.PermissionSet)}
+	if id.Via != viaSocket {
+		a.permissions = g.policy.Permissions(id).WithDeadLetters(g.deadLetters)
+	}
+	a.creation = creationQuota(p.Name, g.policy.QuotaOf(p.Name, a.permissions), a.permissions)
+	p.authorizations[key] = a
+	return a
+}
+
+// authorize gives an authenticated connection its current permissions. It returns false if the
+// connection must end, because it may be using a read permission that it no longer has.
+func (c *Conn) authorize(before *access.Permissions) bool {
+	g, l := &c.reactor.auth, &c.login
+	id := *l.identity
+	if id.Host = access.HostOf(c.Remote()); l.proxy {
+		id.Host, id.Proxy = access.HostOf(strings.TrimPrefix(c.Client.Name, core.APIClientPrefix)), id.Host
+	}
+	c.Principal.applyPolicy(g)
+	l.authorization = c.Principal.authorizationOf(g, &id)
+	return !l.hasRead || l.authorization.keepsReading(before)
+}
+
+// DetectProxy is called once a native client has sent its name. If the client is the HTTP API, the ACLs
+// for its caller's address apply too.
+func (c *Conn) DetectProxy() {
+	l := &c.login
+	l.proxy = c.Client.Name == core.APIClient || strings.HasPrefix(c.Client.Name, core.APIClientPrefix)
+	if l.proxy && l.identity != nil { // by a certificate
+		c.authorize(c.Permissions())
+	}
+}
