@@ -125,7 +125,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		packs:       make(packs, len(o.Links)),
 		partial:     make([]partialBatches, len(o.Links)),
 	}
-	r.auth = authState{Security: o.Security, policy: access.Empty,
+	r.auth = authState{Security: o.Security, policy: access.Empty, version: 1,
 		principals: make(map[string]*Principal)}
 	r.Stats.init()
 	r.snapshots.request()

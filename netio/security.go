@@ -67,7 +67,7 @@ type authState struct {
 	changes uint64 // number of view changes
 
 	deadLetters []access.DeadLetterRoute // nil if the policy has no denies
-	version     uint64                   // number of changes to policy or deadLetters
+	version     uint64                   // starts at 1, and rises when policy or deadLetters changes
 
 	principals      map[string]*Principal    // connected principals, by name and groups
 	unauthenticated core.Queue[mail.ConnRef] // recent connections, oldest first

@@ -3,11 +3,14 @@ package kafka
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	passwords "github.com/pulsemq/pulsemq/proto/sasl"
@@ -82,5 +85,92 @@ func TestDeleteACLsKeepsTheLastAdministrator(t *testing.T) {
 	deleted := ask(b, deleteAll(nil), &kmsg.DeleteACLsResponse{}).Results[0].MatchingACLs
 	if len(deleted) != 1 || textOf(deleted[0].ErrorMessage) != errLockout.Text || len(b.seen) > 0 {
 		t.Errorf("got %+v and %d changes, want the lockout error and no change", deleted, len(b.seen))
+	}
+}
+
+func createRequest(texts ...string) *kmsg.CreateACLsRequest {
+	m := &kmsg.CreateACLsRequest{Version: 3}
+	for _, a := range accesstest.ACLs(texts...) {
+		m.Creations = append(m.Creations, kafkaACL(&a))
+	}
+	return m
+}
+
+// accessChanges describes the changes that were sent to the metadata.
+func (b *bench) accessChanges() string {
+	var texts []string
+	for _, q := range b.seen {
+		for _, c := range q.Body.(*access.Alteration).Changes {
+			texts = append(texts, access.ChangeText(&c))
+		}
+	}
+	return strings.Join(texts, "; ")
+}
+
+func TestCreateACLsAtEachFeatureLevel(t *testing.T) {
+	const allow = "allow User:a write on topic:t*"
+	for _, c := range []struct {
+		level        core.Level
+		second, want string
+		errors       int
+	}{
+		{core.LevelOperations, "deny User:a write on topic:t1", "add_acl deny User:a write on topic:t1; add_acl " + allow, 0},
+		{core.LevelOperations, "deny a write on topic:t1", "", 2},
+		{core.LevelOperations, "deny User:* all on cluster", "", 2}, // locks out the administrator
+		{core.LevelJobs, "deny User:a write on topic:t1", "", 2},
+		{core.LevelJobs, "allow User:a create on topic:t*", "grant produce on topic:t*", 0},
+		{core.LevelJobs, "allow User:a delete on topic:t*", "grant produce on topic:t*", 1},
+		{core.LevelJobs, "allow User:* read on topic:t", "grant produce on topic:t*", 1},
+		{core.LevelJobs, "allow User:a read on topic:t from 10.0.0.1", "grant produce on topic:t*", 1},
+	} {
+		b, errors := newAdminBench(t, access.Entry{Name: "user:a"}), 0
+		b.view.level = c.level
+		for _, r := range ask(b, createRequest(allow, c.second), &kmsg.CreateACLsResponse{}).Results {
+			if r.ErrorCode != 0 {
+				errors++
+			}
+		}
+		if got := b.accessChanges(); got != c.want || errors != c.errors {
+			t.Errorf("%+v: got %q and %d errors", c, got, errors)
+		}
+	}
+}
+
+func TestDeletingACLsThatAreStoredAsGrants(t *testing.T) {
+	const all, revoked = "produce consume manage", "revoke consume on topic:t; revoke produce on topic:t; revoke manage on topic:t"
+	const write = "allow User:a write on topic:t"
+	for _, c := range []struct {
+		grants        string
+		stored        []string
+		operation     kmsg.ACLOperation
+		matches, want string
+	}{
+		{all, nil, kmsg.ACLOperationAny, "[ALL]", revoked},
+		{"see", nil, kmsg.ACLOperationAny, "[DESCRIBE]", "revoke see on topic:t"},
+		{all, nil, kmsg.ACLOperationWrite, "[WRITE]", "revoke produce on topic:t"},
+		{all, []string{write}, kmsg.ACLOperationAll, "[ALL]", revoked},
+		{all, []string{write}, kmsg.ACLOperationWrite, "[WRITE]", "remove_acl " + write},
+		{"produce", []string{write}, kmsg.ACLOperationAny, "[WRITE]", "revoke produce on topic:t; remove_acl " + write},
+		{"", []string{"deny User:a read on topic:t", write}, kmsg.ACLOperationAny, "[READ WRITE]",
+			"remove_acl " + write + "; remove_acl deny User:a read on topic:t"},
+		{"manage", nil, kmsg.ACLOperationDelete, "[DELETE]", "revoke manage on topic:t; add_acl allow User:a create on topic:t; " +
+			"add_acl allow User:a alter on topic:t; add_acl allow User:a alter_configs on topic:t"},
+	} {
+		user := access.Entry{Name: "user:a"}
+		for _, permission := range strings.Fields(c.grants) {
+			g, _ := access.ParseGrant(permission + " on topic:t")
+			user.Grants = append(user.Grants, *g)
+		}
+		b, m := newAdminBench(t, user), deleteAll(new("User:a"))
+		b.view.policy = b.view.policy.WithACLs(accesstest.ACLs(c.stored...))
+		f := &m.Filters[0]
+		f.Operation, f.ResourceType, f.ResourceName = c.operation, kmsg.ACLResourceTypeTopic, new("t")
+		var matches []kmsg.ACLOperation
+		for _, a := range ask(b, m, &kmsg.DeleteACLsResponse{}).Results[0].MatchingACLs {
+			matches = append(matches, a.Operation)
+		}
+		if got := b.accessChanges(); got != c.want || fmt.Sprint(matches) != c.matches {
+			t.Errorf("%+v: matched %v, and sent %q", c, matches, got)
+		}
 	}
 }

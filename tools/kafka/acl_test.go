@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
 )
 
 // parseACL reads "PRINCIPAL OPERATION TYPE NAME", where a name that ends in + is a prefix.
@@ -30,6 +32,21 @@ func parseACL(t *testing.T, text string) kmsg.CreateACLsRequestCreation {
 	}
 	must(t, a.Operation.UnmarshalText([]byte(words[1])))
 	must(t, a.ResourceType.UnmarshalText([]byte(words[2])))
+	return a
+}
+
+// creationOf converts an ACL in the form of accesstest.ACLs.
+func creationOf(text string) kmsg.CreateACLsRequestCreation {
+	given := accesstest.ACLs(text)[0]
+	a := kmsg.CreateACLsRequestCreation{Principal: given.Principal, Host: given.Host, ResourceName: given.Name,
+		ResourceType: kmsg.ACLResourceType(given.Resource), Operation: kmsg.ACLOperation(given.Operation),
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, PermissionType: kmsg.ACLPermissionTypeAllow}
+	if given.Prefix {
+		a.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
+	}
+	if given.Deny {
+		a.PermissionType = kmsg.ACLPermissionTypeDeny
+	}
 	return a
 }
 
@@ -90,7 +107,7 @@ func (s *secured) testACLs(t *testing.T) {
 		"User:app read group *", "User:app write topic orders"), "")
 	app := s.as(s.login("app", s.secret)...)
 	consume(t, newMember(t, app, "app"), spread(t, app, "orders", "a")...)
-	expect(list("User:app", nil), "[WRITE:orders READ:ord READ:*]")
+	expect(list("User:app", nil), "[READ:ord WRITE:orders READ:*]")
 	expect(list("User:app", new("ordinary")), "[READ:ord READ:*]")
 
 	transactional := func(id string) *kgo.Client { return newTransactional(t, app, id) }
@@ -103,7 +120,6 @@ func (s *secured) testACLs(t *testing.T) {
 	must(t, producer.BeginTransaction())
 	must(t, producer.ProduceSync(within(t), &kgo.Record{Topic: "orders"}).FirstErr())
 	must(t, producer.EndTransaction(within(t), kgo.TryCommit))
-	s.pulsectl("", "revoke", "produce", "app-*", "--on", "transaction", "--from", "app")
 
 	// Terraform creates a new user's ACLs in parallel.
 	var wait sync.WaitGroup
@@ -114,32 +130,25 @@ func (s *secured) testACLs(t *testing.T) {
 	wait.Wait()
 	expect(len(list("User:new", nil)), "4")
 	expect(create(admin, "Cert:shop all topic t"), "")
-	expect(list("Cert:shop", nil), "[ALL:t READ:t WRITE:t CREATE:t DELETE:t ALTER:t ALTER_CONFIGS:t]")
-	expect(create(admin, "Cert:tool create topic t", "Cert:tool alter topic t",
-		"Cert:tool alter_configs topic t", "Cert:tool delete topic t"), "")
+	expect(list("Cert:shop", nil), "[ALL:t]")
 
-	// kafka-acls.sh --producer --idempotent, and its second run. Create must not grant manage.
+	// kafka-acls.sh --producer --idempotent
 	expect(create(admin, "User:shop write topic t", "User:shop describe topic t",
 		"User:shop create topic t", "User:shop idempotent_write cluster kafka-cluster"), "")
-	expect(create(admin, "User:shop create topic t"), "")
-	expect(list("User:shop", nil), "[WRITE:t DESCRIBE:t DESCRIBE_CONFIGS:t]")
+	expect(list("User:shop", nil), "[WRITE:t CREATE:t DESCRIBE:t IDEMPOTENT_WRITE:kafka-cluster]")
 
-	deny, host := parseACL(t, "User:app read topic t"), parseACL(t, "User:app read topic t")
-	deny.PermissionType, host.Host = kmsg.ACLPermissionTypeDeny, "10.0.0.1"
-	for want, a := range map[string]kmsg.CreateACLsRequestCreation{
-		"DENY": deny, "10.0.0.1": host,
-		"CREATE on a topic":   parseACL(t, "User:app create topic t"),
-		"CREATE on a cluster": parseACL(t, "User:app create cluster kafka-cluster"),
-		"DELEGATION_TOKEN":    parseACL(t, "User:app describe delegation_token t"),
-		"SDK clients":         parseACL(t, "User:app write transactional_id ~user:ops/+"),
-		"principal *":         parseACL(t, "User:* read topic t"),
-		"Cert:NAME":           parseACL(t, "User:CN=shop,O=x read topic t"),
-		"does not exist":      parseACL(t, "Role:none read topic t"),
-	} {
-		if got := createACLs(t, admin, a); !strings.Contains(got, want) {
-			t.Errorf("the error is %q, want one that names %s", got, want)
+	for want, text := range map[string]string{"must have a type": "app read topic t", "one operation": "User:app any topic t",
+		"resource type": "User:app read any t", "kafka-cluster": "User:app alter cluster c"} {
+		if got := create(admin, text); !strings.Contains(got, want) {
+			t.Errorf("the error is %q, want one that says %s", got, want)
 		}
 	}
+	var many []string
+	for i := range 2500 {
+		many = append(many, fmt.Sprint("User:CN=many,O=x read topic t", i))
+	}
+	expect(create(admin, many...), "")
+	expect(len(list("User:CN=many,O=x", nil)), "2500")
 
 	filter := kmsg.DeleteACLsRequestFilter{Principal: new("User:app"),
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
@@ -148,7 +157,7 @@ func (s *secured) testACLs(t *testing.T) {
 		RequestWith(within(t), admin)
 	must(t, err)
 	must(t, kerr.ErrorForCode(deleted.Results[0].MatchingACLs[0].ErrorCode))
-	expect(list("User:app", nil), "[READ:ord READ:*]")
+	expect(list("User:app", nil), "[READ:ord READ:* WRITE:app-]")
 	err = newClient(t, app).ProduceSync(within(t), &kgo.Record{Topic: "orders"}).FirstErr()
 	if err == nil {
 		t.Error("the user can produce after its ACL was deleted")

@@ -111,8 +111,20 @@ func TestPermissions(t *testing.T) {
 	offered := slices.Clone(untried)
 	for _, line := range lines(t, "testdata/rights.txt") {
 		words := strings.SplitN(line, " ", 3)
-		if words[0] == "grant" {
+		switch words[0] {
+		case "grant":
 			s.pulsectl("", append(strings.Fields(line), "--to", "app")...)
+			continue
+		case "allow", "deny":
+			if problem := createACLs(t, admin, creationOf(line)); problem != "" {
+				t.Fatalf("%s: %s", line, problem)
+			}
+			continue
+		case "reconnect":
+			if _, err := c.try(&kmsg.MetadataRequest{}); err == nil {
+				t.Error("the connection is still open")
+			}
+			c = s.dialAsApp()
 			continue
 		}
 		m, api := parseRequest(t, offered, words[1], words[2],

@@ -238,8 +238,7 @@ func TestFieldsThatNeedMorePermissions(t *testing.T) {
 	l := s.user("app", "consume on topic:a.*", "manage on topic:a.*", "join on group:g",
 		"see on group:other")
 	dead := []proto.TopicConfig{{Key: "dead.letter.topic", Value: " b"}}
-	for _, m := range []proto.Message{join("g", `.*`), join("g", `a\..*|b`),
-		join("g", "", "a.1", "b"),
+	for _, m := range []proto.Message{join("g", "", "a.1", "b"),
 		&proto.CreateTopicRequest{Name: "a.2", Configs: dead},
 		&proto.AlterTopicRequest{Name: "a.1", Set: dead},
 		&proto.FetchOffsetsRequest{Group: "other",
@@ -248,8 +247,13 @@ func TestFieldsThatNeedMorePermissions(t *testing.T) {
 			t.Errorf("%+v: %v %s", m, code, text)
 		}
 	}
-	text, _ := s.ask(l, join("g", `a\..*`))
-	s.says(text, "a.1")
+	for _, pattern := range []string{`.*`, `a\..*|b`, `a\..*`} {
+		var joined proto.JoinGroupResponse
+		check(l.Call(s.ctx, join("g", pattern), &joined))
+		if topics := joined.Assignment.Topics; len(topics) != 1 || topics[0].Name != "a.1" {
+			t.Errorf("the pattern %s was assigned %v, want only a.1", pattern, topics)
+		}
+	}
 }
 
 // What outlasts its request ends when its right is revoked. go test -v shows how soon.

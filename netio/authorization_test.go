@@ -1,0 +1,68 @@
+package netio
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// topiclessView is a view at feature level 9 that has only a policy.
+type topiclessView struct{ policyView }
+
+func (topiclessView) TopicsAfter(string, func(*core.Topic) bool) {}
+func (topiclessView) Level() core.Level                          { return core.LevelJobs }
+
+// connectWithACLs returns a connection that may use testTopic, and to which count other ACLs apply.
+func connectWithACLs(count int) *Conn {
+	acls := []string{"allow Token:a all on topic:" + testTopic.Name}
+	for i := range count / 2 {
+		acls = append(acls, fmt.Sprint("allow Token:a all on topic:", i, ".*"), fmt.Sprint("deny User:* all on topic:", i, ".x"))
+	}
+	g := newGuardedFixture(proto.AccessQuota{})
+	g.views.Publish(topiclessView{policyView{policy: access.Empty.WithACLs(accesstest.ACLs(acls...))}})
+	c, _, _ := g.connect(true)
+	return c
+}
+
+func TestCheckingACLsDoesNotAllocate(t *testing.T) {
+	c := connectWithACLs(10_000)
+	if allocations := testing.AllocsPerRun(100, func() {
+		c.enforcePolicy()
+		if c.AllowTopic(testTopic, proto.RightProduce) != nil || c.AllowTopic(testTopic, proto.RightConsume) != nil ||
+			c.Allow(proto.ResourceTopic, "77.y", proto.RightProduce) != nil || c.May(proto.ResourceTopic, "77.x", proto.RightSee) {
+			t.Fatal("wrong decision")
+		}
+	}); allocations != 0 {
+		t.Errorf("%v allocations, want 0", allocations)
+	}
+}
+
+func TestAPatternNeedsAPrefixUntilTheUpgradeIsFinalized(t *testing.T) {
+	if connectWithACLs(0).AllowPattern(".*", proto.RightConsume) == nil {
+		t.Error("the pattern was allowed, but an older coordinator would assign every topic")
+	}
+}
+
+// BenchmarkAuthorize measures the check of each batch and fetch, and a check by name.
+func BenchmarkAuthorize(b *testing.B) {
+	for _, count := range []int{0, 10_000} {
+		c := connectWithACLs(count)
+		for name, check := range map[string]func() bool{
+			"batch": func() bool { return c.AllowTopic(testTopic, proto.RightProduce) == nil },
+			"name":  func() bool { return c.May(proto.ResourceTopic, testTopic.Name, proto.RightProduce) },
+		} {
+			b.Run(fmt.Sprintf("%s/acls=%d", name, count), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if !check() {
+						b.Fatal("denied")
+					}
+				}
+			})
+		}
+	}
+}
