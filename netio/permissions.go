@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -165,20 +166,44 @@ func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error
 }
 
 // AllowSettings requires the produce permission on the dead-letter topic named in a topic's
-// settings. Otherwise, dead-lettering could write to a topic that the caller may not. A caller that is
-// denied reading the topic can't redirect its failed jobs either.
-func (c *Conn) AllowSettings(topic string, settings []proto.TopicConfig) *proto.Error {
-	for _, s := range settings {
-		if target := strings.TrimSpace(s.Value); s.Key == "dead.letter.topic" && target != "" {
-			if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
-				return e
-			}
-			if e := c.AllowUnlessDenied(proto.ResourceTopic, topic, proto.RightConsume); e != nil {
+// settings. Otherwise, dead-lettering could write to a topic that the caller may not.
+func (c *Conn) AllowSettings(topic string, set []proto.TopicConfig, unset ...string) *proto.Error {
+	changed := slices.Contains(unset, proto.TopicConfigDeadLetterTopic)
+	for _, s := range set {
+		if s.Key != proto.TopicConfigDeadLetterTopic {
+			continue
+		}
+		changed = true
+		if target := strings.TrimSpace(s.Value); target != "" {
+			if e := c.allowDeadLetterTarget(target); e != nil {
 				return e
 			}
 		}
 	}
+	if changed { // that would expose the topic's future or past failed jobs
+		return c.AllowUnlessDenied(proto.ResourceTopic, topic, proto.RightConsume)
+	}
 	return nil
+}
+
+func (c *Conn) allowDeadLetterTarget(target string) *proto.Error {
+	g := &c.reactor.auth
+	if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil || !g.policy.HasDenies() {
+		return e
+	}
+	// A dead-letter topic inherits denies, so a mere producer could lock out an ordinary topic's consumers.
+	if slices.ContainsFunc(g.deadLetters, func(r access.DeadLetterRoute) bool { return r.To == target }) {
+		return nil
+	}
+	return c.Allow(proto.ResourceTopic, target, access.AlterConfigs)
+}
+
+// AllowDeletion keeps a client from deleting a topic to lift the deny on its dead-letter topic. t may be nil.
+func (c *Conn) AllowDeletion(t *core.Topic) *proto.Error {
+	if t == nil || t.Config.Queue.DeadLetterTopic == "" {
+		return nil
+	}
+	return c.AllowUnlessDenied(proto.ResourceTopic, t.Name, proto.RightConsume)
 }
 
 // AllowQueueSettings is like AllowSettings, but for a queue group. A group can consume any topic, now or

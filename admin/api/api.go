@@ -22,6 +22,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/sso"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 )
@@ -51,6 +52,8 @@ type Options struct {
 	// Certificate returns the login for a request without other credentials, or the zero Login. It
 	// may be nil.
 	Certificate func(*http.Request) (Login, error)
+	// Policy returns the current ACLs, which decide whether addresses can share a client. It may be nil.
+	Policy func() *access.Policy
 	// SSO is the identity provider for single sign-on. It may be nil.
 	SSO *sso.Provider
 	// Anonymous bounds what callers without a login may do; the broker may allow them less.
@@ -91,7 +94,7 @@ func New(o Options) *API {
 		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax},
 		memory: newBudgets(o.Pool)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
-	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
+	a.callers.connect, a.callers.policy, a.callers.signIns.max = o.Connect, o.Policy, signInsMax
 	a.callers.memory, a.callers.leaseMemory = o.Pool.Budget(memory.APICallers), o.Pool.Shared(memory.APILeases)
 	return a
 }

@@ -63,6 +63,7 @@ type caller struct {
 // callers is the pool of the API's clients.
 type callers struct {
 	connect func(context.Context, Login) (*pulsemq.Client, error)
+	policy  func() *access.Policy // may be nil
 	// leaseMemory is apart from the memory for bodies, because a worker must be able to settle its jobs.
 	leaseMemory *memory.Shared
 
@@ -121,7 +122,7 @@ func (p *callers) find(login Login) *caller {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.open {
-		if c.verified[key] {
+		if c.verified[key] && (c.address != "" || p.mayShare(c.principal, login.Address)) {
 			c.users++
 			return c
 		}
@@ -197,6 +198,10 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 	if p.closed {
 		return nil, nil, pulsemq.ErrShuttingDown
 	}
+	networks, mayShare := p.networks(fresh.principal), p.mayShare(fresh.principal, login.Address)
+	if fresh.address == "" && !mayShare {
+		return nil, nil, pulsemq.ErrOverloaded.Errorf("the ACLs changed while you were signing in: try again")
+	}
 	var shared *caller
 	addresses, allAddresses := 0, 0
 	for _, other := range p.open {
@@ -216,7 +221,7 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 	}
 	switch {
 	case c != nil:
-	case fresh.address != "" && (addresses >= addressesMax || allAddresses >= allAddressesMax):
+	case fresh.address != "" && mayShare && (addresses >= addressesMax || allAddresses >= allAddressesMax):
 		if c = shared; c == nil {
 			return nil, nil, nil
 		}
@@ -229,6 +234,9 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 		}
 		c, p.open = fresh, append(p.open, fresh)
 		c.idle = time.AfterFunc(callerIdleTime, c.expire)
+		if c.address == "" && c.principal != "" {
+			c.watchHosts(networks)
+		}
 	}
 	if len(c.verified) >= verifiedMax {
 		clear(c.verified)

@@ -71,7 +71,7 @@ func (b *aclBucket) matchesHost(id *Identity) bool {
 	case !b.network.IsValid():
 		return b.host == Wildcard
 	case b.deny:
-		return !id.Host.IsValid() || b.network.Contains(id.Host) || b.network.Contains(id.Proxy)
+		return !id.Host.IsValid() && !id.Proxy.IsValid() || b.network.Contains(id.Host) || b.network.Contains(id.Proxy)
 	}
 	return b.network.Contains(id.Host) && (!id.Proxy.IsValid() || b.network.Contains(id.Proxy))
 }
@@ -160,6 +160,17 @@ func (p *Policy) ACLs() []ACL {
 
 // ACLsOf returns the ACLs that apply to an identity on at least one host.
 func (p *Policy) ACLsOf(id *Identity) []ACL { return sortedACLs(p.bucketsOf(id, p.Sources(id))) }
+
+// Networks returns the hosts that ACLs name. It leaves out the ACLs of users with another name.
+func (p *Policy) Networks(principal string) (networks []netip.Prefix) {
+	alias := User + principal[len(Kind(principal)):]
+	for _, b := range p.acls.buckets {
+		if b.network.IsValid() && (b.principal == alias || Kind(b.principal) != User || strings.ContainsAny(b.principal, "*=")) {
+			networks = append(networks, b.network)
+		}
+	}
+	return networks
+}
 
 // HasACL reports whether an ACL is stored.
 func (p *Policy) HasACL(a ACL) bool {

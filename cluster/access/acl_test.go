@@ -66,7 +66,8 @@ func TestACLPrincipalsAndHosts(t *testing.T) {
 		{"User:a", "10.0.0.0/8", from("10.0.0.1", "10.0.0.2"), true, true},
 		{"User:a", "10.0.0.1", from("10.0.0.1", "10.0.0.2"), false, true},
 		{"User:a", "10.0.0.2", from("10.0.0.1", "10.0.0.2"), false, true},
-		{"User:a", "10.0.0.1", from("", "10.0.0.2"), false, true},
+		{"User:a", "10.0.0.1", from("", "10.0.0.2"), false, false},
+		{"User:a", "10.0.0.1", from("", ""), false, true},
 	} {
 		rule := c.principal + " read on topic:t from " + c.host
 		allows := policyWith("allow " + rule).Permissions(&c.id).ReadsTopic("t")
@@ -86,6 +87,9 @@ func TestADenyOverridesGrantsButNotTheAdminRole(t *testing.T) {
 		if user.ReadsTopic(name) || !admin.ReadsTopic(name) {
 			t.Errorf("%q: the user may read: %v; the administrator: %v", name, user.ReadsTopic(name), admin.ReadsTopic(name))
 		}
+	}
+	if !p.WithACLs(accesstest.ACLs("allow User:alice read on topic:dead")).Permissions(alice).WithDeadLetters(routes).ReadsTopic("dead") {
+		t.Error("an allow that names the dead-letter topic does not open it")
 	}
 	if !user.ReadsTopic("u.dead") || user.On(proto.ResourceTopic, "t")&(manage|1<<Alter) != 1<<Alter {
 		t.Error("the denies must remove manage, but not Alter or other topics")
@@ -176,6 +180,10 @@ func TestDeletingAUserRemovesOnlyItsAllows(t *testing.T) {
 	p, _ = p.Apply(&Alteration{Changes: []proto.AccessChange{{Op: proto.AccessOpDelete, Principal: alice.Name}}})
 	if !slices.Equal(p.ACLs(), acls[1:]) || p.Manageable() {
 		t.Errorf("got %v (manageable: %v), want %v and no administrator", p.ACLs(), p.Manageable(), acls[1:])
+	}
+	p, err := p.Apply(&Alteration{Changes: []proto.AccessChange{{Op: proto.AccessOpDelete, Principal: "user:bob"}}})
+	if err != nil || p.HasACL(acls[2]) {
+		t.Errorf("a principal that has only ACLs was not deleted: %v", err)
 	}
 }
 

@@ -173,6 +173,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("%s does not need to be created: grant it a permission directly", name)
 	case create && exists:
 		return invalid("%s already exists; nothing was changed", name)
+	case c.Op == proto.AccessOpDelete && len(d.acls.of(name)) > 0:
 	case !create && !exists && (MustBeCreated(name) || c.Op == proto.AccessOpDelete):
 		return invalid("%s does not exist", name)
 	case !canAuthenticate(Kind(name)) && (c.Op == proto.AccessOpDisable || quota):

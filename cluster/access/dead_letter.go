@@ -23,7 +23,8 @@ func DeadLetterRoutes(view core.View) (routes []DeadLetterRoute) {
 }
 
 // WithDeadLetters extends each deny on reading a topic to its dead-letter topic. Otherwise, an allow
-// on a prefix would expose the failed jobs of a topic that is denied.
+// on a prefix would expose the failed jobs of a topic that is denied. A grant or an allow that names the
+// dead-letter topic exactly is intentional, and still applies.
 func (p *Permissions) WithDeadLetters(routes []DeadLetterRoute) *Permissions {
 	if len(routes) == 0 || !p.Denies(proto.ResourceTopic, "", proto.RightConsume) {
 		return p
@@ -31,9 +32,12 @@ func (p *Permissions) WithDeadLetters(routes []DeadLetterRoute) *Permissions {
 	inherited := new(rules)
 	next := &Permissions{layers: append(slices.Clip(p.layers), inherited)}
 	denied := func(topic string) bool { return next.Denies(proto.ResourceTopic, topic, proto.RightConsume) }
+	named := func(topic string) bool {
+		return slices.ContainsFunc(p.layers, func(r *rules) bool { return r[proto.ResourceTopic].exact[topic].allowed&consume != 0 })
+	}
 	for _, route := range routes {
 		// A dead-letter topic can have one of its own.
-		for denied(route.From) && !denied(route.To) {
+		for denied(route.From) && !denied(route.To) && !named(route.To) {
 			inherited.addACL(&ACL{Resource: proto.ACLResourceTopic, Name: route.To,
 				Operation: proto.ACLOperationRead, Deny: true})
 			i, found := slices.BinarySearchFunc(routes, route.To,

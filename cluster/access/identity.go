@@ -17,9 +17,11 @@ type Identity struct {
 
 	// Subject is a certificate's distinguished name, spelled as Kafka spells it.
 	Subject string
-	// Host is the client's address. If it is zero, the denies of all hosts apply, and the allows of none.
+	// Host is the client's address. If it and Proxy are zero, the denies of all hosts apply, and the allows
+	// of none.
 	Host netip.Addr
-	// Proxy is the connection's real address if the connection claims to act for Host.
+	// Proxy is the connection's real address if the connection claims to act for Host. Host is zero if
+	// the proxy acts for several addresses, none of which is in Policy.Networks.
 	Proxy netip.Addr
 
 	// Expires is the expiry time of the token or certificate. It is zero for other authentication

@@ -52,6 +52,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
 		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
 		Pool:        b.memory.pool,
+		Policy:      b.security.policy,
 		SSO:         b.security.sso,
 		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)

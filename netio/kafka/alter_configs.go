@@ -83,7 +83,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 			e = s.translateChanges(topic.Topic, changes, alter)
 		}
 		if e == nil {
-			e = s.conn.AllowSettings(alter.Name, alter.Set)
+			e = s.conn.AllowSettings(alter.Name, alter.Set, alter.Unset...)
 		}
 		if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
 			done(nil, e)

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -149,8 +151,8 @@ func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	if c := d.session.conn; topic.err == nil && !c.May(proto.ResourceCluster, "", access.Delete) {
 		topic.err = c.AllowTopic(topic.Topic, proto.RightSee) // Kafka requires Describe too
 	}
-	if topic.err != nil {
-		return 0, topic.err
+	if e := cmp.Or(topic.err, d.session.conn.AllowDeletion(topic.Topic)); e != nil {
+		return 0, e
 	}
 	t.Topic = &topic.Name
 	return d.session.admin(q,

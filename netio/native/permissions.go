@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -121,7 +122,10 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 			e = s.conn.AllowQueueSettings(m.Set)
 		}
 	case *proto.DeleteTopicRequest:
-		e = s.scope().allow(m.Name, m.TopicID)
+		if e = s.scope().allow(m.Name, m.TopicID); e == nil {
+			view := s.reactor.View()
+			e = s.conn.AllowDeletion(cmp.Or(view.TopicByID(m.TopicID), view.TopicByName(m.Name)))
+		}
 	}
 	return e
 }
@@ -140,7 +144,7 @@ func (s *session) allowAlterTopic(m *proto.AlterTopicRequest) *proto.Error {
 	if t := s.reactor.View().TopicByID(m.TopicID); t != nil {
 		name = t.Name
 	}
-	return s.conn.AllowSettings(name, m.Set)
+	return s.conn.AllowSettings(name, m.Set, m.Unset...)
 }
 
 // allowGroupCommand authorizes a command for a group's coordinator.

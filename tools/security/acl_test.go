@@ -2,7 +2,10 @@ package security
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -100,10 +103,13 @@ func TestADenyCoversIndirectAccess(t *testing.T) {
 		t.Errorf("the pattern was assigned %s, want only the topic dead", text)
 	}
 
+	s.expectDenied(true, s.user("tenant", "manage on topic:payroll", "produce on topic:dead"),
+		&proto.AlterTopicRequest{TopicID: payroll, Set: redirect})
 	s.expectDenied(false, writer, &proto.AlterTopicRequest{TopicID: payroll, Set: redirect})
 	s.awaitEnd(reader, "a read permission was revoked")
 	s.addACLs("deny User:later read on topic:payroll")
-	s.expectDenied(true, s.user("later", everyGrant...), requests("dead", dead)[proto.CommandFetch])
+	s.expectDenied(true, s.user("later", everyGrant...), requests("dead", dead)[proto.CommandFetch],
+		&proto.AlterTopicRequest{Name: "payroll", Unset: []string{"dead.letter.topic"}}, &proto.DeleteTopicRequest{Name: "payroll"})
 
 	var b proto.BatchBuilder
 	check(b.Append(&proto.Record{Headers: []proto.Header{{Key: []byte(proto.HeaderTopic), Value: []byte("payroll")}}}))
@@ -140,4 +146,39 @@ func TestACLsOnTheAdminPort(t *testing.T) {
 	}
 	s.addACLs("deny User:* read on topic:t", "deny User:* write on topic:t", "deny User:* describe on cluster from 127.0.0.1")
 	expect(false)
+}
+
+// The API shares one client among a user's addresses from the ninth on.
+func TestAHostDenyAmongManyHTTPCallers(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs several loopback addresses")
+	}
+	t.Parallel()
+	s := prepare(t).start("security.admin-port=protected")
+	s.topic("t")
+	s.user("app", "consume on topic:t")
+	get := func(host byte, route string, want int) io.Reader {
+		t.Helper()
+		r := must(http.NewRequestWithContext(s.ctx, "GET", "https://"+s.Admin+"/api/v1/topics/t/"+route, nil))
+		r.SetBasicAuth("app", secret)
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}
+		response := must((&http.Transport{TLSClientConfig: s.tls(), DialContext: dialer.DialContext, DisableKeepAlives: true}).RoundTrip(r))
+		t.Cleanup(func() { response.Body.Close() })
+		if response.StatusCode != want {
+			t.Errorf("%s from 127.0.0.%d: got %d, want %d", route, host, response.StatusCode, want)
+		}
+		return response.Body
+	}
+	s.addACLs("deny User:* all on topic:* from 127.0.0.99")
+	for host := range byte(12) {
+		get(host+1, "messages", http.StatusOK)
+	}
+	get(99, "messages", http.StatusForbidden)
+	tail := get(12, "tail", http.StatusOK)
+	s.addACLs("deny User:app all on topic:t from 127.0.0.12")
+	get(12, "messages", http.StatusForbidden)
+	if _, err := io.ReadAll(tail); err != nil {
+		t.Errorf("the tail did not end: %v", err)
+	}
+	get(11, "messages", http.StatusOK)
 }
