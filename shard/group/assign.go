@@ -24,7 +24,7 @@ func (g *Group) reassign(now int64) {
 			if p.Target == nil {
 				p.Target = p.Holder
 			}
-			if p.Target != nil && !p.Target.subscription.hasTopic(i) {
+			if p.Target != nil && !p.Target.hasTopic(i) {
 				p.Target = nil
 			}
 			if p.Target != nil {

@@ -178,7 +178,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		ID: b.MemberID, Instance: b.InstanceID, Client: b.ClientName, Host: command.Host,
 		SessionTimeout:   int64(b.SessionTimeoutMs) * int64(time.Millisecond),
 		RebalanceTimeout: int64(b.RebalanceTimeoutMs) * int64(time.Millisecond),
-		Names:            b.Topics, Pattern: b.Pattern,
+		Names:            b.Topics, Pattern: b.Pattern, Readable: command.Readable,
 	}, command.View, c.shard().Now)
 	if rejected != nil {
 		full := proto.CodeGroupFull.Errorf("group %s: %v", core.Quote(b.Group), rejected)
@@ -240,6 +240,10 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
 	e.noteNativeMember() // it may have joined before transactions were in use
+	if e.setAccess(member, command.Readable) {
+		c.configure(e)
+		e.reassign(m.Now)
+	}
 	if c.canScanTopics() {
 		c.configure(e)
 		c.scanBudget -= e.Refresh(command.View, m.Now)

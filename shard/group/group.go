@@ -121,6 +121,9 @@ type Member struct {
 	classic  *classicMember  // in a classic group
 	consumer *consumerMember // for Kafka's consumer protocol
 
+	access memberAccess
+	topics []uint64 // subscription.topics without those that it may not read; valid during a rebalance
+
 	subscription *subscription // nil in a classic group
 
 	index  int // in Group.Members; set by indexMembers
@@ -187,6 +190,7 @@ type JoinParams struct {
 	SessionTimeout, RebalanceTimeout int64
 	Names                            []string
 	Pattern                          string
+	Readable                         mail.TopicAccess // nil for all topics
 }
 
 // errFull reports a group that has reached its member limit.

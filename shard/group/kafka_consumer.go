@@ -152,6 +152,9 @@ func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 		m.consumer = &consumerMember{}
 	}
 	e.reached = m.consumer.limit
+	if e.setAccess(m, command.Readable) {
+		e.reassign(now)
+	}
 	if c.canScanTopics() {
 		c.scanBudget -= e.Refresh(command.View, now)
 	}
@@ -162,7 +165,7 @@ func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	command *mail.GroupCommand, now int64) (*Member, *kmsg.ConsumerGroupHeartbeatResponse) {
 	j := &JoinParams{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
-		Host: command.Host, SessionTimeout: int64(consumerSessionTimeout)}
+		Host: command.Host, Readable: command.Readable, SessionTimeout: int64(consumerSessionTimeout)}
 	state := consumerMember{}
 	if m != nil && b.MemberEpoch != joinEpoch {
 		j.RebalanceTimeout, j.Names, j.Pattern = m.RebalanceTimeout, namesIn(g.names.list, m.subscription.names), m.subscription.pattern

@@ -36,8 +36,12 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 	}
 	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host =
 		j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
-	if s != m.subscription {
+	changed := s != m.subscription
+	if changed {
 		g.subscribe(m, s)
+		m.access = memberAccess{}
+	}
+	if g.setAccess(m, j.Readable) || changed {
 		g.unresolved = g.unresolved || s.members == 1 || g.unusedTopics || g.hasMoreRoom() ||
 			catalog.Epoch() > g.catalogEpoch
 		if g.unresolved && catalog.Epoch() >= g.catalogEpoch {

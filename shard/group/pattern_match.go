@@ -30,8 +30,8 @@ func (g *Group) configurePatterns(o *port.Options, mayStore bool) {
 // addPatterns adds the topics that the patterns subscribe to.
 func (g *Group) addPatterns(found map[string]*core.Topic, catalog Catalog, patterns map[string]*regexp.Regexp) {
 	d, skipped := &g.deadLetters, make(map[string]*core.Topic)
-	for _, pattern := range patterns { // the result does not depend on their order
-		g.addMatches(found, skipped, catalog, pattern)
+	for text, pattern := range patterns { // the result does not depend on their order
+		g.addMatches(found, skipped, catalog, pattern, g.readableBy(text))
 	}
 	if d.undecided && !d.configured {
 		d.inherited = slices.ContainsFunc(g.Topics, func(t *Topic) bool { return skipped[t.Name] != nil && found[t.Name] == nil })
@@ -47,7 +47,8 @@ func (g *Group) addPatterns(found map[string]*core.Topic, catalog Catalog, patte
 //
 // Any topic may be the source of a queue group's dead-letter topic. Those are therefore skipped too,
 // unless the pattern matches nothing but dead-letter topics. The group's own is added to neither.
-func (g *Group) addMatches(found, skipped map[string]*core.Topic, catalog Catalog, pattern *regexp.Regexp) {
+func (g *Group) addMatches(found, skipped map[string]*core.Topic, catalog Catalog, pattern *regexp.Regexp,
+	readable func(topic string) bool) {
 	var matches []*core.Topic
 	deadLetterTopics, ofAnyTopic := make(map[string]bool), make(map[string]bool)
 	catalog.TopicsAfter("", func(t *core.Topic) bool {
@@ -77,7 +78,7 @@ func (g *Group) addMatches(found, skipped map[string]*core.Topic, catalog Catalo
 	}
 	for _, t := range matches {
 		switch {
-		case t.Name == own:
+		case t.Name == own || !readable(t.Name):
 		case deadLetterTopics[t.Name]:
 			skipped[t.Name] = t
 		default:

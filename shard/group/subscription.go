@@ -75,14 +75,20 @@ func (s *subscription) includes(t *Topic) bool {
 	return s.lists(t.listed) || s.compiled != nil && s.compiled.MatchString(t.Name)
 }
 
-// hasTopic is includes for an index in Group.Topics. It is valid after Group.subscriberLists.
-func (s *subscription) hasTopic(i int) bool { return s.topics[i/64]>>(i%64)&1 != 0 }
+// hasTopic reports whether the member can be assigned Group.Topics[i]. It is valid after Group.subscriberLists.
+func (m *Member) hasTopic(i int) bool { return m.topics[i/64]>>(i%64)&1 != 0 }
 
 // subscriberLists returns the subscribers of each topic, sorted by ID. Consecutive topics with the same
 // subscribers share a list.
 func (g *Group) subscriberLists() [][]*Member {
 	words := len(g.Topics)/64 + 1
-	differs := make([]uint64, words) // from the previous topic, in any subscription
+	differs := make([]uint64, words) // from the previous topic, for any member
+	compare := func(topics []uint64) {
+		carry := uint64(0)
+		for i, word := range topics {
+			differs[i], carry = differs[i]|(word^(word<<1|carry)), word>>63
+		}
+	}
 	for _, s := range g.subscriptions {
 		if s.topics == nil {
 			s.topics = make([]uint64, words)
@@ -92,10 +98,10 @@ func (g *Group) subscriberLists() [][]*Member {
 				}
 			}
 		}
-		carry := uint64(0)
-		for i, word := range s.topics {
-			differs[i], carry = differs[i]|(word^(word<<1|carry)), word>>63
-		}
+		compare(s.topics)
+	}
+	for _, topics := range g.findMemberTopics() {
+		compare(topics)
 	}
 	lists := make([][]*Member, len(g.Topics))
 	var list []*Member
@@ -103,7 +109,7 @@ func (g *Group) subscriberLists() [][]*Member {
 		if differs[i/64]>>(i%64)&1 != 0 {
 			list = make([]*Member, 0, len(list))
 			for _, m := range g.Members {
-				if m.subscription.hasTopic(i) {
+				if m.hasTopic(i) {
 					list = append(list, m)
 				}
 			}
