@@ -69,6 +69,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 			s.logChange("a topic was altered", "topic", alter.Name, "set", alter.Set, "unset",
 				alter.Unset)
 			s.warnIfAboveBatchLimit(alter.Name, alter.Set)
+			s.warnIfRecompressing(alter.Name, alter.Set)
 		default:
 			s.logChange("a group's settings were changed", "group", alter.Name)
 		}

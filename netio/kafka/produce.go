@@ -195,7 +195,7 @@ func (s *session) parseBatch(b []byte) []byte {
 			e = in.batch.Begin(&in.to, in.batchLeft+n, b)
 		}
 		if e != nil {
-			s.rejectBatch(e)
+			s.rejectBatch(s.explainOldFormat(e))
 			if in.batch.Corrupt && !s.ended {
 				// The checksum failed, so return CORRUPT_MESSAGE. Clients retry that code, unlike
 				// the one for a malformed batch.

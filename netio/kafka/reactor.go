@@ -38,7 +38,8 @@ type reactor struct {
 	memoryWaits  map[*netio.Principal]*list.List // of *memoryWait; no list is empty
 	reservations int                             // exchanges that have a large reservation
 
-	missing missingTopics
+	missing              missingTopics
+	nextOldFormatWarning int64 // Reactor.Uptime
 
 	lagging      mail.Lagging
 	laggingUntil int64 // Reactor.Uptime

@@ -255,6 +255,17 @@ func (s *session) warnIfAboveBatchLimit(topic string, settings []proto.TopicConf
 	}
 }
 
+// warnIfRecompressing logs a compression.type with which Kafka would recompress batches.
+func (s *session) warnIfRecompressing(topic string, settings []proto.TopicConfig) {
+	for _, entry := range settings {
+		codec := strings.TrimSpace(entry.Value)
+		if entry.Key == core.KafkaSettingPrefix+"compression.type" && codec != "producer" {
+			s.reactor.log.Warn("a topic's compression.type has no effect, because batches are stored as sent: set it in the producers",
+				"topic", topic, "compression_type", codec)
+		}
+	}
+}
+
 // listItems returns the items of a comma-separated list, sorted and without duplicates.
 func listItems(list string) []string {
 	items := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })

@@ -110,6 +110,7 @@ func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 			created.Partitions, "replicas", created.Replicas)
 		c.session.warnIfTwoReplicas(t.Topic, int(created.Replicas))
 		c.session.warnIfAboveBatchLimit(t.Topic, c.settings[part])
+		c.session.warnIfRecompressing(t.Topic, c.settings[part])
 	}
 }
 
