@@ -22,9 +22,11 @@ const (
 	// topics.
 	policyBytesMax = 5 << 20
 
-	keepOldMsMax  = 366 * 24 * 3600 * 1000
-	quotaBytesMin = 1 << 10
-	quotaBytesMax = 1 << 40
+	keepOldMsMax = 366 * 24 * 3600 * 1000
+
+	// QuotaBytesMin and QuotaBytesMax bound a quota in bytes per second.
+	QuotaBytesMin = 1 << 10
+	QuotaBytesMax = 1 << 40
 )
 
 // Alteration is a set of changes applied atomically, with their author and time.
@@ -41,7 +43,7 @@ type Alteration struct {
 func (a *Alteration) Level() core.Level {
 	level := core.LevelCluster
 	for _, c := range a.Changes {
-		if changesACL(&c) || c.ACL != nil {
+		if changesACL(&c) || c.ACL != nil || SetsRate(c.Op) {
 			return core.LevelOperations
 		}
 		if c.Op == proto.AccessOpSetTransactionQuota || c.Quota != nil && c.Quota.TransactionalIDs != 0 {
@@ -159,7 +161,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	exists, create := d.Entry(name) != nil, c.Op == proto.AccessOpCreate
-	quota := c.Op == proto.AccessOpSetQuota || c.Op == proto.AccessOpSetTransactionQuota
+	quota := c.Op == proto.AccessOpSetQuota || c.Op == proto.AccessOpSetTransactionQuota || SetsRate(c.Op)
 	switch {
 	case !c.Op.Valid():
 		return invalid("unknown operation %d", uint8(c.Op))
@@ -211,7 +213,8 @@ func (d *draft) apply(c *proto.AccessChange) *proto.Error {
 		return d.changeGrant(e, c)
 	case proto.AccessOpAssign, proto.AccessOpUnassign:
 		return d.changeRole(e, c)
-	case proto.AccessOpSetQuota, proto.AccessOpSetTransactionQuota:
+	case proto.AccessOpSetQuota, proto.AccessOpSetTransactionQuota, proto.AccessOpSetProduceQuota,
+		proto.AccessOpSetFetchQuota:
 		return setQuota(e, c.Op, c.Quota)
 	}
 	return nil
@@ -301,6 +304,11 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 	return nil
 }
 
+// SetsRate reports whether an operation sets one of a quota's byte rates.
+func SetsRate(op proto.AccessOp) bool {
+	return op == proto.AccessOpSetProduceQuota || op == proto.AccessOpSetFetchQuota
+}
+
 func setQuota(e *Entry, op proto.AccessOp, q *proto.AccessQuota) *proto.Error {
 	if q == nil {
 		return invalid("%v requires the quota field", op)
@@ -310,12 +318,19 @@ func setQuota(e *Entry, op proto.AccessOp, q *proto.AccessQuota) *proto.Error {
 		return nil
 	}
 	for _, rate := range []uint64{q.ProduceBytes, q.FetchBytes} {
-		if rate != 0 && (rate < quotaBytesMin || rate > quotaBytesMax) {
+		if rate != 0 && (rate < QuotaBytesMin || rate > QuotaBytesMax) {
 			return invalid("invalid quota of %d bytes per second: must be 1KiB to 1TiB", rate)
 		}
 	}
-	ids := cmp.Or(q.TransactionalIDs, e.Quota.TransactionalIDs) // clients of release 0.3 always send 0
-	e.Quota = *q
-	e.Quota.TransactionalIDs = ids
+	switch op {
+	case proto.AccessOpSetProduceQuota:
+		e.Quota.ProduceBytes = q.ProduceBytes
+	case proto.AccessOpSetFetchQuota:
+		e.Quota.FetchBytes = q.FetchBytes
+	default:
+		ids := cmp.Or(q.TransactionalIDs, e.Quota.TransactionalIDs) // clients of release 0.3 always send 0
+		e.Quota = *q
+		e.Quota.TransactionalIDs = ids
+	}
 	return nil
 }

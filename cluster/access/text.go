@@ -105,6 +105,14 @@ func ChangeText(c *proto.AccessChange) string {
 				text += fmt.Sprintf(" transactional-ids=%d", q.TransactionalIDs)
 			}
 		}
+	case proto.AccessOpSetProduceQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" produce=%d", c.Quota.ProduceBytes)
+		}
+	case proto.AccessOpSetFetchQuota:
+		if c.Quota != nil {
+			text += fmt.Sprintf(" fetch=%d", c.Quota.FetchBytes)
+		}
 	case proto.AccessOpSetTransactionQuota:
 		if c.Quota != nil {
 			text += fmt.Sprintf(" transactional-ids=%d", c.Quota.TransactionalIDs)

@@ -128,7 +128,7 @@ func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Err
 // mayApply reports whether the client may make changes. Setting a quota can require creating its user.
 func (s *session) mayApply(changes []proto.AccessChange) bool {
 	onlyQuotas := !slices.ContainsFunc(changes, func(c proto.AccessChange) bool {
-		return c.Op != proto.AccessOpCreate && c.Op != proto.AccessOpSetQuota
+		return c.Op != proto.AccessOpCreate && !access.SetsRate(c.Op)
 	})
 	return s.conn.Permissions().IsAdmin() || onlyQuotas && s.conn.May(proto.ResourceCluster, "", access.AlterQuotas)
 }

@@ -41,6 +41,8 @@ const (
 	apiAlterReassignments      api = 45
 	apiListReassignments       api = 46
 	apiOffsetDelete            api = 47
+	apiDescribeQuotas          api = 48
+	apiAlterQuotas             api = 49
 	apiDescribeSCRAMUsers      api = 50
 	apiAlterSCRAMUsers         api = 51
 	apiDescribeCluster         api = 60

@@ -40,6 +40,8 @@ func init() {
 		{apiAlterReassignments, 0, 1, 0, decoded((*session).alterReassignments)},
 		{apiListReassignments, 0, 0, 0, decoded((*session).listReassignments)},
 		{apiOffsetDelete, 0, 0, 1, decoded((*session).offsetDelete)},
+		{apiDescribeQuotas, 0, 1, 1, decoded((*session).describeQuotas)},
+		{apiAlterQuotas, 0, 1, 1, decoded((*session).alterQuotas)},
 		{apiDescribeSCRAMUsers, 0, 0, 0, decoded((*session).describeSCRAMUsers)},
 		{apiAlterSCRAMUsers, 0, 0, 0, decoded((*session).alterSCRAMUsers)},
 		{apiDescribeCluster, 0, 2, 0, decoded((*session).describeCluster)},

@@ -59,6 +59,9 @@ var worstCases = []kmsg.Request{
 	&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "orders"}}},
 	&kmsg.ListPartitionReassignmentsRequest{},
 	&kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeClientQuotasRequest{},
+	&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: entityUser}}}}},
 	&kmsg.DescribeUserSCRAMCredentialsRequest{},
 	&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "app",
 		Mechanism: 2, Iterations: proto.ScramIterations, Salt: []byte{1}, SaltedPassword: make([]byte, 64)}}},

@@ -28,6 +28,8 @@ enums:
       - {name: set_transaction_quota, value: 12, doc: 'Sets only the quota''s transactional_ids. 0 removes that limit. Needs feature level 9.'}
       - {name: add_acl, value: 13, doc: 'Stores an ACL if it does not exist. The change''s principal must be empty, because the ACL has its own. Needs feature level 10.'}
       - {name: remove_acl, value: 14, doc: 'Removes the ACL that matches exactly, if there is one. The change''s principal must be empty. Needs feature level 10.'}
+      - {name: set_produce_quota, value: 15, doc: 'Sets only the quota''s produce_bytes. 0 removes that limit. Needs feature level 10.'}
+      - {name: set_fetch_quota, value: 16, doc: 'Sets only the quota''s fetch_bytes. 0 removes that limit. Needs feature level 10.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -100,7 +102,7 @@ structs:
       - {tag: 1, name: role, type: string, doc: 'For assign and unassign, as role:NAME.'}
       - {tag: 2, name: secret, type: access_secret, doc: 'For set_secret.'}
       - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret: how long the old password stays valid. At most one year.'}
-      - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota and set_transaction_quota.'}
+      - {tag: 4, name: quota, type: access_quota, doc: 'For the operations that set a quota.'}
       - {tag: 5, name: verifier, type: access_verifier, doc: 'For set_verifier.'}
       - {tag: 6, name: acl, type: access_acl, doc: 'For add_acl and remove_acl.'}
   - name: access_acl
