@@ -31,6 +31,13 @@ type Access struct {
 	// principal. Otherwise Principals lists only the caller, its groups and its roles.
 	Complete   bool
 	Principals []Principal
+
+	// ACLs and the fields after it are not set by [Admin.DescribeAccess].
+	ACLs []ACL
+	// OnlyOwnACLs is true if the caller may not list all ACLs, and ACLs has those that apply to it.
+	OnlyOwnACLs bool
+	// CallerSubject is the distinguished name in the caller's certificate, if it has one.
+	CallerSubject string
 }
 
 // NewSecret generates a password from 256 random bits.
@@ -102,26 +109,38 @@ func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 
 // DescribeAccess lists the principals that the client is allowed to see, sorted by name.
 func (a *Admin) DescribeAccess(ctx context.Context) (*Access, error) {
-	return a.describeAccess(ctx, false)
+	return a.describeAccess(ctx, proto.DescribeAccessRequest{})
 }
 
-// DescribeAccessWithVerifiers is like DescribeAccess, but includes the users' password verifiers,
+// DescribeAccessWithACLs is like DescribeAccess, but includes the ACLs that the client is allowed to see.
+func (a *Admin) DescribeAccessWithACLs(ctx context.Context) (*Access, error) {
+	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithACLs: true})
+}
+
+// DescribeAccessWithVerifiers is like DescribeAccessWithACLs, but includes the users' password verifiers,
 // for a backup. It requires the secure permission. Brokers before release 0.3 leave them empty.
 func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error) {
-	return a.describeAccess(ctx, true)
+	return a.describeAccess(ctx, proto.DescribeAccessRequest{WithVerifiers: true, WithACLs: true})
 }
 
-func (a *Admin) describeAccess(ctx context.Context, verifiers bool) (*Access, error) {
+func (a *Admin) describeAccess(ctx context.Context, request proto.DescribeAccessRequest) (*Access, error) {
 	var principals []Principal
-	for after := ""; ; after = principals[len(principals)-1].Name {
-		page, err := ask[proto.DescribeAccessResponse](ctx, a,
-			&proto.DescribeAccessRequest{After: after, WithVerifiers: verifiers})
+	var acls []ACL
+	for {
+		page, err := ask[proto.DescribeAccessResponse](ctx, a, new(request))
 		if err != nil {
 			return nil, err
 		}
-		principals = append(principals, page.Principals...)
-		if !page.More || len(page.Principals) == 0 {
-			return &Access{page.Caller, page.CallerGroups, page.Complete, principals}, nil
+		principals, acls = append(principals, page.Principals...), append(acls, page.ACLs...)
+		switch {
+		case !page.More || len(page.Principals)+len(page.ACLs) == 0:
+			return &Access{Caller: page.Caller, CallerGroups: page.CallerGroups, Complete: page.Complete,
+				Principals: principals, ACLs: acls, OnlyOwnACLs: page.OnlyOwnACLs,
+				CallerSubject: page.CallerSubject}, nil
+		case len(page.ACLs) > 0:
+			request.After, request.AfterACL = afterAllPrincipals, &acls[len(acls)-1]
+		default:
+			request.After = principals[len(principals)-1].Name
 		}
 	}
 }

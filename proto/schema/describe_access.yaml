@@ -2,7 +2,7 @@ command: DESCRIBE_ACCESS
 number: 61
 version: 1
 answered: true
-errors: []
+errors: [INVALID_REQUEST]
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
   without the `secure` permission sees only its own principal, groups and roles.
@@ -11,7 +11,9 @@ request:
   fields:
     - {name: after, type: string, doc: 'The last name on the previous page, or empty for the first page.'}
   tagged:
-    - {tag: 0, name: with_verifiers, type: bool, doc: 'True to include the password verifiers, for a backup. This needs the `secure` permission and is audited.'}
+    - {tag: 0, name: with_verifiers, type: bool, doc: 'True to include the password verifiers, for a backup. This needs the `secure` permission and is audited. If there are deny ACLs, it also needs with_acls, so that a backup can''t omit them.'}
+    - {tag: 1, name: with_acls, type: bool, doc: 'True to list the ACLs after the last principal.'}
+    - {tag: 2, name: after_acl, type: access_acl, doc: 'The last ACL on the previous page, if it had any.'}
 response:
   doc: Carries a page of principals.
   fields:
@@ -20,6 +22,10 @@ response:
     - {name: complete, type: bool, doc: 'True if the caller has the `secure` permission, so that every principal is listed.'}
     - {name: principals, type: '[]access_principal', doc: 'The principals on this page.'}
     - {name: more, type: bool, doc: 'True if another page follows.'}
+  tagged:
+    - {tag: 0, name: acls, type: '[]access_acl', doc: 'The ACLs on this page.'}
+    - {tag: 1, name: only_own_acls, type: bool, doc: 'True if the caller may not list all ACLs, and gets only those that apply to it.'}
+    - {tag: 2, name: caller_subject, type: string, doc: 'With with_acls: the distinguished name in the caller''s certificate.'}
 structs:
   - name: access_principal
     doc: A principal with its passwords, roles, grants and quota.

@@ -1,0 +1,61 @@
+package pulsemq
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// ACL allows or denies an operation, as in Kafka. A deny overrides grants and other ACLs.
+type ACL = proto.AccessACL
+
+const (
+	accessChangesMax = 1_000
+	// afterAllPrincipals sorts after the name of every principal.
+	afterAllPrincipals = "~"
+)
+
+// ACLs lists all stored ACLs. It requires the secure permission, or an ACL that allows describing
+// the cluster.
+func (a *Admin) ACLs(ctx context.Context) ([]ACL, error) {
+	all, err := a.describeAccess(ctx, proto.DescribeAccessRequest{After: afterAllPrincipals, WithACLs: true})
+	if err != nil {
+		return nil, err
+	}
+	if all.OnlyOwnACLs {
+		return nil, ErrNotAllowed.Errorf(
+			"%s can't list ACLs: that needs the secure permission, or a Describe ACL on the cluster", all.Caller)
+	}
+	return all.ACLs, nil
+}
+
+// CreateACLs stores the ACLs that don't exist yet. It requires the secure permission. Up to 1,000
+// ACLs are stored atomically. Beyond that, denies are stored first, so a call that fails partway
+// never leaves an allow without its exceptions.
+func (a *Admin) CreateACLs(ctx context.Context, acls ...ACL) error {
+	return a.alterACLs(ctx, proto.AccessOpAddACL, acls)
+}
+
+// DeleteACLs deletes the ACLs that match exactly, and ignores those that don't exist. It requires
+// the secure permission. Up to 1,000 ACLs are deleted atomically. Beyond that, denies are deleted last.
+func (a *Admin) DeleteACLs(ctx context.Context, acls ...ACL) error {
+	return a.alterACLs(ctx, proto.AccessOpRemoveACL, acls)
+}
+
+func (a *Admin) alterACLs(ctx context.Context, op proto.AccessOp, acls []ACL) error {
+	var narrowing, widening []AccessChange
+	for _, acl := range acls {
+		if c := (AccessChange{Op: op, ACL: &acl}); acl.Deny == (op == proto.AccessOpAddACL) {
+			narrowing = append(narrowing, c)
+		} else {
+			widening = append(widening, c)
+		}
+	}
+	for changes := range slices.Chunk(append(narrowing, widening...), accessChangesMax) {
+		if err := a.AlterAccess(ctx, changes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
