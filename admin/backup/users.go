@@ -22,13 +22,15 @@ import (
 const (
 	usersName   = "users.json"
 	usersFormat = 1
+	// usersFormatACLs marks a file that has ACLs, so that older releases don't restore it without them.
+	usersFormatACLs = 2
 )
 
-// usersFile holds users, roles, grants and quotas.
+// usersFile holds users, roles, grants, ACLs and quotas.
 type usersFile struct {
 	Format int       `json:"format"`
 	Time   time.Time `json:"time"`
-	// Principals is a DESCRIBE_ACCESS response with password verifiers.
+	// Principals is a DESCRIBE_ACCESS response with password verifiers and ACLs.
 	Principals []byte `json:"principals"`
 	CRC        uint32 `json:"crc32"`
 }
@@ -39,9 +41,13 @@ type UsersSummary struct {
 	Principals int       `json:"principals"`     // in the backup
 	Copied     int       `json:"copied"`         // by this run
 	Kept       []string  `json:"kept,omitempty"` // existed already, and were not changed
+
+	ACLs int `json:"acls,omitempty"` // backed up, verified or restored by this run
+	// SkippedACLs are the allow ACLs that were not restored, because their principals are in Kept.
+	SkippedACLs []string `json:"skipped_acls,omitempty"`
 }
 
-// BackUpUsers replaces the backup's users, roles, grants and quotas with the cluster's.
+// BackUpUsers replaces the backup's users, roles, grants, ACLs and quotas with the cluster's.
 func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 	all, err := within(ctx, j, j.Client.Admin().DescribeAccessWithVerifiers)
 	if err != nil {
@@ -62,9 +68,12 @@ func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
 		return UsersSummary{}, err
 	}
 	defer locked.Close()
-	encoded := (&proto.DescribeAccessResponse{Principals: principals}).AppendTo(nil)
+	encoded := (&proto.DescribeAccessResponse{Principals: principals, ACLs: all.ACLs}).AppendTo(nil)
 	file := usersFile{usersFormat, time.Now().UTC(), encoded, crc32.ChecksumIEEE(encoded)}
-	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals)},
+	if len(all.ACLs) > 0 {
+		file.Format = usersFormatACLs
+	}
+	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals), ACLs: len(all.ACLs)},
 		replaceJSON(j.Dir, usersName, file)
 }
 
@@ -74,7 +83,7 @@ func (j *Job) VerifyUsers(context.Context) (UsersSummary, error) {
 	return s, err
 }
 
-func (j *Job) readUsers() (_ []pulsemq.Principal, s UsersSummary, _ error) {
+func (j *Job) readUsers() (_ *proto.DescribeAccessResponse, s UsersSummary, _ error) {
 	name := filepath.Join(j.Dir, usersName)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,23 +95,24 @@ func (j *Job) readUsers() (_ []pulsemq.Principal, s UsersSummary, _ error) {
 	var file usersFile
 	var stored proto.DescribeAccessResponse
 	switch err := json.Unmarshal(text, &file); {
-	case file.Format > usersFormat:
+	case file.Format > usersFormatACLs:
 		return nil, s, fmt.Errorf("%s uses format %d, but this release supports up to %d; use a newer pulsectl",
-			name, file.Format, usersFormat)
+			name, file.Format, usersFormatACLs)
 	case err != nil, crc32.ChecksumIEEE(file.Principals) != file.CRC,
 		stored.Decode(file.Principals) != nil:
 		return nil, s, fmt.Errorf("%s is corrupt", name)
 	}
-	return stored.Principals, UsersSummary{Time: file.Time, Principals: len(stored.Principals)}, nil
+	return &stored, UsersSummary{Time: file.Time, Principals: len(stored.Principals), ACLs: len(stored.ACLs)}, nil
 }
 
-// RestoreUsers creates the backup's principals that the cluster lacks, and changes no others.
+// RestoreUsers creates the backup's principals and ACLs that the cluster lacks. A principal that
+// exists gets only its missing denies.
 func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
-	principals, s, err := j.readUsers()
+	stored, s, err := j.readUsers()
 	if err != nil {
 		return s, err
 	}
-	existing, err := within(ctx, j, j.Client.Admin().DescribeAccess)
+	existing, err := within(ctx, j, j.Client.Admin().DescribeAccessWithACLs)
 	if err != nil {
 		return s, err
 	}
@@ -115,13 +125,16 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	for _, p := range existing.Principals {
 		exists[p.Name] = true
 	}
-	principals = slices.DeleteFunc(principals, func(p pulsemq.Principal) bool {
+	principals := slices.DeleteFunc(stored.Principals, func(p pulsemq.Principal) bool {
 		if exists[p.Name] {
 			s.Kept = append(s.Kept, p.Name)
 		}
 		return exists[p.Name]
 	})
-	batches := planUsers(principals, time.Now())
+	// ACLs come first, so that no user exists without its denies, and a second run completes the first.
+	acls, skipped := planACLs(stored.ACLs, existing.ACLs, s.Kept)
+	s.ACLs, s.SkippedACLs = len(acls), skipped
+	batches := append(slices.Collect(slices.Chunk(acls, access.ChangesMax)), planUsers(principals, time.Now())...)
 	if err := checkLevel(batches, func() (core.Level, error) {
 		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
 		return core.Level(c.Level), err
@@ -151,10 +164,30 @@ func checkLevel(batches [][]pulsemq.AccessChange, clusterLevel func() (core.Leve
 		return fmt.Errorf("no users were restored, because the cluster's feature level could not be checked: %w", err)
 	}
 	if level < needed {
-		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials, quotas or transaction grants that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
+		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials, ACLs, quotas or transaction grants that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
 			needed, level)
 	}
 	return nil
+}
+
+// planACLs returns the changes that add the missing ACLs, denies first. It skips the allows of the
+// principals in kept, which is sorted, because they may have been deleted on purpose.
+func planACLs(stored, existing []pulsemq.ACL, kept []string) (changes []pulsemq.AccessChange, skipped []string) {
+	var allows []pulsemq.AccessChange
+	for _, acl := range stored {
+		_, exists := slices.BinarySearchFunc(existing, acl, access.CompareACLs)
+		_, isKept := slices.BinarySearch(kept, access.PrincipalOf(acl.Principal))
+		switch c := (pulsemq.AccessChange{Op: proto.AccessOpAddACL, ACL: &acl}); {
+		case exists:
+		case acl.Deny:
+			changes = append(changes, c)
+		case isKept:
+			skipped = append(skipped, access.ACLText(&acl))
+		default:
+			allows = append(allows, c)
+		}
+	}
+	return append(changes, allows...), skipped
 }
 
 // planUsers returns the requests that create principals. Roles come before their members, and

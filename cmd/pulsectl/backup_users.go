@@ -16,7 +16,7 @@ type usersChoice struct{ with, only bool }
 
 func (u *usersChoice) declare(cmd *cobra.Command, verb string) {
 	cmd.Flags().BoolVar(&u.with, "users", false,
-		"also "+verb+" users, password hashes, roles, grants and quotas (needs the secure permission)")
+		"also "+verb+" users, password hashes, roles, grants, ACLs and quotas (needs the secure permission)")
 	cmd.Flags().BoolVar(&u.only, "users-only", false, verb+" only users and their permissions, without topics")
 }
 
@@ -51,6 +51,12 @@ func (s *session) printUsers(verb string, count int, done backup.UsersSummary) e
 	}
 	_, err := fmt.Fprintf(s.out, "%s %s (users, roles, and other identities with grants), as of %s.\n", verb,
 		counted(count, "principal"), done.Time.Format(time.RFC3339))
+	if done.ACLs > 0 {
+		_, err = fmt.Fprintf(s.out, "%s %s.\n", verb, counted(done.ACLs, "ACL"))
+	}
+	for _, acl := range done.SkippedACLs {
+		_, err = fmt.Fprintf(s.out, "Skipped an ACL of a principal that already exists: %s\n", printable(acl))
+	}
 	if len(done.Kept) > 0 {
 		_, err = fmt.Fprintf(s.out, "These already exist and were not changed: %s\n",
 			printable(strings.Join(done.Kept, ", ")))
