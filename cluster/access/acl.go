@@ -52,7 +52,7 @@ func ACLProblem(a *ACL) string {
 		return "an ACL's principal must have a type, as in User:alice, User:* or User:CN=shop,O=Example"
 	case strings.HasPrefix(a.Principal[len(kind):], proto.SecretPrefix):
 		return NameProblem(a.Principal)
-	case strings.Contains(a.Host, "/") && !networkOf(a.Host).IsValid():
+	case strings.Contains(a.Host, "/") && !NetworkOf(a.Host).IsValid():
 		return "an ACL's host range must look like 10.0.0.0/8"
 	case a.Resource == proto.ACLResourceUnknown || !a.Resource.Valid():
 		return "an ACL's resource type must be topic, group, cluster, transactional_id, delegation_token or user"

@@ -55,7 +55,8 @@ func (b *aclBucket) rules() *rules {
 	return b.index
 }
 
-func networkOf(host string) netip.Prefix {
+// NetworkOf parses an ACL's host. The result is invalid unless the host is an address or a range.
+func NetworkOf(host string) netip.Prefix {
 	if address, err := netip.ParseAddr(host); err == nil {
 		address = address.Unmap()
 		return netip.PrefixFrom(address, address.BitLen())
@@ -115,7 +116,7 @@ func (s *aclSet) with(wanted map[ACL]bool) *aclSet {
 			old, copied = s.buckets[i].acls, i+1
 		}
 		if acls := next.merge(old, changed[key], wanted); len(acls) > 0 {
-			next.buckets = append(next.buckets, &aclBucket{bucketKey: key, network: networkOf(key.host), acls: acls})
+			next.buckets = append(next.buckets, &aclBucket{bucketKey: key, network: NetworkOf(key.host), acls: acls})
 		}
 	}
 	next.buckets = append(next.buckets, s.buckets[copied:]...)

@@ -16,40 +16,16 @@ func newAccess(s *session) *cobra.Command {
 	return parentCommand("access", "Inspect, export and apply permissions",
 		newAccessExplain(s), newAccessWho(s), newAccessWhoAmI(s),
 		newPrincipalList(s, "access", "", "List all principals with their roles and grants"),
-		newAccessExport(s), newAccessApply(s, "diff"), newAccessApply(s, "apply"))
-}
-
-// allowance is a grant that permits a principal's action.
-type allowance struct {
-	Principal string    `json:"principal"`
-	Through   string    `json:"through"` // grant holder: the principal, its group or its role
-	Grant     string    `json:"grant"`
-	By        string    `json:"granted_by,omitempty"`
-	At        time.Time `json:"granted_at,omitzero"`
-}
-
-// allowances evaluates each grant with the same code that brokers use.
-func allowances(p *access.Policy, id *access.Identity, wanted *access.Grant) (list []allowance) {
-	for _, e := range p.Sources(id) {
-		for _, g := range e.Grants {
-			if access.NewPermissions(g).On(wanted.Resource, wanted.Name).Has(wanted.Right) {
-				a := allowance{Principal: id.Name, Through: e.Name, Grant: access.GrantText(&g),
-					By: g.GrantedBy}
-				if g.GrantedMs > 0 {
-					a.At = time.UnixMilli(int64(g.GrantedMs)).UTC()
-				}
-				list = append(list, a)
-			}
-		}
-	}
-	return list
+		newAccessExport(s), newAccessApply(s, "diff"), newAccessApply(s, "apply"), newACL(s))
 }
 
 func (s *session) printAllowances(list []allowance) error {
 	return printList(s, list, []string{"PRINCIPAL", "PERMISSION", "VIA", "GRANTED"},
 		func(a allowance) []string {
 			granted := "built in"
-			if a.By != "" {
+			if a.ACL {
+				granted = "ACL"
+			} else if a.By != "" {
 				granted = a.At.Format(time.RFC3339) + " by " + a.By
 			}
 			return []string{a.Principal, a.Grant, a.Through, granted}
@@ -59,6 +35,7 @@ func (s *session) printAllowances(list []allowance) error {
 func newAccessExplain(s *session) *cobra.Command {
 	words := grantWords{exact: true}
 	var groups []string
+	var host, subject string
 	cmd := &cobra.Command{
 		Use:     "explain PRINCIPAL PERMISSION [NAME]",
 		Short:   "Show why a principal has a permission, or how to grant it",
@@ -69,38 +46,48 @@ func newAccessExplain(s *session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			reported, p, err := s.describeAccess(cmd.Context())
+			q, err := s.newAccessQuery(cmd.Context(), wanted, host)
 			if err != nil {
 				return err
 			}
-			id := &access.Identity{Name: principalOf(access.User, args[0])}
-			if id.Name == reported.Caller {
-				id.Groups = reported.CallerGroups
+			id := &access.Identity{Name: access.PrincipalOf(principalOf(access.User, args[0])), Subject: subject}
+			if reported := q.reported; id.Name == reported.Caller {
+				id.Groups, id.Subject = reported.CallerGroups, cmp.Or(subject, reported.CallerSubject)
 			} else if !reported.Complete {
 				return lacksSecure(reported)
 			}
 			for _, group := range groups {
 				id.Groups = append(id.Groups, access.Group+group)
 			}
-			return s.explainAccess(p, id, wanted)
+			return s.explainAccess(q, id)
 		},
 	}
 	words.flags(cmd)
 	cmd.Flags().StringArrayVar(&groups, "member-of", nil,
 		"assume that the principal's token includes this `group` (repeatable)")
+	cmd.Flags().StringVar(&host, "host", "", "evaluate ACLs for a client with this IP `address` (default: any)")
+	cmd.Flags().StringVar(&subject, "subject", "", "evaluate ACLs for a certificate with this distinguished `name`")
 	return cmd
 }
 
-func (s *session) explainAccess(p *access.Policy, id *access.Identity, wanted *access.Grant) error {
-	list := allowances(p, id, wanted)
-	switch e := p.Entry(id.Name); {
+func (s *session) explainAccess(q *accessQuery, id *access.Identity) error {
+	list, denies, wanted := q.allowances(id), q.denies(id), q.wanted
+	switch e := q.policy.Entry(id.Name); {
 	case e == nil && access.Kind(id.Name) == access.User:
 		return fmt.Errorf("denied: %s does not exist", id.Name)
 	case e != nil && e.Disabled:
 		return fmt.Errorf("denied: %s is disabled. To enable it, run:\n  pulsectl user enable %s",
 			id.Name, shellWord(id.Name))
 	case len(list) > 0:
+		if denies != "" {
+			fmt.Fprintf(s.err, "These ACLs deny it on some hosts:%s\n", denies)
+		}
 		return s.printAllowances(list)
+	case q.allowedBy(q.decider.Permissions(id)):
+		return fmt.Errorf("denied: %s receives the failed jobs of a topic that an ACL denies to %s", wanted.Name, id.Name)
+	case denies != "":
+		return fmt.Errorf("denied: %s does not have the permission %s. These ACLs override any grant:%s",
+			id.Name, access.GrantText(wanted), denies)
 	}
 	what := wanted.Right.String()
 	if wanted.Name != "" {
@@ -127,15 +114,16 @@ func newAccessWho(s *session) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p, err := s.wholePolicy(cmd.Context())
+			q, err := s.newAccessQuery(cmd.Context(), wanted, "")
 			if err != nil {
 				return err
 			}
+			if !q.reported.Complete {
+				return lacksSecure(q.reported)
+			}
 			var list []allowance
-			for _, e := range p.Entries() {
-				if !e.Disabled && access.Kind(e.Name) != access.Role {
-					list = append(list, allowances(p, &access.Identity{Name: e.Name}, wanted)...)
-				}
+			for _, name := range q.candidates() {
+				list = append(list, q.allowances(&access.Identity{Name: name})...)
 			}
 			return s.printAllowances(list)
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -23,6 +24,32 @@ type declaration struct {
 	Roles    []string  `yaml:"roles,omitempty,flow" json:"roles,omitempty"`
 	Grants   []string  `yaml:"grants,omitempty" json:"grants,omitempty"`
 	Quota    quotaText `yaml:"quota,omitempty,flow" json:"quota,omitzero"`
+
+	// ACLs are listed under their own spelling of the principal, such as User:shop.
+	ACLs []operate.ACLRule `yaml:"acls,omitempty" json:"acls,omitempty"`
+}
+
+// accessFile is the content of an access file, by principal.
+type accessFile struct {
+	entries map[string]*access.Entry
+	acls    map[string][]access.ACL
+}
+
+func (f *accessFile) add(name string, d declaration) (err error) {
+	if d.ACLs != nil {
+		f.acls[name] = make([]access.ACL, len(d.ACLs))
+		for i, rule := range d.ACLs {
+			if f.acls[name][i], err = parseACL(operate.ACL{Principal: name, ACLRule: rule}); err != nil {
+				return fmt.Errorf("ACL %d: %w", i+1, err)
+			}
+		}
+		onlyACLs := !d.Disabled && len(d.Roles)+len(d.Grants) == 0 && d.Quota == quotaText{}
+		if onlyACLs && access.NameProblem(name) != "" {
+			return nil
+		}
+	}
+	f.entries[name], err = d.entry(name)
+	return err
 }
 
 func declare(e *access.Entry) declaration {
@@ -58,7 +85,7 @@ func (d declaration) entry(name string) (e *access.Entry, err error) {
 func newAccessExport(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "export",
-		Short:   "Export all principals as YAML, without passwords",
+		Short:   "Export all principals and ACLs as YAML, without passwords",
 		Example: "  pulsectl access export > access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,6 +98,11 @@ func newAccessExport(s *session) *cobra.Command {
 				if !access.BuiltIn(e.Name) {
 					all[e.Name] = declare(e)
 				}
+			}
+			for _, acl := range p.ACLs() {
+				d := all[acl.Principal]
+				d.ACLs = append(d.ACLs, operate.ACLOf(acl).ACLRule)
+				all[acl.Principal] = d
 			}
 			if s.output == outputJSON {
 				return printJSON(s, all)
@@ -100,7 +132,15 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changes := planAccess(p, wanted, prune)
+			changes := wanted.plan(p, prune)
+			for _, c := range changes {
+				if c.Op != proto.AccessOpAddACL {
+					continue
+				}
+				if err := operate.CheckACLMatches(*c.ACL); err != nil { // an export can contain such an ACL
+					fmt.Fprintf(s.err, "warning: %v\n", err)
+				}
+			}
 			if verb == "apply" {
 				return s.alterAccess(cmd.Context(), changes...)
 			}
@@ -115,11 +155,11 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")
-	cmd.Flags().BoolVar(&prune, "prune", false, "delete principals that are not in the file")
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete principals and ACLs that are not in the file")
 	return cmd
 }
 
-func readDeclarations(path string) (map[string]*access.Entry, error) {
+func readDeclarations(path string) (*accessFile, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -134,11 +174,11 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
 		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
-	entries := map[string]*access.Entry{}
+	wanted := &accessFile{map[string]*access.Entry{}, map[string][]access.ACL{}}
 	var defaults proto.AccessQuota
 	_ = all[access.Default].Quota.applyTo(&defaults) // the loop reports errors
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		entries[name], err = all[name].entry(name)
+		err = wanted.add(name, all[name])
 		if err == nil && name != access.Default {
 			err = all[name].Quota.checkUnlimited(quotaTextOf(defaults))
 		}
@@ -146,7 +186,18 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return entries, nil
+	return wanted, nil
+}
+
+// plan lists the changes that make a policy match the file.
+func (f *accessFile) plan(p *access.Policy, prune bool) []proto.AccessChange {
+	// Deleting a principal also deletes its allows, so those in the file must be added again.
+	remaining := slices.DeleteFunc(slices.Clone(p.ACLs()), func(acl access.ACL) bool {
+		name := access.PrincipalOf(acl.Principal)
+		return prune && !acl.Deny && p.Entry(name) != nil && f.entries[name] == nil && !access.BuiltIn(name)
+	})
+	narrowing, widening := f.planACLs(remaining, prune)
+	return slices.Concat(narrowing, planAccess(p, f.entries, prune), widening)
 }
 
 // planAccess lists the changes needed to reach the desired state. Roles are created before they are

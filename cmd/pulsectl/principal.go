@@ -49,8 +49,11 @@ func principalOf(kind, name string) string {
 func (s *session) describeAccess(ctx context.Context) (reported *pulsemq.Access, p *access.Policy,
 	err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
-		if reported, err = a.DescribeAccess(ctx); err == nil {
+		if reported, err = a.DescribeAccessWithACLs(ctx); err == nil {
 			p, err = access.NewPolicy(reported.Principals)
+		}
+		if err == nil {
+			p = p.WithACLs(reported.ACLs)
 		}
 		return err
 	})
@@ -90,6 +93,9 @@ func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange
 func (s *session) printChanges(changes []proto.AccessChange) (err error) {
 	for i := 0; i < len(changes) && err == nil; i++ {
 		name, text := changes[i].Principal, access.ChangeText(&changes[i])
+		if acl := changes[i].ACL; acl != nil {
+			name = acl.Principal
+		}
 		if s.output == outputJSON {
 			err = printJSON(s, map[string]string{"principal": name, "change": text})
 		} else {
@@ -181,6 +187,10 @@ func newPrincipalList(s *session, parent, kind, short string) *cobra.Command {
 			p, err := s.wholePolicy(cmd.Context())
 			if err != nil {
 				return err
+			}
+			if kind == "" && len(p.ACLs()) > 0 {
+				defer fmt.Fprintf(s.err, "The cluster also has %s: run pulsectl access acl list\n",
+					counted(len(p.ACLs()), "ACL"))
 			}
 			return s.printPrincipals(slices.DeleteFunc(slices.Clone(p.Entries()),
 				func(e *access.Entry) bool {

@@ -21,7 +21,7 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, scheduleSearchTime)
 	defer cancel()
 	err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		described, err := a.DescribeAccess(ctx)
+		described, err := a.DescribeAccessWithACLs(ctx)
 		if err != nil {
 			return err
 		}
@@ -29,28 +29,34 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 		if err != nil {
 			return err
 		}
-		permissions := policy.Permissions(&access.Identity{Name: name})
-		for topic, err := range a.Topics(ctx) {
-			if err != nil {
-				return err
-			}
-			permissions := permissions.On(proto.ResourceTopic, topic.Name)
-			if !permissions.Has(proto.RightManage) || !permissions.Has(proto.RightProduce) {
-				continue
-			}
-			scheduled, err := a.DescribeScheduled(ctx, topic.Name, 0, nil)
-			if err != nil {
-				return err
-			}
-			for _, schedule := range scheduled.Schedules {
-				fmt.Fprintf(s.err, "warning: %s may have created a cron schedule, which will keep running; to stop it: pulsectl cron delete %s %s\n",
-					name, topic.Name, schedule.Name)
-			}
-		}
-		return nil
+		permissions := policy.WithACLs(described.ACLs).Permissions(&access.Identity{Name: name})
+		return s.warnOfSchedulesIn(ctx, a, name, func(topic string) bool {
+			on := permissions.On(proto.ResourceTopic, topic)
+			return on.Has(proto.RightManage) && on.Has(proto.RightProduce)
+		})
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		fmt.Fprintf(s.err, "warning: the search for cron schedules of %s timed out, and any that exist will keep running; to list them: pulsectl cron list TOPIC\n",
 			name)
 	}
+}
+
+func (s *session) warnOfSchedulesIn(ctx context.Context, a *pulsemq.Admin, name string, selected func(topic string) bool) error {
+	for topic, err := range a.Topics(ctx) {
+		if err != nil {
+			return err
+		}
+		if !selected(topic.Name) {
+			continue
+		}
+		scheduled, err := a.DescribeScheduled(ctx, topic.Name, 0, nil)
+		if err != nil {
+			return err
+		}
+		for _, schedule := range scheduled.Schedules {
+			fmt.Fprintf(s.err, "warning: %s may have created a cron schedule, which will keep running; to stop it: pulsectl cron delete %s %s\n",
+				name, topic.Name, schedule.Name)
+		}
+	}
+	return nil
 }

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// warnBeyondDeny lists the cron schedules and dead-letter topics that a new deny on topics may not cover.
+func (s *session) warnBeyondDeny(ctx context.Context, deny *access.ACL) {
+	ctx, cancel := context.WithTimeout(ctx, scheduleSearchTime)
+	defer cancel()
+	unreadable := func(topic string) bool {
+		return access.ACLAffects(deny, proto.ResourceTopic, topic, proto.RightConsume)
+	}
+	err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		if err := s.warnOfSchedulesIn(ctx, a, deny.Principal, func(topic string) bool {
+			return access.ACLAffects(deny, proto.ResourceTopic, topic, proto.RightProduce)
+		}); err != nil {
+			return err
+		}
+		targets, err := operate.DeadLetterTopics(ctx, a)
+		for _, d := range targets {
+			if !unreadable(d.Topic) && slices.ContainsFunc(d.Sources, unreadable) {
+				fmt.Fprintf(s.err, "warning: failed jobs of a denied topic are copied to %s; to see who can read them: pulsectl access who consume %[1]s\n",
+					d.Topic)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		fmt.Fprintf(s.err, "warning: the ACL was created, but the search for cron schedules and dead-letter topics that it doesn't cover failed: %v\n", err)
+	}
+}
