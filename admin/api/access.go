@@ -19,6 +19,8 @@ type Access struct {
 	Principals []Principal `json:"principals"`
 
 	CallerGrants []Grant `json:"caller_grants,omitempty" doc:"The caller's permissions, including those of its groups and roles."`
+
+	CallerACLs []operate.ACL `json:"caller_acls,omitempty" doc:"The ACLs that apply to the caller on at least one host."`
 }
 
 // Principal is a user, a certificate, a token's group or a role.
@@ -91,14 +93,15 @@ func (a *API) accessRoutes() {
 		"Grant or revoke permissions and roles, or disable or enable a principal"), alterPrincipal)
 	route(a, all, operation("DELETE /principals/{principal}", "deletePrincipal",
 		"Delete a principal and its permissions"), deletePrincipal)
+	a.aclRoutes()
 }
 
 func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
-	d, err := c.Admin().DescribeAccess(ctx)
+	d, err := c.Admin().DescribeAccessWithACLs(ctx)
 	if err != nil {
 		return Access{}, err
 	}
-	reported := Access{d.Caller, d.Complete, []Principal{}, nil}
+	reported := Access{Caller: d.Caller, Complete: d.Complete, Principals: []Principal{}}
 	for _, p := range d.Principals {
 		if p.Name == access.Default { // see GET /quotas
 			continue
@@ -113,7 +116,11 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	for _, p := range policy.Sources(&access.Identity{Name: d.Caller, Groups: d.CallerGroups}) {
+	id := &access.Identity{Name: d.Caller, Groups: d.CallerGroups, Subject: d.CallerSubject}
+	for _, acl := range policy.WithACLs(d.ACLs).ACLsOf(id) {
+		reported.CallerACLs = append(reported.CallerACLs, operate.ACLOf(acl))
+	}
+	for _, p := range policy.Sources(id) {
 		for _, g := range p.Grants {
 			reported.CallerGrants = append(reported.CallerGrants, grantOf(&g))
 		}

@@ -29,7 +29,8 @@ func everyRequest() map[string]string {
 		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`,
 		"cancelScheduled": `{"id":"i","execute":true}`, "alterQueue": `{"set":{"max.rate":"1"}}`,
 		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
-		"retryNow": `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`}
+		"alterACLs": `{"create":[{"principal":"User:n","effect":"allow","operation":"all","resource":"cluster"}]}`,
+		"retryNow":  `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
 		"{schedule}", "s", "{alert}", "JobsDeleted", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
@@ -55,7 +56,7 @@ func TestReadOnlyPortHidesRecordsAndRejectsChanges(t *testing.T) {
 	for id, request := range everyRequest() {
 		want := "403"
 		if strings.HasPrefix(request, "GET") && !slices.Contains(showRecords, id) &&
-			id != "getReplay" && id != "getAccess" && id != "listQuotas" {
+			id != "getReplay" && id != "getAccess" && id != "listQuotas" && id != "listACLs" {
 			want = "(200|404)"
 		}
 		u.expect(request, want)
@@ -167,7 +168,7 @@ func TestAuthenticatedCallersUseTheirOwnPermissions(t *testing.T) {
 		case "searchMessages", "getValue", "countReasons", "replay", "leaseJobs", "produce",
 			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
-			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
+			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal", "listACLs", "alterACLs",
 			"listScheduled", "getSchedule", "cancelScheduled", "runScheduled", "setSchedule", "alterQueue",
 			"countKeys", "createQueue", "flushRemote", "flushTopicRemote", "verifyTopicRemote":
 			viewer.expect(request, "403")

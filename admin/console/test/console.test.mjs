@@ -358,6 +358,57 @@ test("an administrator grants and revokes a user's access", async (t) => {
   assert.doesNotMatch(broker.ctl("user list"), /shop/);
 });
 
+test("an administrator creates and deletes ACLs", async (t) => {
+  const broker = await startBroker();
+  broker.ctl("topic create orders");
+  const [own] = broker.ctl("user create ops --admin").match(/pmq_[\w-]+/);
+  const [secret] = broker.ctl("user create shop").match(/pmq_[\w-]+/);
+  broker.ctl("access acl create allow User:* all topic ord --prefix");
+  broker.ctl("access acl create allow User:CN=<i>x</i> read group g");
+  const headers = { Authorization: `Basic ${btoa(`shop:${secret}`)}` };
+  const status = async () => (await fetch(`${broker.url}api/v1/topics/orders`, { headers })).status;
+  const { page, go, see, press, fill, accessible } = await open(t, broker.url);
+  const signIn = async (user, password) => {
+    await fill("User", user);
+    await fill("Password", password);
+    await press("Sign in");
+    await see("Sign out");
+  };
+  await signIn("ops", own);
+  await go("access");
+  await see("User:CN=<i>x</i>");
+  await press("Create ACL");
+  await page.getByRole("combobox", { name: "Effect" }).selectOption("deny");
+  await page.getByRole("combobox", { name: "Operation" }).selectOption("all");
+  await fill("Principal", "User:shop");
+  await fill("Resource name", "ord*");
+  await press("Create");
+  await see("matches no topic");
+  await accessible();
+  await fill("Resource name", "orders");
+  await press("Create");
+  await see("topic:orders");
+  await accessible();
+  assert.equal(await status(), 403);
+
+  await page.getByRole("link", { name: "user:shop" }).click();
+  await see("Reset password");
+  await see("topic:ord (prefix)");
+  const deny = page.getByRole("row", { name: /Deny/ });
+  await deny.getByRole("button").click();
+  await see("Clients may gain access");
+  await press("Delete");
+  await deny.waitFor({ state: "detached" });
+  assert.equal(await status(), 200);
+
+  // A user who has only ACLs gets the buttons that they allow.
+  await press("Sign out");
+  await see("This broker requires authentication.");
+  await signIn("shop", secret);
+  await go("topics");
+  await see("Create topic");
+});
+
 test("a cluster changes a leader, drains a node, and shows one that is lost", async (t) => {
   const [first, , third] = await startCluster();
   first.ctl("topic create orders --partitions 3 --replicas 3");

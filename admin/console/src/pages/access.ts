@@ -1,14 +1,15 @@
 // Users, roles and permissions. Viewing and changing other users requires the secure permission.
 
 import { html, nothing, type TemplateResult } from "lit-html";
-import { call } from "../api";
+import { call, ifAllowed } from "../api";
 import { code, copyable } from "../code";
 import { type Button, field, preview, select, show } from "../dialog";
 import { action, flagged, heading, link, searchBox, table } from "../parts";
 import { may } from "../permissions";
-import type { Access, Principal, PrincipalChange, Secret } from "../schema";
+import type { ACL, Access, Principal, PrincipalChange, Secret } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { counted } from "../words";
+import { aclTable, aclText, createACL } from "./acls";
 
 function showPassword(user: string, { secret }: Secret): void {
   show({
@@ -120,13 +121,24 @@ function remove(principal: string): void {
     { destructive: "Delete" },
     (execute) => call("deletePrincipal", { principal, execute }),
     (found) =>
-      html`<p>This permanently deletes ${principal} and its ${counted(held(found.principal).length, "grant")}.</p>`,
+      html`<p>This permanently deletes ${principal} and its ${counted(held(found.principal).length, "grant")}. Its allow ACLs are deleted too.</p>`,
     () => location.assign("#/access"),
   );
 }
 
-function principalView(access: Access, p: Principal): TemplateResult {
+/** Whether an ACL names a principal or one of its roles. Certificate subjects aren't known here. */
+function appliesTo(acl: ACL, p: Principal): boolean {
+  const names = [p.name, ...(p.roles ?? [])];
+  if (names.includes("role:admin")) return false; // administrators are exempt
+  const login = /^(user|cert|token):/;
+  if (login.test(p.name)) names.push("user:*");
+  if (acl.effect === "deny") names.push(p.name.replace(login, "user:"));
+  return names.includes(acl.principal.replace(/^\w+:/, (kind) => kind.toLowerCase()));
+}
+
+function principalView(access: Access, p: Principal, acls: ACL[]): TemplateResult {
   const { name } = p;
+  const own = acls.filter((a) => appliesTo(a, p));
   const toggle = p.disabled
     ? change("Enable", name, "This user will be able to sign in again.", { disabled: false })
     : change(
@@ -152,7 +164,8 @@ function principalView(access: Access, p: Principal): TemplateResult {
     ${table(held(p), (text) => text, "No roles or permissions yet.", [
       ["Role or permission", code, "prose"],
       ["(Revoke)", revoke, "number"],
-    ])}`;
+    ])}
+    ${own.length > 0 ? aclTable(own, mayEdit()) : nothing}`;
 }
 
 export function accessPage(route: Route): Page {
@@ -161,6 +174,7 @@ export function accessPage(route: Route): Page {
     match = text;
   });
   const load = cached(10, () => call("getAccess", {}));
+  const loadACLs = cached(10, () => ifAllowed(call("listACLs", {})));
   return async () => {
     const access = await load();
     const { caller, complete, principals } = access;
@@ -169,16 +183,19 @@ export function accessPage(route: Route): Page {
         <p>Anyone who can connect to the broker has full access. To turn on authentication, create
           the first user: ${copyable("pulsectl user create --help")}</p>`;
     }
+    const acls = (await loadACLs())?.items;
     const one = complete && principals.find((p) => p.name === route.name);
-    if (one) return () => principalView(access, one);
+    if (one) return () => principalView(access, one, acls ?? []);
     const rows = principals.filter((p) => [p.name, ...held(p)].join(" ").includes(match));
     const actions = [
       action("Grant", () => grant(access), complete),
+      action("Create ACL", createACL, complete),
       action("Create role", createRole, complete),
       action("Create user", createUser, complete, "primary"),
     ];
     const who = (p: Principal): unknown =>
       complete ? link("access", p.name, p.disabled ? "disabled" : "") : p.name;
+    const matching = acls?.filter((a) => aclText(a).includes(match));
     const note = !complete && "You need the secure permission to see other users";
     return () => html`${heading("Access", [`Signed in as ${caller}`, note], actions)}
       <div class="row">${search}</div>
@@ -186,6 +203,7 @@ export function accessPage(route: Route): Page {
         ["Name", who],
         ["Roles", (p) => p.roles?.join(", "), "prose"],
         ["Permissions", (p) => p.grants?.map((g) => html`<div>${code(g.text)}</div>`), "prose"],
-      ])}`;
+      ])}
+      ${matching ? aclTable(matching, complete) : nothing}`;
   };
 }
