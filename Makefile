@@ -138,9 +138,9 @@ kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make
 	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 45m -run '$(ONLY)' .
 
 .PHONY: kafka-check
-kafka-check: ## Run a part of franz-go's own tests against a broker, reads from the bucket, and a migration from a real Kafka
+kafka-check: ## Run a part of franz-go's own tests against a broker, reads from the bucket, and a migration and ACL comparison with a real Kafka
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -run 'SuiteOfFranzGo|MigrationFromKafka|OffloadedRecords' .
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -run 'SuiteOfFranzGo|MigrationFromKafka|OffloadedRecords|ACLDecisions' .
 
 .PHONY: kafka-suites
 kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030

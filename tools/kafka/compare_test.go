@@ -63,8 +63,11 @@ func TestResponsesMatchKafkas(t *testing.T) {
 }
 
 func startKafka(t *testing.T, settings ...string) conn {
-	port := freePort(t)
-	launch(t, append([]string{"./run-kafka", installed(t), t.TempDir(), port, freePort(t),
+	return startKafkaAt(t, freePort(t), freePort(t), settings...)
+}
+
+func startKafkaAt(t *testing.T, port, controllerPort string, settings ...string) conn {
+	launch(t, append([]string{"./run-kafka", installed(t), t.TempDir(), port, controllerPort,
 		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1",
 		"transaction.state.log.num.partitions=1"}, settings...)...)
 	processtest.Eventually(t, func() bool {
