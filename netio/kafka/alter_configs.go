@@ -118,6 +118,10 @@ func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 		}
 		alter.Unset = append(alter.Unset, storedKeys(topic, c.Name)...)
 		if c.Op == kmsg.IncrementalAlterConfigOpDelete || c.Value == nil {
+			if key == proto.TopicConfigMirror && topic.Config.Mirror {
+				return proto.CodeInvalidConfig.Errorf("deleting the setting mirror would end the mirroring of topic %s: use pulsectl mirror promote",
+					topic.Name)
+			}
 			continue
 		}
 		entries, e := storedSettings(c.Name, value, s.replicasOf(topic), s.reactor.View().Level())

@@ -132,7 +132,8 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 	for i, key := range core.TopicKeys() {
 		c := describedConfig{Name: key.Name, Value: &settings[i].Value, Documentation: &key.Doc,
 			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString}
-		if settings[i].Source == core.SourceTopic {
+		// Tools such as Strimzi's topic operator delete the overrides that they don't know.
+		if settings[i].Source == core.SourceTopic && !core.IsMirrorSetting(key.Name) {
 			c.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
 		if n, ok := key.Number(&t.Config); ok {

@@ -1,0 +1,29 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestKafkaToolsDoNotEndAMirror(t *testing.T) {
+	_, destination := startMirrored(t)
+	client := destination.kafkaClient()
+	described, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}}).RequestWith(destination.ctx, client)
+	must(t, err)
+	for _, c := range described.Resources[0].Configs {
+		if core.IsMirrorSetting(c.Name) && c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			t.Errorf("%s is listed as an override", c.Name)
+		}
+	}
+	altered, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: keyMirror, Op: kmsg.IncrementalAlterConfigOpDelete}}}}}).RequestWith(destination.ctx, client)
+	if must(t, err); altered.Resources[0].ErrorCode != kerr.InvalidConfig.Code || destination.setting("t", keyMirror) != "true" {
+		t.Errorf("got %+v, want the topic to stay a mirror", altered.Resources[0])
+	}
+}
