@@ -27,6 +27,8 @@ var topicKeyLevels = map[string]Level{
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,
 
+	"mirror.selection": LevelOperations,
+
 	"mirror.keep.history":     LevelJobs,
 	"mirror.own.settings":     LevelJobs,
 	"mirror.problem":          LevelJobs,

@@ -16,6 +16,7 @@ type MirrorState struct {
 	Source          string // the ID of the topic that it copies, or ""
 	KeepHistory     bool
 	OwnSettings     string
+	Selection       string
 	Problem         string
 	Divergence      string
 	CaughtUp        string

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,4 +27,17 @@ func TestKafkaToolsDoNotEndAMirror(t *testing.T) {
 	if must(t, err); altered.Resources[0].ErrorCode != kerr.InvalidConfig.Code || destination.setting("t", keyMirror) != "true" {
 		t.Errorf("got %+v, want the topic to stay a mirror", altered.Resources[0])
 	}
+}
+
+func TestPromotionFailsWhileASelectedTopicIsNotCopied(t *testing.T) {
+	source, destination := startMirrored(t)
+	for cluster, remedy := range []string{"mirror run", "ordinary topic"} {
+		[]*fixture{source, destination}[cluster].create("other", 1)
+		_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+		if err == nil || !strings.Contains(err.Error(), remedy) || destination.setting("t", keyMirror) != "true" {
+			t.Fatalf("got %v, want an error with %q and no promotion", err, remedy)
+		}
+	}
+	_, err := newMirror(source, destination, Options{Topics: Select(nil, []string{"other"})}).Promote(source.ctx, promptly(nil))
+	must(t, err)
 }

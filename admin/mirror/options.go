@@ -52,12 +52,13 @@ func CheckConfig(config map[string]string) error {
 type Selection struct {
 	include, exclude *regexp.Regexp
 	patterns         []string // of include
+	excluded         []string
 }
 
 // Select returns the selection of the names that match a pattern in include and none in exclude. In
 // a pattern, * stands for any text. If include is empty, all names match.
 func Select(include, exclude []string) Selection {
-	return Selection{compilePatterns(include), compilePatterns(exclude), include}
+	return Selection{compilePatterns(include), compilePatterns(exclude), include, exclude}
 }
 
 func compilePatterns(patterns []string) *regexp.Regexp {

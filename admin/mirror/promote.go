@@ -80,6 +80,10 @@ func (m *Mirror) blocker(p *Promotion) error {
 	if err := m.hidden.err(); err != nil && len(p.Topics) > 0 {
 		return fmt.Errorf("%w. Nothing was promoted", err)
 	}
+	if t := m.uncopied(p); t != nil {
+		return fmt.Errorf("topic %s has not been copied: %s. Nothing was promoted", core.Quote(t.name),
+			cmp.Or(errorText(t.problem), "copy it with pulsectl mirror run, or exclude it with --exclude-topic"))
+	}
 	return nil
 }
 
@@ -242,7 +246,7 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 		return err
 	}
 	change := pulsemq.TopicChange{Set: map[string]string{keyMirror: "false"}}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyProblem, keyDivergence, keyCaughtUp} {
+	for _, key := range []string{keyKeepHistory, keyOwnSettings, keySelection, keyProblem, keyDivergence, keyCaughtUp} {
 		if setting(&d, key).Source == pulsemq.ConfigSourceTopic {
 			change.Unset = append(change.Unset, key)
 		}

@@ -31,7 +31,7 @@ func startMirrored(t *testing.T) (source, destination *fixture) {
 	source, destination = startFixture(t), startFixture(t)
 	source.create("t", 1)
 	source.produce("t", 0, "a", "b")
-	m := runMirror(source, destination, Options{})
+	m := runMirror(source, destination, Options{Topics: Select(nil, []string{"unmirrored", "dead"})})
 	awaitCopy(source, destination, "t", 2)
 	m.stop()
 	return source, destination

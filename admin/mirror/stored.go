@@ -33,6 +33,7 @@ type stored struct {
 	hasChoices  bool // mirror run has stored keepHistory and own
 	keepHistory bool
 	own         []string // the settings that are not copied
+	selection   string   // see storeSelection
 
 	problem, divergence string
 	caughtUp            time.Time // zero if unknown
@@ -46,7 +47,7 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 	return stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
 		own:     strings.FieldsFunc(setting(d, keyOwnSettings).Value, func(c rune) bool { return c == ',' || c == ' ' }),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
-		caughtUp: parseTime(setting(d, keyCaughtUp).Value),
+		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
 }
 

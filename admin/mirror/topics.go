@@ -222,7 +222,7 @@ func (m *Mirror) updateTopic(ctx context.Context, t *topic, s sourceTopic, d *pu
 		}
 	}
 	if m.mode == modeRun {
-		if err := m.storeChoices(ctx, d, &t.stored); err != nil {
+		if err := cmp.Or(m.storeChoices(ctx, d, &t.stored), m.storeSelection(ctx, d)); err != nil {
 			return fmt.Errorf("cannot store the mirror's flags with the topic: %w", err)
 		}
 	}

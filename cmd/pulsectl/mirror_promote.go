@@ -26,8 +26,8 @@ func newMirrorPromote(s *session) *cobra.Command {
 The command waits until the source receives no more messages, has no open transaction and
 no active group, and is completely copied. It then copies the groups' offsets once more,
 and makes the mirrors ordinary topics. You can run it again if it fails or is interrupted.
-It promotes nothing if a topic has stopped, lacks one of the source's settings or may have
-diverged, or if the source may hide topics or groups from this user.
+It promotes nothing if a selected topic is not mirrored, has stopped, lacks one of the
+source's settings or may have diverged, or if the source may hide topics or groups.
 
 Without --execute, it shows what it would promote and what it would wait for.
 

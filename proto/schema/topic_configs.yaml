@@ -38,6 +38,7 @@ topic_configs:
   - {key: mirror.source.id, kind: text, doc: 'The ID of the topic that a mirror copies, in hexadecimal. Empty means unknown.'}
   - {key: mirror.keep.history, kind: bool, doc: 'Whether a mirror keeps the records that its source deletes.'}
   - {key: mirror.own.settings, kind: text, doc: 'Comma-separated settings that a mirror does not copy from its source.'}
+  - {key: mirror.selection, kind: text, doc: 'Patterns of the topics that a mirror copies, separated by spaces. An excluded pattern begins with `!`. Empty means unknown.'}
   - {key: mirror.problem, kind: text, doc: 'Why a mirror is not following its source. Empty means that no problem is known.'}
   - {key: mirror.divergence, kind: text, doc: 'Why a mirror''s records may differ from its source''s. Empty means that no difference is known.'}
   - {key: mirror.caught.up, kind: text, doc: 'A time in RFC 3339 format up to which a mirror has all of its source''s records. Empty means unknown.'}
