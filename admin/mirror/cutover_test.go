@@ -41,3 +41,14 @@ func TestPromotionFailsWhileASelectedTopicIsNotCopied(t *testing.T) {
 	_, err := newMirror(source, destination, Options{Topics: Select(nil, []string{"other"})}).Promote(source.ctx, promptly(nil))
 	must(t, err)
 }
+
+func TestTheLimitOnTimestampsIsRaisedToTheSources(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("lenient", 1, keyAhead+"=unlimited")
+	source.create("strict", 1, keyAhead+"=1s")
+	runMirror(source, destination, Options{}).awaitCheckpoint()
+	if lenient, strict := destination.setting("lenient", keyAhead), destination.setting("strict", keyAhead); lenient != "unlimited" ||
+		strict == source.setting("strict", keyAhead) {
+		t.Errorf("the limits are %s and %s, want unlimited and the default", lenient, strict)
+	}
+}

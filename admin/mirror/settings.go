@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 const (
 	keyDeadLetter = "dead.letter.topic"
 	keyPolicy     = "cleanup.policy"
+	keyAhead      = "message.timestamp.ahead.max.ms"
 )
 
 var retentionKeys = []string{"retention.ms", "retention.bytes"}
@@ -21,7 +23,7 @@ var retentionKeys = []string{"retention.ms", "retention.bytes"}
 // Settings for hardware, such as durability, segment sizes and tiering, are the destination's own.
 var copiedKeys = []string{"cleanup.policy", "retention.", "max.message.bytes", "message.timestamp.type",
 	"min.compaction.lag.ms", "max.compaction.lag.ms", "delete.retention.ms",
-	"message.ttl.ms", "dedup.window.ms", "queue.", keyDeadLetter}
+	"message.ttl.ms", "dedup.window.ms", "queue.", keyDeadLetter, keyAhead}
 
 func copied(key string) bool {
 	return slices.ContainsFunc(copiedKeys, func(k string) bool { return strings.HasPrefix(key, k) })
@@ -32,6 +34,10 @@ func wantedSettings(source map[string]string) map[string]string {
 	wanted := map[string]string{}
 	for _, key := range core.TopicKeys() {
 		value, has := source[key.Name]
+		if key.Name == keyAhead {
+			value = cmp.Or(source["message.timestamp.after.max.ms"], source["message.timestamp.difference.max.ms"]) // before Kafka 3.6
+			has = value != ""
+		}
 		if !has || !copied(key.Name) {
 			continue
 		}

@@ -25,6 +25,9 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 	}
 	wanted, current := m.settingsFor(t, source), settingsOf(d)
 	dropUnknownDefaults(wanted, current)
+	if m.options.Config[keyAhead] == "" && limitOf(keyAhead, wanted[keyAhead]) <= limitOf(keyAhead, current[keyAhead]) {
+		delete(wanted, keyAhead) // the destination already accepts whatever the source does
+	}
 	var skipped error
 	if target := wanted[keyDeadLetter]; target != "" && target != current[keyDeadLetter] {
 		if _, err := m.admin.DescribeTopic(ctx, target); errors.Is(err, pulsemq.ErrUnknownTopic) {
@@ -96,17 +99,17 @@ func keepEnough(wanted, source, current map[string]string, s stored, chosen map[
 		case isChosen || slices.Contains(s.own, key):
 		case wantedSettings(source)[keyPolicy] == compactOnly && policy != compactOnly: // the source ignores its retention
 			wanted[key] = "unlimited"
-		case s.keepHistory && retentionOf(key, wanted[key]) <= retentionOf(key, current[key]):
+		case s.keepHistory && limitOf(key, wanted[key]) <= limitOf(key, current[key]):
 			delete(wanted, key)
 		}
 	}
 	return wanted
 }
 
-// retentionOf returns the value of one of retentionKeys as a number, or 0 if it is invalid.
-func retentionOf(key, value string) int64 {
+// limitOf returns the value of keyAhead or one of retentionKeys as a number, or 0 if it is invalid.
+func limitOf(key, value string) int64 {
 	c, _ := core.ParseTopicConfig(map[string]string{key: value}, core.TopicConfig{})
-	return max(int64(c.RetentionTime), int64(c.RetentionBytes))
+	return max(int64(c.RetentionTime), int64(c.RetentionBytes), int64(c.TimestampAheadMax))
 }
 
 func (m *Mirror) alterSettings(ctx context.Context, topic string, set map[string]string, validateOnly bool) error {
