@@ -52,3 +52,13 @@ func TestTheLimitOnTimestampsIsRaisedToTheSources(t *testing.T) {
 		t.Errorf("the limits are %s and %s, want unlimited and the default", lenient, strict)
 	}
 }
+
+func TestCompressionOnTheBrokerCausesOneWarning(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("plain", 1)
+	source.create("logs", 1, core.KafkaSettingPrefix+"compression.type=zstd")
+	m := runMirror(source, destination, Options{})
+	if m.awaitRounds(checkRounds + 2); strings.Count(m.logged(), "compression.type=") != 1 {
+		t.Error("want one warning, about the topic logs")
+	}
+}

@@ -53,6 +53,7 @@ type Mirror struct {
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 
 	warnOfACLs, warnOfRelease sync.Once
+	compressed                sync.Map // the topics that warnOfCompression has logged
 
 	standby standby
 

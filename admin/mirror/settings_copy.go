@@ -19,6 +19,7 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		return err
 	}
 	t.tombstones = tombstoneRetention(source)
+	m.warnOfCompression(t.name, source["compression.type"])
 	m.noteDeadLetterTopic(source[keyDeadLetter])
 	if m.mode != modeRun && !t.stored.hasChoices {
 		return nil // a difference may come from the flags of mirror run
@@ -54,6 +55,17 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 		t.unstored = "compaction may have removed messages that the source keeps, because cleanup.policy could not follow the source's"
 	}
 	return errors.Join(skipped, m.alterSettings(ctx, t.name, changes(), m.planning))
+}
+
+// warnOfCompression logs once that a topic may need more space than at the source.
+func (m *Mirror) warnOfCompression(topic, codec string) {
+	if codec == "" || codec == "producer" || codec == "uncompressed" {
+		return
+	}
+	if _, warned := m.compressed.LoadOrStore(topic, true); !warned {
+		m.options.Log.Warn("PulseMQ ignores the topic's compression.type and stores batches as they are sent; turn on compression in its producers",
+			"topic", topic, "compression.type", codec)
+	}
 }
 
 func skippedSetting(key, value string, cause error) error {
