@@ -35,6 +35,7 @@ var topicKeyLevels = map[string]Level{
 	"mirror.divergence":       LevelJobs,
 	"mirror.caught.up":        LevelJobs,
 	"mirror.promoted.offsets": LevelJobs,
+	"mirror.source.ages":      LevelOperations,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

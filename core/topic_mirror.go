@@ -11,7 +11,7 @@ import (
 const mirrorTextBytesMax = 4 << 10
 
 // MirrorState is what pulsectl mirror stores in a topic's settings. The broker only raises an alert
-// for Problem and Divergence. See ADR 95.
+// for Problem and Divergence, and applies SourceAges to retention. See ADR 95.
 type MirrorState struct {
 	Source          string // the ID of the topic that it copies, or ""
 	KeepHistory     bool
@@ -21,6 +21,7 @@ type MirrorState struct {
 	Divergence      string
 	CaughtUp        string
 	PromotedOffsets string
+	SourceAges      string // see FormatSourceAges
 }
 
 // NeedsAttention reports whether the mirror has recorded something for an operator.

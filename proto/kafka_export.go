@@ -5,3 +5,7 @@ package proto
 // and then the payload. The response has the same field, with the result or an ERROR. Kafka and releases
 // before 0.5 ignore the field.
 const KafkaExportTag = 0x504d
+
+// KafkaAppendTimeBase plus a time in Unix milliseconds is a special timestamp for Kafka's ListOffsets. It asks for
+// the offset below which the broker had stored all records by that time, whatever their timestamps are.
+const KafkaAppendTimeBase = -1 << 62

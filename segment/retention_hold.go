@@ -35,3 +35,21 @@ func (l *Log) sizeHold() core.Offset {
 	}
 	return NoHold
 }
+
+// CopyOwner is a LogOwner whose oldest records were first stored in another cluster.
+type CopyOwner interface {
+	// ExpiredCopies returns the offset below which the original records are older than ageMax nanoseconds.
+	ExpiredCopies(ageMax int64) core.Offset
+}
+
+// startAfterCopies returns the log start that follows from the ages of copied records.
+func (l *Log) startAfterCopies() core.Offset {
+	owner, ok := l.owner.(CopyOwner)
+	if !ok || l.options.RetentionNanos < 0 {
+		return 0
+	}
+	if end := owner.ExpiredCopies(l.options.RetentionNanos); end > l.start {
+		return min(end, l.retentionHold())
+	}
+	return 0
+}

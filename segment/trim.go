@@ -53,7 +53,7 @@ func (s *Store) applyRetention(l *Log) {
 	if len(l.trims) == 0 && !l.following {
 		start := l.start
 		if !l.options.Compact || l.options.AlsoDelete {
-			start = s.retention.targetStart(l)
+			start = max(s.retention.targetStart(l), l.startAfterCopies())
 		}
 		if start > l.start && s.ports.Replicas.Retain(s, l, start) != nil {
 			return

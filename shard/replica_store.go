@@ -26,6 +26,15 @@ func (r *localReplica) RetentionHold() core.Offset {
 // SizeHold implements segment.SizeHolder.
 func (r *localReplica) SizeHold() core.Offset { return min(r.applied.SizeHold(), r.transactionHold()) }
 
+// ExpiredCopies implements segment.CopyOwner.
+func (r *localReplica) ExpiredCopies(ageMax int64) core.Offset {
+	p := &r.applied.Partition
+	if p.Topic.Config.MirrorState.SourceAges == "" {
+		return 0
+	}
+	return min(r.committedEnd(), p.Topic.Config.MirrorState.StoredBy(p.Number, func(at int64) bool { return p.Shard.Age(at) > ageMax }))
+}
+
 // transactionHold returns the first offset that retention must keep for transactions. Only the serving
 // copy knows the runs that are not applied yet.
 func (r *localReplica) transactionHold() core.Offset {

@@ -3,10 +3,13 @@ package mirror
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -60,5 +63,32 @@ func TestCompressionOnTheBrokerCausesOneWarning(t *testing.T) {
 	m := runMirror(source, destination, Options{})
 	if m.awaitRounds(checkRounds + 2); strings.Count(m.logged(), "compression.type=") != 1 {
 		t.Error("want one warning, about the topic logs")
+	}
+}
+
+func TestPromotionStoresWhenTheSourceWouldExpireMessages(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	now := time.Now()
+	for _, topic := range []string{"pulsemq", "kafka", "earlier"} {
+		source.create(topic, 1, "retention.ms=7d")
+		for _, days := range []int{5, 3, 1} {
+			must(t, source.kafkaClient().ProduceSync(source.ctx, &kgo.Record{Topic: topic, Timestamp: now.AddDate(0, 0, -days)}).FirstErr())
+		}
+	}
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+	destination.alter("earlier", pulsemq.TopicChange{Unset: []string{keyAges}})
+	m.source.isPulseMQ.Store(false)
+	must(t, m.storeAgesOf(source.ctx, "kafka", &checkpoint{watermarks: map[partitionKey]int64{{"kafka", 0}: 3}}))
+	_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	must(t, err)
+	for topic, want := range map[string][2]core.Offset{"pulsemq": {0, 3}, "kafka": {2, 3}, "earlier": {0, 0}} {
+		s := core.MirrorState{SourceAges: destination.setting(topic, keyAges)}
+		for i, by := range []time.Time{now.AddDate(0, 0, -2), time.Now()} {
+			if got := s.StoredBy(0, func(at int64) bool { return at <= by.UnixNano() }); got != want[i] {
+				t.Errorf("topic %s has the ages %q, want offset %d at %d", topic, s.SourceAges, want[i], by.UnixMilli())
+			}
+		}
 	}
 }

@@ -139,6 +139,7 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	if err := p.execute(ctx, m); err != nil {
 		return p, err
 	}
+	m.storeAges(ctx, c)
 	// A producer that was paused for longer than the quiet period may have resumed just now.
 	marks, err := m.readWatermarks(ctx)
 	if err != nil {

@@ -115,6 +115,7 @@ func (s *Source) describeConfigs(ctx context.Context, resource kmsg.DescribeConf
 type bound struct {
 	timestamp int64
 	isolation int8
+	optional  bool // a partition may have no such offset, and then gets -1
 }
 
 const readCommitted = 1
@@ -154,7 +155,7 @@ func (s *Source) offsets(ctx context.Context, b bound, keys ...partitionKey) (ma
 			for _, p := range t.Partitions {
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 					failure = err
-				} else if p.Offset >= 0 {
+				} else if p.Offset >= 0 || b.optional {
 					found[partitionKey{t.Topic, p.Partition}] = p.Offset
 				}
 			}

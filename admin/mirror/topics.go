@@ -201,7 +201,7 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 			m.options.KeepHistory && slices.Contains(retentionKeys, key)
 	})
 	config[keyMirror] = "true"
-	_, err = m.admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: uint32(partitions),
+	err = m.createWithAges(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: uint32(partitions),
 		Replicas: m.options.Replicas, Config: config})
 	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
 		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)

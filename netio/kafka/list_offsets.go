@@ -76,6 +76,8 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 		q.Lookup = mail.LookupEarliestLocal
 	case p.timestamp == offsetLatestTiered:
 		q.Lookup = mail.LookupLatestTiered
+	case p.timestamp >= proto.KafkaAppendTimeBase && p.timestamp < proto.KafkaAppendTimeBase/2:
+		q.Lookup, q.Timestamp = mail.LookupAppendTime, p.timestamp-proto.KafkaAppendTimeBase
 	case p.timestamp == offsetMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	default:

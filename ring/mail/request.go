@@ -123,6 +123,8 @@ const (
 	LookupEarliestLocal
 	// LookupLatestTiered finds the last offset that has been uploaded to the bucket.
 	LookupLatestTiered
+	// LookupAppendTime finds an offset below which every record was appended before Timestamp.
+	LookupAppendTime
 )
 
 // ConnRef identifies a reactor's connection. Slots are reused, so Serial distinguishes a late

@@ -29,6 +29,8 @@ func (p *Partition) ListOffset(r *mail.Request) *proto.Error {
 		respondToLookup(p, r, p.ReadEnd(r.Uncommitted), -1)
 	case mail.LookupEpochEnd:
 		respondWithEpochEnd(p, r)
+	case mail.LookupAppendTime:
+		return p.searchAppendTime(r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
 		if p.shard.lookups >= lookupsMax {
 			return errOverloadedLookup

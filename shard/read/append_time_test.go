@@ -1,0 +1,47 @@
+package read_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestLookupByAppendTime(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id, began := n.Create("t", 1).Partitions[0].ID, n.Clock.Wall/1e6
+	for range 5 {
+		n.Clock.Advance(time.Minute)
+		shardtest.ProduceN(n, id, 2, 5, 10)
+	}
+	n.Crash(1, mem.CrashOptions{})
+	for minutes := range int64(6) {
+		a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1,
+			Lookup: mail.LookupAppendTime, Timestamp: began + 60_000*minutes + 30_000})
+		if a.Err != nil || int64(a.Offset) != 10*minutes {
+			t.Errorf("after %d minutes, got offset %d and %v, want %d", minutes, a.Offset, a.Err, 10*minutes)
+		}
+	}
+}
+
+func TestCopiedMessagesExpireByTheirAgeAtTheSource(t *testing.T) {
+	n := shardtest.New(t, 1)
+	now, hour := n.Clock.Wall/1e6, time.Hour.Milliseconds()
+	id := n.Create("t", 1, "retention.ms", "10h",
+		"mirror.source.ages", fmt.Sprintf("%d:3 %d:8", now-9*hour, now-7*hour)).Partitions[0].ID
+	shardtest.ProduceN(n, id, 2, 5, 10)
+	n.Worker(id, 1).Lease(6) // its unfinished jobs stay
+	for _, want := range []core.Offset{3, 6} {
+		for range 4 {
+			n.Clock.Advance(30 * time.Minute)
+			n.RunUntilIdle()
+		}
+		if a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1}); a.Offset != want {
+			t.Errorf("the log starts at offset %d (%v), want %d", a.Offset, a.Err, want)
+		}
+	}
+}
