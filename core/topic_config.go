@@ -246,7 +246,7 @@ var topicKeys = []TopicKey{
 	{"mirror.promoted.offsets", "", mirrorTextDomain("list of offsets"),
 		"The partitions' end offsets when the mirror was promoted. pulsectl mirror sets it, to detect later writes to the source.",
 		func(c *TopicConfig) any { return &c.MirrorState.PromotedOffsets }},
-	{"mirror.source.ages", "", mirrorTextDomain("list of times and offsets"),
+	{"mirror.source.ages", "", boundedTextDomain("list of times and offsets", SourceAgesBytesMax),
 		"When the mirror's source stored the copied messages, so that retention.ms counts from then. pulsectl mirror sets it. Without it, retention.ms counts from when they were copied.",
 		func(c *TopicConfig) any { return &c.MirrorState.SourceAges }},
 }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// mirrorTextBytesMax limits each text in MirrorState.
+// mirrorTextBytesMax limits each text in MirrorState, except SourceAges.
 const mirrorTextBytesMax = 4 << 10
 
 // MirrorState is what pulsectl mirror stores in a topic's settings. The broker only raises an alert
@@ -21,7 +21,7 @@ type MirrorState struct {
 	Divergence      string
 	CaughtUp        string
 	PromotedOffsets string
-	SourceAges      string // see FormatSourceAges
+	SourceAges      string // see mirror_ages.go
 }
 
 // NeedsAttention reports whether the mirror has recorded something for an operator.
@@ -37,10 +37,12 @@ func mirrorSourceProblem(id string) string {
 	return ""
 }
 
-func mirrorTextDomain(noun string) Domain {
+func mirrorTextDomain(noun string) Domain { return boundedTextDomain(noun, mirrorTextBytesMax) }
+
+func boundedTextDomain(noun string, bytesMax int) Domain {
 	return Domain{Kind: KindText, Noun: noun, Check: func(text string) string {
-		if len(text) > mirrorTextBytesMax || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
-			return fmt.Sprintf("must be at most %d bytes of text without control characters", mirrorTextBytesMax)
+		if len(text) > bytesMax || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+			return fmt.Sprintf("must be at most %d bytes of text without control characters", bytesMax)
 		}
 		return ""
 	}}

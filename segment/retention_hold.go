@@ -38,17 +38,25 @@ func (l *Log) sizeHold() core.Offset {
 
 // CopyOwner is a LogOwner whose oldest records were first stored in another cluster.
 type CopyOwner interface {
-	// ExpiredCopies returns the offset below which the original records are older than ageMax nanoseconds.
-	ExpiredCopies(ageMax int64) core.Offset
+	// ExpiredCopies returns the offset below which the original records have expired. firstAppended is the
+	// append time of the log's oldest entry.
+	ExpiredCopies(firstAppended int64) core.Offset
 }
 
-// startAfterCopies returns the log start that follows from the ages of copied records.
+// startAfterCopies returns the log start that follows from the ages of copied records. It relies on targetStart
+// to find the oldest local entry.
 func (l *Log) startAfterCopies() core.Offset {
 	owner, ok := l.owner.(CopyOwner)
 	if !ok || l.options.RetentionNanos < 0 {
 		return 0
 	}
-	if end := owner.ExpiredCopies(l.options.RetentionNanos); end > l.start {
+	first := l.retention.expiry.time
+	if l.start < min(l.firstStored(), l.offloadLimit()) {
+		if entries := l.manifest().Entries.From(l.start); len(entries) > 0 {
+			first = entries[0].FirstAppendTime
+		}
+	}
+	if end := owner.ExpiredCopies(first); first != 0 && end > l.start {
 		return min(end, l.retentionHold())
 	}
 	return 0

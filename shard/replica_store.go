@@ -26,13 +26,15 @@ func (r *localReplica) RetentionHold() core.Offset {
 // SizeHold implements segment.SizeHolder.
 func (r *localReplica) SizeHold() core.Offset { return min(r.applied.SizeHold(), r.transactionHold()) }
 
-// ExpiredCopies implements segment.CopyOwner.
-func (r *localReplica) ExpiredCopies(ageMax int64) core.Offset {
+// ExpiredCopies implements segment.CopyOwner. It ignores the topic's TTL, which counts from the copy.
+func (r *localReplica) ExpiredCopies(firstAppended int64) core.Offset {
 	p := &r.applied.Partition
-	if p.Topic.Config.MirrorState.SourceAges == "" {
+	c := &p.Topic.Config
+	if c.MirrorState.SourceAges == "" {
 		return 0
 	}
-	return min(r.committedEnd(), p.Topic.Config.MirrorState.StoredBy(p.Number, func(at int64) bool { return p.Shard.Age(at) > ageMax }))
+	expired := func(at int64) bool { return p.Shard.Age(at) > int64(c.RetentionTime) }
+	return min(r.committedEnd(), c.MirrorState.StoredBy(p.Number, firstAppended, expired))
 }
 
 // transactionHold returns the first offset that retention must keep for transactions. Only the serving

@@ -3,6 +3,8 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -11,73 +13,140 @@ import (
 )
 
 // A mirror deletes messages when its source does. After the promotion, retention would count from when they were
-// copied. So the promotion asks the source how old they are, and stores that with the topic.
+// copied. So a mirror that copies a backlog asks the source how old the messages are, and stores that with the
+// topic. A promotion puts those ages into effect, and doesn't need the source for it.
 
 const (
 	keyAges = proto.TopicConfigMirrorSourceAges
 	// ageSteps is the number of steps in which the copied messages expire.
 	ageSteps = 32
+	// agesBytesMax is how much of the destination's metadata the ages of all topics may use.
+	agesBytesMax = 2 << 20
 )
 
-// storeAges stores the ages of the messages in the topics that have just been promoted. If that fails, the
-// messages only stay longer.
-func (m *Mirror) storeAges(ctx context.Context, c *checkpoint) {
-	_ = inParallel(parallelMax, m.sortedTopics(), func(t *topic) error {
-		if m.isMirroring(t) && !m.keepsHistory(t) {
-			if err := m.storeAgesOf(ctx, t.name, c); err != nil {
-				m.options.Log.Warn("cannot store the ages of a topic's messages, so retention.ms counts from when they were copied",
-					"topic", t.name, "error", err)
-			}
+// ageStep returns the time between two of a topic's ages, or 0 if it needs none.
+func ageStep(d *pulsemq.TopicDescription) time.Duration {
+	retention := setting(d, "retention.ms").Value
+	if !strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending) || retention == "unlimited" ||
+		setting(d, keyPolicy).Value == core.CleanupCompact.String() || setting(d, keyKeepHistory).Value == "true" {
+		return 0
+	}
+	return time.Duration(limitOf("retention.ms", retention)) / ageSteps
+}
+
+// followAges runs alongside the rounds, because lookups by time can be slow.
+func (m *Mirror) followAges(ctx context.Context) {
+	for ; ctx.Err() == nil; sleep(ctx, m.options.Interval) {
+		m.storeAges(ctx)
+	}
+}
+
+// storeAges updates the ages that are missing or outdated. If that fails, the messages only stay longer.
+func (m *Mirror) storeAges(ctx context.Context) {
+	topics := m.sortedTopics()
+	bytesMax := agesBytesMax / max(len(topics), 1)
+	m.mu.Lock()
+	topics = slices.DeleteFunc(topics, func(t *topic) bool {
+		due := t.copiedLate || !t.stored.hasAges && t.agesAfter.IsZero()
+		return !due || len(t.partitions) == 0 || t.stored.ageStep == 0 || time.Now().Before(t.agesAfter)
+	})
+	for _, t := range topics {
+		t.copiedLate = false
+	}
+	m.mu.Unlock()
+	_ = inParallel(parallelMax, topics, func(t *topic) error {
+		err := m.storeAgesOf(ctx, t, bytesMax)
+		if err != nil && ctx.Err() == nil {
+			m.warn("cannot store the ages of a topic's messages, so retention.ms may count from when they were copied", err, "topic", t.name)
 		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		pause := checkRounds * m.options.Interval
+		if err == nil {
+			pause = max(pause, t.stored.ageStep)
+		}
+		t.agesAfter, t.copiedLate = time.Now().Add(pause), t.copiedLate || err != nil && !lasting(err)
 		return nil
 	})
 }
 
-func (m *Mirror) storeAgesOf(ctx context.Context, topic string, c *checkpoint) error {
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	d, err := m.admin.DescribeTopic(ctx, topic)
-	retention := setting(&d, "retention.ms").Value
-	if err != nil || setting(&d, keyAges).Value != core.SourceAgesPending || retention == "unlimited" ||
-		setting(&d, keyPolicy).Value == core.CleanupCompact.String() {
+func (m *Mirror) storeAgesOf(ctx context.Context, t *topic, bytesMax int) error {
+	request, cancel := m.request(ctx)
+	_, err := m.source.settings(request, t.name) // they show whether the source is PulseMQ
+	if cancel(); err != nil {
 		return err
-	}
-	var keys []partitionKey
-	for i, p := range d.Partitions {
-		if key := (partitionKey{topic, int32(i)}); p.LogStartOffset < c.watermarks[key] {
-			keys = append(keys, key)
-		}
 	}
 	// Kafka's retention goes by the messages' timestamps, and PulseMQ's by when it stored them.
 	var base int64
 	if m.source.isPulseMQ.Load() {
 		base = proto.KafkaAppendTimeBase
 	}
-	dated, err := m.source.offsets(ctx, bound{timestamp: base, optional: true}, keys...)
-	ages := make([]core.SourceAge, ageSteps)
-	now, step := time.Now(), time.Duration(limitOf("retention.ms", retention))/ageSteps
-	for i := 0; i < ageSteps && err == nil; i++ {
-		at := max(0, now.Add(-time.Duration(ageSteps-1-i)*step).UnixMilli())
-		ages[i] = core.SourceAge{Millis: at, Offsets: make([]int64, len(d.Partitions))}
-		var newer map[partitionKey]int64
-		newer, err = m.source.offsets(ctx, bound{timestamp: base + at, optional: true}, keys...)
-		for _, key := range keys {
-			switch {
-			case dated[key] < 0: // its messages have no timestamps
-			case newer[key] < 0:
-				ages[i].Offsets[key.number] = c.watermarks[key]
-			default:
-				ages[i].Offsets[key.number] = min(newer[key], c.watermarks[key])
-			}
-		}
+	ages, err := m.readAges(ctx, t, base)
+	if err == nil {
+		_, err = m.confirmMirror(ctx, t)
 	}
 	if err != nil {
 		return err
 	}
-	return m.store(ctx, topic, map[string]string{keyAges: core.FormatSourceAges(ages)})
+	text := core.FormatSourceAges(ages, bytesMax)
+	if text == core.SourceAgesPending {
+		m.options.Log.Warn("a topic has too many partitions to store its messages' ages, so retention.ms will count from when they were copied",
+			"topic", t.name)
+	}
+	return m.store(ctx, t.name, map[string]string{keyAges: text})
 }
 
-// createWithAges creates a topic whose promotion stores the ages, unless the destination is below feature level 10.
+// readAges asks the source for a topic's offsets at ageSteps times. It adds base to each time.
+func (m *Mirror) readAges(ctx context.Context, t *topic, base int64) (ages []core.SourceAge, err error) {
+	var keys []partitionKey
+	m.mu.Lock()
+	for _, p := range t.partitions {
+		keys = append(keys, p.key)
+	}
+	step := t.stored.ageStep
+	m.mu.Unlock()
+	lookUp := func(b bound) (found map[partitionKey]int64) {
+		if err == nil {
+			ctx, cancel := m.request(ctx)
+			defer cancel()
+			found, err = m.source.offsets(ctx, b, keys...)
+		}
+		return found
+	}
+	ends, firstDated := lookUp(highWatermark), lookUp(bound{timestamp: base, optional: true})
+	now := time.Now()
+	for i := ageSteps - 1; i >= 0; i-- {
+		age := core.SourceAge{Millis: now.Add(-time.Duration(i) * step).UnixMilli(), Offsets: make([]int64, len(keys))}
+		newer := lookUp(bound{timestamp: base + age.Millis, optional: true})
+		for _, key := range keys {
+			switch {
+			case firstDated[key] < 0 || newer[key] == firstDated[key]: // no message is known to be older
+			case newer[key] < 0:
+				age.Offsets[key.number] = ends[key]
+			default:
+				age.Offsets[key.number] = min(newer[key], ends[key])
+			}
+		}
+		ages = append(ages, age)
+	}
+	return ages, err
+}
+
+// promotedAges returns the ages for a topic that is being promoted, or "".
+func promotedAges(d *pulsemq.TopicDescription) string {
+	if ageStep(d) == 0 {
+		return ""
+	}
+	ends := make([]int64, len(d.Partitions))
+	for i, p := range d.Partitions {
+		if p.Err == nil {
+			ends[i] = p.HighWatermark
+		}
+	}
+	return core.PromoteSourceAges(setting(d, keyAges).Value, time.Now().UnixMilli(), ends)
+}
+
+// createWithAges creates a topic that asks for its messages' ages, unless the destination is below feature level 10.
 func (m *Mirror) createWithAges(ctx context.Context, spec pulsemq.TopicSpec) error {
 	spec.Config[keyAges] = core.SourceAgesPending
 	_, err := m.admin.CreateTopic(ctx, spec)

@@ -11,6 +11,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestKafkaToolsDoNotEndAMirror(t *testing.T) {
@@ -43,6 +44,9 @@ func TestPromotionFailsWhileASelectedTopicIsNotCopied(t *testing.T) {
 	}
 	_, err := newMirror(source, destination, Options{Topics: Select(nil, []string{"other"})}).Promote(source.ctx, promptly(nil))
 	must(t, err)
+	if _, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil)); err == nil {
+		t.Error("want the last phase of the cutover to fail too")
+	}
 }
 
 func TestTheLimitOnTimestampsIsRaisedToTheSources(t *testing.T) {
@@ -66,29 +70,76 @@ func TestCompressionOnTheBrokerCausesOneWarning(t *testing.T) {
 	}
 }
 
-func TestPromotionStoresWhenTheSourceWouldExpireMessages(t *testing.T) {
+func TestAPartialMirrorIsPromotedWithoutItsFlags(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.create("unmirrored", 1)
+	destination.create("unmirrored", 1)
+	source.create("__canary", 1)
+	named := Options{Topics: Select([]string{"t", "unmirrored"}, nil)}
+	if _, err := newMirror(source, destination, named).Promote(source.ctx, promptly(nil)); err == nil {
+		t.Fatal("want an error for a topic that the promotion names")
+	}
+	p, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	if must(t, err); !p.Executed || len(p.NotMirrored) != 2 {
+		t.Errorf("got %+v, want a promotion that leaves out two topics", p)
+	}
+}
+
+// wantStoredBy checks the offset below which a promoted topic's messages count as stored by some time.
+func (s *fixture) wantStoredBy(topic string, by time.Time, want core.Offset) {
+	s.t.Helper()
+	state := core.MirrorState{SourceAges: s.setting(topic, keyAges)}
+	if got := state.StoredBy(0, 0, func(at int64) bool { return at <= by.UnixNano() }); got != want {
+		s.t.Errorf("topic %s has the ages %q, want offset %d at %d", topic, state.SourceAges, want, by.UnixMilli())
+	}
+}
+
+func (s *fixture) awaitAges(topic string) {
+	s.t.Helper()
+	processtest.Eventually(s.t, func() bool { return s.setting(topic, keyAges) != core.SourceAgesPending })
+}
+
+func TestAForcedPromotionKeepsTheAgesOfCopiedMessages(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
-	now := time.Now()
-	for _, topic := range []string{"pulsemq", "kafka", "earlier"} {
+	source.create("t", 1, "retention.ms=7d")
+	backfill := &kgo.Record{Topic: "t", Timestamp: time.Now().AddDate(0, 0, -5)}
+	must(t, source.kafkaClient().ProduceSync(source.ctx, backfill).FirstErr())
+	source.begin("t", "never copied")
+	m := runMirror(source, destination, Options{})
+	destination.awaitBounds("t", "0-1")
+	destination.awaitAges("t")
+	m.stop()
+	destination.wantStoredBy("t", time.Now(), 0)
+	destination.force()
+	destination.wantStoredBy("t", time.Now(), 1)
+	destination.wantStoredBy("t", time.Now().AddDate(0, 0, -1), 0) // PulseMQ's retention ignores timestamps
+}
+
+func TestAPromotionReadsTheAgesOfABacklogThatItCopies(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	changes := map[string]pulsemq.TopicChange{
+		"behind":  {Set: map[string]string{keyCaughtUp: timeText(time.Now().AddDate(0, 0, -1))}},
+		"earlier": {Unset: []string{keyAges}},
+		"history": {Set: map[string]string{keyKeepHistory: "true"}},
+		"largest": {Set: map[string]string{keyAges: core.SourceAgesPending + strings.Repeat(" 1:1", core.SourceAgesBytesMax/4-4)}},
+	}
+	for topic := range changes {
 		source.create(topic, 1, "retention.ms=7d")
-		for _, days := range []int{5, 3, 1} {
-			must(t, source.kafkaClient().ProduceSync(source.ctx, &kgo.Record{Topic: topic, Timestamp: now.AddDate(0, 0, -days)}).FirstErr())
-		}
+		source.produce(topic, 0, "a")
 	}
 	m := runMirror(source, destination, Options{})
 	m.awaitCheckpoint()
+	for topic := range changes {
+		destination.awaitAges(topic)
+	}
 	m.stop()
-	destination.alter("earlier", pulsemq.TopicChange{Unset: []string{keyAges}})
-	m.source.isPulseMQ.Store(false)
-	must(t, m.storeAgesOf(source.ctx, "kafka", &checkpoint{watermarks: map[partitionKey]int64{{"kafka", 0}: 3}}))
+	for topic, change := range changes {
+		destination.alter(topic, change)
+		source.produce(topic, 0, "b")
+	}
 	_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
 	must(t, err)
-	for topic, want := range map[string][2]core.Offset{"pulsemq": {0, 3}, "kafka": {2, 3}, "earlier": {0, 0}} {
-		s := core.MirrorState{SourceAges: destination.setting(topic, keyAges)}
-		for i, by := range []time.Time{now.AddDate(0, 0, -2), time.Now()} {
-			if got := s.StoredBy(0, func(at int64) bool { return at <= by.UnixNano() }); got != want[i] {
-				t.Errorf("topic %s has the ages %q, want offset %d at %d", topic, s.SourceAges, want[i], by.UnixMilli())
-			}
-		}
+	for topic, want := range map[string]core.Offset{"behind": 2, "earlier": 0, "history": 0, "largest": 1} {
+		destination.wantStoredBy(topic, time.Now(), want)
 	}
 }

@@ -52,8 +52,8 @@ type Mirror struct {
 	buffered             atomic.Int64  // bytes that have been fetched but not written
 	cannotStore          atomic.Bool   // store has returned errCannotStore since the last check of all topics
 
-	warnOfACLs, warnOfRelease sync.Once
-	compressed                sync.Map // the topics that warnOfCompression has logged
+	warnOfACLs, warnOfRelease, warnOfSelection sync.Once
+	compressed                                 sync.Map // the topics that warnOfCompression has logged
 
 	standby standby
 
@@ -103,6 +103,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		m.options.Log.Warn("the source has no topic that is selected and that this user may describe; waiting for one")
 	}
 	defer m.goroutines.Wait()
+	m.goroutines.Go(func() { m.followAges(ctx) })
 	for n := 0; ctx.Err() == nil; n++ {
 		m.round(ctx, n%checkRounds == 0)
 		sleep(ctx, m.options.Interval)

@@ -139,7 +139,6 @@ func (m *Mirror) Promote(ctx context.Context, o PromoteOptions) (*Promotion, err
 	if err := p.execute(ctx, m); err != nil {
 		return p, err
 	}
-	m.storeAges(ctx, c)
 	// A producer that was paused for longer than the quiet period may have resumed just now.
 	marks, err := m.readWatermarks(ctx)
 	if err != nil {
@@ -161,6 +160,7 @@ func (m *Mirror) awaitCutover(ctx context.Context, o PromoteOptions) (*Promotion
 		m.assign(ctx)
 		c, obstacles, failure := m.findObstacles(ctx, o, watch, false)
 		if failure == nil && len(obstacles) == 0 {
+			m.storeAges(ctx)
 			// The source's settings may have changed during the wait, or a running mirror may have
 			// stored a divergence. That check takes time, so the source is then read once more.
 			if failure = m.updateTopics(ctx, true); failure == nil {
@@ -247,8 +247,11 @@ func (m *Mirror) makeWritable(ctx context.Context, topic string) error {
 		return err
 	}
 	change := pulsemq.TopicChange{Set: map[string]string{keyMirror: "false"}}
-	for _, key := range []string{keyKeepHistory, keyOwnSettings, keySelection, keyProblem, keyDivergence, keyCaughtUp} {
-		if setting(&d, key).Source == pulsemq.ConfigSourceTopic {
+	if ages := promotedAges(&d); ages != "" {
+		change.Set[keyAges] = ages
+	}
+	for _, key := range []string{keyKeepHistory, keyOwnSettings, keyAges, keyProblem, keyDivergence, keyCaughtUp} {
+		if setting(&d, key).Source == pulsemq.ConfigSourceTopic && change.Set[key] == "" {
 			change.Unset = append(change.Unset, key)
 		}
 	}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -14,7 +15,7 @@ import (
 
 const keySelection = proto.TopicConfigMirrorSelection
 
-// storeSelection does nothing if the destination is below feature level 10.
+// storeSelection only warns if the destination is below feature level 10, or if the patterns are too long.
 func (m *Mirror) storeSelection(ctx context.Context, d *pulsemq.TopicDescription) error {
 	text := strings.Join(m.options.Topics.patterns, " ")
 	if text == "" {
@@ -28,25 +29,31 @@ func (m *Mirror) storeSelection(ctx context.Context, d *pulsemq.TopicDescription
 	}
 	_, err := m.admin.AlterTopic(ctx, d.Name, pulsemq.TopicChange{Set: map[string]string{keySelection: text}})
 	if errors.Is(err, pulsemq.ErrInvalidConfig) {
+		m.warnOfSelection.Do(func() {
+			m.options.Log.Warn("cannot store which topics are selected, so check pulsectl mirror status before you promote", "error", err)
+		})
 		return nil
 	}
 	return err
 }
 
-// uncopied returns a topic that the mirror of one of a promotion's topics should also have copied, or nil. The
-// caller holds m.mu.
+// uncopied returns a topic without a mirror that the promotion names, or that mirror run has selected along with one
+// of the promotion's topics. It returns nil if there is none. The caller holds m.mu.
 func (m *Mirror) uncopied(p *Promotion) *topic {
 	selections := map[string]Selection{}
-	for _, s := range p.Topics {
-		if text := m.topics[s.Topic].stored.selection; text != "" {
+	for _, t := range m.topics {
+		text := t.stored.selection
+		if _, parsed := selections[text]; text != "" && !parsed {
 			selections[text] = parseSelection(text)
 		}
 	}
 	for _, name := range p.NotMirrored {
+		selected := slices.Contains(m.options.Topics.patterns, name)
 		for _, s := range selections {
-			if t := m.topics[name]; t != nil && (t.state == StateMissing || t.state == StateSkipped) && s.Has(name) {
-				return t
-			}
+			selected = selected || s.Has(name) && !s.isInternal(name)
+		}
+		if t := m.topics[name]; selected && t != nil && t.state != StateUnreadable { // the promotion waits for those
+			return t
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -38,6 +39,9 @@ type stored struct {
 	problem, divergence string
 	caughtUp            time.Time // zero if unknown
 
+	hasAges bool
+	ageStep time.Duration // 0 if the topic needs no ages
+
 	sourceID string
 	promoted string // see promotedOffsets
 }
@@ -48,6 +52,7 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 		own:     strings.FieldsFunc(setting(d, keyOwnSettings).Value, func(c rune) bool { return c == ',' || c == ' ' }),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
+		hasAges: setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
 		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
 }
 

@@ -35,6 +35,9 @@ type topic struct {
 	unstored      string // a divergence that the destination doesn't have yet
 	problemRounds int    // consecutive rounds with a problem
 
+	copiedLate bool      // a backlog has been copied since the ages were read
+	agesAfter  time.Time // when they may be read again
+
 	// Only in StatePromoted.
 	leaders           []leader // empty if the source doesn't list the topic
 	lateWrites        error

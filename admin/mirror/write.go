@@ -68,6 +68,9 @@ func (m *Mirror) advance(p *partition, batches []proto.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p.next = batches[len(batches)-1].NextOffset()
+	if time.Since(p.progress.caughtUp) > max(p.topic.stored.ageStep, checkRounds*m.options.Interval) {
+		p.topic.copiedLate = true
+	}
 	for _, b := range batches {
 		p.blank = p.blank && b.Count() == 0
 		m.totals.Messages += int64(b.Count())

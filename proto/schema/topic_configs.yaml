@@ -43,4 +43,4 @@ topic_configs:
   - {key: mirror.divergence, kind: text, doc: 'Why a mirror''s records may differ from its source''s. Empty means that no difference is known.'}
   - {key: mirror.caught.up, kind: text, doc: 'A time in RFC 3339 format up to which a mirror has all of its source''s records. Empty means unknown.'}
   - {key: mirror.promoted.offsets, kind: text, doc: 'The partitions'' end offsets when a mirror was promoted, separated by commas. Empty means unknown.'}
-  - {key: mirror.source.ages, kind: text, doc: 'Entries of the form MILLISECONDS:OFFSET,OFFSET, separated by spaces. Each says that a mirror''s source had stored the partitions'' records below those offsets by that Unix time. `pending` until the promotion.'}
+  - {key: mirror.source.ages, kind: text, doc: 'The Unix time of the promotion in milliseconds, and then entries of the form MILLISECONDS:OFFSET,OFFSET, separated by spaces. Each says that a mirror''s source had stored the partitions'' records below those offsets by that Unix time. Before the promotion, the first field is `pending`.'}

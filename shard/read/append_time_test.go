@@ -31,17 +31,25 @@ func TestLookupByAppendTime(t *testing.T) {
 func TestCopiedMessagesExpireByTheirAgeAtTheSource(t *testing.T) {
 	n := shardtest.New(t, 1)
 	now, hour := n.Clock.Wall/1e6, time.Hour.Milliseconds()
-	id := n.Create("t", 1, "retention.ms", "10h",
-		"mirror.source.ages", fmt.Sprintf("%d:3 %d:8", now-9*hour, now-7*hour)).Partitions[0].ID
-	shardtest.ProduceN(n, id, 2, 5, 10)
-	n.Worker(id, 1).Lease(6) // its unfinished jobs stay
-	for _, want := range []core.Offset{3, 6} {
+	create := func(topic string, promoted int64) core.PartitionID {
+		id := n.Create(topic, 1, "retention.ms", "10h",
+			"mirror.source.ages", fmt.Sprintf("%d %d:3 %d:8", promoted, now-9*hour, now-7*hour)).Partitions[0].ID
+		shardtest.ProduceN(n, id, 2, 5, 10)
+		return id
+	}
+	// The last log has reused the offsets of lost copies.
+	logs := []core.PartitionID{create("plain", now+hour/4), create("jobs", now+hour/4), create("lost", now-hour)}
+	n.Worker(logs[1], 1).Lease(6) // its unfinished jobs stay
+	for _, want := range [][]core.Offset{{3, 3, 0}, {8, 6, 0}} {
 		for range 4 {
 			n.Clock.Advance(30 * time.Minute)
 			n.RunUntilIdle()
 		}
-		if a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1}); a.Offset != want {
-			t.Errorf("the log starts at offset %d (%v), want %d", a.Offset, a.Err, want)
+		for i, id := range logs {
+			if a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1}); a.Offset != want[i] {
+				t.Errorf("log %d starts at offset %d (%v), want %d", i, a.Offset, a.Err, want[i])
+			}
 		}
+		n.Crash(1, mem.CrashOptions{})
 	}
 }
