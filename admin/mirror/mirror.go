@@ -38,7 +38,8 @@ const (
 	modeRun
 )
 
-// Mirror copies from one source to one destination. Call one of Run, Inspect, Plan and Promote, once.
+// Mirror copies from one source to one destination. Call one of Check, CopyACLs, Run, Inspect, Plan and
+// Promote, once.
 type Mirror struct {
 	source  *Source
 	admin   *pulsemq.Admin
@@ -295,6 +296,13 @@ func (m *Mirror) sortedTopics() []*topic {
 // request returns the context for one request.
 func (m *Mirror) request(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, m.options.Timeout)
+}
+
+// within makes one request.
+func within[T any](ctx context.Context, m *Mirror, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	return call(ctx)
 }
 
 // warn logs a failure, unless one with the same message and cause was logged recently. An outage

@@ -57,9 +57,14 @@ func (m *Mirror) copySettings(ctx context.Context, t *topic, d *pulsemq.TopicDes
 	return errors.Join(skipped, m.alterSettings(ctx, t.name, changes(), m.planning))
 }
 
+// compresses reports whether a compression.type makes Kafka's brokers compress batches.
+func compresses(codec string) bool {
+	return codec != "" && codec != "producer" && codec != "uncompressed"
+}
+
 // warnOfCompression logs once that a topic may need more space than at the source.
 func (m *Mirror) warnOfCompression(topic, codec string) {
-	if codec == "" || codec == "producer" || codec == "uncompressed" {
+	if !compresses(codec) {
 		return
 	}
 	if _, warned := m.compressed.LoadOrStore(topic, true); !warned {

@@ -21,10 +21,11 @@ type partitionKey struct {
 
 // sourceTopic is a topic as the source's metadata describes it.
 type sourceTopic struct {
-	name    string
-	id      pulsemq.TopicID // zero before Kafka 2.8
-	leaders []leader        // by partition
-	err     error
+	name     string
+	id       pulsemq.TopicID // zero before Kafka 2.8
+	leaders  []leader        // by partition
+	replicas int
+	err      error
 }
 
 // leader is a partition's leader at the source. Its broker is -1 if there is none.
@@ -67,6 +68,7 @@ func (s *Source) topics(ctx context.Context, o *Options) ([]sourceTopic, error) 
 				break
 			}
 			topic.leaders[p.Partition] = leader{p.Leader, p.LeaderEpoch, response.Version < 9}
+			topic.replicas = max(topic.replicas, len(p.Replicas))
 		}
 		if topic.err == nil && len(topic.leaders) == 0 {
 			topic.err = kerr.LeaderNotAvailable
@@ -90,6 +92,11 @@ func (s *Source) settings(ctx context.Context, topic string) (map[string]string,
 }
 
 func (s *Source) describeConfigs(ctx context.Context, resource kmsg.DescribeConfigsRequestResource) (map[string]string, error) {
+	settings, err := s.describeResource(ctx, resource)
+	return settings.values(), err
+}
+
+func (s *Source) describeResource(ctx context.Context, resource kmsg.DescribeConfigsRequestResource) (sourceSettings, error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
 	request.Resources = []kmsg.DescribeConfigsRequestResource{resource}
 	response, err := request.RequestWith(ctx, s.client)
@@ -102,11 +109,9 @@ func (s *Source) describeConfigs(ctx context.Context, resource kmsg.DescribeConf
 	if err != nil {
 		return nil, err
 	}
-	settings := map[string]string{}
+	settings := sourceSettings{}
 	for _, c := range response.Resources[0].Configs {
-		if c.Value != nil {
-			settings[c.Name] = *c.Value
-		}
+		settings[c.Name] = c
 	}
 	return settings, nil
 }

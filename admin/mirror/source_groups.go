@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,12 +19,13 @@ const (
 
 // sourceGroup is a consumer group at the source.
 type sourceGroup struct {
-	name    string
-	state   string // as Kafka spells it, or "" before Kafka 2.6
-	queue   bool   // a queue or share group, whose offsets are those of its oldest unfinished jobs
-	share   bool   // one of Kafka's share groups
-	commits map[partitionKey]commit
-	err     error // why some or all commits are missing
+	name     string
+	state    string // as Kafka spells it, or "" before Kafka 2.6
+	protocol string // such as classic or consumer, or "" before Kafka 3.8
+	queue    bool   // a queue or share group, whose offsets are those of its oldest unfinished jobs
+	share    bool   // one of Kafka's share groups
+	commits  map[partitionKey]commit
+	err      error // why some or all commits are missing
 
 	jobs       map[partitionKey]*jobs // where the source has them, they replace the commits; nil after an error
 	jobsFailed bool                   // they could not be written
@@ -52,7 +54,8 @@ func (s *Source) groups(ctx context.Context, selected Selection) (groups []*sour
 		for _, g := range listed.Groups {
 			if selected.Has(g.Group) && !seen[g.Group] {
 				seen[g.Group] = true
-				groups = append(groups, &sourceGroup{name: g.Group, state: g.GroupState, queue: g.ProtocolType == "share"})
+				groups = append(groups, &sourceGroup{name: g.Group, state: g.GroupState, protocol: strings.ToLower(g.GroupType),
+					queue: g.ProtocolType == "share"})
 			}
 		}
 	}

@@ -196,6 +196,15 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 	if err != nil {
 		return pulsemq.TopicDescription{}, err
 	}
+	err = m.createWithAges(ctx, m.topicSpec(t, source, partitions))
+	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
+		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)
+	}
+	return m.admin.DescribeTopic(ctx, t.name)
+}
+
+// topicSpec describes a new mirror of a topic with the given settings.
+func (m *Mirror) topicSpec(t *topic, source map[string]string, partitions int) pulsemq.TopicSpec {
 	// Before the first message, updateTopic adds PulseMQ's own settings where they differ from the
 	// destination's defaults, and raises the retention of a topic that keeps its history.
 	config := m.settingsFor(t, source)
@@ -204,12 +213,7 @@ func (m *Mirror) createTopic(ctx context.Context, t *topic, partitions int) (pul
 			m.options.KeepHistory && slices.Contains(retentionKeys, key)
 	})
 	config[keyMirror] = "true"
-	err = m.createWithAges(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: uint32(partitions),
-		Replicas: m.options.Replicas, Config: config})
-	if err != nil && !errors.Is(err, pulsemq.ErrTopicExists) { // another mirror may have been first
-		return pulsemq.TopicDescription{}, fmt.Errorf("cannot create the topic at the destination: %w", err)
-	}
-	return m.admin.DescribeTopic(ctx, t.name)
+	return pulsemq.TopicSpec{Name: t.name, Partitions: uint32(partitions), Replicas: m.options.Replicas, Config: config}
 }
 
 // updateTopic checks that a mirror belongs to the source topic, and gives it the source's new

@@ -16,7 +16,7 @@ import (
 
 func newMirror(s *session) *cobra.Command {
 	return parentCommand("mirror", "Copy topics and groups from Kafka or another PulseMQ cluster",
-		newMirrorRun(s), newMirrorStatus(s), newMirrorPromote(s))
+		newMirrorCheck(s), newMirrorCopyACLs(s), newMirrorRun(s), newMirrorStatus(s), newMirrorPromote(s))
 }
 
 // mirrorFlags are the flags that all mirror commands have.
@@ -25,10 +25,18 @@ type mirrorFlags struct {
 	login                  credentials.Flags
 	topics, excludedTopics []string
 	groups, excludedGroups []string
+	config                 []string
 	options                mirror.Options
 }
 
 func (f *mirrorFlags) register(cmd *cobra.Command) {
+	f.registerSource(cmd)
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.topics, "topic", nil, "select only the topics that match this `pattern`, in which * is any text; repeatable")
+	flags.StringArrayVar(&f.excludedTopics, "exclude-topic", nil, "leave out the topics that match this `pattern`; repeatable")
+}
+
+func (f *mirrorFlags) registerSource(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.from, "from", "", "the source's Kafka port: kafka://HOST:PORT,... or kafkas://HOST:PORT,... (TLS)")
 	flags.StringVar(&f.login.CA, "from-ca", "", "use TLS for the source, and trust the CA certificates in this PEM `file`")
@@ -39,22 +47,30 @@ func (f *mirrorFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.mechanism, "from-sasl", mirror.Mechanisms[0],
 		"SASL `mechanism` for --from-user: "+strings.Join(mirror.Mechanisms, ", "))
 	flags.StringVar(&f.login.TokenFile, "from-token-file", "", "authenticate to the source with the bearer token in this `file`")
-	flags.StringArrayVar(&f.topics, "topic", nil, "select only the topics that match this `pattern`, in which * is any text; repeatable")
-	flags.StringArrayVar(&f.excludedTopics, "exclude-topic", nil, "leave out the topics that match this `pattern`; repeatable")
 	f.options.Interval = time.Second
 }
 
-// registerGroups adds the flags of the commands that copy offsets.
+func (f *mirrorFlags) registerNewTopics(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.config, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
+	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
+}
+
 func (f *mirrorFlags) registerScheduled(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.options.Scheduled, "scheduled", false,
 		"also copy a PulseMQ source's delayed messages and cron schedules")
 }
 
+// registerGroups adds the flags of the commands that copy offsets.
 func (f *mirrorFlags) registerGroups(cmd *cobra.Command) {
+	f.registerGroupSelection(cmd)
+	cmd.Flags().DurationVar(&f.options.Interval, "interval", time.Second, "how often to read the source's topics and groups")
+}
+
+func (f *mirrorFlags) registerGroupSelection(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.groups, "group", nil, "copy only the offsets of the groups that match this `pattern`; repeatable")
+	flags.StringArrayVar(&f.groups, "group", nil, "select only the groups that match this `pattern`; repeatable")
 	flags.StringArrayVar(&f.excludedGroups, "exclude-group", nil, "leave out the groups that match this `pattern`; repeatable")
-	flags.DurationVar(&f.options.Interval, "interval", time.Second, "how often to read the source's topics and groups")
 }
 
 // sourceFlagNames turns the errors of the destination's flags into those of the source's.
@@ -78,6 +94,12 @@ func (f *mirrorFlags) source() (*mirror.Source, error) {
 
 // withMirror connects to the destination and, if useSource is set, to the source.
 func (s *session) withMirror(ctx context.Context, f *mirrorFlags, useSource bool, do func(*mirror.Mirror) error) (err error) {
+	if f.options.Config, err = settings(pairs); err != nil {
+		return err
+	}
+	if err := mirror.CheckConfig(f.options.Config); err != nil {
+		return usagef("--config: %v", err)
+	}
 	if f.options.Interval < 10*time.Millisecond {
 		return usagef("--interval %v: must be at least 10ms", f.options.Interval)
 	}

@@ -18,7 +18,6 @@ const mirrorProgressRounds = 10
 
 func newMirrorRun(s *session) *cobra.Command {
 	var f mirrorFlags
-	var pairs []string
 	var metrics string
 	cmd := &cobra.Command{
 		Use:   "run --from kafka://HOST:PORT",
@@ -37,13 +36,7 @@ You can restart the command at any time, and run several at once. The topics rem
   pulsectl mirror run --from kafka://kafka-1:9092 --topic 'orders*' --metrics 127.0.0.1:9464
   pulsectl mirror run --from kafkas://kafka-1:9093 --from-user mirror --from-secret-file password.txt`,
 		Args: noArgument,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if f.options.Config, err = settings(pairs); err != nil {
-				return err
-			}
-			if err := mirror.CheckConfig(f.options.Config); err != nil {
-				return usagef("--config: %v", err)
-			}
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.withMirror(cmd.Context(), &f, true, func(m *mirror.Mirror) error {
 				return s.runMirror(cmd.Context(), m, metrics, f.options.Interval)
 			})
@@ -52,9 +45,8 @@ You can restart the command at any time, and run several at once. The topics rem
 	f.register(cmd)
 	f.registerGroups(cmd)
 	f.registerScheduled(cmd)
+	f.registerNewTopics(cmd)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&pairs, "config", nil, "give the topics this setting instead of the source's, as `KEY=VALUE`; repeatable")
-	flags.Uint16Var(&f.options.Replicas, "replicas", 0, "replication factor of new topics (default: the broker's)")
 	flags.BoolVar(&f.options.KeepHistory, "keep-history", false,
 		"keep the messages that the source deletes, and never shorten the topics' retention")
 	flags.StringVar(&metrics, "metrics", "", "serve Prometheus metrics at http://`HOST:PORT`/metrics")
