@@ -110,13 +110,14 @@ type Summary struct {
 
 	Scheduled int64 `json:"scheduled,omitempty"` // messages that are not due yet
 	Schedules int   `json:"schedules,omitempty"`
+	Archived  int64 `json:"archived_jobs,omitempty"` // dead jobs that are no longer in the log
 
 	Warning string `json:"warning,omitempty"` // what a restore had to leave out
 }
 
 func (t *Topic) summary() Summary {
 	s := Summary{Topic: t.Name, Groups: len(t.Groups), Scheduled: t.Scheduled.File.Records,
-		Schedules: len(t.Scheduled.Schedules), Warning: t.warning}
+		Schedules: len(t.Scheduled.Schedules), Archived: t.Archived.File.Records, Warning: t.warning}
 	for _, p := range t.Partitions {
 		s.Records += p.Records - p.LeftOutRecords
 	}

@@ -135,6 +135,9 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 		if t.Warning != "" {
 			fmt.Fprintf(s.err, "warning: topic %s: %s\n", printable(t.Topic), printable(t.Warning))
 		}
+		if t.Archived > 0 {
+			fmt.Fprintf(s.out, "%s: also includes %s\n", printable(t.Topic), counted(t.Archived, "archived dead job"))
+		}
 		if t.Scheduled > 0 || t.Schedules > 0 {
 			fmt.Fprintf(s.out, "%s: also includes %s and %s\n", printable(t.Topic),
 				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "cron schedule"))

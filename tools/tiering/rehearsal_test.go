@@ -115,6 +115,37 @@ func TestSingleBrokerIsRestoredFromItsDefaultBucket(t *testing.T) {
 	s.wantOutput("consume orders -g billing -n 5", orders[100:]...)
 }
 
+func TestArchivedJobsAreRestoredFromTheBucket(t *testing.T) {
+	t.Parallel()
+	s, ctx := newFixture(t), processtest.Context(t)
+	lost := s.newBroker()
+	lost.Set("storage.retention-interval=100ms")
+	lost.Start()
+	s.ctl.Run("topic create jobs --partitions 1" + tieredFlag)
+	s.ctl.Run("produce jobs", "invalid")
+	client := lost.Connect()
+	s.rejectJob(client, "invalid")
+	s.ctl.Run("topic alter jobs --config retention.ms=1s")
+	processtest.Eventually(t, func() bool { // only the archive has the job then
+		d, err := client.Admin().DescribeTopic(ctx, "jobs")
+		processtest.Must(t, err)
+		return d.Partitions[0].LogStartOffset == 1
+	})
+	s.ctl.Run("topic alter jobs --unset retention.ms")
+	s.ctl.Run("remote flush --wait")
+	lost.Crash()
+
+	restored := s.newBroker()
+	s.restore(s.clusters()[0], restored)
+	restored.Start()
+	s.ctl.Expect("backup "+t.TempDir(), "0 jobs: also includes 1 archived dead job")
+	client = restored.Connect()
+	if n, err := client.Admin().RequeueDead(ctx, "workers", "jobs", 0, 0, 1); n != 1 || err != nil {
+		t.Fatalf("requeued %d jobs (%v), want 1", n, err)
+	}
+	s.rejectJob(client, "invalid")
+}
+
 func TestAbandonedPartitionContinuesFromTheBucket(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "bucket")
