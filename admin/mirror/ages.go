@@ -114,22 +114,27 @@ func (m *Mirror) readAges(ctx context.Context, t *topic, base int64) (ages []cor
 		return found
 	}
 	ends, firstDated := lookUp(highWatermark), lookUp(bound{timestamp: base, optional: true})
+	// Going back in time, the offsets only fall. Kafka can fail to find an offset for one time although it finds
+	// one for a later time, and that must not make newer messages look old.
 	now := time.Now()
-	for i := ageSteps - 1; i >= 0; i-- {
-		age := core.SourceAge{Millis: now.Add(-time.Duration(i) * step).UnixMilli(), Offsets: make([]int64, len(keys))}
+	for i := range ageSteps {
+		age := core.SourceAge{Millis: now.Add(-time.Duration(i) * step).UnixMilli()}
 		newer := lookUp(bound{timestamp: base + age.Millis, optional: true})
+		if err != nil {
+			return nil, err
+		}
 		for _, key := range keys {
-			switch {
-			case firstDated[key] < 0 || newer[key] == firstDated[key]: // no message is known to be older
-			case newer[key] < 0:
-				age.Offsets[key.number] = ends[key]
-			default:
-				age.Offsets[key.number] = min(newer[key], ends[key])
+			if firstDated[key] < 0 || newer[key] == firstDated[key] { // no message is known to be older
+				ends[key] = 0
+			} else if newer[key] >= 0 {
+				ends[key] = min(ends[key], newer[key])
 			}
+			age.Offsets = append(age.Offsets, ends[key])
 		}
 		ages = append(ages, age)
 	}
-	return ages, err
+	slices.Reverse(ages)
+	return ages, nil
 }
 
 // promotedAges returns the ages for a topic that is being promoted, or "".
