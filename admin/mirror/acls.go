@@ -95,12 +95,12 @@ func compareACLs(source []sourceACL, destination []access.ACL) *ACLCopy {
 // CopyACLs adds the source's ACLs to the destination, or only lists them unless execute is set. It ignores the
 // selections, because a deny on one name can restrict an allow on another. It stores no allow before all denies.
 func (m *Mirror) CopyACLs(ctx context.Context, execute bool) (*ACLCopy, error) {
-	if _, err := m.connect(ctx); err != nil {
+	if err := m.requireKafka(ctx); err != nil {
 		return nil, err
 	}
 	source, err := within(ctx, m, m.source.acls)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return nil, errors.New("the source has no ACLs to copy, because it doesn't check permissions; a PulseMQ source also says that to a user without the secure permission")
+		return nil, errors.New("the source has no ACLs to copy, because it doesn't check permissions")
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot list the source's ACLs, which needs Describe on its cluster: %w", err)
 	}
@@ -119,4 +119,25 @@ func (m *Mirror) CopyACLs(ctx context.Context, execute bool) (*ACLCopy, error) {
 	}
 	c.Executed = true
 	return c, nil
+}
+
+// requireKafka fails if the source may be PulseMQ. That lists its grants as ACLs, whose copies could allow more.
+func (m *Mirror) requireKafka(ctx context.Context) error {
+	topics, err := m.connect(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	err = errors.New("it lists no topic")
+	for i := 0; i < len(topics) && err != nil; i++ {
+		_, err = m.source.settings(ctx, topics[i].name)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot confirm that the source is Kafka, which needs DescribeConfigs on one of its topics: %w", err)
+	}
+	if m.source.isPulseMQ.Load() {
+		return errors.New("the source is PulseMQ; copy its permissions with pulsectl backup --users-only and pulsectl restore --users-only")
+	}
+	return nil
 }

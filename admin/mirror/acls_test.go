@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,5 +27,15 @@ func TestOnlyAnInvalidDenyStopsTheCopyOfACLs(t *testing.T) {
 			(c.unsafe != nil) != (permission == kmsg.ACLPermissionTypeDeny) {
 			t.Errorf("with an invalid %v, got %+v, want one ACL of each kind and an error only for a deny", permission, c)
 		}
+	}
+}
+
+func TestGrantsAreNotCopiedAsACLs(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	for i, want := range []string{"cannot confirm", "--users-only"} {
+		if _, err := newMirror(source, destination, Options{}).CopyACLs(source.ctx, true); !strings.Contains(errorText(err), want) {
+			t.Errorf("with %d topics, got %v, want an error with %q", i, err, want)
+		}
+		source.create(fmt.Sprint("t", i), 1)
 	}
 }

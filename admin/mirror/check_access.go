@@ -22,7 +22,7 @@ const describeCluster = "Describe on the source's cluster"
 func (c *check) checkAccess(ctx context.Context) {
 	if c.source.isPulseMQ.Load() { // its ACLs would lack the roles
 		c.add(Warning, "user", "", "Users, permissions and quotas of a PulseMQ source are not compared or mirrored.",
-			"Copy them with pulsectl backup --users and pulsectl restore --users.")
+			"Copy them with pulsectl backup --users-only and pulsectl restore --users-only.")
 		return
 	}
 	acls, err := within(ctx, c.Mirror, c.source.acls)
@@ -73,8 +73,8 @@ func (c *check) checkACLs(acls []sourceACL) {
 		case a.Principal == "User:ANONYMOUS":
 			c.add(Warning, "acl", name, "PulseMQ doesn't apply ACLs to clients that don't authenticate.", "Give those clients a user.")
 		case !strings.HasPrefix(a.Principal, "User:"):
-			c.add(Warning, "acl", name, "The members of roles and groups are not copied, so the ACL may apply to nobody.",
-				"Assign the role here, or write the ACL for each user.")
+			c.add(Warning, "acl", name, "The principal's type is not User, so the ACL may apply to other clients here, even if Kafka ignores it.",
+				"Check who has that name, role or group here before you copy the ACLs.")
 		case a.Resource == proto.ACLResourceDelegationToken || a.Resource == proto.ACLResourceUser || a.Operation == proto.ACLOperationTwoPhaseCommit:
 			c.add(Warning, "acl", name, "PulseMQ has neither delegation tokens nor two-phase commit.", "Check that no application uses them.")
 		case a.Host != "*":
@@ -121,7 +121,8 @@ func (c *check) checkUsers(ctx context.Context, acls []sourceACL, here map[strin
 		switch name, isUser := strings.CutPrefix(a.Principal, "User:"); {
 		case !isUser || name == "*" || name == "ANONYMOUS" || scram[name] || len(here["user:"+name].Secrets) > 0:
 		case !strings.Contains(name, "="):
-			c.add(Warning, "user", name, "The principal has ACLs, but no password here.", "Create the user, unless it has a token or a certificate.")
+			c.add(Warning, "user", name, "The principal has ACLs, but no password here.",
+				"Create the user. If it logs in with a token or a certificate, add its ACLs for Token:NAME or Cert:NAME.")
 		case c.here.settings["tls.client-ca-file"] == "auto":
 			c.add(Warning, "user", name, "The certificate has ACLs, but tls.client-ca-file is not set.", "Add its CA there, or to a listener.")
 		}

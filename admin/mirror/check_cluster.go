@@ -97,7 +97,7 @@ func (c *check) compareBroker(settings sourceSettings) {
 			warn(key, "PulseMQ supports neither Kerberos nor IAM.", "Move those clients to SCRAM, OAuth or client certificates.")
 		case key == "ssl.principal.mapping.rules" && value != "DEFAULT", key == "principal.builder.class":
 			warn(key, "PulseMQ doesn't rewrite principals, so a copied ACL may miss its client.",
-				"Check that each ACL, above all each deny, has a user's name, a certificate's subject, or the field in tls.client-name.")
+				"Add each certificate's ACLs, including its denies, for its full subject or for Cert:NAME (see tls.client-name).")
 		case key == "authorizer.class.name" && !strings.HasSuffix(value, ".StandardAuthorizer") && !strings.HasSuffix(value, "AclAuthorizer"):
 			warn(key, "This authorizer may have rules that are not ACLs.", "Recreate them as grants or ACLs.")
 		case strings.HasSuffix(key, ".policy.class.name"), key == "delete.topic.enable" && value == "false":

@@ -38,7 +38,9 @@ func (c *check) compareGroup(g *sourceGroup) {
 		c.add(Warning, "group", g.name, "A share group becomes a queue group, and repeats the messages after its oldest unfinished one.",
 			"Let it finish its backlog before the cutover, and configure retries on the topic.")
 	}
-	c.limitGroup(g.name, len(g.commits), core.GroupPartitionsMax, "partitions")
+	if g.protocol == "consumer" || g.queue { // a classic group assigns its own partitions
+		c.limitGroup(g.name, len(g.commits), core.GroupPartitionsMax, "partitions")
+	}
 	for key, commit := range g.commits {
 		if !c.options.Topics.Has(key.topic) {
 			continue

@@ -14,9 +14,9 @@ func newMirrorCopyACLs(s *session) *cobra.Command {
 	var c change
 	cmd := &cobra.Command{
 		Use:   "copy-acls --from kafka://HOST:PORT",
-		Short: "Copy the source's ACLs",
+		Short: "Copy a Kafka cluster's ACLs",
 		Long: `Adds all of the source's ACLs to this cluster. Without --execute, it only lists them. It needs
-Describe on the source's cluster, and the secure permission here.
+Describe on Kafka's cluster, DescribeConfigs on a topic, and the secure permission here.
 
 Denies are stored first, so an interrupted copy never allows more than the source does. If
 a deny is invalid here, nothing is copied. An invalid allow is skipped, with exit code 3.

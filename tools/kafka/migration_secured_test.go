@@ -80,8 +80,9 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 		"allow CN=till,O=Shop read group literal billing", "allow mirror read topic literal *")
 	mirror("check").expect(3, "may not list the source's ACLs", "may not list the source's quotas", "may not read the sizes",
 		"may not read the topic's settings", "may not read the source's broker settings", "may hide matching groups")
+	addSourceACLs(t, admin, "allow mirror describeconfigs topic literal *")
 	mirror("copy-acls", "--execute").expect(1, "needs Describe on its cluster")
-	addSourceACLs(t, admin, "allow mirror describeconfigs topic literal *", "allow mirror describe group literal *",
+	addSourceACLs(t, admin, "allow mirror describe group literal *",
 		"allow mirror describeconfigs group literal *", "allow mirror describe cluster literal kafka-cluster",
 		"allow mirror describeconfigs cluster literal kafka-cluster")
 	mirror("check").expect(0, "compression.type=zstd", "max.message.bytes=5000000", "lacks the ACL", "--produce 5000000",
