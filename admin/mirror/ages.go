@@ -26,7 +26,10 @@ const (
 
 // ageStep returns the time between two of a topic's ages, or 0 if it needs none.
 func ageStep(d *pulsemq.TopicDescription) time.Duration {
-	retention := setting(d, "retention.ms").Value
+	retention, own := setting(d, "retention.ms").Value, ownSettings(d)
+	if slices.Contains(own, "retention.ms") || slices.Contains(own, keyPolicy) { // the source may never delete the messages
+		return 0
+	}
 	if !strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending) || retention == "unlimited" ||
 		setting(d, keyPolicy).Value == core.CleanupCompact.String() || setting(d, keyKeepHistory).Value == "true" {
 		return 0

@@ -25,11 +25,13 @@ func TestKafkaToolsDoNotEndAMirror(t *testing.T) {
 			t.Errorf("%s is listed as an override", c.Name)
 		}
 	}
-	altered, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: keyMirror, Op: kmsg.IncrementalAlterConfigOpDelete}}}}}).RequestWith(destination.ctx, client)
-	if must(t, err); altered.Resources[0].ErrorCode != kerr.InvalidConfig.Code || destination.setting("t", keyMirror) != "true" {
-		t.Errorf("got %+v, want the topic to stay a mirror", altered.Resources[0])
+	for _, key := range []string{keyMirror, keySource} {
+		altered, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete}}}}}).RequestWith(destination.ctx, client)
+		if must(t, err); altered.Resources[0].ErrorCode != kerr.InvalidConfig.Code || destination.setting("t", keyMirror) != "true" {
+			t.Errorf("got %+v, want the topic to stay a mirror", altered.Resources[0])
+		}
 	}
 }
 
@@ -85,6 +87,18 @@ func TestAPartialMirrorIsPromotedWithoutItsFlags(t *testing.T) {
 	}
 }
 
+func TestAPromotionUsesItsOwnPatternsIfTheMirrorStoredNone(t *testing.T) {
+	source, destination := startMirrored(t)
+	source.create("t2", 1)
+	destination.alter("t", pulsemq.TopicChange{Unset: []string{keySelection}})
+	_, err := newMirror(source, destination, Options{Topics: Select([]string{"t*"}, nil)}).Promote(source.ctx, promptly(nil))
+	if !strings.Contains(errorText(err), "has not been copied") {
+		t.Errorf("got %v, want an error about the topic t2", err)
+	}
+	_, err = newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
+	must(t, err)
+}
+
 // wantStoredBy checks the offset below which a promoted topic's messages count as stored by some time.
 func (s *fixture) wantStoredBy(topic string, by time.Time, want core.Offset) {
 	s.t.Helper()
@@ -121,6 +135,7 @@ func TestAPromotionReadsTheAgesOfABacklogThatItCopies(t *testing.T) {
 		"behind":  {Set: map[string]string{keyCaughtUp: timeText(time.Now().AddDate(0, 0, -1))}},
 		"earlier": {Unset: []string{keyAges}},
 		"history": {Set: map[string]string{keyKeepHistory: "true"}},
+		"own":     {Set: map[string]string{keyOwnSettings: "retention.ms"}},
 		"largest": {Set: map[string]string{keyAges: core.SourceAgesPending + strings.Repeat(" 1:1", core.SourceAgesBytesMax/4-4)}},
 	}
 	for topic := range changes {
@@ -139,7 +154,7 @@ func TestAPromotionReadsTheAgesOfABacklogThatItCopies(t *testing.T) {
 	}
 	_, err := newMirror(source, destination, Options{}).Promote(source.ctx, promptly(nil))
 	must(t, err)
-	for topic, want := range map[string]core.Offset{"behind": 2, "earlier": 0, "history": 0, "largest": 1} {
+	for topic, want := range map[string]core.Offset{"behind": 2, "earlier": 0, "history": 0, "own": 0, "largest": 1} {
 		destination.wantStoredBy(topic, time.Now(), want)
 	}
 }

@@ -47,6 +47,9 @@ func (m *Mirror) uncopied(p *Promotion) *topic {
 			selections[text] = parseSelection(text)
 		}
 	}
+	if len(selections) == 0 && len(m.options.Topics.patterns) > 0 { // the mirror could not store its own
+		selections[""] = m.options.Topics
+	}
 	for _, name := range p.NotMirrored {
 		selected := slices.Contains(m.options.Topics.patterns, name)
 		for _, s := range selections {

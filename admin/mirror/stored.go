@@ -49,11 +49,15 @@ type stored struct {
 func storedIn(d *pulsemq.TopicDescription) stored {
 	keep := setting(d, keyKeepHistory)
 	return stored{hasChoices: keep.Source == pulsemq.ConfigSourceTopic, keepHistory: keep.Value == "true",
-		own:     strings.FieldsFunc(setting(d, keyOwnSettings).Value, func(c rune) bool { return c == ',' || c == ' ' }),
+		own:     ownSettings(d),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
 		hasAges: setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
 		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
+}
+
+func ownSettings(d *pulsemq.TopicDescription) []string {
+	return strings.FieldsFunc(setting(d, keyOwnSettings).Value, func(c rune) bool { return c == ',' || c == ' ' })
 }
 
 func timeText(t time.Time) string { return t.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano) }

@@ -118,9 +118,9 @@ func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 		}
 		alter.Unset = append(alter.Unset, storedKeys(topic, c.Name)...)
 		if c.Op == kmsg.IncrementalAlterConfigOpDelete || c.Value == nil {
-			if key == proto.TopicConfigMirror && topic.Config.Mirror {
-				return proto.CodeInvalidConfig.Errorf("deleting the setting mirror would end the mirroring of topic %s: use pulsectl mirror promote",
-					topic.Name)
+			if core.IsMirrorSetting(key) && topic.Config.Mirror {
+				return proto.CodeInvalidConfig.Errorf("cannot delete %s while topic %s is a mirror: use pulsectl mirror promote or pulsectl topic alter",
+					core.Quote(key), topic.Name)
 			}
 			continue
 		}
