@@ -363,3 +363,6 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 		Limit: uint64(limit),
 	}
 }
+
+// RequireSequence withdraws AnySequence from the batch that is arriving.
+func (in *Ingest) RequireSequence() { in.request.AnySequence = false }

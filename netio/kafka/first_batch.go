@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"maps"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -8,16 +9,16 @@ import (
 )
 
 // A partition accepts any first sequence number from an unknown Kafka producer, because the
-// partition may have expired that producer's state. That is a problem if a new producer's first
+// partition may have expired or evicted that producer's state. That is a problem if such a producer's
 // batch is rejected: the batches pipelined after it would be stored before its retry. They must be
-// rejected too. A session therefore remembers each partition to which it has sent sequence 0, until
+// rejected too. A session therefore remembers the first batch that it has sent to each partition, until
 // that partition stores a batch.
 
 const (
 	// firstBatchesMax limits the partitions remembered. Further partitions accept any first
-	// sequence, as in Kafka.
-	firstBatchesMax = 1024
-	// firstBatchWait is how long a session remembers that it has sent sequence 0 to a partition.
+	// sequence, as in Kafka. Half of them are kept for new producers.
+	firstBatchesMax = 2048
+	// firstBatchWait is how long a session remembers a first batch.
 	// The entry must expire, because the producer may retry the batch on another leader, and then
 	// this session never sees it stored.
 	firstBatchWait = int64(time.Minute)
@@ -28,12 +29,17 @@ type topicPartition struct {
 	number int32
 }
 
-// awaitsFirstBatch reports whether this session recently sent sequence 0 to a partition and has not
-// seen a batch stored since. If so, the partition must accept only sequence 0 from an unknown
-// producer.
-func (s *session) awaitsFirstBatch(p topicPartition) bool {
-	sent, found := s.firstBatches[p]
-	return found && s.reactor.Uptime()-sent < firstBatchWait
+// firstBatch is a batch that the session has not seen stored.
+type firstBatch struct {
+	sent     int64 // Reactor.Uptime
+	producer int64
+	sequence int32
+}
+
+// precedes reports whether b is a later batch of the same producer.
+func (f firstBatch) precedes(b proto.Batch) bool {
+	ahead := uint32(b.BaseSequence()-f.sequence) & 0x7fffffff // sequences wrap around at 2^31
+	return b.ProducerID() == f.producer && b.BaseSequence() != 0 && ahead > 0 && ahead < 1<<30
 }
 
 // trackBatchHeader collects the header of the batch that is arriving, even if the batch is
@@ -47,15 +53,30 @@ func (s *session) trackBatchHeader(piece []byte) {
 		return
 	}
 	b := proto.Batch(in.head[:])
-	if b.BaseSequence() != 0 || b.ProducerID() == proto.ProducerIDNone ||
-		len(s.firstBatches) >= firstBatchesMax || len(in.topic.name) > core.TopicNameBytesMax {
+	if b.ProducerID() == proto.ProducerIDNone || len(in.topic.name) > core.TopicNameBytesMax {
 		return
 	}
-	if s.firstBatches == nil {
-		s.firstBatches = make(map[topicPartition]int64)
+	p, now := topicPartition{in.topic.name, in.exchange.parts[len(in.exchange.parts)-1].number}, s.reactor.Uptime()
+	switch first, found := s.firstBatches[p]; {
+	case found && now-first.sent < firstBatchWait && first.precedes(b):
+		in.to.AnySequence = false
+		in.batch.RequireSequence()
+	case in.to.Transaction != nil && b.BaseSequence() != 0: // a gap aborts the transaction
+	case found || s.hasRoomForFirstBatch(b.BaseSequence(), now):
+		if s.firstBatches == nil {
+			s.firstBatches = make(map[topicPartition]firstBatch)
+		}
+		s.firstBatches[p] = firstBatch{now, b.ProducerID(), b.BaseSequence()}
 	}
-	number := in.exchange.parts[len(in.exchange.parts)-1].number
-	s.firstBatches[topicPartition{in.topic.name, number}] = s.reactor.Uptime()
+}
+
+// hasRoomForFirstBatch reports whether the session can remember another partition. It first drops expired entries.
+func (s *session) hasRoomForFirstBatch(sequence int32, now int64) bool {
+	if now-s.firstBatchesSwept >= firstBatchWait {
+		s.firstBatchesSwept = now
+		maps.DeleteFunc(s.firstBatches, func(_ topicPartition, f firstBatch) bool { return now-f.sent >= firstBatchWait })
+	}
+	return len(s.firstBatches) < firstBatchesMax/2 || sequence == 0 && len(s.firstBatches) < firstBatchesMax
 }
 
 // forgetFirstBatch stops tracking a partition in firstBatches, once it has stored a batch.

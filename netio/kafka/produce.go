@@ -146,7 +146,7 @@ func (s *session) parseFields(r *reader) {
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.batchStarted, in.skipping = phaseBatch, max(size, 0), false, false
-	in.headBytes, in.to.AnySequence = 0, !s.awaitsFirstBatch(topicPartition{in.topic.name, number})
+	in.headBytes, in.to.AnySequence = 0, true
 	x := in.exchange
 	if in.to.Transaction != nil && x.version >= produceNewEpochVersion {
 		in.to.AnySequence = false

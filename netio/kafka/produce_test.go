@@ -3,6 +3,7 @@ package kafka
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -76,6 +77,39 @@ func TestSecondBatchCannotOvertakeRejectedFirst(t *testing.T) {
 	b.failing = nil
 	if b.clock.now += firstBatchWait; !send(500) {
 		t.Error("a first batch that was stored elsewhere is still awaited")
+	}
+}
+
+// An evicted producer continues in the middle of its sequence, and a full broker may reject it.
+func TestBatchOfAnEvictedProducerCannotOvertakeARejectedOne(t *testing.T) {
+	for _, pieceBytes := range []int{1, 1000} {
+		b := newBench(t)
+		b.failing = proto.CodeOverloaded.Errorf("no memory for more producers")
+		for _, sequence := range []int32{40, 41, 40, 41} {
+			batch := proto.Batch(testBatch(t, "value"))
+			batch.SetProducer(7, 0, sequence)
+			b.seen = nil
+			for piece := range slices.Chunk(request(1, produce(7, acksAll, batch, 0)), pieceBytes) {
+				b.receive(piece)
+			}
+			b.run()
+			if got, want := b.seen[0].AnySequence, sequence == 40; got != want {
+				t.Errorf("sequence %d in pieces of %d bytes: AnySequence is %v, want %v", sequence, pieceBytes, got, want)
+			}
+		}
+	}
+}
+
+func TestRejectedBatchesLeaveRoomForNewProducersAndExpire(t *testing.T) {
+	s := session{firstBatches: map[topicPartition]firstBatch{}}
+	for number := int32(0); s.hasRoomForFirstBatch(40, 0); number++ {
+		s.firstBatches[topicPartition{"t", number}] = firstBatch{}
+	}
+	if !s.hasRoomForFirstBatch(0, 0) {
+		t.Error("there is no room for a new producer")
+	}
+	if !s.hasRoomForFirstBatch(40, firstBatchWait) {
+		t.Error("expired entries still take room")
 	}
 }
 

@@ -41,9 +41,10 @@ type session struct {
 	unacked   int    // batch bytes in flight to shards
 	held      int    // request bytes other than batches
 
-	firstBatches map[topicPartition]int64 // when sequence 0 was sent; see trackBatchHeader
-	exactTimes   bool                     // the client library is known to write exact batch headers
-	unaudited    []proto.AccessChange     // changes of users and grants that await their outcome
+	firstBatches      map[topicPartition]firstBatch // see trackBatchHeader
+	firstBatchesSwept int64                         // Reactor.Uptime
+	exactTimes        bool                          // the client library is known to write exact batch headers
+	unaudited         []proto.AccessChange          // changes of users and grants that await their outcome
 
 	transaction *mail.Transaction // of the last transactional Produce request, without a producer
 	challenges  challenges
