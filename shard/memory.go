@@ -141,7 +141,7 @@ func (m *Machine) settleMemory(slice port.TimeSlice) {
 			return
 		}
 	}
-	c.recovered = 0
+	c.recovered, m.Overfull = 0, m.Overfull && c.opening
 	m.Ledger.EndCount(m.Now)
 }
 

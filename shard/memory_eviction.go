@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -26,6 +27,8 @@ type eviction struct {
 func (m *Machine) beginEviction() {
 	c := &m.census
 	c.evictAt = m.Now + max(countInterval, evictGapPerVisit*int64(5*len(c.holders)+len(m.replicas.byID)))
+	// Once recovery has brought back too much, it must also make room for new state.
+	m.Overfull = m.Overfull || m.Options.StateMemory.Free() < -m.Ledger.Share()*m.Options.Shards/memory.StateOverdraftShare
 	if !c.opening {
 		m.Store.ShrinkIndexes(m.Ledger.Share() / indexShare)
 	}

@@ -268,6 +268,24 @@ func TestARestartStaysWithinTheMemoryForState(t *testing.T) {
 	}
 }
 
+func TestAnOutageBeforeTheLastRestartIsNotIdleTime(t *testing.T) {
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	id := n.Create("t", 1).Partitions[0].ID
+	fit := fillState(n, func(i int) *proto.Error { return produceAs(n, id, 1+i, 0).Err })
+	n.Clock.Advance(30 * time.Minute)
+	restartWith(n, stateBytes)
+	if a := produceAs(n, id, 2, 1); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	restartWith(n, stateBytes)
+	stateOf(n)
+	shardtest.WantCode(t, produceAs(n, id, 1+fit, 0).Err, proto.CodeOverloaded)
+	stateOf(n)
+	if a := produceAs(n, id, 1, 0); a.Err != nil || a.Offset != 0 {
+		t.Errorf("a retry after two restarts got %+v, want its first offset", a)
+	}
+}
+
 func TestOpenTransactionsStayWithinTheMemoryForState(t *testing.T) {
 	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
 	id := n.Create("t", 1).Partitions[0].ID

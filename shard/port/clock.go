@@ -63,6 +63,14 @@ func (s *Shard) RecoveredStamp(stamp int64) { s.uptime.lastStamp = max(s.uptime.
 // EndDowntime is called when recovery has finished.
 func (s *Shard) EndDowntime() { s.uptime.since, s.uptime.up = s.Ports.Clock.Monotonic(), true }
 
+// UptimeSince returns how long the shard has served since a monotonic time.
+func (s *Shard) UptimeSince(monotonic int64) time.Duration {
+	if !s.uptime.up {
+		return 0
+	}
+	return time.Duration(s.Now - max(monotonic, s.uptime.since))
+}
+
 // IdleTime is like Age, but excludes the last downtime, during which no client could reach the shard.
 func (s *Shard) IdleTime(stamp int64) time.Duration {
 	u, idle := &s.uptime, s.Age(stamp)

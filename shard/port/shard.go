@@ -33,6 +33,8 @@ type Shard struct {
 	messages messages
 	Memory   Memory
 	Ledger   Ledger
+	// Overfull is set if the current eviction began with more state than the node would ever admit.
+	Overfull bool
 	Cold     ColdReader
 	Stats    Stats
 	Stopping bool

@@ -49,7 +49,7 @@ func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int)
 	for next := t.oldest; next != nil; {
 		p := next
 		next = p.next
-		age := t.Shard.IdleTime(p.appended)
+		age := t.idleTime(p)
 		if age < max(idle, transactionalEvictionAge) {
 			break
 		}
@@ -66,4 +66,15 @@ func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int)
 		t.byID, t.evicted = maps.Collect(maps.All(t.byID)), 0 // a map never shrinks
 	}
 	return (before - t.Len()) * producerMemoryBytes
+}
+
+// idleTime returns how long this process has seen a producer idle. Stored times can overstate that, because
+// they come from other nodes' clocks and span outages. Only an overfull node relies on them: replaying a log
+// has brought back producers that were evicted before. See ADR 129.
+func (t *Table) idleTime(p *producer) time.Duration {
+	idle := t.Shard.UptimeSince(p.seen)
+	if t.Shard.Overfull {
+		return max(idle, t.Shard.IdleTime(p.appended))
+	}
+	return idle
 }

@@ -50,6 +50,7 @@ type producer struct {
 	previous, next *producer
 
 	appended int64 // append time of the newest batch, nanoseconds since the Unix epoch
+	seen     int64 // monotonic time at which this process learned of the newest batch
 	epoch    int16
 	count    uint8 // batches in use; the last is the newest
 	batches  [core.ProducerBatchesRemembered]producerBatch
@@ -226,7 +227,11 @@ func (t *Table) add(id core.ProducerID, now int64) *producer {
 	return p
 }
 
+// link makes p the newest producer.
 func (t *Table) link(p *producer) {
+	if t.Shard != nil {
+		p.seen = t.Shard.Now
+	}
 	p.previous, p.next = t.newest, nil
 	if t.newest == nil {
 		t.oldest = p

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // reset forgets everything.
@@ -94,4 +95,11 @@ func (t *Table) Restore(state []byte) error {
 			len(rest))
 	}
 	return nil
+}
+
+// CopyFrom implements port.Copier, so that a new leader continues to measure the producers' idle times.
+func (t *Table) CopyFrom(committed port.Part) {
+	for p, from := t.oldest, committed.(*Table).oldest; p != nil; p, from = p.next, from.next {
+		p.seen = from.seen
+	}
 }
