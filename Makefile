@@ -90,6 +90,7 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 		$(MAKE) sim SEED=$(SEED) WORKLOADS=$$workloads RUNS=1000 NODES=3 && \
 		$(MAKE) sim SEED=$(SEED) WORKLOADS=$$workloads RUNS=100 NODES=5 || exit 1; done
 	$(MAKE) sim SEED=$(SEED) WORKLOADS=transactions,tiering,queues,kafka RUNS=200 NODES=3
+	for nodes in 1 3; do $(MAKE) sim SEED=$(SEED) WORKLOADS=any RUNS=1000 NODES=$$nodes SIMFLAGS=-memory || exit 1; done
 	$(MAKE) chaos SEED=$(SEED)
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants

@@ -170,6 +170,11 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 	if c.counting {
 		return false
 	}
+	if pressure := m.Options.Pressure; pressure != nil {
+		for kind, bytes := range pressure.Ballast {
+			c.usage[kind] += bytes
+		}
+	}
 	if m.Ledger.AddGrowth(&c.usage) {
 		m.TrackMemory() // some of the growth may have been counted twice
 	}

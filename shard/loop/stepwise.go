@@ -262,6 +262,9 @@ func (s *Stepwise) Parts(id core.PartitionID) shard.Parts {
 	return s.loops[core.ShardOf(id, len(s.loops))].machine.Parts(id)
 }
 
+// Shard returns the state that a shard's parts share.
+func (s *Stepwise) Shard(id core.ShardID) *port.Shard { return &s.loops[id].machine.Shard }
+
 // BucketUsable reports whether the node has recently seen its cluster in the bucket.
 func (s *Stepwise) BucketUsable() bool { return s.loops[0].machine.BucketUsable() }
 

@@ -59,6 +59,8 @@ type Options struct {
 	AbortedRangesMax int
 	// TransactionEpochMax replaces core.TransactionEpochMax, unless it is 0. Only tests set it.
 	TransactionEpochMax int16
+	// Pressure is nil, except in simulations.
+	Pressure *Pressure
 	// Remote configures tiered storage.
 	Remote RemoteOptions
 	// RequestTimeout applies to requests with a timeout of 0.

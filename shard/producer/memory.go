@@ -57,6 +57,9 @@ func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int)
 		if p.id.Transactional() && t.Runs != nil {
 			evict = t.Runs.Evict(p.id)
 		}
+		if pressure := t.Shard.Options.Pressure; evict && pressure != nil {
+			evict = pressure.MayEvict(p.id, p.batches[p.count-1].sequence)
+		}
 		if evict {
 			delete(t.byID, p.id)
 			t.unlink(p)
@@ -73,6 +76,9 @@ func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int)
 // has brought back producers that were evicted before. See ADR 129.
 func (t *Table) idleTime(p *producer) time.Duration {
 	idle := t.Shard.UptimeSince(p.seen)
+	if pressure := t.Shard.Options.Pressure; pressure != nil {
+		idle *= time.Duration(pressure.Speedup)
+	}
 	if t.Shard.Overfull {
 		return max(idle, t.Shard.IdleTime(p.appended))
 	}

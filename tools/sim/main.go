@@ -26,6 +26,7 @@ func main() {
 	flag.BoolVar(&r.loud, "v", false, "do one run, and print every event")
 	flag.BoolVar(&r.keepOn, "k", false, "continue after a failure")
 	flag.BoolVar(&r.faultyMessages, "messages", false, "lose, duplicate and delay the messages between a node's shards")
+	flag.BoolVar(&r.memory, "memory", false, "add memory pressure to the other faults")
 	list := func(to *[]string) func(string) error {
 		return func(names string) error { *to = append(*to, strings.Split(names, ",")...); return nil }
 	}

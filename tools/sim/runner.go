@@ -18,6 +18,7 @@ type options struct {
 	workloads      []string
 	faults         []string // nil allows all
 	faultyMessages bool     // messages between shards are lost, duplicated and delayed
+	memory         bool     // memory pressure is added to the other faults
 	loud           bool
 }
 
@@ -32,6 +33,9 @@ func (o options) String() string {
 	}
 	if o.faultyMessages {
 		flags += " -messages"
+	}
+	if o.memory {
+		flags += " -memory"
 	}
 	return flags
 }

@@ -85,7 +85,7 @@ func TestRunsWithFaultyMessages(t *testing.T) {
 // The same seed gives the same run, to the last event. Seed 7 of tiering has a clone and a restore.
 func TestSameSeedSameTrace(t *testing.T) {
 	mix := []options{on(1, "transactions", ""), on(3, "", ""), on(1, "tiering", ""), on(1, "groups,queues", ""),
-		on(3, "transactions,tiering", "")}
+		on(3, "transactions,tiering", ""), withPressure(on(3, "kafka", ""))}
 	for _, of := range mix[:runs(3, len(mix))] {
 		if once, again := checkSeed(t, of, 7), checkSeed(t, of, 7); once != again {
 			t.Errorf("%v: the traces are %x and %x", of, once.digest, again.digest)

@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/sim/workload/messages"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/mirror"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/order"
+	"github.com/pulsemq/pulsemq/tools/sim/workload/pressure"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/replays"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/requests"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/scheduled"
@@ -44,12 +45,12 @@ var workloadKinds = []workloadKind{
 	{name: "groups"},
 	{name: "queues"},
 	{name: "kafka"},
-	{"attributes", world.ClocksChecked, adapt(attributes.New)},
-	{"requests", world.ClocksChecked, adapt(requests.New)},
-	{"scheduled", world.ClocksChecked, adapt(scheduled.New)},
+	{"attributes", world.ClocksChecked, checkedWhenFull(adapt(attributes.New))},
+	{"requests", world.ClocksChecked, checkedWhenFull(adapt(requests.New))},
+	{"scheduled", world.ClocksChecked, checkedWhenFull(adapt(scheduled.New))},
 	{"jobs", world.ClocksChecked, adapt(jobs.New)},
 	{"triage", world.ClocksChecked, adapt(jobs.NewTriage)},
-	{"replays", world.ClocksIgnored, adapt(replays.New)},
+	{"replays", world.ClocksIgnored, checkedWhenFull(adapt(replays.New))},
 	{"order", world.ClocksDelayJobs, adapt(order.New)},
 	{"mirror", world.ClocksIgnored, adapt(mirror.New)},
 	{"transactions", world.ClocksDelayJobs, adapt(transactions.New)},
@@ -61,6 +62,18 @@ const anyWorkloads = "any"
 
 func adapt[W workload](create func(*client.Cluster, *fault.Injector) W) func(*client.Cluster, *fault.Injector) workload {
 	return func(c *client.Cluster, f *fault.Injector) workload { return create(c, f) }
+}
+
+// fullCheck is a workload whose Check needs no new state, and so must pass on full nodes.
+type fullCheck struct {
+	workload
+	faults *fault.Injector
+}
+
+func (c fullCheck) Check() { c.faults.WithFullMemory(c.workload.Check) }
+
+func checkedWhenFull(create func(*client.Cluster, *fault.Injector) workload) func(*client.Cluster, *fault.Injector) workload {
+	return func(c *client.Cluster, f *fault.Injector) workload { return fullCheck{create(c, f), f} }
 }
 
 // chooseWorkloads returns the names of a run's workloads.
@@ -109,6 +122,10 @@ func runWorld(w *world.World, o options) {
 	}
 	f := fault.NewInjector(client.NewCluster(w), o.faults)
 	workloads := newWorkloads(f, chooseWorkloads(w, o))
+	if o.memory {
+		f.LimitMemory()
+		workloads = slices.Insert(workloads, 0, workload(pressure.New(f.AddWorkload("pressure"), f)))
+	}
 	if w.Clustered || w.Plan.Kafka {
 		defer w.ReplaceEntropy()()
 	}
@@ -136,6 +153,8 @@ func runWorld(w *world.World, o options) {
 			w.Idle = w.Idle && (c.Calm || c == f.Cluster)
 			c.StopClients()
 		}
+	}
+	if f.CheckMemoryReleased(); w.Failed == nil && !w.Plan.SkipShutdown {
 		w.ShutDown()
 	}
 }

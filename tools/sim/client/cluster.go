@@ -47,13 +47,14 @@ type registry struct {
 	FactorMin int // lowest replication factor that tolerates the faults
 	// Disrupted is set once the run has had a severe fault. There may then be too few nodes for a while.
 	Disrupted bool
-	ids       map[int64]bool // producer IDs given out
+	ids       map[int64]bool       // producer IDs given out
+	evictable map[int64]*Evictable // by producer ID
 	attempts  int64
 }
 
 // NewCluster returns the operator's view of a world.
 func NewCluster(w *world.World) *Cluster {
-	r := &registry{ids: map[int64]bool{}}
+	r := &registry{ids: map[int64]bool{}, evictable: map[int64]*Evictable{}}
 	r.Operator = r.newView(w, "operator")
 	w.OnLog = append(w.OnLog, r.Operator.checkDivergence)
 	return r.Operator

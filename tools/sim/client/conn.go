@@ -134,6 +134,9 @@ func (p *Conn) Received(b []byte) {
 
 func (p *Conn) frame(h proto.FrameHeader, payload []byte) {
 	w := p.World
+	if a := p.byID[h.RequestID]; a != nil && w.Plan.Pressure != nil {
+		p.countRejections(a.command, payload)
+	}
 	if h.RequestID&proto.ServerIDBit != 0 && h.Command != proto.CommandDeliver {
 		switch h.Command {
 		case proto.CommandPing:

@@ -108,6 +108,10 @@ func (w *Producer) next() *Batch {
 		b = w.NewBatch(w.history)
 	}
 	if w.Idempotent {
+		if w.sequence == 0 {
+			w.allowEviction()
+		}
+		w.evictable[w.id.ProducerID].CreatedAt[w.sequence] = b.CreatedAt
 		b.Producer, b.Sequence = w.id.ProducerID, w.sequence
 		b.Data.SetProducer(b.Producer, w.id.ProducerEpoch, b.Sequence)
 		w.sequence = proto.SequenceAdd(w.sequence, int32(b.Span))
@@ -142,6 +146,9 @@ func (w *Producer) acked(b *Batch, r *proto.ProduceResponse) {
 
 func (w *Producer) failedWith(b *Batch, e *proto.Error) {
 	h, first := w.history, !w.broken && len(w.waiting) > 0 && w.waiting[0] == b
+	if w.Idempotent {
+		w.evictable[b.Producer].failed = true
+	}
 	w.broken, b.Doubted = true, b.Doubted || !NothingStored(e)
 	if e != nil && e.Code == proto.CodeStorageFull {
 		h.RejectedAt = w.Clock.Elapsed
@@ -158,6 +165,8 @@ func (w *Producer) failedWith(b *Batch, e *proto.Error) {
 	case e == nil || e.Code != proto.CodeOutOfOrderSequence && e.Code != proto.CodeUnknownProducer:
 		w.HandleError(h, "a producer", e)
 	case !first:
+	case e.Code == proto.CodeUnknownProducer && w.Idempotent && w.evictable[b.Producer].Evictions > 0:
+		w.waiting, w.id = nil, nil
 	case h.Strict() && h.Topic.Level != proto.DurabilityNone:
 		h.Fail("%v is refused by %v although every batch before it was acknowledged: %v", b,
 			w.on.Node, e)

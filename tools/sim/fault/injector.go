@@ -144,6 +144,9 @@ func (c *Injector) Begin() {
 		do()
 	}
 	c.Repeat(10e6, world.Pick[int64](c.World, 600e6, 1500e6, 3e9), c.strike)
+	if p.Pressure != nil {
+		c.beginPressure()
+	}
 	if p.Resets {
 		c.Repeat(100e6, 600e6, c.resetWire)
 	}

@@ -9,7 +9,7 @@ import (
 type Counter int
 
 // Counts holds a run's counters.
-type Counts [192]int
+type Counts [224]int
 
 // counterGroup is a line of the summary.
 type counterGroup struct {

@@ -106,6 +106,7 @@ func (w *World) Heal() {
 	w.Note("heal")
 	w.FaultsOn = false
 	w.countHits()
+	w.FreeMemory()
 	if w.Chance(2) {
 		w.Clock.Wrong = 0
 	}

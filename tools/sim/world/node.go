@@ -63,6 +63,7 @@ type Node struct {
 
 	membership
 	slowness
+	nodeMemory
 }
 
 // kicker wakes a reactor.
@@ -140,6 +141,9 @@ func (n *Node) Start() {
 		n.Config.Remote.URL, options.Bucket = "s3://simulated", w.Bucket.driver(n)
 	}
 	options.Adjust = func(o *port.Options) {
+		if p.Pressure != nil {
+			o.Pressure = &n.pressures[o.Shard]
+		}
 		for _, hook := range w.OnShard {
 			hook(o)
 		}
@@ -147,6 +151,7 @@ func (n *Node) Start() {
 	for _, hook := range w.OnStart {
 		hook(n, &options)
 	}
+	n.limitMemory(&options)
 	step, err := loop.StartStepwise(options)
 	if err != nil {
 		w.Note("start failed: "+err.Error(), int64(n.ID), int64(n.Life))
@@ -280,7 +285,7 @@ func (n *Node) ready() {
 	for i, links := range n.Step.Links {
 		r := netio.NewReactor(netio.ReactorOptions{
 			Index: i, Settings: netio.NewSettings(&n.Config), Clock: n, Views: n.Step.Views,
-			Links: links,
+			Links: links, Memory: n.pool,
 		})
 		n.reactors = append(n.reactors, r)
 		n.kinds = append(n.kinds, native.NewFactory(r, settings, nil))

@@ -34,6 +34,7 @@ type Plan struct {
 	Combined     bool
 	SkipShutdown bool // the run ends without a clean stop, which saves time
 	ClockUse     ClockUse
+	Pressure     *Pressure // nil if memory is unlimited
 
 	Ends       []string // ways in which processes end
 	EndEvery   int64

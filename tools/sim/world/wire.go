@@ -55,7 +55,7 @@ func (w *World) Dial(n *Node, e endpoint, kafka bool) *Wire {
 	c := &Wire{world: w, node: n, Life: n.Life, Number: w.wires, End: e, Owner: e, path: w.randomPath(),
 		ResetUpAfter: -1}
 	w.After(w.Between(20e3, 2e6), func() {
-		if n.State != NodeUp || n.Life != c.Life {
+		if n.State != NodeUp || n.Life != c.Life || w.ClientsLockedOut {
 			c.reportLost()
 			return
 		}

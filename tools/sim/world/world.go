@@ -42,6 +42,7 @@ type World struct {
 
 	FaultsOn, Healed bool
 	Idle             bool // no client has a batch in flight
+	ClientsLockedOut bool // no client can connect
 	rules            []*mem.Fault
 	// StalledUntil is when the delayed disk operations that healing has found will have ended.
 	StalledUntil int64

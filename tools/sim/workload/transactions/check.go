@@ -34,7 +34,7 @@ func (r *Run) Check() {
 	})
 	r.Calm = true
 	r.Await(world.HealTime, func() string { return cmp.Or(r.AllServe(), r.Changed(), r.Written()) })
-	r.awaitNothingOpen()
+	r.faults.WithFullMemory(r.awaitNothingOpen)
 	var logs [2]*finalLog
 	for i, o := range r.outputs {
 		logs[i] = o.readFinalLog()

@@ -1,0 +1,157 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/loop"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Pressure gives the nodes of a run a memory pool and ledgers. Without it, their memory is unlimited.
+type Pressure struct {
+	// Speedup is how much sooner than in a real broker an idle producer can be evicted.
+	Speedup  int
+	MayEvict func(n *Node, id core.ProducerID, sequence int32) bool
+}
+
+const (
+	// stateBytes is each node's memory for state, whatever its number of shards.
+	stateBytes = 16 << 20
+	// guaranteedBytes is the part of it that each kind of state has to itself.
+	guaranteedBytes = stateBytes / memory.StateKindShare
+)
+
+// nodeMemory is a node's memory in a run with Pressure.
+type nodeMemory struct {
+	ballast
+	StartedAt int64
+
+	plan        *core.MemoryPlan
+	pool        *memory.Pool
+	poolBallast memory.Budget
+	state       *port.StateMemory
+	pressures   []port.Pressure // by shard
+}
+
+// ballast stands for the memory of other users. Like stored state, it is back after a restart.
+type ballast struct {
+	crowded   bool // every kind of state has used up its guaranteed memory
+	inState   int
+	overdrawn int // eighths of the pool's overdraft, if inState is not 0
+}
+
+// limitMemory creates the next process's pool, as cmd/pulsemq does.
+func (n *Node) limitMemory(o *loop.StepOptions) {
+	p := n.World.Plan.Pressure
+	if p == nil {
+		return
+	}
+	plan := core.PlanMemory(&n.Config)
+	plan.State, plan.TieringInState = stateBytes, 0
+	plan.IngestLendable = 0 // the simulated arenas already have the minimum size
+	n.StartedAt, n.plan, n.pool = n.Monotonic(), plan, memory.NewPool(plan.Plan)
+	n.state, n.poolBallast = port.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
+	n.poolBallast.Set(n.poolBallastBytes())
+	n.pressures = make([]port.Pressure, n.Config.Broker.Shards)
+	for i := range n.pressures {
+		n.pressures[i] = port.Pressure{Ballast: n.shardBallast(), Speedup: p.Speedup,
+			MayEvict: func(id core.ProducerID, sequence int32) bool { return p.MayEvict(n, id, sequence) }}
+	}
+	o.Memory, o.StateMemory, o.DecompressBudget = n.pool, n.state, n.pool.Shared(memory.Decompression)
+}
+
+func (n *Node) shardBallast() (u port.Usage) {
+	for kind := port.Partitions; n.crowded && kind <= port.Schedules; kind++ {
+		u[kind] = guaranteedBytes / len(n.pressures)
+	}
+	u[port.MessageIDs] += n.inState / len(n.pressures)
+	return u
+}
+
+// poolBallastBytes returns the part of the pool that full ledgers don't use, and some of the overdraft.
+func (n *Node) poolBallastBytes() int {
+	if n.inState == 0 {
+		return 0
+	}
+	bytes := n.plan.Pool - stateBytes + n.plan.Overdraft*n.overdrawn/8
+	if n.World.Bucket != nil {
+		bytes -= n.plan.Tiering
+	}
+	return max(0, bytes)
+}
+
+// shard returns a shard of the running process.
+func (n *Node) shard(i int) *port.Shard { return n.Step.Shard(core.ShardID(i)) }
+
+func (n *Node) setBallast(b ballast) {
+	if n.ballast = b; n.State == NodeDown || n.pool == nil {
+		return
+	}
+	n.poolBallast.Set(n.poolBallastBytes())
+	for i := range n.pressures {
+		for kind, bytes := range n.shardBallast() {
+			n.shard(i).Ledger.Add(port.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
+		}
+		n.pressures[i].Ballast = n.shardBallast()
+		n.shard(i).TrackMemory()
+	}
+}
+
+// Crowd leaves the node only the memory that all kinds of state share. A full follower then limits it.
+func (n *Node) Crowd() { n.setBallast(ballast{true, n.inState, n.overdrawn}) }
+
+// Squeeze leaves a running node some bytes for state, which may be negative. It also uses up the pool, and
+// some eighths of its overdraft.
+func (n *Node) Squeeze(room, overdrawn int) {
+	if n.Crowd(); n.State == NodeUp {
+		n.World.Note("memory fills", int64(n.ID), int64(room), int64(overdrawn))
+		n.setBallast(ballast{true, n.inState + n.state.Free() - room, overdrawn})
+	}
+}
+
+// Relieve undoes Squeeze.
+func (n *Node) Relieve() {
+	n.World.Note("memory has room", int64(n.ID))
+	n.setBallast(ballast{crowded: n.crowded})
+}
+
+// FreeMemory removes the ballast of all nodes.
+func (w *World) FreeMemory() {
+	for _, n := range w.Nodes {
+		n.setBallast(ballast{})
+	}
+}
+
+// StateInUse describes the state of some kinds that the node still holds, or returns "".
+func (n *Node) StateInUse(kinds ...port.StateKind) string {
+	for i := range n.pressures {
+		for _, kind := range kinds {
+			if used := n.shard(i).Ledger.Used(kind); used != 0 {
+				return fmt.Sprintf("leak: shard %d of %v counts %d bytes of state of kind %d", i, n, used, kind)
+			}
+		}
+	}
+	return ""
+}
+
+// Reservations describes the memory that the node still holds for clients, or returns "".
+func (n *Node) Reservations() string {
+	for i, r := range n.reactors {
+		if r.Reserved() != 0 {
+			return fmt.Sprintf("leak: reactor %d of %v has reserved %d bytes", i, n, r.Reserved())
+		}
+	}
+	for i := range n.pressures {
+		if bytes := n.shard(i).Ledger.Subscribed(); bytes != 0 {
+			return fmt.Sprintf("leak: shard %d of %v has %d bytes for subscriptions", i, n, bytes)
+		}
+	}
+	for use := range memory.Uses {
+		if bytes := n.pool.Borrowed(use); bytes != 0 && use != memory.State {
+			return fmt.Sprintf("leak: %v has borrowed %d bytes for %v", n, bytes, use)
+		}
+	}
+	return ""
+}
