@@ -1,0 +1,33 @@
+package main
+
+// pressure holds the rules that keep a broker correct when its memory is full.
+var pressure = []mutant{
+	{
+		Name:  "evict-only-idle-producers",
+		Rule:  "A producer is evicted only after 5 idle minutes.",
+		Find:  "idle := t.Shard.UptimeSince(p.seen)",
+		Put:   "idle := t.Shard.UptimeSince(0)",
+		Tests: []string{"TestMemoryPressure"},
+	},
+	{
+		Name:  "keep-own-producers",
+		Rule:  "A full broker remembers the producers of dead letters and scheduled messages.",
+		Find:  "age >= evictionAge && p.id < core.DeadLetterProducerMin",
+		Put:   "age >= evictionAge",
+		Tests: []string{"TestMemoryPressure"},
+	},
+	{
+		Name:  "jobs-on-full-nodes",
+		Rule:  "A queue group can have some unfinished jobs even if the memory is full.",
+		Find:  "return max(window.SlotsMin-w.Size(), w.SpareSlots()+",
+		Put:   "return min(window.SlotsMin-w.Size(), ",
+		Tests: []string{"TestMemoryPressure"},
+	},
+	{
+		Name:  "close-releases-requests",
+		Rule:  "A closed connection releases the memory of its unanswered requests.",
+		Find:  "r.Memory.SmallRequests.Release(&s.small)",
+		Put:   "",
+		Tests: []string{"TestMemoryPressure"},
+	},
+}
