@@ -154,7 +154,7 @@ func (p *planner) surplusReplica(among []int, leader core.NodeID) int {
 }
 
 // MovesWithout is like Moves, but treats the given nodes as draining.
-func (m *Metadata) MovesWithout(nodes []core.NodeID, c Conditions) []Move {
+func (m *Metadata) MovesWithout(nodes []core.NodeID, c Conditions) Outlook {
 	if len(nodes) > 0 {
 		m = m.Clone()
 	}
@@ -163,5 +163,5 @@ func (m *Metadata) MovesWithout(nodes []core.NodeID, c Conditions) []Move {
 			n.Draining = true
 		}
 	}
-	return m.Moves(c).Moves
+	return m.Moves(c)
 }

@@ -8,7 +8,7 @@ type Replication struct {
 	Replicas        int   `metric:"pulsemq_replicas Partition replicas on this node. Applies to clusters only."`
 	Leaders         int   `metric:"pulsemq_leaders Partitions that this node leads and serves. Applies to clusters only."`
 	Leaderless      int   `metric:"pulsemq_leaderless_partitions Partitions that this node is assigned to lead but cannot serve."`
-	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led by this node that have a voting replica out of sync."`
+	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led by this node that have a voting replica out of sync, or lack a replica whose copy has not started."`
 	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost acknowledged data and have not caught up yet."`
 	SetAside        int   `metric:"pulsemq_set_aside_replicas Replicas that stopped replicating because the leader's log contradicts messages that they had committed."`
 	ClockSkewNanos  int64 `metric:"pulsemq_clock_skew_seconds How far this node's clock is from the other nodes' clocks; 0 while it is within cluster.clock-skew-max."`
@@ -67,18 +67,19 @@ func (b *SnapshotBuilder) addReplication(r *localReplica, p *PartitionSnapshot) 
 		expectsFailover := b.nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
 		p.NoFailover = expectsFailover && r.serving.Topic.Factor(b.nodes) < core.FactorAuto &&
 			!core.TopicReserved(p.Topic)
-		to.addLeader(r.serving)
+		to.addLeader(r.serving, min(r.serving.Topic.Factor(b.nodes), b.nodes, core.ReplicasMax))
 	} else if r.isAssignedLeader() {
 		to.Leaderless++
 	}
 }
 
-func (r *Replication) addLeader(p *partition) {
+func (r *Replication) addLeader(p *partition, factor int) {
 	r.Leaders++
-	if p.local.log.Idle() {
+	a := &p.local.assignment
+	under := max(a.Voters.Count(), a.Target.Count()) < factor
+	if !under && p.local.log.Idle() {
 		return
 	}
-	under := false
 	for _, f := range p.Replica.Followers() {
 		under = under || f.Voter && !f.InSync
 		r.LagRecords += f.LagRecords

@@ -303,8 +303,8 @@ var Table = []*Alert{down, {
 }, {
 	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Partitions on node %s are under-replicated",
-	Meaning: "a follower has been out of sync for a minute",
-	Check:   "`pulsectl cluster nodes` shows whether a node is down. If all are up, check the follower's disk and network.",
+	Meaning: "a replica has been out of sync or missing for a minute",
+	Check:   "`pulsectl cluster health` shows whether a node is down, or a new replica is waiting for room. Otherwise, check the follower's disk and network.",
 	Next:    "List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up.",
 	when:    []condition{{lowest, "pulsemq_under_replicated_partitions", 1, ">", 0}},
 }, {

@@ -174,6 +174,12 @@ func (c *ClusterState) Health() ClusterHealth {
 		problem("under-replicated: %s (pulsectl cluster partitions --unhealthy)",
 			words.Counted(h.UnderReplicated, "partition"))
 	}
+	for _, b := range c.BlockedMoves() {
+		if c.Partition(b.Topic, b.Partition).UnderReplicated() {
+			problem("a new replica is waiting for room, because %v; make room, or add a node", b)
+			break
+		}
+	}
 	h.Healthy = len(h.Problems) == 0
 	return h
 }

@@ -45,7 +45,7 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 // return or an operator intervenes.
 func (c *Controller) moves(now int64, m *cluster.Metadata, conditions cluster.Conditions) []cluster.Move {
 	lost := func(id core.NodeID) bool { return slices.Contains(c.lost, id) }
-	moves := m.MovesWithout(c.lost, conditions)
+	moves := m.MovesWithout(c.lost, conditions).Moves
 	return slices.DeleteFunc(moves, func(move cluster.Move) bool {
 		return move.Target == nil && slices.ContainsFunc(move.Voters, lost) &&
 			(!c.alive(move.Leader, now) || !c.reachesMajority(move.Leader, move.Voters, now))

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -13,6 +14,7 @@ type outlookJob struct {
 	state      *cluster.Metadata
 	conditions cluster.Conditions
 	after      cluster.Command
+	lost       []core.NodeID // down for cluster.rebuild-after
 	then       func([]proto.PartitionMove, []proto.BlockedMove)
 
 	moves   []proto.PartitionMove
@@ -24,6 +26,13 @@ type outlookJob struct {
 func (s *Service) withOutlook(after cluster.Command, then func([]proto.PartitionMove, []proto.BlockedMove)) {
 	j := &outlookJob{state: s.state.Clone(), conditions: s.shard.Options.Rules.Conditions().Snapshot(s.state),
 		after: after, then: then}
+	if c := s.shard.Options.Cluster; c != nil && c.RebuildAfter > 0 {
+		for _, n := range s.state.Nodes() {
+			if n.Downtime >= c.RebuildAfter {
+				j.lost = append(j.lost, n.ID)
+			}
+		}
+	}
 	if !s.state.Clustered() || s.state.Partitions() <= inlinePartitionsMax || !s.shard.Ports.Workers.Submit(j) {
 		j.Run()
 		j.Done()
@@ -35,6 +44,9 @@ func (j *outlookJob) Run() {
 	var o cluster.Outlook
 	if j.after == nil {
 		o = j.state.Pending(j.conditions)
+		if len(j.lost) > 0 {
+			o.Blocked = j.state.MovesWithout(j.lost, j.conditions).Blocked
+		}
 	} else {
 		o = j.state.Preview(j.after, j.conditions)
 	}

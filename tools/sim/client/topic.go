@@ -218,7 +218,7 @@ func (c *Cluster) Once(so func(*proto.DescribeClusterResponse) bool, then func()
 		})
 }
 
-// AtRest reports whether no moves are pending and the metadata can survive the loss of a node.
+// AtRest reports whether no moves are pending or waiting for room, and the metadata can survive the loss of a node.
 func AtRest(r *proto.DescribeClusterResponse) bool {
 	voters := 0
 	for _, n := range r.Nodes {
@@ -229,5 +229,5 @@ func AtRest(r *proto.DescribeClusterResponse) bool {
 			voters++
 		}
 	}
-	return voters >= 3 && len(r.Moves) == 0
+	return voters >= 3 && len(r.Moves)+len(r.Blocked) == 0
 }
