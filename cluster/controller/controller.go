@@ -127,9 +127,9 @@ type Controller struct {
 	transferring  map[core.PartitionID]pendingTransfer
 
 	// The inactive map holds the epochs that were not active at the last check. inactiveAt is the
-	// time of that check.
-	inactive   map[Epoch]int // the number of checks that found each
-	inactiveAt int64
+	// time of that check, and previousCheckAt that of the one before.
+	inactive                    map[Epoch]int // the number of checks that found each
+	inactiveAt, previousCheckAt int64
 
 	evacuateAt  int64
 	evacuations int
@@ -221,8 +221,8 @@ func (c *Controller) activateEpochs(now int64, o *Actions, m *cluster.Metadata) 
 	for _, e := range c.active {
 		if a, ok := m.LeaderAssignment(e.Partition); ok && a.Epoch == e.Epoch && !a.Active {
 			items = append(items, e)
-			if n := c.nodes[a.Leader]; n != nil {
-				n.activatingUntil = now + int64(activationTimeout)
+			if s := c.shard(a.Leader, e.Partition); s != nil {
+				s.activatingUntil = now + int64(activationTimeout)
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 		c.finishElection(now, m, e, leaderChange, o)
 		return
 	}
-	overdue := c.overdue(now, m)
+	overdue := c.overdue(now, m, o)
 	partitions := c.leaderless(now, m, overdue)
 	if len(partitions) == 0 {
 		return
@@ -84,13 +84,14 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, leaderChange *leaderA
 	}
 }
 
-// overdue returns the epochs that were inactive at both this check and the previous one.
-func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
+// overdue returns the epochs that were inactive at both this check and the previous one. It probes the
+// leaders of those that are inactive for the first time.
+func (c *Controller) overdue(now int64, m *cluster.Metadata, o *Actions) map[Epoch]bool {
 	if now-c.inactiveAt < int64(activationTimeout) {
 		return nil
 	}
 	before, overdue := c.inactive, map[Epoch]bool{}
-	c.inactive, c.inactiveAt = map[Epoch]int{}, now
+	c.inactive, c.inactiveAt, c.previousCheckAt = map[Epoch]int{}, now, c.inactiveAt
 	if m.Stable() {
 		return nil
 	}
@@ -98,6 +99,8 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
 			if c.inactive[e] = before[e] + 1; before[e] > 0 {
 				overdue[e] = true
+			} else if c.alive(a.Leader, now) {
+				c.probe(now, m.Node(a.Leader), id, o)
 			}
 		}
 		return true
@@ -193,13 +196,6 @@ func (e *election) stuck(id core.PartitionID, a *cluster.LeaderAssignment) bool 
 		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
 			return p.node == a.Leader && p.Promised == a.Epoch && p.LeadsOrOpens
 		})
-}
-
-// onlyBusy reports whether the leader of an overdue epoch gets more time, because it is starting other
-// epochs or has not responded yet. A node with a stuck disk responds at once, and starts none.
-func (c *Controller) onlyBusy(now int64, e *election, id core.PartitionID, a *cluster.LeaderAssignment) bool {
-	return c.alive(a.Leader, now) && c.inactive[Epoch{Partition: id, Epoch: a.Epoch}] < busyChecksMax &&
-		(e.awaiting[a.Leader][id] || now < c.nodes[a.Leader].activatingUntil)
 }
 
 // behind reports whether another node reported a newer log for the partition than the given node

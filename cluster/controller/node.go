@@ -26,8 +26,8 @@ type node struct {
 	ineligibleUntil int64
 	// clockSkewedUntil is the same for the last ReportClockSkewed.
 	clockSkewedUntil int64
-	// activatingUntil is activationTimeout after one of its epochs last became active.
-	activatingUntil int64
+	// shards is empty until the node has been late to start an epoch.
+	shards []shardActivity
 }
 
 // Heartbeat records a report from any node, including this one.

@@ -121,6 +121,9 @@ func parseReport(b []byte) Report {
 func (c *Controller) HandleReports(from core.NodeID, reports []Report, now int64) {
 	for _, n := range reports {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}
+		if s := c.shard(from, n.Partition); s != nil && n.Partition != 0 {
+			s.heardAt = now
+		}
 		switch n.Kind {
 		case ReportResigned:
 			c.Resigned([]Epoch{epoch})

@@ -104,34 +104,3 @@ func TestSlowNodeLeadsOnlyIfNoOtherNodeCan(t *testing.T) {
 		return a.Leader == 2
 	})
 }
-
-// A leader with thousands of new epochs responds late, or before it has reached the one in question.
-func TestBusyLeaderGetsMoreTimeToStartItsEpochs(t *testing.T) {
-	for _, silent := range []bool{true, false} {
-		w := newWorld(t, 1, 3)
-		partitions := w.topic("orders", 6, 3).Partitions
-		p, now := partitions[0], int64(0)
-		for ; now < 2*busyChecksMax*int64(activationTimeout); now += stepTime {
-			for _, node := range p.Voters {
-				w.c.Heartbeat(NodeStatus{Node: node, Heard: p.Voters}, now)
-			}
-			for _, other := range partitions[1:] {
-				if !silent {
-					w.c.Active([]Epoch{{Partition: other.ID, Epoch: other.LeaderEpoch}})
-				}
-			}
-			orders := w.c.Step(now, w.m)
-			if orders.Overdue > 0 {
-				break
-			}
-			for _, q := range orders.PositionRequests {
-				if !silent || q.Node != p.Leader {
-					w.c.HandleReports(q.Node, []Report{{Kind: ReportPosition, Partition: p.ID}}, now)
-				}
-			}
-		}
-		if checks := now / int64(activationTimeout); checks != busyChecksMax {
-			t.Errorf("silent %v: the leader was replaced after %d checks, want %d", silent, checks, busyChecksMax)
-		}
-	}
-}
