@@ -21,6 +21,8 @@ type clockMonitor struct {
 	// latest is the newest wall-clock time recorded in the data directory, as of startup. It is an
 	// absolute time, whereas the other times here are offsets from the monotonic clock.
 	latest int64
+	// ceiling is latest plus storage.clock-jump-max. A clock beyond it has jumped ahead.
+	ceiling int64
 
 	// mu guards the fields below. Link threads use them when a connection opens, so that a node
 	// corrects its clock before it stores another node's data.
@@ -81,11 +83,12 @@ func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 // Without any of those, the node trusts its own clock, because a peer's may have been reset.
 // Retention is still safe, because core.SteadyClock checks the clock against the data directory.
 //
-// There are two exceptions to trusting its own clock. A node with an empty data directory has
+// There are three exceptions to trusting its own clock. A node with an empty data directory has
 // nothing to check against, so it uses the lower median of the clocks, which expires nothing early.
 // A node whose clock has jumped back uses the earliest peer clock that has not jumped back. If it
 // used its own, it would reject producers, or give messages timestamps so old that the next leader
-// would delete them.
+// would delete them. A node whose clock has jumped ahead uses the median if that has not jumped, unless
+// its own clock is synchronized. Other nodes could not tell the age of messages with its timestamps.
 func (c *clockMonitor) chooseTime() {
 	own := c.clock.Machine.Now() - c.clock.Monotonic()
 	c.sorted = append(c.sorted[:0], own)
@@ -105,7 +108,8 @@ func (c *clockMonitor) chooseTime() {
 	}
 	fallback := own
 	floor := c.latest - c.clock.Monotonic() - int64(c.clock.SkewMax)
-	if c.newNode {
+	jumpedAhead := own > c.ceiling && floor <= median && median <= c.ceiling
+	if c.newNode || jumpedAhead && !c.synced() {
 		fallback = median
 	} else if i, _ := slices.BinarySearch(c.sorted, floor); own < floor && i < len(c.sorted) {
 		fallback = c.sorted[i]
@@ -117,6 +121,12 @@ func (c *clockMonitor) chooseTime() {
 		disputed = 0
 	}
 	c.clock.Disputed.Store(disputed)
+}
+
+// synced reports whether a time service keeps this machine's clock right.
+func (c *clockMonitor) synced() bool {
+	machine, ok := c.clock.Machine.(core.SyncedClock)
+	return ok && machine.Synced()
 }
 
 // tick drops the readings of nodes that are not members, and logs when the clock's state changes.

@@ -59,6 +59,8 @@ func TestClocksWithoutAMajority(t *testing.T) {
 	}{
 		"a clock that went back is corrected":        {members, -month, 0, -1e9},
 		"a clock that was fixed ignores a slow peer": {members, 0, -month, month},
+		"a clock that jumped ahead is corrected":     {members, month, 0, -1e9},
+		"a long outage and a peer that was reset":    {members, 0, -2 * month, -month},
 		"a member ignores a slow peer":               {members, 0, -month, 0},
 		"a member ignores a fast peer":               {members, 0, month, 0},
 		"an empty node ignores a fast peer":          {viewOf(""), 0, month, 0},
@@ -68,6 +70,7 @@ func TestClocksWithoutAMajority(t *testing.T) {
 		clock := n.mail.Clock
 		clock.Machine = &testClock{c.ahead}
 		n.clocks.latest = trueTime + c.latest
+		n.clocks.ceiling = n.clocks.latest + int64(time.Hour)
 		n.mail.Members.Publish(members)
 		n.syncLinks()
 		n.clocks.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime + c.peer})
@@ -75,6 +78,19 @@ func TestClocksWithoutAMajority(t *testing.T) {
 			t.Errorf("%s: the time is off by %v after a correction of %v, want the true time", name,
 				time.Duration(clock.Now()-trueTime), time.Duration(clock.Correction()))
 		}
+	}
+}
+
+type syncedClock struct{ testClock }
+
+func (*syncedClock) Synced() bool { return true }
+
+func TestSynchronizedClockIgnoresAPeerThatMissedTheOutage(t *testing.T) {
+	clock := &core.ClusterClock{Machine: &syncedClock{}, SkewMax: time.Minute}
+	c := clockMonitor{clock: clock, members: make([]core.Broker, 3), latest: trueTime - month,
+		ceiling: trueTime - month + int64(time.Hour)}
+	if c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime - month}); clock.Now() != trueTime {
+		t.Errorf("the time is off by %v, want the true time", time.Duration(clock.Now()-trueTime))
 	}
 }
 

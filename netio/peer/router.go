@@ -35,7 +35,7 @@ type Router struct {
 func NewRouter(o NodesOptions) *Router {
 	shards := o.Mail.Shards
 	s := &shared{options: o, log: o.Log, inboxes: make([]inbox, len(shards)),
-		clocks: clockMonitor{clock: o.Mail.Clock, log: o.Log, latest: o.Mail.LatestTime},
+		clocks: clockMonitor{clock: o.Mail.Clock, log: o.Log, latest: o.Mail.LatestTime, ceiling: o.Mail.ClockCeiling},
 		tokens: tokenTable{newest: make(map[core.NodeID]announcedToken)}}
 	for i := range shards {
 		s.inboxes[i].link = &shards[i]

@@ -21,6 +21,8 @@ type Nodes struct {
 	Clock *core.ClusterClock
 	// LatestTime is the latest wall-clock time that the data directory had seen at startup.
 	LatestTime int64
+	// ClockCeiling is the highest plausible wall-clock time, as of the moment when the monotonic clock was 0.
+	ClockCeiling int64
 	// Kicker wakes the control thread, which sends the messages in the Out rings.
 	Kicker Kicker
 	// LinkThreads wakes each link thread. It has its final length before the connections start and

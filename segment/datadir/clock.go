@@ -89,11 +89,15 @@ func (d *Dir) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock
 	return core.NewSteadyClock(c.past, c.first, gapMax)
 }
 
-// LatestTime returns the latest wall-clock time that this directory has seen, including at this
-// startup.
-func (d *Dir) LatestTime(port core.Clock) (latest int64) {
-	clock, _, _ := d.SteadyClock(port, 0)
-	for _, era := range clock.State(false).Eras {
+// LatestTime returns the latest wall-clock time that this directory has seen. The time of this startup
+// counts only if the downtime is plausible, as in core.NewSteadyClock.
+func (d *Dir) LatestTime(port core.Clock, gapMax int64) (latest int64) {
+	clock, gap, counted := d.SteadyClock(port, gapMax)
+	eras := clock.State(false).Eras
+	if gap > counted && len(eras) > 1 {
+		eras = eras[:len(eras)-1]
+	}
+	for _, era := range eras {
 		latest = max(latest, era.To)
 	}
 	return latest

@@ -18,8 +18,11 @@ const otherThreadSlots = 128
 func (n *Node) wireNodes() error {
 	shards := n.options.Config.Broker.Shards
 	threads := cmp.Or(n.linkThreads, core.LinkThreads(shards))
+	jumpMax := int64(n.options.Config.Storage.ClockJumpMax)
+	latest := n.dataDir.LatestTime(n.clock, jumpMax)
 	n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
-		LatestTime: n.dataDir.LatestTime(n.clock), LinkThreads: make([]mail.Kicker, threads)}
+		LatestTime: latest, ClockCeiling: latest + jumpMax - n.clock.Monotonic(),
+		LinkThreads: make([]mail.Kicker, threads)}
 	for i := range shards {
 		memory, err := arena.New(n.budget.links)
 		if err != nil {
