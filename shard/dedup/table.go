@@ -47,7 +47,8 @@ type Table struct {
 	parent    *Table
 	inherited int
 
-	// expired is set while the table has expired entries that Evict has not reached. Lookups ignore them.
+	// expired is the argument of the last Evict. Lookups ignore the expired entries that it has not reached,
+	// because of its limit or because an earlier entry came from a leader whose clock was ahead.
 	expired func(time int64) bool
 }
 
@@ -119,9 +120,8 @@ const shrinkMin = 256
 // Evict forgets the oldest IDs for as long as expired returns true for their append times. It frees
 // the memory of at most limit IDs, and reports whether another call would free more.
 func (t *Table) Evict(expired func(time int64) bool, limit int) (more bool) {
-	for t.expired = nil; t.Len() > 0 && expired(t.entries.at(0).time); limit-- {
+	for t.expired = expired; t.Len() > 0 && expired(t.entries.at(0).time); limit-- {
 		if limit == 0 {
-			t.expired = expired
 			return true
 		}
 		t.removeOldest()

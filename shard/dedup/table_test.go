@@ -151,3 +151,11 @@ func FuzzRestore(f *testing.F) {
 		}
 	})
 }
+
+func TestIDFromTheFutureDoesNotKeepLaterIDsAlive(t *testing.T) {
+	var table Table
+	table.Replay(AppendExcerpt(nil, &records, batchOf("future")), 1000)
+	admit(t, &table, 1, 9, "[] true", "a")
+	table.Evict(func(at int64) bool { return at < 5 }, math.MaxInt)
+	admit(t, &table, 6, 9, "[{1 6}] true", "a", "a")
+}
