@@ -318,6 +318,8 @@ func frameCases() []frameCase {
 		{"describe_cluster.json", "describe cluster response with maintenance", 40,
 			&DescribeClusterResponse{Nodes: []ClusterNode{{NodeID: 2, Maintenance: true, MissingListener: "kafka"}},
 				Blocked: []BlockedMove{{Topic: "orders", Partition: 5, Reason: "no room"}}}},
+		{"describe_cluster.json", "describe cluster response with a slow node", 40,
+			&DescribeClusterResponse{Nodes: []ClusterNode{{NodeID: 2, Slow: true}}}},
 		{"metadata.json", "metadata response with a rack", 43,
 			&MetadataResponse{MetadataEpoch: 77, ClusterID: "c1",
 				Brokers: []MetadataBroker{{NodeID: 2, Host: "mq-2", Port: 9090, Rack: "west"}}}},

@@ -99,6 +99,7 @@ type ClusterNode struct {
 
 	Maintenance     bool   `json:"maintenance,omitempty"`
 	MissingListener string `json:"missing_listener,omitempty"`
+	Slow            bool   `json:"slow,omitempty"`
 }
 
 // ListNodes returns the nodes in the order of Nodes.
@@ -111,7 +112,7 @@ func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
 			role = "voter"
 		}
 		nodes = append(nodes, ClusterNode{n.ID, n.Address, isRunning(&n), n.Leaders, n.Replicas,
-			n.State.String(), role, n.Rack, n.Maintenance, n.MissingListener})
+			n.State.String(), role, n.Rack, n.Maintenance, n.MissingListener, n.Slow})
 	}
 	return nodes
 }
@@ -141,6 +142,11 @@ func (c *ClusterState) Health() ClusterHealth {
 		switch {
 		case n.State == pulsemq.NodeVacant:
 			problem("node %d is waiting to be started with an empty data directory", n.ID)
+		case LacksListener(&n):
+			problem("node %d lacks the listener that this client uses, so the partitions that it leads were not checked; add the listener to it",
+				n.ID)
+		case n.Address == "" && n.MissingListener != "":
+			problem("node %d is down, and lacks the listener %s", n.ID, n.MissingListener)
 		case n.Address == "" && n.State == pulsemq.NodeActive:
 			problem("node %d has not joined yet", n.ID)
 		case n.Rejecting:

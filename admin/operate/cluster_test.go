@@ -18,3 +18,12 @@ func TestHealthExplainsARebuildThatDoesNotFit(t *testing.T) {
 		t.Errorf("got %q, want the reason for the missing replica", got)
 	}
 }
+
+func TestHealthNamesANodeWithoutTheClientsListener(t *testing.T) {
+	c := ClusterState{Partitions: []pulsemq.PartitionReplicas{{Topic: "orders", Factor: 1, Replicas: []uint32{2}}}}
+	c.Controller, c.Nodes = 1, []pulsemq.Node{{ID: 1, Address: "mq1:9190", Up: true, Connected: true},
+		{ID: 2, Connected: true, Leaders: 1, Err: pulsemq.ErrUnreachable}}
+	if h := c.Health(); h.Up != 2 || len(h.Problems) != 1 || !strings.HasPrefix(h.Problems[0], "node 2 lacks the listener") {
+		t.Errorf("got %+v, want two nodes up and only the listener reported", h)
+	}
+}

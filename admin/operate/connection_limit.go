@@ -31,16 +31,16 @@ func (c *ClusterState) Rejections() (problems []string) {
 	return problems
 }
 
-// unchecked returns how many partitions show no leader only because their leader rejects this client.
+// unchecked returns how many partitions show no leader only because this client can't connect to it.
 func (c *ClusterState) unchecked() int {
 	led, leaderless := 0, 0
 	for _, n := range c.Nodes {
-		if n.Rejecting && n.Connected {
+		if excludesClient(n) {
 			led += n.Leaders
 		}
 	}
 	for _, p := range c.Partitions {
-		if p.Leader != 0 || !slices.ContainsFunc(p.Replicas, func(id uint32) bool { return c.Node(id).Rejecting }) {
+		if p.Leader != 0 || !slices.ContainsFunc(p.Replicas, func(id uint32) bool { return excludesClient(c.Node(id)) }) {
 			continue
 		}
 		running := slices.DeleteFunc(slices.Clone(p.Replicas), func(id uint32) bool { return !c.Node(id).Connected })
@@ -51,8 +51,14 @@ func (c *ClusterState) unchecked() int {
 	return min(led, leaderless)
 }
 
-// isRunning reports whether a node takes part in the cluster, even if it has no room for this client.
-func isRunning(n *pulsemq.Node) bool { return n.Up || n.Rejecting && n.Connected }
+// isRunning reports whether a node takes part in the cluster, even if this client can't connect to it.
+func isRunning(n *pulsemq.Node) bool { return n.Up || excludesClient(*n) }
+
+// excludesClient reports whether a running node has no room or no listener for this client.
+func excludesClient(n pulsemq.Node) bool { return n.Rejecting && n.Connected || LacksListener(&n) }
+
+// LacksListener reports whether a running node has no address on the listener that this client uses.
+func LacksListener(n *pulsemq.Node) bool { return n.Address == "" && n.Connected }
 
 // closesConnections reports whether a request failed because a running node closes new connections
 // without an error. It does that at its limit on a TLS listener, or when too many clients are rejected at once.

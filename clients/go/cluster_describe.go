@@ -77,6 +77,8 @@ type Node struct {
 	// Rejecting is true if the node is running but refuses this client, as it does at a connection
 	// limit. Up is then false.
 	Rejecting bool
+	// Slow is true while the node is much slower than the other nodes.
+	Slow bool
 }
 
 // PartitionReplicas describes a partition's replication state.
@@ -139,7 +141,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		}
 	}
 	if d.Controller == 0 && slices.ContainsFunc(best.Nodes, func(n proto.ClusterNode) bool {
-		return n.NodeID == best.Controller && n.Heard && responses[n.NodeID].rejects(true)
+		return n.NodeID == best.Controller && n.Heard && (responses[n.NodeID] == nil || responses[n.NodeID].rejects(true))
 	}) {
 		d.Controller = best.Controller
 	}
@@ -148,8 +150,8 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 	for _, n := range best.Nodes {
 		node := Node{ID: n.NodeID, State: n.State, Voter: n.Voter, LevelMax: n.LevelMax,
 			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable,
-			Maintenance: n.Maintenance, MissingListener: n.MissingListener}
-		if one := responses[n.NodeID]; one != nil { // otherwise it has only just joined
+			Maintenance: n.Maintenance, MissingListener: n.MissingListener, Slow: n.Slow}
+		if one := responses[n.NodeID]; one != nil { // otherwise it has only just joined, or lacks this client's listener
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err
 			node.Rejecting = one.rejects(n.Heard)

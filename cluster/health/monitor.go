@@ -76,6 +76,14 @@ func (m *Monitor) RoundTrip() time.Duration { return m.last.Delays[Network].Dela
 // valid until the next Tick.
 func (m *Monitor) Demoted() []core.NodeID { return m.demoted }
 
+// IsSlow reports whether a node has found itself slow, whether or not it is demoted.
+func (m *Monitor) IsSlow(node core.NodeID) bool {
+	if node == m.self {
+		return m.Verdict().Cause != None
+	}
+	return m.peers[node] != nil && m.peers[node].slow
+}
+
 // Receive handles a message for which IsReport is true.
 func (m *Monitor) Receive(node core.NodeID, shard core.ShardID, body []byte, now int64) error {
 	items, err := controller.ParseReports(body)

@@ -88,7 +88,7 @@ the controller counts as a voter.`,
 			nodes := c.ListNodes()
 			var rows [][]string
 			for i, n := range nodes {
-				rows = append(rows, []string{nodeList(n.Node), n.Address,
+				rows = append(rows, []string{nodeList(n.Node), cmp.Or(n.Address, "-"),
 					nodeStateText(&c.Nodes[i]), strconv.Itoa(n.Leads), strconv.Itoa(n.Replicas),
 					n.Role, cmp.Or(n.Rack, "-")})
 			}
@@ -104,7 +104,7 @@ the controller counts as a voter.`,
 
 func nodeStateText(n *pulsemq.Node) string {
 	text := "down"
-	if n.Up {
+	if n.Up || operate.LacksListener(n) {
 		text = "up"
 	} else if n.Rejecting {
 		text = "up,rejecting"
@@ -115,8 +115,11 @@ func nodeStateText(n *pulsemq.Node) string {
 	if n.Maintenance {
 		text += ",maintenance"
 	}
-	if n.MissingListener != "" {
+	if n.MissingListener != "" || operate.LacksListener(n) {
 		text += ",missing-listener"
+	}
+	if n.Slow {
+		text += ",slow"
 	}
 	return text
 }

@@ -45,3 +45,4 @@ structs:
     tagged:
       - {tag: 0, name: maintenance, type: bool, doc: 'True if the node is in maintenance mode.'}
       - {tag: 1, name: missing_listener, type: string, doc: 'A listener that the node lacks and at least half of the nodes have. The node leads only partitions that no other node can.'}
+      - {tag: 2, name: slow, type: bool, doc: 'True while the node is much slower than the other nodes.'}

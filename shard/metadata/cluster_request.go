@@ -68,7 +68,7 @@ func (s *Service) describeCluster(r *mail.Request, body *proto.DescribeClusterRe
 		response.Nodes = append(response.Nodes, proto.ClusterNode{NodeID: uint32(n.ID),
 			State: nodeState(&n), Heard: rules.Up(n.ID), Voter: slices.Contains(voters, n.ID),
 			LevelMax: uint16(n.Level), Leaders: uint32(n.Leaders), Replicas: uint32(n.Replicas),
-			Maintenance: n.Maintenance, MissingListener: lacking[n.ID]})
+			Maintenance: n.Maintenance, MissingListener: lacking[n.ID], Slow: s.decider.isSlow(n.ID)})
 	}
 	for _, id := range expected { // a partly bootstrapped cluster must not look complete
 		response.Nodes = append(response.Nodes,

@@ -57,6 +57,8 @@ type decider interface {
 	leaderTerm() core.Term
 	// quorum returns the controller, the metadata voters and the nodes that are expected to join.
 	quorum() (controller core.NodeID, voters, expected []core.NodeID)
+	// isSlow reports whether a node is much slower than the others.
+	isSlow(core.NodeID) bool
 	// transferLeadership asks a partition's leader to hand over to another voter.
 	transferLeadership(id core.PartitionID, to core.NodeID)
 	// handOver asks another live voter to become the controller, and reports whether there is one.

@@ -136,6 +136,8 @@ func (l localLog) rolledBack(next core.Offset, err error) {
 	}
 }
 
+func (localLog) isSlow(core.NodeID) bool { return false }
+
 // quorum describes a single broker as its own controller and only voter.
 func (l localLog) quorum() (controller core.NodeID, voters, expected []core.NodeID) {
 	own := l.service.shard.Options.Rules.Node

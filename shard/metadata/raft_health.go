@@ -69,3 +69,5 @@ func (rn *raftNode) demoted() []core.NodeID {
 }
 
 func (rn *raftNode) isDemoted(node core.NodeID) bool { return slices.Contains(rn.demoted(), node) }
+
+func (rn *raftNode) isSlow(node core.NodeID) bool { return rn.monitor.IsSlow(node) }

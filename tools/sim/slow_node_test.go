@@ -3,6 +3,7 @@ package main
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/cluster/health"
@@ -77,6 +78,36 @@ func (s slowScene) expectNoMoves() {
 	}
 }
 
+// expectListedAsSlow checks that the cluster's description marks one node as slow, and no other.
+func (s slowScene) expectListedAsSlow(n *world.Node) {
+	s.Once(func(*proto.DescribeClusterResponse) bool { return true }, func() {
+		for _, listed := range s.Described.Nodes {
+			if listed.Slow != (listed.NodeID == uint32(n.ID)) {
+				s.Fail("want only %v listed as slow: %+v", n, s.Described.Nodes)
+			}
+		}
+	})
+	s.Await(world.HealTime, s.Changed)
+}
+
+func TestLeadershipCannotBeTransferredToASlowNode(t *testing.T) {
+	withSlowScene(t, true, func(s slowScene) {
+		n := s.controller
+		n.Blame(world.Never)
+		fault.Slow(n, health.CPU, 150e6)
+		s.Await(fault.DemotionTime, func() string { return s.Demoted(n, health.CPU) })
+		s.expectListedAsSlow(n)
+		s.Admin.Retry(&proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader, Topic: s.topic.Name, NodeID: uint32(n.ID)},
+			func(_ proto.Message, e *proto.Error) bool {
+				if e == nil || !strings.Contains(e.Text, "too slow to lead") {
+					t.Errorf("got %v, want the transfer rejected because the node is slow", e)
+				}
+				return true
+			})
+		s.Await(world.HealTime, s.Changed)
+	})
+}
+
 func TestSlowNodeLosesItsRolesUntilItRecovers(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -142,6 +173,7 @@ func TestSlowNodeIsOnlyReportedIfDemotionIsOff(t *testing.T) {
 		if s.expectNoMoves(); s.controller.SlowCause != "cpu" {
 			t.Errorf("the node reports the cause %q, want cpu", s.controller.SlowCause)
 		}
+		s.expectListedAsSlow(s.controller)
 	})
 }
 
