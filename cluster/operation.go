@@ -41,6 +41,9 @@ func (m *Metadata) Preview(command Command, c Conditions) Outlook {
 		return Outlook{}
 	}
 	o := after.Pending(c)
+	if after.balancing && len(o.Moves) == 0 {
+		o.Moves = after.Exchanges(c)
+	}
 	if replace, ok := command.(*NodeReplace); ok {
 		o.Moves = append(o.Moves, after.replicasToRecopy(replace.Node, o.Moves)...)
 	}

@@ -295,4 +295,7 @@ func TestLeadersAreExchangedIfNoSingleTransferHelps(t *testing.T) {
 	if single, moves := c.Transfers(conditions, true), c.Exchanges(conditions); len(single) > 0 || len(moves) != 2 {
 		t.Errorf("got %d transfers and an exchange of %d leaders, want only an exchange of two", len(single), len(moves))
 	}
+	if o := c.Preview(&BalanceSet{true}, conditions); len(o.Moves) != 2 {
+		t.Errorf("the dry run lists %d moves, want the exchange", len(o.Moves))
+	}
 }

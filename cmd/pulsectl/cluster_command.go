@@ -34,6 +34,8 @@ type clusterCommand struct {
 	outcome func(*operate.ClusterState) (string, error)
 	// warning describes any cost of the moves other than copying. It may be nil.
 	warning func(context.Context, *pulsemq.Admin, []operate.PlannedMove) string
+	// whyNoMoves explains an empty plan. It may be nil.
+	whyNoMoves func(*operate.ClusterState) string
 
 	dryRun, noWait bool
 }
@@ -78,6 +80,7 @@ type clusterCommandResult struct {
 	Bytes    uint64                `json:"bytes"` // to be copied
 	Moves    []operate.PlannedMove `json:"moves"`
 	Blocked  []operate.BlockedMove `json:"blocked,omitempty"`
+	Reason   string                `json:"reason,omitempty"` // why there are no moves
 }
 
 // give submits a command, shows the moves unless the output is JSON, and waits for the outcome.
@@ -96,6 +99,9 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterCommand)
 	r := &clusterCommandResult{Executed: !o.dryRun, Blocked: c.BlockedMoves()}
 	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); o.warning != nil {
 		r.Warning = o.warning(within, a, r.Moves)
+	}
+	if len(r.Moves) == 0 && o.whyNoMoves != nil {
+		r.Reason = o.whyNoMoves(c)
 	}
 	if s.output != outputJSON {
 		err = s.printMoves(r)
@@ -131,6 +137,9 @@ func (s *session) printMoves(r *clusterCommandResult) error {
 	}
 	for _, b := range r.Blocked {
 		fmt.Fprintln(s.out, b)
+	}
+	if r.Reason != "" {
+		fmt.Fprintln(s.out, r.Reason)
 	}
 	_, err := fmt.Fprintln(s.out, cmp.Or(r.Warning, movesLeft(len(rows), r.Bytes, 0, 0)))
 	return err

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,5 +39,20 @@ func TestCommandThatBrieflyLooksFailedSucceeds(t *testing.T) {
 	s := &session{err: newConsole(io.Discard), timeout: time.Minute}
 	if result, err := s.await(t.Context(), client.Admin(), command); result != "done" || err != nil {
 		t.Errorf("got %q, %v; want done", result, err)
+	}
+}
+
+func TestBalanceExplainsAnEmptyPlan(t *testing.T) {
+	for want, d := range map[string]pulsemq.ClusterDescription{
+		"don't fit":                        {Blocked: make([]pulsemq.BlockedMove, 1)},
+		"no move would":                    {Nodes: []pulsemq.Node{{ID: 1, Up: true, Connected: true}}},
+		"every node has a replica":         {Nodes: []pulsemq.Node{{ID: 1, Up: true, Connected: true, Replicas: 1}}},
+		"node 1 (down) gets no replicas":   {Nodes: []pulsemq.Node{{ID: 1}}},
+		"node 1 (up,slow) gets no leaders": {Nodes: []pulsemq.Node{{ID: 1, Address: "mq1:9090", Up: true, Connected: true, Slow: true}}},
+	} {
+		c := &operate.ClusterState{ClusterDescription: d, Partitions: make([]pulsemq.PartitionReplicas, 1)}
+		if got := whyNoBalancing(c); !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
+		}
 	}
 }

@@ -71,12 +71,37 @@ func newClusterBalance(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "balance",
 		Short: "Balance replicas and leaders across the nodes",
-		Long: `Evens out the number of replicas and leaders on each node, both per topic and overall, and
+		Long: `Evens out the size, traffic and number of the replicas and leaders on each node, and
 places a partition's replicas in different racks. The cluster does this automatically when
 a node joins.`,
 		Example: "  pulsectl cluster balance\n  pulsectl cluster balance --execute",
 		Args:    noArgument,
-	}, func([]string) (*clusterCommand, error) { return balanceCommand(pulsemq.Balance()), nil })
+	}, func([]string) (*clusterCommand, error) {
+		command := balanceCommand(pulsemq.Balance())
+		command.whyNoMoves = whyNoBalancing
+		return command, nil
+	})
+}
+
+// whyNoBalancing explains why balancing moves nothing.
+func whyNoBalancing(c *operate.ClusterState) string {
+	var reason string
+	switch {
+	case len(c.Blocked) > 0:
+		reason = "the replicas that should move don't fit"
+	case slices.ContainsFunc(c.Nodes, func(n pulsemq.Node) bool { return n.Replicas < len(c.Partitions) }):
+		reason = "no move would noticeably even out the nodes' data, traffic or partition counts"
+	default:
+		reason = "every node has a replica of every partition, and no leader transfer would noticeably even out the load"
+	}
+	for _, n := range c.Nodes {
+		if !n.Connected || n.State != pulsemq.NodeActive {
+			reason += fmt.Sprintf("; node %d (%s) gets no replicas or leaders", n.ID, nodeStateText(&n))
+		} else if n.Maintenance || n.MissingListener != "" || n.Slow && n.Leaders == 0 {
+			reason += fmt.Sprintf("; node %d (%s) gets no leaders", n.ID, nodeStateText(&n))
+		}
+	}
+	return reason
 }
 
 func balanceCommand(change pulsemq.ClusterChange) *clusterCommand {
