@@ -30,7 +30,9 @@ func TestClustersWithBadDisks(t *testing.T) { checkFaults(t, "stuck,disk,full,fl
 
 func TestClustersWithMoves(t *testing.T) { checkFaults(t, "move,drain,exchange", world.CountCommands) }
 
-func TestClustersWithUnequalDisks(t *testing.T) { checkFaults(t, "unequal", world.CountUnequalDisks) }
+func TestClustersWithUnequalDisks(t *testing.T) {
+	checkFaults(t, "unequal", world.CountUnequalDisks, world.CountNoRoom)
+}
 
 func TestClustersWithLostDisks(t *testing.T) { checkFaults(t, "replace,blackout", world.CountCommands) }
 

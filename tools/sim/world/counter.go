@@ -75,6 +75,7 @@ var (
 	CountJumps             = faultEvents.Add("clock jumps")
 	CountFull              = faultEvents.Add("full disks")
 	CountUnequalDisks      = faultEvents.Add("unequal disks")
+	CountNoRoom            = faultEvents.Add("checks of a node without room")
 	CountDiskFailures      = faultEvents.Add("failed disk operations")
 	countDiskShorts        = faultEvents.Add("short writes")
 	countDiskTears         = faultEvents.Add("torn writes")
