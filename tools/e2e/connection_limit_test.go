@@ -1,21 +1,42 @@
 package e2e
 
 import (
+	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"net"
 	"regexp"
 	"testing"
+	"time"
 
+	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestHealthNamesTheConnectionLimit(t *testing.T) {
-	const limit = 30
-	c := processtest.StartCluster(t, 3, fmt.Sprint("network.max-connections=", limit), "network.handshake-timeout=5m")
-	c.Ctl.Run("topic create orders --partitions 3")
-	c.Ctl.Run("cluster health --exit-when-healthy")
-	d, err := c.Connect().Admin().DescribeCluster(processtest.Context(t))
+	checkHealthAtConnectionLimit(t, nil)
+}
+
+// A TLS listener at its limit closes connections without sending an error.
+func TestHealthNamesTheConnectionLimitWithTLS(t *testing.T) {
+	dir := t.TempDir()
+	ca, err := secure.OpenCA(dir)
 	processtest.Must(t, err)
+	files := secure.FilesOf(dir, "broker")
+	processtest.Must(t, ca.Issue(files, []string{"127.0.0.1"}, 90*24*time.Hour, x509.ExtKeyUsageServerAuth))
+	checkHealthAtConnectionLimit(t, []string{"--ca", secure.FilesOf(dir, "ca").Cert},
+		"tls.cert-file="+files.Cert, "tls.key-file="+files.Key)
+}
+
+func checkHealthAtConnectionLimit(t *testing.T, flags []string, settings ...string) {
+	const limit = 30
+	c := processtest.StartCluster(t, 3,
+		append(settings, fmt.Sprint("network.max-connections=", limit), "network.handshake-timeout=5m")...)
+	ctl := c.Ctl.With(flags...)
+	ctl.Run("topic create orders --partitions 3")
+	ctl.Run("cluster health --exit-when-healthy")
+	var d struct{ Controller int }
+	processtest.Must(t, json.Unmarshal([]byte(ctl.Run("cluster info -o json")), &d))
 	full, other := c.Nodes[d.Controller-1], c.Nodes[d.Controller%3]
 	for command, want := range map[string]string{
 		"cluster health": `3 of 3 nodes up, 3 of 3 partitions available\nnode %d is running but rejects new connections \(.*network.max-connections.*\s*$`,
@@ -31,7 +52,7 @@ func TestHealthNamesTheConnectionLimit(t *testing.T) {
 		}
 		full.AwaitLog("rejecting new connections")
 		want = fmt.Sprintf(want, full.ID)
-		if got := other.Ctl.Try(command); !regexp.MustCompile(want).MatchString(got.Output + got.Stderr) {
+		if got := other.Ctl.With(flags...).Try(command); !regexp.MustCompile(want).MatchString(got.Output + got.Stderr) {
 			t.Errorf("pulsectl %s printed %q, want %q", command, got.Output+got.Stderr, want)
 		}
 	}
