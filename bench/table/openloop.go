@@ -59,3 +59,24 @@ func measureOpenLoop(ctx context.Context, t *Table, broker *host.Server, row *re
 	brokerCPU(row, all[0])
 	return nil
 }
+
+// millionArgs is a fixed load. It allows 0.4 seconds of it in flight.
+var millionArgs = []string{"produce", "--record-size=256", "--batch-records=100", "--connections=16",
+	"--in-flight=256", "--partitions=128", "--durability=sync", "--rate=1000000"}
+
+// measureMillion measures latency at a million messages a second.
+func measureMillion(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
+	if err := t.warmUp(ctx, runSpec{server: broker, args: millionArgs}); err != nil {
+		return err
+	}
+	args := lasting(millionArgs, openTimes*t.Duration)
+	addCommand(row, args)
+	all, err := t.alternate(ctx, row, runSpec{server: broker, args: args})
+	if err != nil {
+		return err
+	}
+	all[0].add(row, "rate", recordRate)
+	all[0].addLatencies(row)
+	brokerCPU(row, all[0])
+	return nil
+}

@@ -82,6 +82,8 @@ func rows() []Row {
 			measure:  onNewBrokers(measureScheduledAccuracy), ownBroker: true},
 		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
 			measure: onBroker(measureOpenLoop)},
+		{Name: "million", workload: "1,000,000 messages a second in batches of 100, 128 partitions, `sync`",
+			measure: onBroker(measureMillion)},
 		{Name: "light-load", workload: "1,000 single messages a second, one consumer, `sync`",
 			measure: onBroker(measureLightLoad)},
 		{Name: "mixed-bulk", workload: smallProducer + "a bulk writer", measure: onBroker(measureMixedBulk)},
