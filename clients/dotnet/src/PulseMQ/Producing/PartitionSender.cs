@@ -10,6 +10,9 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     private const byte InFlightMax = 5;
     private const int CorruptionsMax = 3;
 
+    // The broker doesn't count a delayed message's scheduling headers toward its size limit.
+    private const int ScheduleRoomBytes = 128;
+
     private static readonly Code[] Unsure =
         [Code.TimedOut, Code.ShuttingDown, Code.PartitionUnavailable, Code.StorageError];
     private static readonly ProduceResponse OldDuplicate = new()
@@ -207,7 +210,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                     RecordBatch.Build(batch.Records, options.Compression, batch.Sequence!.Value),
             };
             var (size, limit) = (request.Batch.Length, leader.Hello.Limits.BatchBytesMax);
-            if (size > limit)
+            if (size > limit + ScheduleRoomBytes)
             {
                 // The broker would end the connection, which other partitions share.
                 throw new MqException(Code.BatchTooLarge, $"{size} bytes exceeds the broker's batch limit of {limit}");

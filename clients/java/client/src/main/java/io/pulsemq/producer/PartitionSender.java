@@ -45,6 +45,8 @@ import org.jspecify.annotations.Nullable;
 final class PartitionSender {
   private static final int IN_FLIGHT_MAX = 5;
   private static final int CORRUPTIONS_MAX = 3;
+  // The broker doesn't count a delayed message's scheduling headers toward its size limit.
+  private static final int SCHEDULE_ROOM_BYTES = 128;
   private static final Set<Code> UNSURE =
       EnumSet.of(
           Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR);
@@ -223,7 +225,7 @@ final class PartitionSender {
     BatchWriter.build(batch.records, context.settings().compression(), batch.sequence, bytes);
     long bytesMax = to.hello().limits().batchBytesMax();
     CompletableFuture<ProduceResponse> answer;
-    if (bytes.remaining() > bytesMax) {
+    if (bytes.remaining() > bytesMax + SCHEDULE_ROOM_BYTES) {
       // The broker would end the connection, which other partitions share.
       answer =
           failedFuture(
