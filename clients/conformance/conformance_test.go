@@ -52,6 +52,21 @@ ref send values=one
 ref log -> values=two
 == error: unexpected error UNKNOWN_TOPIC
 ref send values=one
+== until-skips: expected values=two
+ref create_topic partitions=1
+ref send values=one,two
+a connect
+k consumer
+until k read -> values=two
+== until-error: unexpected error NOT_ALLOWED
+ref create_topic partitions=1
+a connect
+a fault command=LIST_OFFSETS do=refuse code=NOT_ALLOWED
+until a offsets at=latest -> offsets=0
+== until-any-error: accepts any error
+until ref log -> values=one meanwhile error=*
+== until-writes: can't repeat send
+until ref send values=one
 == fault: was triggered 0 times
 a connect
 a fault command=PRODUCE do=drop-after

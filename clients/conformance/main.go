@@ -30,6 +30,7 @@ func main() {
 	all := scenarios()
 	if *dir != "" {
 		all = scenariosIn(os.DirFS(*dir))
+		inheritMeanwhile(all, scenarios())
 	}
 	if err := conform(*sdk, flag.Args(), all, *only, *verbose, *write); err != nil {
 		fmt.Fprintln(os.Stderr, "conformance:", err)

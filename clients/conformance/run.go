@@ -84,6 +84,11 @@ func (r *run) variable(name string) string {
 }
 
 func (r *run) step(s step) error {
+	if s.until {
+		if err := s.checkRepeatable(); err != nil {
+			return err
+		}
+	}
 	deadline := time.Now().Add(stepTimeout)
 	for {
 		f := line.Fields{"topic": r.variable("topic"), "group": r.variable("group")}
@@ -95,7 +100,7 @@ func (r *run) step(s step) error {
 		}
 		timed := line.Fields{"took": fmt.Sprint(time.Since(began).Milliseconds())}
 		maps.Copy(timed, got)
-		if err = check(timed, s.want); err == nil || !s.until || time.Now().After(deadline) {
+		if err = check(timed, s.want); err == nil || !s.mayRepeat(timed) || time.Now().After(deadline) {
 			if len(got) > 0 {
 				r.note("    %v", timed)
 			}

@@ -46,15 +46,20 @@ func parseScenarios(area, text string) (all []scenario) {
 	return all
 }
 
-// step is a line of a scenario: [until] OBJECT VERB FIELDS [-> WANTED].
+// step is a line of a scenario: [until] OBJECT VERB FIELDS [-> WANTED] [meanwhile ALLOWED]...
 type step struct {
 	until        bool
 	object, verb string
 	fields, want line.Fields
+	meanwhile    []line.Fields
 }
 
 func parseStep(text string) (s step) {
-	text, want, _ := strings.Cut(text, " -> ")
+	parts := strings.Split(text, meanwhileMark)
+	for _, allowed := range parts[1:] {
+		s.meanwhile = append(s.meanwhile, line.Parse(allowed))
+	}
+	text, want, _ := strings.Cut(parts[0], " -> ")
 	text, s.until = strings.CutPrefix(text, "until ")
 	s.object, text, _ = strings.Cut(text, " ")
 	s.verb, text, _ = strings.Cut(text, " ")
