@@ -62,15 +62,15 @@ start_cluster() {
 	cp "$root/bin/busybox" "$work/pause"
 	printf 'FROM scratch\nCOPY busybox /\nUSER 65535\nENTRYPOINT ["/busybox", "sleep", "inf"]\n' >"$work/pause/Dockerfile"
 	import_image localhost/pause:1 "$work/pause"
-	eventually kubectl get --raw /readyz
+	await_api_server
 	daemon kube-controller-manager $config --leader-elect=false --service-account-private-key-file accounts.key
 	daemon kube-scheduler $config --leader-elect=false
 	daemon kubelet $config --config kubelet.yaml --node-ip $node
 	daemon kube-proxy $config --cluster-cidr 10.244.0.0/24 --conntrack-max-per-core 0 --oom-score-adj 0 \
 		--conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
 	daemon coredns
-	eventually kubectl wait --for condition=Ready node/machine
-	eventually kubectl get serviceaccount default
+	eventually 'NotFound|timed out' kubectl wait --for condition=Ready node/machine
+	eventually NotFound kubectl get serviceaccount default
 	kubectl label namespace default pod-security.kubernetes.io/enforce=restricted >/dev/null
 	kubectl create -f - >/dev/null <<-END
 		apiVersion: storage.k8s.io/v1

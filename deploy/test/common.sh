@@ -47,13 +47,21 @@ says() {
 # refused COMMAND... succeeds if the command fails.
 refused() { ! "$@"; }
 
+# eventually MEANWHILE COMMAND... repeats a read until it succeeds. The output of every failure must match the
+# extended regular expression MEANWHILE.
 eventually() {
+	local out
 	for _ in {1..600}; do
-		"$@" >/dev/null 2>&1 && return
+		out=$("${@:2}" 2>&1) && return
+		grep -qE -- "$1" <<<"$out" || break
 		sleep 0.5
 	done
 	tail -n 20 "$work"/*.log >&2 || true
-	"$@"
+	fail "${*:2} failed: $out"
+}
+
+await_api_server() {
+	eventually 'refused|readyz check failed|certificate-authority|handshake timeout' kubectl get --raw /readyz
 }
 
 # version_of CHECKOUT prints the version that the programs, the chart and the SDKs share.

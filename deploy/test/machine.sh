@@ -74,7 +74,7 @@ enlarge_disk() {
 boot() {
 	runc run --bundle "$work/machine" "$machine" </dev/null >>"$work/machine.log" 2>&1 &
 	booted=$!
-	eventually inside systemctl is-active multi-user.target
+	eventually 'does not exist|Failed to connect|not been booted|^inactive' inside systemctl is-active multi-user.target
 }
 
 # shut_down stops all services in order, as a reboot does.
