@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 
@@ -33,9 +34,9 @@ func TestSubscribersOfOneTopicFailAndReplayIndependently(t *testing.T) {
 		for range n {
 			next(group, "bad").Nack(0, "no")
 		}
-		processtest.Eventually(t, func() bool {
+		processtest.Eventually(t, func() error {
 			d, err := client.Admin().DescribeDeadLetters(ctx, group+".dead", 0)
-			return err == nil && d.Waiting == 1
+			return cmp.Or(err, processtest.Want(d.Waiting == 1, "%d dead letters are waiting", d.Waiting))
 		})
 		b.Ctl.Expect("dlq peek "+group+".dead", fmt.Sprintf(`0 (?s)orders/0@0 +%s +%d +nacked: no`, group, n))
 		b.Ctl.Expect("queue list -o json", fmt.Sprintf(`0 (?s)"dead_letter_topics":\["%s.dead"\],"dead_lettered":1`, group))

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -70,10 +71,13 @@ func startKafkaAt(t *testing.T, port, controllerPort string, settings ...string)
 	launch(t, append([]string{"./run-kafka", installed(t), t.TempDir(), port, controllerPort,
 		"auto.create.topics.enable=false", "offsets.topic.num.partitions=1",
 		"transaction.state.log.num.partitions=1"}, settings...)...)
-	processtest.Eventually(t, func() bool {
+	processtest.Eventually(t, func() error {
 		c, err := net.Dial("tcp", "127.0.0.1:"+port)
-		return err == nil && c.Close() == nil
-	})
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	}, syscall.ECONNREFUSED)
 	c := dial(t, "127.0.0.1:"+port)
 	processtest.Eventually(t, func() bool {
 		c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})

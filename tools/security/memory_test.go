@@ -153,10 +153,10 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	}
 	loaded := time.After(loadTime)
 	time.Sleep(loadTime / 2)
-	processtest.Eventually(t, func() bool {
+	processtest.Eventually(t, func() error {
 		request := &proto.ListOffsetsRequest{Items: offsets.Items[:2000]}
-		return bystander.Call(ctx, request, new(proto.ListOffsetsResponse)) == nil
-	})
+		return bystander.Call(ctx, request, new(proto.ListOffsetsResponse))
+	}, proto.CodeOverloaded)
 	<-loaded
 	cancel()
 	running.Wait()

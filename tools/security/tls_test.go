@@ -249,12 +249,12 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	// A revoked node loses its links, and gets no new one.
 	files := secure.FilesOf(s.dir, "node-1")
 	config.Certificates[0] = must(tls.LoadX509KeyPair(files.Cert, files.Key))
+	before := len(s.Logged())
 	writeCRL(s.path("crl"), nodes, config.Certificates...)
 	s.reload()
 	processtest.Eventually(t, func() bool {
-		_, since, _ := strings.Cut(s.Logged(), "were read anew")
-		return strings.Contains(since, `to another node","node":1`) ||
-			strings.Contains(s.Logged(), "node 1 is no longer trusted")
+		since := s.Logged()[before:]
+		return strings.Contains(since, "reloaded the TLS files") && strings.Contains(since, "node 1 is no longer trusted")
 	})
 	revoked := must(tls.Dial("tcp", away.Peers, config))
 	defer revoked.Close()
