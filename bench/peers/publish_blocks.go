@@ -16,13 +16,15 @@ var blocks = []struct {
 	reports    string // that the block needs, separated by spaces
 	render     func(*results) string
 }{
-	{readme, "figures", "table peers", headlineBlock},
+	{readme, "figures", "table peers loads/table", headlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
 	{performance, "latency", "table", latencyBlock},
 	{performance, "hops", "hops", hopsBlock},
 	{performance, "ladder", "ladder", ladderBlock},
+	{performance, "loads", "loads/table", loadsBlock},
+	{performance, "soak", "soak", soakBlock},
 	{performance, "replication", "table", replicationBlock},
 	{performance, "kafka", "peers", kafkaBlock},
 	{performance, "nats", "peers", natsBlock},
@@ -35,17 +37,19 @@ const rawSync = "raw write+fdatasync, p50"
 
 func headlineBlock(r *results) string {
 	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
+	latency := func(c *report.Comparison, name string) string {
+		return fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, name, "p50").Median),
+			number(r.figureOf(c, name, "p99").Median))
+	}
 	env := r.table.Environment
 	return table(
 		row{"256-byte messages, fsync before every ack", "Result"},
+		row{"One message at a time", latency(&r.table, "one-sync")},
+		row{"A million messages/s in prebuilt batches, 128 partitions", latency(&r.loads, "million")},
 		row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
 		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
-		row{"Prebuilt batches of 1,000 over raw sockets", rate(r.figure("batch-sync", "broker"))},
-		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
-			number(r.figure("one-sync", "p50").Median),
-			number(r.figure("one-sync", "p99").Median))},
-	) + fmt.Sprintf("\n\nThe figures come from %d runs of %g seconds on one broker, which shares %d cores (%s) with the client.",
-		r.table.Runs, r.table.Duration, env.Cores, env.CPUModel)
+	) + fmt.Sprintf("\n\nThese are medians of %d short runs on one broker, which shares %d cores (%s) with the client.",
+		r.table.Runs, env.Cores, env.CPUModel)
 }
 
 func setupBlock(r *results) string {
@@ -76,7 +80,7 @@ func brokerBlock(r *results) string {
 		row{"Batches of 1,000, 8 connections with 8 in flight each",
 			spread(r.figure("batch-sync", "broker")),
 			spread(r.figure("batch-sync", "broker, bytes"))},
-		row{"The disk alone: writes of the same size, each with an fsync", "",
+		row{"The disk alone, with an fsync for every batch", "",
 			spread(r.figure("batch-sync", "raw writes with fdatasync to new files"))},
 		row{"One message per request, 64 connections with 32 in flight each",
 			spread(r.rate("singles", "sync")), ""},
@@ -135,6 +139,41 @@ func ladderBlock(r *results) string {
 	}
 	return table(row{"Messages/s", "Per request", "p50 (ms)", "p95 (ms)", "p99 (ms)", "p99.9 (ms)", "No-op server, p99.9",
 		"Disk alone, p99.9", "Broker CPU (cores)"}, rows...) + "\n\n" + measuredOn(r.ladder.Environment)
+}
+
+func loadsBlock(r *results) string {
+	load := func(label, name, rate string) row {
+		figure := func(what string) report.Figure { return r.figureOf(&r.loads, name, what) }
+		return row{label, number(figure(rate).Median), spread(figure("p50")), spread(figure("p99"))}
+	}
+	return table(
+		row{"Workload", "Messages/s", "p50 (ms)", "p99 (ms)"},
+		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate"),
+		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end"),
+	)
+}
+
+// soakBlock summarizes the steps of each half of the run.
+func soakBlock(r *results) string {
+	steps := r.soak.Steps
+	if len(steps) < 2 || slices.ContainsFunc(steps, func(s report.LadderStep) bool {
+		return !s.Sustained() || s.Broker.BrokerResources == nil
+	}) {
+		r.err = errors.New("soak.json needs at least two steps, all sustained and with the broker's memory")
+		return ""
+	}
+	half := func(label string, steps []report.LadderStep) row {
+		var measured report.Row
+		for _, s := range steps {
+			measured.Record("p50", "", s.Broker.Latency.P50)
+			measured.Record("p99", "", s.Broker.Latency.P99)
+			measured.Record("memory", "", float64(s.Broker.BrokerResources.Resident)/1e6)
+		}
+		return row{label, spread(*measured.Figure("p50")), spread(*measured.Figure("p99")), spread(*measured.Figure("memory"))}
+	}
+	title := fmt.Sprintf("%d steps of %g s at %s messages/s", len(steps), steps[0].Seconds, number(steps[0].Offered))
+	return table(row{title, "p50 (ms)", "p99 (ms)", "Memory (MB)"},
+		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:]))
 }
 
 func replicationBlock(r *results) string {

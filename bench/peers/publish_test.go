@@ -36,9 +36,10 @@ func copyDocuments(t *testing.T) (root string) {
 // writeResults writes results for every published figure, except those whose row contains missing.
 func writeResults(t *testing.T, missing string) (dir string) {
 	table := report.Comparison{Environment: report.Environment{CPUModel: "Test CPU", Cores: 2, Version: "1.0"}}
-	for _, row := range strings.Fields("batch-sync one-sync fetch-sdk queue cluster-batch cluster-single cluster-one") {
+	for _, row := range strings.Fields("batch-sync one-sync fetch-sdk queue cluster-batch cluster-single cluster-one cluster-clients million") {
 		for _, what := range []string{"broker", "broker, bytes", "raw writes with fdatasync to new files", "p50", "p99", rawSync,
-			"broker and client", "records that may be kept", "catching up", "factor 3", "factor 1 on the same nodes"} {
+			"broker and client", "records that may be kept", "catching up", "factor 3", "factor 1 on the same nodes",
+			"rate", "end to end"} {
 			table.Row(row).Record(what, "", 0.2)
 		}
 	}
@@ -52,7 +53,8 @@ func writeResults(t *testing.T, missing string) (dir string) {
 	peers.Row("clients: kafka, 4 partitions").Notes = []string{"Apache Kafka 4.0"}
 	peers.Row("singles: nats, 128 streams").Notes = []string{"NATS 2.0"}
 	dir = t.TempDir()
-	for name, c := range map[string]*report.Comparison{"table.json": &table, "peers.json": &peers} {
+	check(t, os.Mkdir(filepath.Join(dir, "loads"), 0o777))
+	for name, c := range map[string]*report.Comparison{"table.json": &table, "loads/table.json": &table, "peers.json": &peers} {
 		c.Rows = slices.DeleteFunc(c.Rows, func(r report.Row) bool { return strings.Contains(r.Name, missing) })
 		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
 	}
@@ -101,6 +103,19 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 	if read(t, root, readme) != read(t, "../..", readme) {
 		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}
+}
+
+func TestTheSoakIsPublishedInHalves(t *testing.T) {
+	var r results
+	for _, p99 := range []float64{2, 2, 5, 5} {
+		broker := &report.Result{Records: 30_000, Seconds: 30, Latency: &report.Latency{P50: 1, P99: p99}}
+		broker.BrokerResources = &report.Resources{Resident: 9e6}
+		r.soak.Steps = append(r.soak.Steps, report.LadderStep{Offered: 1000, Seconds: 30, Broker: broker})
+	}
+	wantIn(t, soakBlock(&r), "4 steps of 30 s at 1,000 messages/s", "| Second half | 1 (1 to 1) | 5 (5 to 5) | 9 (9 to 9) |")
+	r.soak.Steps[3].Broker.Records = 100
+	soakBlock(&r)
+	wantIn(t, fmt.Sprint(r.err), "all sustained")
 }
 
 func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {

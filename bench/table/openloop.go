@@ -66,12 +66,8 @@ var millionArgs = []string{"produce", "--record-size=256", "--batch-records=100"
 
 // measureMillion measures latency at a million messages a second.
 func measureMillion(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
-	if err := t.warmUp(ctx, runSpec{server: broker, args: millionArgs}); err != nil {
-		return err
-	}
-	args := lasting(millionArgs, openTimes*t.Duration)
-	addCommand(row, args)
-	all, err := t.alternate(ctx, row, runSpec{server: broker, args: args})
+	addCommand(row, lasting(millionArgs, t.Duration))
+	all, err := t.alternateTimed(ctx, row, runSpec{server: broker, args: millionArgs})
 	if err != nil {
 		return err
 	}

@@ -92,6 +92,7 @@ var thresholds = []threshold{
 	{"scheduled-accuracy", figureP99, report.AtMost(50)},
 	{"open-loop", figureP99, report.AtMost(5)},
 	{"open-loop", figureP999, report.AtMost(15)},
+	{"million", "rate", report.AtLeast(990_000)},
 	{"light-load", figureCPU, report.AtMost(0.12)},
 	{"mixed-bulk", figureSlowdown, report.AtMost(4)},
 	{"mixed-bulk", figureBulkKept, report.AtLeast(0.70)},
