@@ -13,7 +13,8 @@ type AccessOp uint8
 const (
 	// Creates a user or a role.
 	AccessOpCreate AccessOp = 0
-	// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned everywhere.
+	// Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is unassigned
+	// everywhere.
 	AccessOpDelete AccessOp = 1
 	// Closes the principal's connections and rejects its authentication.
 	AccessOpDisable AccessOp = 2
@@ -40,12 +41,22 @@ const (
 	AccessOpSetVerifier AccessOp = 11
 	// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
 	AccessOpSetTransactionQuota AccessOp = 12
+	// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL has its own. Needs
+	// feature level 10.
+	AccessOpAddACL AccessOp = 13
+	// Removes the ACL that matches exactly, if there is one. The change's principal must be empty. Needs feature
+	// level 10.
+	AccessOpRemoveACL AccessOp = 14
+	// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
+	AccessOpSetProduceQuota AccessOp = 15
+	// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
+	AccessOpSetFetchQuota AccessOp = 16
 )
 
 // Valid reports whether the value is defined.
 func (v AccessOp) Valid() bool {
 	switch v {
-	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota, AccessOpSetVerifier, AccessOpSetTransactionQuota:
+	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota, AccessOpSetVerifier, AccessOpSetTransactionQuota, AccessOpAddACL, AccessOpRemoveACL, AccessOpSetProduceQuota, AccessOpSetFetchQuota:
 		return true
 	}
 	return false
@@ -80,6 +91,14 @@ func (v AccessOp) String() string {
 		return "set_verifier"
 	case AccessOpSetTransactionQuota:
 		return "set_transaction_quota"
+	case AccessOpAddACL:
+		return "add_acl"
+	case AccessOpRemoveACL:
+		return "remove_acl"
+	case AccessOpSetProduceQuota:
+		return "set_produce_quota"
+	case AccessOpSetFetchQuota:
+		return "set_fetch_quota"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -174,6 +193,138 @@ func (v Right) String() string {
 		return "operate"
 	case RightSecure:
 		return "secure"
+	}
+	return strconv.Itoa(int(v))
+}
+
+// ACLResource is the type of resource that an ACL applies to. The numbers are Kafka's.
+type ACLResource uint8
+
+const (
+	// Not valid in an ACL.
+	ACLResourceUnknown ACLResource = 0
+	// Topics.
+	ACLResourceTopic ACLResource = 2
+	// Consumer groups and queue groups.
+	ACLResourceGroup ACLResource = 3
+	// The cluster, whose name is kafka-cluster.
+	ACLResourceCluster ACLResource = 4
+	// Transactional IDs.
+	ACLResourceTransactionalID ACLResource = 5
+	// Delegation tokens. Such an ACL has no effect.
+	ACLResourceDelegationToken ACLResource = 6
+	// The owners of delegation tokens. Such an ACL has no effect.
+	ACLResourceUser ACLResource = 7
+)
+
+// Valid reports whether the value is defined.
+func (v ACLResource) Valid() bool {
+	switch v {
+	case ACLResourceUnknown, ACLResourceTopic, ACLResourceGroup, ACLResourceCluster, ACLResourceTransactionalID, ACLResourceDelegationToken, ACLResourceUser:
+		return true
+	}
+	return false
+}
+
+// String returns the value's name, or its number if it is unknown.
+func (v ACLResource) String() string {
+	switch v {
+	case ACLResourceUnknown:
+		return "unknown"
+	case ACLResourceTopic:
+		return "topic"
+	case ACLResourceGroup:
+		return "group"
+	case ACLResourceCluster:
+		return "cluster"
+	case ACLResourceTransactionalID:
+		return "transactional_id"
+	case ACLResourceDelegationToken:
+		return "delegation_token"
+	case ACLResourceUser:
+		return "user"
+	}
+	return strconv.Itoa(int(v))
+}
+
+// ACLOperation is the operation that an ACL allows or denies. The numbers are Kafka's.
+type ACLOperation uint8
+
+const (
+	// Not valid in an ACL.
+	ACLOperationUnknown ACLOperation = 0
+	// Every operation.
+	ACLOperationAll ACLOperation = 2
+	// Consume from a topic, or join a group.
+	ACLOperationRead ACLOperation = 3
+	// Produce to a topic, or use a transactional ID.
+	ACLOperationWrite ACLOperation = 4
+	// Create a topic.
+	ACLOperationCreate ACLOperation = 5
+	// Delete a topic, its records or a group.
+	ACLOperationDelete ACLOperation = 6
+	// Add partitions. On the cluster, manage users, ACLs and nodes.
+	ACLOperationAlter ACLOperation = 7
+	// View a resource.
+	ACLOperationDescribe ACLOperation = 8
+	// Act as a Kafka broker.
+	ACLOperationClusterAction ACLOperation = 9
+	// View settings.
+	ACLOperationDescribeConfigs ACLOperation = 10
+	// Change settings.
+	ACLOperationAlterConfigs ACLOperation = 11
+	// Get a producer ID.
+	ACLOperationIdempotentWrite ACLOperation = 12
+	// Create delegation tokens. It has no effect.
+	ACLOperationCreateTokens ACLOperation = 13
+	// View delegation tokens. It has no effect.
+	ACLOperationDescribeTokens ACLOperation = 14
+	// Use two-phase commit. It has no effect.
+	ACLOperationTwoPhaseCommit ACLOperation = 15
+)
+
+// Valid reports whether the value is defined.
+func (v ACLOperation) Valid() bool {
+	switch v {
+	case ACLOperationUnknown, ACLOperationAll, ACLOperationRead, ACLOperationWrite, ACLOperationCreate, ACLOperationDelete, ACLOperationAlter, ACLOperationDescribe, ACLOperationClusterAction, ACLOperationDescribeConfigs, ACLOperationAlterConfigs, ACLOperationIdempotentWrite, ACLOperationCreateTokens, ACLOperationDescribeTokens, ACLOperationTwoPhaseCommit:
+		return true
+	}
+	return false
+}
+
+// String returns the value's name, or its number if it is unknown.
+func (v ACLOperation) String() string {
+	switch v {
+	case ACLOperationUnknown:
+		return "unknown"
+	case ACLOperationAll:
+		return "all"
+	case ACLOperationRead:
+		return "read"
+	case ACLOperationWrite:
+		return "write"
+	case ACLOperationCreate:
+		return "create"
+	case ACLOperationDelete:
+		return "delete"
+	case ACLOperationAlter:
+		return "alter"
+	case ACLOperationDescribe:
+		return "describe"
+	case ACLOperationClusterAction:
+		return "cluster_action"
+	case ACLOperationDescribeConfigs:
+		return "describe_configs"
+	case ACLOperationAlterConfigs:
+		return "alter_configs"
+	case ACLOperationIdempotentWrite:
+		return "idempotent_write"
+	case ACLOperationCreateTokens:
+		return "create_tokens"
+	case ACLOperationDescribeTokens:
+		return "describe_tokens"
+	case ACLOperationTwoPhaseCommit:
+		return "two_phase_commit"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -322,10 +473,12 @@ type AccessChange struct {
 	Secret *AccessSecret
 	// For set_secret: how long the old password stays valid. At most one year. (Tag 3; omitted if 0.)
 	KeepOldMs uint64
-	// For set_quota and set_transaction_quota. (Tag 4; omitted if nil.)
+	// For the operations that set a quota. (Tag 4; omitted if nil.)
 	Quota *AccessQuota
 	// For set_verifier. (Tag 5; omitted if nil.)
 	Verifier *AccessVerifier
+	// For add_acl and remove_acl. (Tag 6; omitted if nil.)
+	ACL *AccessACL
 }
 
 // size is the number of bytes that append writes.
@@ -357,6 +510,10 @@ func (m *AccessChange) size() int {
 		tags++
 		n += sizeTag(5, m.Verifier.size())
 	}
+	if m.ACL != nil {
+		tags++
+		n += sizeTag(6, m.ACL.size())
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -384,6 +541,9 @@ func (m *AccessChange) append(b []byte) []byte {
 	if m.Verifier != nil {
 		tags++
 	}
+	if m.ACL != nil {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Grant != nil {
 		b = appendTag(b, 0, m.Grant.size())
@@ -409,6 +569,10 @@ func (m *AccessChange) append(b []byte) []byte {
 		b = appendTag(b, 5, m.Verifier.size())
 		b = m.Verifier.append(b)
 	}
+	if m.ACL != nil {
+		b = appendTag(b, 6, m.ACL.size())
+		b = m.ACL.append(b)
+	}
 	return b
 }
 
@@ -422,6 +586,7 @@ func (m *AccessChange) decode(r *reader) {
 	m.KeepOldMs = 0
 	m.Quota = nil
 	m.Verifier = nil
+	m.ACL = nil
 	tags := r.tags("access_change")
 	for tags.next(r) {
 		switch tags.tag {
@@ -441,10 +606,64 @@ func (m *AccessChange) decode(r *reader) {
 		case 5:
 			m.Verifier = new(AccessVerifier)
 			m.Verifier.decode(r)
+		case 6:
+			m.ACL = new(AccessACL)
+			m.ACL.decode(r)
 		default:
 			tags.skip(r)
 		}
 	}
+}
+
+// AccessACL is an access control entry, as in Kafka. It is stored as given.
+type AccessACL struct {
+	// In Kafka's spelling, such as User:alice, `User:*` or User:CN=shop,O=Example.
+	Principal string
+	// The client's IP address, or `*` for any.
+	Host string
+	// The resource type.
+	Resource ACLResource
+	// The resource's name, or `*` for any.
+	Name string
+	// True if name is a prefix.
+	Prefix bool
+	// The operation.
+	Operation ACLOperation
+	// True to deny the operation, which overrides grants and other ACLs.
+	Deny bool
+}
+
+// size is the number of bytes that append writes.
+func (m *AccessACL) size() int {
+	n := 5 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Principal))
+	n += sizeBytes(len(m.Host))
+	n += sizeBytes(len(m.Name))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *AccessACL) append(b []byte) []byte {
+	b = appendBytes(b, m.Principal)
+	b = appendBytes(b, m.Host)
+	b = append(b, byte(m.Resource))
+	b = appendBytes(b, m.Name)
+	b = appendBool(b, m.Prefix)
+	b = append(b, byte(m.Operation))
+	b = appendBool(b, m.Deny)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *AccessACL) decode(r *reader) {
+	m.Principal = r.string("access_acl.principal")
+	m.Host = r.string("access_acl.host")
+	m.Resource = ACLResource(r.u8("access_acl.resource"))
+	m.Name = r.string("access_acl.name")
+	m.Prefix = r.bool("access_acl.prefix")
+	m.Operation = ACLOperation(r.u8("access_acl.operation"))
+	m.Deny = r.bool("access_acl.deny")
+	r.skipTags("access_acl")
 }
 
 // AccessGrant is a permission on one name, or on all names with a prefix.

@@ -8,9 +8,13 @@ import "encoding/binary"
 type DescribeAccessRequest struct {
 	// The last name on the previous page, or empty for the first page.
 	After string
-	// True to include the password verifiers, for a backup. This needs the `secure` permission and is audited. (Tag
-	// 0; omitted if 0.)
+	// True to include the password verifiers, for a backup. This needs the `secure` permission and is audited. If
+	// there are deny ACLs, it also needs with_acls, so that a backup can't omit them. (Tag 0; omitted if 0.)
 	WithVerifiers bool
+	// True to list the ACLs after the last principal. (Tag 1; omitted if 0.)
+	WithACLs bool
+	// The last ACL on the previous page, if it had any. (Tag 2; omitted if nil.)
+	AfterACL *AccessACL
 }
 
 // size is the number of bytes that append writes.
@@ -21,6 +25,14 @@ func (m *DescribeAccessRequest) size() int {
 	if m.WithVerifiers {
 		tags++
 		n += sizeTag(0, 1)
+	}
+	if m.WithACLs {
+		tags++
+		n += sizeTag(1, 1)
+	}
+	if m.AfterACL != nil {
+		tags++
+		n += sizeTag(2, m.AfterACL.size())
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -33,10 +45,24 @@ func (m *DescribeAccessRequest) append(b []byte) []byte {
 	if m.WithVerifiers {
 		tags++
 	}
+	if m.WithACLs {
+		tags++
+	}
+	if m.AfterACL != nil {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.WithVerifiers {
 		b = appendTag(b, 0, 1)
 		b = appendBool(b, m.WithVerifiers)
+	}
+	if m.WithACLs {
+		b = appendTag(b, 1, 1)
+		b = appendBool(b, m.WithACLs)
+	}
+	if m.AfterACL != nil {
+		b = appendTag(b, 2, m.AfterACL.size())
+		b = m.AfterACL.append(b)
 	}
 	return b
 }
@@ -45,11 +71,18 @@ func (m *DescribeAccessRequest) append(b []byte) []byte {
 func (m *DescribeAccessRequest) decode(r *reader) {
 	m.After = r.string("describe_access_request.after")
 	m.WithVerifiers = false
+	m.WithACLs = false
+	m.AfterACL = nil
 	tags := r.tags("describe_access_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.WithVerifiers = r.bool("describe_access_request.with_verifiers")
+		case 1:
+			m.WithACLs = r.bool("describe_access_request.with_acls")
+		case 2:
+			m.AfterACL = new(AccessACL)
+			m.AfterACL.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -87,11 +120,17 @@ type DescribeAccessResponse struct {
 	Principals []AccessPrincipal
 	// True if another page follows.
 	More bool
+	// The ACLs on this page. (Tag 0; omitted if empty.)
+	ACLs []AccessACL
+	// True if the caller may not list all ACLs, and gets only those that apply to it. (Tag 1; omitted if 0.)
+	OnlyOwnACLs bool
+	// With with_acls: the distinguished name in the caller's certificate. (Tag 2; omitted if empty.)
+	CallerSubject string
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeAccessResponse) size() int {
-	n := 3 // fixed fields and the count of tags
+	n := 2 // fixed fields
 	n += sizeBytes(len(m.Caller))
 	n += sizeUvarint(uint64(len(m.CallerGroups)))
 	for i := range m.CallerGroups {
@@ -101,6 +140,25 @@ func (m *DescribeAccessResponse) size() int {
 	for i := range m.Principals {
 		n += m.Principals[i].size()
 	}
+	tags := uint64(0)
+	if len(m.ACLs) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.ACLs)))
+		for i := range m.ACLs {
+			body += m.ACLs[i].size()
+		}
+		n += sizeTag(0, body)
+	}
+	if m.OnlyOwnACLs {
+		tags++
+		n += sizeTag(1, 1)
+	}
+	if len(m.CallerSubject) > 0 {
+		tags++
+		n += sizeTag(2, sizeBytes(len(m.CallerSubject)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -117,7 +175,38 @@ func (m *DescribeAccessResponse) append(b []byte) []byte {
 		b = m.Principals[i].append(b)
 	}
 	b = appendBool(b, m.More)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.ACLs) > 0 {
+		tags++
+	}
+	if m.OnlyOwnACLs {
+		tags++
+	}
+	if len(m.CallerSubject) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.ACLs) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.ACLs)))
+		for i := range m.ACLs {
+			body += m.ACLs[i].size()
+		}
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.ACLs)))
+		for i := range m.ACLs {
+			b = m.ACLs[i].append(b)
+		}
+	}
+	if m.OnlyOwnACLs {
+		b = appendTag(b, 1, 1)
+		b = appendBool(b, m.OnlyOwnACLs)
+	}
+	if len(m.CallerSubject) > 0 {
+		b = appendTag(b, 2, sizeBytes(len(m.CallerSubject)))
+		b = appendBytes(b, m.CallerSubject)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -139,7 +228,28 @@ func (m *DescribeAccessResponse) decode(r *reader) {
 		}
 	}
 	m.More = r.bool("describe_access_response.more")
-	r.skipTags("describe_access_response")
+	m.ACLs = m.ACLs[:0]
+	m.OnlyOwnACLs = false
+	m.CallerSubject = ""
+	tags := r.tags("describe_access_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.ACLs = grow(m.ACLs, r.count("describe_access_response.acls", 8))
+			for i := range m.ACLs {
+				m.ACLs[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		case 1:
+			m.OnlyOwnACLs = r.bool("describe_access_response.only_own_acls")
+		case 2:
+			m.CallerSubject = r.string("describe_access_response.caller_subject")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

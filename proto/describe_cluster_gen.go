@@ -247,6 +247,8 @@ type ClusterNode struct {
 	// A listener that the node lacks and at least half of the nodes have. The node leads only partitions that no
 	// other node can. (Tag 1; omitted if empty.)
 	MissingListener string
+	// True while the node is much slower than the other nodes. (Tag 2; omitted if 0.)
+	Slow bool
 }
 
 // size is the number of bytes that append writes.
@@ -260,6 +262,10 @@ func (m *ClusterNode) size() int {
 	if len(m.MissingListener) > 0 {
 		tags++
 		n += sizeTag(1, sizeBytes(len(m.MissingListener)))
+	}
+	if m.Slow {
+		tags++
+		n += sizeTag(2, 1)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -281,6 +287,9 @@ func (m *ClusterNode) append(b []byte) []byte {
 	if len(m.MissingListener) > 0 {
 		tags++
 	}
+	if m.Slow {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Maintenance {
 		b = appendTag(b, 0, 1)
@@ -289,6 +298,10 @@ func (m *ClusterNode) append(b []byte) []byte {
 	if len(m.MissingListener) > 0 {
 		b = appendTag(b, 1, sizeBytes(len(m.MissingListener)))
 		b = appendBytes(b, m.MissingListener)
+	}
+	if m.Slow {
+		b = appendTag(b, 2, 1)
+		b = appendBool(b, m.Slow)
 	}
 	return b
 }
@@ -304,6 +317,7 @@ func (m *ClusterNode) decode(r *reader) {
 	m.Replicas = r.u32("cluster_node.replicas")
 	m.Maintenance = false
 	m.MissingListener = ""
+	m.Slow = false
 	tags := r.tags("cluster_node")
 	for tags.next(r) {
 		switch tags.tag {
@@ -311,6 +325,8 @@ func (m *ClusterNode) decode(r *reader) {
 			m.Maintenance = r.bool("cluster_node.maintenance")
 		case 1:
 			m.MissingListener = r.string("cluster_node.missing_listener")
+		case 2:
+			m.Slow = r.bool("cluster_node.slow")
 		default:
 			tags.skip(r)
 		}

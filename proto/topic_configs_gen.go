@@ -86,6 +86,9 @@ const (
 	TopicConfigMirrorKeepHistory = "mirror.keep.history"
 	// Comma-separated settings that a mirror does not copy from its source.
 	TopicConfigMirrorOwnSettings = "mirror.own.settings"
+	// Patterns of the topics that a mirror copies, separated by spaces. An excluded pattern begins with `!`. Empty
+	// means unknown.
+	TopicConfigMirrorSelection = "mirror.selection"
 	// Why a mirror is not following its source. Empty means that no problem is known.
 	TopicConfigMirrorProblem = "mirror.problem"
 	// Why a mirror's records may differ from its source's. Empty means that no difference is known.
@@ -94,4 +97,8 @@ const (
 	TopicConfigMirrorCaughtUp = "mirror.caught.up"
 	// The partitions' end offsets when a mirror was promoted, separated by commas. Empty means unknown.
 	TopicConfigMirrorPromotedOffsets = "mirror.promoted.offsets"
+	// The Unix time of the promotion in milliseconds, and then entries of the form MILLISECONDS:OFFSET,OFFSET,
+	// separated by spaces. Each says that a mirror's source had stored the partitions' records below those offsets
+	// by that Unix time. Before the promotion, the first field is `pending`.
+	TopicConfigMirrorSourceAges = "mirror.source.ages"
 )

@@ -145,7 +145,7 @@ func (c *check) compareSettings(topic string, settings sourceSettings, here map[
 func uncopiedSetting(key, value string, here map[string]string, warn func(text, advice string)) {
 	config, errs := core.ParseTopicConfig(map[string]string{key: value}, core.TopicConfig{})
 	list := config.List(nil)
-	switch i := slices.IndexFunc(list, func(s core.ConfigValue) bool { return s.Name == key }); {
+	switch i := slices.IndexFunc(list, func(s core.TopicSetting) bool { return s.Name == key }); {
 	case i >= 0:
 		if len(errs) > 0 || list[i].Value != here[key] {
 			warn("The mirror doesn't copy this setting.", "If you need it, set it with pulsectl topic alter once the topic exists.")

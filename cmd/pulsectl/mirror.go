@@ -94,7 +94,7 @@ func (f *mirrorFlags) source() (*mirror.Source, error) {
 
 // withMirror connects to the destination and, if useSource is set, to the source.
 func (s *session) withMirror(ctx context.Context, f *mirrorFlags, useSource bool, do func(*mirror.Mirror) error) (err error) {
-	if f.options.Config, err = settings(pairs); err != nil {
+	if f.options.Config, err = settings(f.config); err != nil {
 		return err
 	}
 	if err := mirror.CheckConfig(f.options.Config); err != nil {

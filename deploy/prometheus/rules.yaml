@@ -259,7 +259,7 @@ groups:
           severity: warning
         annotations:
           summary: "Partitions on node {{ $labels.instance }} are under-replicated"
-          description: "A follower has been out of sync for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up."
+          description: "A replica has been out of sync or missing for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up."
       - alert: PulseMQTopicWithoutFailover
         expr: |
           sum by (job, topic) (pulsemq_topic_partitions_without_failover) > 0
@@ -325,6 +325,14 @@ groups:
         annotations:
           summary: "A group on node {{ $labels.instance }} is not reading all of its topics"
           description: "A group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers. Split the group's topics among several groups, or delete topics that it no longer needs."
+      - alert: PulseMQGroupAtLimit
+        expr: |
+          sum by (job, group) (pulsemq_group_limit_reached{group!~"dlq-replay\\..*"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.group }} has reached a limit"
+          description: "The group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes. Depending on the limit, split the group, finalize the upgrade, delete unused groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60

@@ -6,8 +6,8 @@ export const AccessOp = {
   /** Creates a user or a role. */
   create: 0,
   /**
-   * Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
-   * everywhere.
+   * Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is
+   * unassigned everywhere.
    */
   delete: 1,
   /** Closes the principal's connections and rejects its authentication. */
@@ -43,6 +43,20 @@ export const AccessOp = {
   setVerifier: 11,
   /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
   setTransactionQuota: 12,
+  /**
+   * Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
+   * has its own. Needs feature level 10.
+   */
+  addAcl: 13,
+  /**
+   * Removes the ACL that matches exactly, if there is one. The change's principal must be empty.
+   * Needs feature level 10.
+   */
+  removeAcl: 14,
+  /** Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10. */
+  setProduceQuota: 15,
+  /** Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10. */
+  setFetchQuota: 16,
 } as const;
 
 /** The type of resource that a permission applies to. Unknown values are preserved as numbers. */
@@ -81,6 +95,64 @@ export const Right = {
   operate: 6,
   /** On the cluster: manage users, grants and quotas. */
   secure: 7,
+} as const;
+
+/**
+ * The type of resource that an ACL applies to. The numbers are Kafka's. Unknown values are
+ * preserved as numbers.
+ */
+export const AclResource = {
+  /** Not valid in an ACL. */
+  unknown: 0,
+  /** Topics. */
+  topic: 2,
+  /** Consumer groups and queue groups. */
+  group: 3,
+  /** The cluster, whose name is kafka-cluster. */
+  cluster: 4,
+  /** Transactional IDs. */
+  transactionalId: 5,
+  /** Delegation tokens. Such an ACL has no effect. */
+  delegationToken: 6,
+  /** The owners of delegation tokens. Such an ACL has no effect. */
+  user: 7,
+} as const;
+
+/**
+ * The operation that an ACL allows or denies. The numbers are Kafka's. Unknown values are
+ * preserved as numbers.
+ */
+export const AclOperation = {
+  /** Not valid in an ACL. */
+  unknown: 0,
+  /** Every operation. */
+  all: 2,
+  /** Consume from a topic, or join a group. */
+  read: 3,
+  /** Produce to a topic, or use a transactional ID. */
+  write: 4,
+  /** Create a topic. */
+  create: 5,
+  /** Delete a topic, its records or a group. */
+  delete: 6,
+  /** Add partitions. On the cluster, manage users, ACLs and nodes. */
+  alter: 7,
+  /** View a resource. */
+  describe: 8,
+  /** Act as a Kafka broker. */
+  clusterAction: 9,
+  /** View settings. */
+  describeConfigs: 10,
+  /** Change settings. */
+  alterConfigs: 11,
+  /** Get a producer ID. */
+  idempotentWrite: 12,
+  /** Create delegation tokens. It has no effect. */
+  createTokens: 13,
+  /** View delegation tokens. It has no effect. */
+  describeTokens: 14,
+  /** Use two-phase commit. It has no effect. */
+  twoPhaseCommit: 15,
 } as const;
 
 /** Lists the changes. */
@@ -165,10 +237,12 @@ export interface AccessChange {
   secret?: AccessSecret;
   /** For set_secret: how long the old password stays valid. At most one year. */
   keepOldMs?: bigint;
-  /** For set_quota and set_transaction_quota. */
+  /** For the operations that set a quota. */
   quota?: AccessQuota;
   /** For set_verifier. */
   verifier?: AccessVerifier;
+  /** For add_acl and remove_acl. */
+  acl?: AccessAcl;
 }
 
 export function readAccessChange(r: Reader): AccessChange {
@@ -195,6 +269,9 @@ export function readAccessChange(r: Reader): AccessChange {
         return true;
       case 5:
         m.verifier = readAccessVerifier(r);
+        return true;
+      case 6:
+        m.acl = readAccessAcl(r);
         return true;
       default:
         return false;
@@ -243,7 +320,56 @@ export function writeAccessChange(w: Writer, m: AccessChange): void {
       writeAccessVerifier(t, verifier);
     });
   }
+  const acl = m.acl;
+  if (acl !== undefined) {
+    tags.add(6, (t) => {
+      writeAccessAcl(t, acl);
+    });
+  }
   w.tags(tags);
+}
+
+/** An access control entry, as in Kafka. It is stored as given. */
+export interface AccessAcl {
+  /** In Kafka's spelling, such as User:alice, `User:*` or User:CN=shop,O=Example. */
+  principal: string;
+  /** The client's IP address, or `*` for any. */
+  host: string;
+  /** The resource type. */
+  resource: number;
+  /** The resource's name, or `*` for any. */
+  name: string;
+  /** True if name is a prefix. */
+  prefix: boolean;
+  /** The operation. */
+  operation: number;
+  /** True to deny the operation, which overrides grants and other ACLs. */
+  deny: boolean;
+}
+
+export function readAccessAcl(r: Reader): AccessAcl {
+  const m: AccessAcl = {
+    principal: r.string('access_acl.principal'),
+    host: r.string('access_acl.host'),
+    resource: r.u8('access_acl.resource'),
+    name: r.string('access_acl.name'),
+    prefix: r.bool('access_acl.prefix'),
+    operation: r.u8('access_acl.operation'),
+    deny: r.bool('access_acl.deny'),
+  };
+  r.skipTags('access_acl');
+  return m;
+}
+
+export function writeAccessAcl(w: Writer, m: AccessAcl): void {
+  w.string(m.principal);
+  w.string(m.host);
+  w.u8(m.resource);
+  w.string(m.name);
+  w.bool(m.prefix);
+  w.u8(m.operation);
+  w.bool(m.deny);
+  w.noTags();
 }
 
 /** A permission on one name, or on all names with a prefix. */

@@ -123,6 +123,8 @@ export interface ClusterNode {
    * partitions that no other node can.
    */
   missingListener?: string;
+  /** True while the node is much slower than the other nodes. */
+  slow?: boolean;
 }
 
 export function readClusterNode(r: Reader): ClusterNode {
@@ -142,6 +144,9 @@ export function readClusterNode(r: Reader): ClusterNode {
         return true;
       case 1:
         m.missingListener = r.string('cluster_node.missing_listener');
+        return true;
+      case 2:
+        m.slow = r.bool('cluster_node.slow');
         return true;
       default:
         return false;
@@ -169,6 +174,12 @@ export function writeClusterNode(w: Writer, m: ClusterNode): void {
   if (missingListener !== undefined && missingListener.length > 0) {
     tags.add(1, (t) => {
       t.string(missingListener);
+    });
+  }
+  const slow = m.slow;
+  if (slow === true) {
+    tags.add(2, (t) => {
+      t.bool(slow);
     });
   }
   w.tags(tags);

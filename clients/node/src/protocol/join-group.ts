@@ -43,7 +43,10 @@ export interface JoinGroupRequest {
    * value outside the broker's range, returns INVALID_TIMEOUT.
    */
   rebalanceTimeoutMs: number;
-  /** Up to 100 topics to read. A topic that does not exist yet is picked up when it is created. */
+  /**
+   * Up to 10,000 topics to read (100 before 0.5). A topic that does not exist yet is picked up
+   * when it is created.
+   */
   topics: string[];
   /**
    * An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes.

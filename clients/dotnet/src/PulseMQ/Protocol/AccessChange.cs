@@ -27,11 +27,14 @@ public sealed record AccessChange : IStructure<AccessChange>
     /// </summary>
     public ulong KeepOldMs { get; set; }
 
-    /// <summary>For set_quota and set_transaction_quota.</summary>
+    /// <summary>For the operations that set a quota.</summary>
     public AccessQuota? Quota { get; set; }
 
     /// <summary>For set_verifier.</summary>
     public AccessVerifier? Verifier { get; set; }
+
+    /// <summary>For add_acl and remove_acl.</summary>
+    public AccessAcl? Acl { get; set; }
 
     /// <inheritdoc/>
     public static AccessChange Read(Reader r)
@@ -62,6 +65,9 @@ public sealed record AccessChange : IStructure<AccessChange>
                     break;
                 case 5:
                     m.Verifier = AccessVerifier.Read(r);
+                    break;
+                case 6:
+                    m.Acl = AccessAcl.Read(r);
                     break;
                 default:
                     r.Skip();
@@ -100,6 +106,10 @@ public sealed record AccessChange : IStructure<AccessChange>
         if (Verifier is { } verifier)
         {
             tags.Add(5, t => verifier.Write(t));
+        }
+        if (Acl is { } acl)
+        {
+            tags.Add(6, t => acl.Write(t));
         }
         w.Tags(tags);
     }

@@ -11,8 +11,8 @@ public enum AccessOp : byte
     Create = 0,
 
     /// <summary>
-    /// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
-    /// everywhere.
+    /// Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is
+    /// unassigned everywhere.
     /// </summary>
     Delete = 1,
 
@@ -61,4 +61,26 @@ public enum AccessOp : byte
     /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
     /// </summary>
     SetTransactionQuota = 12,
+
+    /// <summary>
+    /// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
+    /// has its own. Needs feature level 10.
+    /// </summary>
+    AddAcl = 13,
+
+    /// <summary>
+    /// Removes the ACL that matches exactly, if there is one. The change's principal must be
+    /// empty. Needs feature level 10.
+    /// </summary>
+    RemoveAcl = 14,
+
+    /// <summary>
+    /// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
+    /// </summary>
+    SetProduceQuota = 15,
+
+    /// <summary>
+    /// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
+    /// </summary>
+    SetFetchQuota = 16,
 }

@@ -41,6 +41,9 @@ public sealed record ClusterNode : IStructure<ClusterNode>
     /// </summary>
     public string MissingListener { get; set; } = "";
 
+    /// <summary>True while the node is much slower than the other nodes.</summary>
+    public bool Slow { get; set; }
+
     /// <inheritdoc/>
     public static ClusterNode Read(Reader r)
     {
@@ -63,6 +66,9 @@ public sealed record ClusterNode : IStructure<ClusterNode>
                     break;
                 case 1:
                     m.MissingListener = r.Text("cluster_node.missing_listener");
+                    break;
+                case 2:
+                    m.Slow = r.Bool("cluster_node.slow");
                     break;
                 default:
                     r.Skip();
@@ -90,6 +96,10 @@ public sealed record ClusterNode : IStructure<ClusterNode>
         if (MissingListener.Length > 0)
         {
             tags.Add(1, t => t.Text(MissingListener));
+        }
+        if (Slow)
+        {
+            tags.Add(2, t => t.Bool(Slow));
         }
         w.Tags(tags);
     }

@@ -12,9 +12,16 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
 
     /// <summary>
     /// True to include the password verifiers, for a backup. This needs the `secure` permission
-    /// and is audited.
+    /// and is audited. If there are deny ACLs, it also needs with_acls, so that a backup can't
+    /// omit them.
     /// </summary>
     public bool WithVerifiers { get; set; }
+
+    /// <summary>True to list the ACLs after the last principal.</summary>
+    public bool WithAcls { get; set; }
+
+    /// <summary>The last ACL on the previous page, if it had any.</summary>
+    public AccessAcl? AfterAcl { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 61;
@@ -39,6 +46,12 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
                 case 0:
                     m.WithVerifiers = r.Bool("describe_access_request.with_verifiers");
                     break;
+                case 1:
+                    m.WithAcls = r.Bool("describe_access_request.with_acls");
+                    break;
+                case 2:
+                    m.AfterAcl = AccessAcl.Read(r);
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -55,6 +68,14 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
         if (WithVerifiers)
         {
             tags.Add(0, t => t.Bool(WithVerifiers));
+        }
+        if (WithAcls)
+        {
+            tags.Add(1, t => t.Bool(WithAcls));
+        }
+        if (AfterAcl is { } afterAcl)
+        {
+            tags.Add(2, t => afterAcl.Write(t));
         }
         w.Tags(tags);
     }

@@ -24,6 +24,17 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
     /// <summary>True if another page follows.</summary>
     public required bool More { get; init; }
 
+    /// <summary>The ACLs on this page.</summary>
+    public IReadOnlyList<AccessAcl> Acls { get; set; } = [];
+
+    /// <summary>
+    /// True if the caller may not list all ACLs, and gets only those that apply to it.
+    /// </summary>
+    public bool OnlyOwnAcls { get; set; }
+
+    /// <summary>With with_acls: the distinguished name in the caller's certificate.</summary>
+    public string CallerSubject { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 61;
 
@@ -44,7 +55,24 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
             Principals = r.List("describe_access_response.principals", 27, () => AccessPrincipal.Read(r)),
             More = r.Bool("describe_access_response.more"),
         };
-        r.SkipTags("describe_access_response");
+        foreach (var tag in r.Tags("describe_access_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Acls = r.List("describe_access_response.acls", 8, () => AccessAcl.Read(r));
+                    break;
+                case 1:
+                    m.OnlyOwnAcls = r.Bool("describe_access_response.only_own_acls");
+                    break;
+                case 2:
+                    m.CallerSubject = r.Text("describe_access_response.caller_subject");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -56,6 +84,19 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
         w.Bool(Complete);
         w.List(Principals, x => x.Write(w));
         w.Bool(More);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Acls.Count > 0)
+        {
+            tags.Add(0, t => t.List(Acls, x => x.Write(t)));
+        }
+        if (OnlyOwnAcls)
+        {
+            tags.Add(1, t => t.Bool(OnlyOwnAcls));
+        }
+        if (CallerSubject.Length > 0)
+        {
+            tags.Add(2, t => t.Text(CallerSubject));
+        }
+        w.Tags(tags);
     }
 }

@@ -17,8 +17,8 @@ class AccessOp:
     numbers.
 
     CREATE: Creates a user or a role.
-    DELETE: Deletes the principal with its passwords, grants and quota. A deleted role
-        is unassigned everywhere.
+    DELETE: Deletes the principal with its passwords, grants, allow ACLs and quota. A
+        deleted role is unassigned everywhere.
     DISABLE: Closes the principal's connections and rejects its authentication.
     ENABLE: Reverses disable.
     SET_SECRET: Sets a user's password. The old password stays valid for keep_old_ms. To
@@ -36,6 +36,14 @@ class AccessOp:
         verifier with only `mechanism` set. Needs feature level 5.
     SET_TRANSACTION_QUOTA: Sets only the quota's transactional_ids. 0 removes that
         limit. Needs feature level 9.
+    ADD_ACL: Stores an ACL if it does not exist. The change's principal must be empty,
+        because the ACL has its own. Needs feature level 10.
+    REMOVE_ACL: Removes the ACL that matches exactly, if there is one. The change's
+        principal must be empty. Needs feature level 10.
+    SET_PRODUCE_QUOTA: Sets only the quota's produce_bytes. 0 removes that limit. Needs
+        feature level 10.
+    SET_FETCH_QUOTA: Sets only the quota's fetch_bytes. 0 removes that limit. Needs
+        feature level 10.
     """
 
     CREATE = 0
@@ -51,6 +59,10 @@ class AccessOp:
     SET_QUOTA = 10
     SET_VERIFIER = 11
     SET_TRANSACTION_QUOTA = 12
+    ADD_ACL = 13
+    REMOVE_ACL = 14
+    SET_PRODUCE_QUOTA = 15
+    SET_FETCH_QUOTA = 16
 
 
 class Resource:
@@ -93,6 +105,66 @@ class Right:
     JOIN = 5
     OPERATE = 6
     SECURE = 7
+
+
+class AclResource:
+    """The type of resource that an ACL applies to. The numbers are Kafka's. Unknown values are
+    preserved as numbers.
+
+    UNKNOWN: Not valid in an ACL.
+    TOPIC: Topics.
+    GROUP: Consumer groups and queue groups.
+    CLUSTER: The cluster, whose name is kafka-cluster.
+    TRANSACTIONAL_ID: Transactional IDs.
+    DELEGATION_TOKEN: Delegation tokens. Such an ACL has no effect.
+    USER: The owners of delegation tokens. Such an ACL has no effect.
+    """
+
+    UNKNOWN = 0
+    TOPIC = 2
+    GROUP = 3
+    CLUSTER = 4
+    TRANSACTIONAL_ID = 5
+    DELEGATION_TOKEN = 6
+    USER = 7
+
+
+class AclOperation:
+    """The operation that an ACL allows or denies. The numbers are Kafka's. Unknown values are
+    preserved as numbers.
+
+    UNKNOWN: Not valid in an ACL.
+    ALL: Every operation.
+    READ: Consume from a topic, or join a group.
+    WRITE: Produce to a topic, or use a transactional ID.
+    CREATE: Create a topic.
+    DELETE: Delete a topic, its records or a group.
+    ALTER: Add partitions. On the cluster, manage users, ACLs and nodes.
+    DESCRIBE: View a resource.
+    CLUSTER_ACTION: Act as a Kafka broker.
+    DESCRIBE_CONFIGS: View settings.
+    ALTER_CONFIGS: Change settings.
+    IDEMPOTENT_WRITE: Get a producer ID.
+    CREATE_TOKENS: Create delegation tokens. It has no effect.
+    DESCRIBE_TOKENS: View delegation tokens. It has no effect.
+    TWO_PHASE_COMMIT: Use two-phase commit. It has no effect.
+    """
+
+    UNKNOWN = 0
+    ALL = 2
+    READ = 3
+    WRITE = 4
+    CREATE = 5
+    DELETE = 6
+    ALTER = 7
+    DESCRIBE = 8
+    CLUSTER_ACTION = 9
+    DESCRIBE_CONFIGS = 10
+    ALTER_CONFIGS = 11
+    IDEMPOTENT_WRITE = 12
+    CREATE_TOKENS = 13
+    DESCRIBE_TOKENS = 14
+    TWO_PHASE_COMMIT = 15
 
 
 class AlterAccessRequest(Message):
@@ -190,8 +262,9 @@ class AccessChange(Structure):
     secret: For set_secret.
     keep_old_ms: For set_secret: how long the old password stays valid. At most one
         year.
-    quota: For set_quota and set_transaction_quota.
+    quota: For the operations that set a quota.
     verifier: For set_verifier.
+    acl: For add_acl and remove_acl.
     """
 
     __slots__ = (
@@ -203,6 +276,7 @@ class AccessChange(Structure):
         "keep_old_ms",
         "quota",
         "verifier",
+        "acl",
     )
 
     def __init__(
@@ -215,6 +289,7 @@ class AccessChange(Structure):
         keep_old_ms: int = 0,
         quota: AccessQuota | None = None,
         verifier: AccessVerifier | None = None,
+        acl: AccessAcl | None = None,
     ) -> None:
         self.op = op
         self.principal = principal
@@ -224,6 +299,7 @@ class AccessChange(Structure):
         self.keep_old_ms = keep_old_ms
         self.quota = quota
         self.verifier = verifier
+        self.acl = acl
 
     @classmethod
     def read(cls, r: Reader) -> AccessChange:
@@ -235,6 +311,7 @@ class AccessChange(Structure):
         keep_old_ms: int = 0
         quota: AccessQuota | None = None
         verifier: AccessVerifier | None = None
+        acl: AccessAcl | None = None
         for tag in r.tags("access_change"):
             if tag == 0:
                 grant = AccessGrant.read(r)
@@ -248,6 +325,8 @@ class AccessChange(Structure):
                 quota = AccessQuota.read(r)
             elif tag == 5:
                 verifier = AccessVerifier.read(r)
+            elif tag == 6:
+                acl = AccessAcl.read(r)
             else:
                 r.skip_value()
         return cls(
@@ -259,6 +338,7 @@ class AccessChange(Structure):
             keep_old_ms,
             quota,
             verifier,
+            acl,
         )
 
     def write(self, b: bytearray) -> None:
@@ -289,7 +369,83 @@ class AccessChange(Structure):
             value = bytearray()
             self.verifier.write(value)
             tags.add(5, value)
+        if self.acl is not None:
+            value = bytearray()
+            self.acl.write(value)
+            tags.add(6, value)
         tags.end(b)
+
+
+class AccessAcl(Structure):
+    """An access control entry, as in Kafka. It is stored as given.
+
+    principal: In Kafka's spelling, such as User:alice, `User:*` or
+        User:CN=shop,O=Example.
+    host: The client's IP address, or `*` for any.
+    resource: The resource type.
+    name: The resource's name, or `*` for any.
+    prefix: True if name is a prefix.
+    operation: The operation.
+    deny: True to deny the operation, which overrides grants and other ACLs.
+    """
+
+    __slots__ = (
+        "principal",
+        "host",
+        "resource",
+        "name",
+        "prefix",
+        "operation",
+        "deny",
+    )
+
+    def __init__(
+        self,
+        principal: str,
+        host: str,
+        resource: int,
+        name: str,
+        prefix: bool,
+        operation: int,
+        deny: bool,
+    ) -> None:
+        self.principal = principal
+        self.host = host
+        self.resource = resource
+        self.name = name
+        self.prefix = prefix
+        self.operation = operation
+        self.deny = deny
+
+    @classmethod
+    def read(cls, r: Reader) -> AccessAcl:
+        principal = r.text("access_acl.principal")
+        host = r.text("access_acl.host")
+        resource = r.one(_L2, "access_acl.resource")
+        name = r.text("access_acl.name")
+        prefix = r.bool("access_acl.prefix")
+        operation = r.one(_L2, "access_acl.operation")
+        deny = r.bool("access_acl.deny")
+        r.skip_tags("access_acl")
+        return cls(
+            principal,
+            host,
+            resource,
+            name,
+            prefix,
+            operation,
+            deny,
+        )
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.principal.encode())
+        put_bytes(b, self.host.encode())
+        b += _L2.pack(self.resource)
+        put_bytes(b, self.name.encode())
+        b.append(self.prefix)
+        b += _L2.pack(self.operation)
+        b.append(self.deny)
+        b.append(0)
 
 
 class AccessGrant(Structure):

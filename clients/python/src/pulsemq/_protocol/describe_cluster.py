@@ -159,6 +159,7 @@ class ClusterNode(Structure):
     maintenance: True if the node is in maintenance mode.
     missing_listener: A listener that the node lacks and at least half of the nodes
         have. The node leads only partitions that no other node can.
+    slow: True while the node is much slower than the other nodes.
     """
 
     __slots__ = (
@@ -171,6 +172,7 @@ class ClusterNode(Structure):
         "replicas",
         "maintenance",
         "missing_listener",
+        "slow",
     )
 
     def __init__(
@@ -184,6 +186,7 @@ class ClusterNode(Structure):
         replicas: int,
         maintenance: bool = False,
         missing_listener: str = "",
+        slow: bool = False,
     ) -> None:
         self.node_id = node_id
         self.state = state
@@ -194,6 +197,7 @@ class ClusterNode(Structure):
         self.replicas = replicas
         self.maintenance = maintenance
         self.missing_listener = missing_listener
+        self.slow = slow
 
     @classmethod
     def read(cls, r: Reader) -> ClusterNode:
@@ -203,11 +207,14 @@ class ClusterNode(Structure):
         level_max, leaders, replicas = r.unpack(_L2, "cluster_node.level_max")
         maintenance: bool = False
         missing_listener: str = ""
+        slow: bool = False
         for tag in r.tags("cluster_node"):
             if tag == 0:
                 maintenance = r.bool("cluster_node.maintenance")
             elif tag == 1:
                 missing_listener = r.text("cluster_node.missing_listener")
+            elif tag == 2:
+                slow = r.bool("cluster_node.slow")
             else:
                 r.skip_value()
         return cls(
@@ -220,6 +227,7 @@ class ClusterNode(Structure):
             replicas,
             maintenance,
             missing_listener,
+            slow,
         )
 
     def write(self, b: bytearray) -> None:
@@ -236,4 +244,8 @@ class ClusterNode(Structure):
             value = bytearray()
             put_bytes(value, self.missing_listener.encode())
             tags.add(1, value)
+        if self.slow:
+            value = bytearray()
+            value.append(self.slow)
+            tags.add(2, value)
         tags.end(b)

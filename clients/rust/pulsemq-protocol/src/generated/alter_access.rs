@@ -13,8 +13,8 @@ pub struct AccessOp(pub u8);
 impl AccessOp {
     /// Creates a user or a role.
     pub const CREATE: Self = Self(0);
-    /// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
-    /// everywhere.
+    /// Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is
+    /// unassigned everywhere.
     pub const DELETE: Self = Self(1);
     /// Closes the principal's connections and rejects its authentication.
     pub const DISABLE: Self = Self(2);
@@ -43,6 +43,16 @@ impl AccessOp {
     pub const SET_VERIFIER: Self = Self(11);
     /// Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9.
     pub const SET_TRANSACTION_QUOTA: Self = Self(12);
+    /// Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
+    /// has its own. Needs feature level 10.
+    pub const ADD_ACL: Self = Self(13);
+    /// Removes the ACL that matches exactly, if there is one. The change's principal must be
+    /// empty. Needs feature level 10.
+    pub const REMOVE_ACL: Self = Self(14);
+    /// Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10.
+    pub const SET_PRODUCE_QUOTA: Self = Self(15);
+    /// Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10.
+    pub const SET_FETCH_QUOTA: Self = Self(16);
 }
 
 /// The type of resource that a permission applies to. Unknown values are preserved.
@@ -83,6 +93,66 @@ impl Right {
     pub const OPERATE: Self = Self(6);
     /// On the cluster: manage users, grants and quotas.
     pub const SECURE: Self = Self(7);
+}
+
+/// The type of resource that an ACL applies to. The numbers are Kafka's. Unknown values are
+/// preserved.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct AclResource(pub u8);
+
+impl AclResource {
+    /// Not valid in an ACL.
+    pub const UNKNOWN: Self = Self(0);
+    /// Topics.
+    pub const TOPIC: Self = Self(2);
+    /// Consumer groups and queue groups.
+    pub const GROUP: Self = Self(3);
+    /// The cluster, whose name is kafka-cluster.
+    pub const CLUSTER: Self = Self(4);
+    /// Transactional IDs.
+    pub const TRANSACTIONAL_ID: Self = Self(5);
+    /// Delegation tokens. Such an ACL has no effect.
+    pub const DELEGATION_TOKEN: Self = Self(6);
+    /// The owners of delegation tokens. Such an ACL has no effect.
+    pub const USER: Self = Self(7);
+}
+
+/// The operation that an ACL allows or denies. The numbers are Kafka's. Unknown values are
+/// preserved.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct AclOperation(pub u8);
+
+impl AclOperation {
+    /// Not valid in an ACL.
+    pub const UNKNOWN: Self = Self(0);
+    /// Every operation.
+    pub const ALL: Self = Self(2);
+    /// Consume from a topic, or join a group.
+    pub const READ: Self = Self(3);
+    /// Produce to a topic, or use a transactional ID.
+    pub const WRITE: Self = Self(4);
+    /// Create a topic.
+    pub const CREATE: Self = Self(5);
+    /// Delete a topic, its records or a group.
+    pub const DELETE: Self = Self(6);
+    /// Add partitions. On the cluster, manage users, ACLs and nodes.
+    pub const ALTER: Self = Self(7);
+    /// View a resource.
+    pub const DESCRIBE: Self = Self(8);
+    /// Act as a Kafka broker.
+    pub const CLUSTER_ACTION: Self = Self(9);
+    /// View settings.
+    pub const DESCRIBE_CONFIGS: Self = Self(10);
+    /// Change settings.
+    pub const ALTER_CONFIGS: Self = Self(11);
+    /// Get a producer ID.
+    pub const IDEMPOTENT_WRITE: Self = Self(12);
+    /// Create delegation tokens. It has no effect.
+    pub const CREATE_TOKENS: Self = Self(13);
+    /// View delegation tokens. It has no effect.
+    pub const DESCRIBE_TOKENS: Self = Self(14);
+    /// Use two-phase commit. It has no effect.
+    pub const TWO_PHASE_COMMIT: Self = Self(15);
 }
 
 /// Lists the changes.
@@ -180,10 +250,12 @@ pub struct AccessChange {
     pub secret: Option<AccessSecret>,
     /// For set_secret: how long the old password stays valid. At most one year.
     pub keep_old_ms: u64,
-    /// For set_quota and set_transaction_quota.
+    /// For the operations that set a quota.
     pub quota: Option<AccessQuota>,
     /// For set_verifier.
     pub verifier: Option<AccessVerifier>,
+    /// For add_acl and remove_acl.
+    pub acl: Option<AccessAcl>,
 }
 
 impl Structure for AccessChange {
@@ -201,6 +273,7 @@ impl Structure for AccessChange {
                 3 => m.keep_old_ms = r.u64("access_change.keep_old_ms")?,
                 4 => m.quota = Some(AccessQuota::read(r)?),
                 5 => m.verifier = Some(AccessVerifier::read(r)?),
+                6 => m.acl = Some(AccessAcl::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -230,7 +303,56 @@ impl Structure for AccessChange {
         if let Some(x) = &self.verifier {
             tags.add(5, |b| x.write(b));
         }
+        if let Some(x) = &self.acl {
+            tags.add(6, |b| x.write(b));
+        }
         b.put_tags(&tags);
+    }
+}
+
+/// An access control entry, as in Kafka. It is stored as given.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccessAcl {
+    /// In Kafka's spelling, such as User:alice, `User:*` or User:CN=shop,O=Example.
+    pub principal: String,
+    /// The client's IP address, or `*` for any.
+    pub host: String,
+    /// The resource type.
+    pub resource: AclResource,
+    /// The resource's name, or `*` for any.
+    pub name: String,
+    /// True if name is a prefix.
+    pub prefix: bool,
+    /// The operation.
+    pub operation: AclOperation,
+    /// True to deny the operation, which overrides grants and other ACLs.
+    pub deny: bool,
+}
+
+impl Structure for AccessAcl {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            principal: r.string("access_acl.principal")?,
+            host: r.string("access_acl.host")?,
+            resource: AclResource(r.u8("access_acl.resource")?),
+            name: r.string("access_acl.name")?,
+            prefix: r.bool("access_acl.prefix")?,
+            operation: AclOperation(r.u8("access_acl.operation")?),
+            deny: r.bool("access_acl.deny")?,
+        };
+        r.skip_tags("access_acl")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.principal.as_bytes());
+        b.put_sized(self.host.as_bytes());
+        b.put_number(self.resource.0);
+        b.put_sized(self.name.as_bytes());
+        b.put_number(u8::from(self.prefix));
+        b.put_number(self.operation.0);
+        b.put_number(u8::from(self.deny));
+        b.put_no_tags();
     }
 }
 

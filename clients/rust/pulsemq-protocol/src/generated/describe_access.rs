@@ -12,8 +12,13 @@ pub struct DescribeAccessRequest {
     /// The last name on the previous page, or empty for the first page.
     pub after: String,
     /// True to include the password verifiers, for a backup. This needs the `secure` permission
-    /// and is audited.
+    /// and is audited. If there are deny ACLs, it also needs with_acls, so that a backup can't
+    /// omit them.
     pub with_verifiers: bool,
+    /// True to list the ACLs after the last principal.
+    pub with_acls: bool,
+    /// The last ACL on the previous page, if it had any.
+    pub after_acl: Option<AccessAcl>,
 }
 
 impl Structure for DescribeAccessRequest {
@@ -25,6 +30,8 @@ impl Structure for DescribeAccessRequest {
         r.tags("describe_access_request", |tag, r| {
             match tag {
                 0 => m.with_verifiers = r.bool("describe_access_request.with_verifiers")?,
+                1 => m.with_acls = r.bool("describe_access_request.with_acls")?,
+                2 => m.after_acl = Some(AccessAcl::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -37,6 +44,12 @@ impl Structure for DescribeAccessRequest {
         let mut tags = Tags::default();
         if self.with_verifiers {
             tags.add(0, |b| b.put_number(u8::from(self.with_verifiers)));
+        }
+        if self.with_acls {
+            tags.add(1, |b| b.put_number(u8::from(self.with_acls)));
+        }
+        if let Some(x) = &self.after_acl {
+            tags.add(2, |b| x.write(b));
         }
         b.put_tags(&tags);
     }
@@ -65,18 +78,33 @@ pub struct DescribeAccessResponse {
     pub principals: Vec<AccessPrincipal>,
     /// True if another page follows.
     pub more: bool,
+    /// The ACLs on this page.
+    pub acls: Vec<AccessAcl>,
+    /// True if the caller may not list all ACLs, and gets only those that apply to it.
+    pub only_own_acls: bool,
+    /// With with_acls: the distinguished name in the caller's certificate.
+    pub caller_subject: String,
 }
 
 impl Structure for DescribeAccessResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             caller: r.string("describe_access_response.caller")?,
             caller_groups: r.list("describe_access_response.caller_groups", 1, |r| r.string("describe_access_response.caller_groups"))?,
             complete: r.bool("describe_access_response.complete")?,
             principals: r.list("describe_access_response.principals", 27, AccessPrincipal::read)?,
             more: r.bool("describe_access_response.more")?,
+            ..Self::default()
         };
-        r.skip_tags("describe_access_response")?;
+        r.tags("describe_access_response", |tag, r| {
+            match tag {
+                0 => m.acls = r.list("describe_access_response.acls", 8, AccessAcl::read)?,
+                1 => m.only_own_acls = r.bool("describe_access_response.only_own_acls")?,
+                2 => m.caller_subject = r.string("describe_access_response.caller_subject")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -86,7 +114,17 @@ impl Structure for DescribeAccessResponse {
         b.put_number(u8::from(self.complete));
         b.put_list(&self.principals, |b, x| x.write(b));
         b.put_number(u8::from(self.more));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.acls.is_empty() {
+            tags.add(0, |b| b.put_list(&self.acls, |b, x| x.write(b)));
+        }
+        if self.only_own_acls {
+            tags.add(1, |b| b.put_number(u8::from(self.only_own_acls)));
+        }
+        if !self.caller_subject.is_empty() {
+            tags.add(2, |b| b.put_sized(self.caller_subject.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 

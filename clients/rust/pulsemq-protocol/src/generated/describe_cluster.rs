@@ -139,6 +139,8 @@ pub struct ClusterNode {
     /// A listener that the node lacks and at least half of the nodes have. The node leads only
     /// partitions that no other node can.
     pub missing_listener: String,
+    /// True while the node is much slower than the other nodes.
+    pub slow: bool,
 }
 
 impl Structure for ClusterNode {
@@ -157,6 +159,7 @@ impl Structure for ClusterNode {
             match tag {
                 0 => m.maintenance = r.bool("cluster_node.maintenance")?,
                 1 => m.missing_listener = r.string("cluster_node.missing_listener")?,
+                2 => m.slow = r.bool("cluster_node.slow")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -178,6 +181,9 @@ impl Structure for ClusterNode {
         }
         if !self.missing_listener.is_empty() {
             tags.add(1, |b| b.put_sized(self.missing_listener.as_bytes()));
+        }
+        if self.slow {
+            tags.add(2, |b| b.put_number(u8::from(self.slow)));
         }
         b.put_tags(&tags);
     }

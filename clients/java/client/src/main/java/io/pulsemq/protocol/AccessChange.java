@@ -14,8 +14,9 @@ import io.pulsemq.wire.Writer;
  * @param role For assign and unassign, as role:NAME.
  * @param secret For set_secret.
  * @param keepOldMs For set_secret: how long the old password stays valid. At most one year.
- * @param quota For set_quota and set_transaction_quota.
+ * @param quota For the operations that set a quota.
  * @param verifier For set_verifier.
+ * @param acl For add_acl and remove_acl.
  */
 public record AccessChange(
     int op,
@@ -25,12 +26,13 @@ public record AccessChange(
     AccessSecret secret,
     long keepOldMs,
     AccessQuota quota,
-    AccessVerifier verifier) {
+    AccessVerifier verifier,
+    AccessAcl acl) {
   /** Omits the tagged fields. */
   public AccessChange(
       int op,
       String principal) {
-    this(op, principal, null, "", null, 0, null, null);
+    this(op, principal, null, "", null, 0, null, null, null);
   }
 
   /** Omits the tagged fields after {@code grant}. */
@@ -38,7 +40,7 @@ public record AccessChange(
       int op,
       String principal,
       AccessGrant grant) {
-    this(op, principal, grant, "", null, 0, null, null);
+    this(op, principal, grant, "", null, 0, null, null, null);
   }
 
   /** Omits the tagged fields after {@code role}. */
@@ -47,7 +49,7 @@ public record AccessChange(
       String principal,
       AccessGrant grant,
       String role) {
-    this(op, principal, grant, role, null, 0, null, null);
+    this(op, principal, grant, role, null, 0, null, null, null);
   }
 
   /** Omits the tagged fields after {@code secret}. */
@@ -57,7 +59,7 @@ public record AccessChange(
       AccessGrant grant,
       String role,
       AccessSecret secret) {
-    this(op, principal, grant, role, secret, 0, null, null);
+    this(op, principal, grant, role, secret, 0, null, null, null);
   }
 
   /** Omits the tagged fields after {@code keepOldMs}. */
@@ -68,7 +70,7 @@ public record AccessChange(
       String role,
       AccessSecret secret,
       long keepOldMs) {
-    this(op, principal, grant, role, secret, keepOldMs, null, null);
+    this(op, principal, grant, role, secret, keepOldMs, null, null, null);
   }
 
   /** Omits the tagged fields after {@code quota}. */
@@ -80,37 +82,55 @@ public record AccessChange(
       AccessSecret secret,
       long keepOldMs,
       AccessQuota quota) {
-    this(op, principal, grant, role, secret, keepOldMs, quota, null);
+    this(op, principal, grant, role, secret, keepOldMs, quota, null, null);
+  }
+
+  /** Omits the tagged fields after {@code verifier}. */
+  public AccessChange(
+      int op,
+      String principal,
+      AccessGrant grant,
+      String role,
+      AccessSecret secret,
+      long keepOldMs,
+      AccessQuota quota,
+      AccessVerifier verifier) {
+    this(op, principal, grant, role, secret, keepOldMs, quota, verifier, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withGrant(AccessGrant grant) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withRole(String role) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withSecret(AccessSecret secret) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withKeepOldMs(long keepOldMs) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withQuota(AccessQuota quota) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withVerifier(AccessVerifier verifier) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessChange withAcl(AccessAcl acl) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -123,6 +143,7 @@ public record AccessChange(
     long keepOldMs = 0;
     AccessQuota quota = null;
     AccessVerifier verifier = null;
+    AccessAcl acl = null;
     for (Reader.TaggedFields tags = r.tags("access_change"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> grant = AccessGrant.read(r);
@@ -131,10 +152,11 @@ public record AccessChange(
         case 3 -> keepOldMs = r.u64("access_change.keep_old_ms");
         case 4 -> quota = AccessQuota.read(r);
         case 5 -> verifier = AccessVerifier.read(r);
+        case 6 -> acl = AccessAcl.read(r);
         default -> tags.skip();
       }
     }
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier, acl);
   }
 
   /** Writes the structure. */
@@ -159,6 +181,9 @@ public record AccessChange(
     }
     if (verifier != null) {
       tags.add(5, t -> verifier.write(t));
+    }
+    if (acl != null) {
+      tags.add(6, t -> acl.write(t));
     }
     w.tags(tags);
   }

@@ -11,8 +11,8 @@ public final class AccessOp {
   public static final int CREATE = 0;
 
   /**
-   * Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
-   * everywhere.
+   * Deletes the principal with its passwords, grants, allow ACLs and quota. A deleted role is
+   * unassigned everywhere.
    */
   public static final int DELETE = 1;
 
@@ -59,4 +59,22 @@ public final class AccessOp {
 
   /** Sets only the quota's transactional_ids. 0 removes that limit. Needs feature level 9. */
   public static final int SET_TRANSACTION_QUOTA = 12;
+
+  /**
+   * Stores an ACL if it does not exist. The change's principal must be empty, because the ACL
+   * has its own. Needs feature level 10.
+   */
+  public static final int ADD_ACL = 13;
+
+  /**
+   * Removes the ACL that matches exactly, if there is one. The change's principal must be empty.
+   * Needs feature level 10.
+   */
+  public static final int REMOVE_ACL = 14;
+
+  /** Sets only the quota's produce_bytes. 0 removes that limit. Needs feature level 10. */
+  public static final int SET_PRODUCE_QUOTA = 15;
+
+  /** Sets only the quota's fetch_bytes. 0 removes that limit. Needs feature level 10. */
+  public static final int SET_FETCH_QUOTA = 16;
 }

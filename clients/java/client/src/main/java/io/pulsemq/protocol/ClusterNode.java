@@ -18,6 +18,7 @@ import io.pulsemq.wire.Writer;
  * @param maintenance True if the node is in maintenance mode.
  * @param missingListener A listener that the node lacks and at least half of the nodes have.
  *     The node leads only partitions that no other node can.
+ * @param slow True while the node is much slower than the other nodes.
  */
 public record ClusterNode(
     long nodeId,
@@ -28,7 +29,8 @@ public record ClusterNode(
     long leaders,
     long replicas,
     boolean maintenance,
-    String missingListener) {
+    String missingListener,
+    boolean slow) {
   /** Omits the tagged fields. */
   public ClusterNode(
       long nodeId,
@@ -38,7 +40,7 @@ public record ClusterNode(
       int levelMax,
       long leaders,
       long replicas) {
-    this(nodeId, state, heard, voter, levelMax, leaders, replicas, false, "");
+    this(nodeId, state, heard, voter, levelMax, leaders, replicas, false, "", false);
   }
 
   /** Omits the tagged fields after {@code maintenance}. */
@@ -51,17 +53,36 @@ public record ClusterNode(
       long leaders,
       long replicas,
       boolean maintenance) {
-    this(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, "");
+    this(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, "", false);
+  }
+
+  /** Omits the tagged fields after {@code missingListener}. */
+  public ClusterNode(
+      long nodeId,
+      int state,
+      boolean heard,
+      boolean voter,
+      int levelMax,
+      long leaders,
+      long replicas,
+      boolean maintenance,
+      String missingListener) {
+    this(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public ClusterNode withMaintenance(boolean maintenance) {
-    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener, slow);
   }
 
   /** Returns a copy with this tagged field set. */
   public ClusterNode withMissingListener(String missingListener) {
-    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener, slow);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ClusterNode withSlow(boolean slow) {
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener, slow);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -75,14 +96,16 @@ public record ClusterNode(
     long replicas = r.u32("cluster_node.replicas");
     boolean maintenance = false;
     String missingListener = "";
+    boolean slow = false;
     for (Reader.TaggedFields tags = r.tags("cluster_node"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> maintenance = r.bool("cluster_node.maintenance");
         case 1 -> missingListener = r.string("cluster_node.missing_listener");
+        case 2 -> slow = r.bool("cluster_node.slow");
         default -> tags.skip();
       }
     }
-    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener);
+    return new ClusterNode(nodeId, state, heard, voter, levelMax, leaders, replicas, maintenance, missingListener, slow);
   }
 
   /** Writes the structure. */
@@ -100,6 +123,9 @@ public record ClusterNode(
     }
     if (!missingListener.isEmpty()) {
       tags.add(1, t -> t.string(missingListener));
+    }
+    if (slow) {
+      tags.add(2, t -> t.bool(slow));
     }
     w.tags(tags);
   }

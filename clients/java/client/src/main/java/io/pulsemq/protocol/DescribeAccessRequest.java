@@ -10,33 +10,67 @@ import io.pulsemq.wire.Writer;
  *
  * @param after The last name on the previous page, or empty for the first page.
  * @param withVerifiers True to include the password verifiers, for a backup. This needs the
- *     `secure` permission and is audited.
+ *     `secure` permission and is audited. If there are deny ACLs, it also needs with_acls, so
+ *     that a backup can't omit them.
+ * @param withAcls True to list the ACLs after the last principal.
+ * @param afterAcl The last ACL on the previous page, if it had any.
  */
 public record DescribeAccessRequest(
     String after,
-    boolean withVerifiers) {
+    boolean withVerifiers,
+    boolean withAcls,
+    AccessAcl afterAcl) {
   /** Omits the tagged fields. */
   public DescribeAccessRequest(
       String after) {
-    this(after, false);
+    this(after, false, false, null);
+  }
+
+  /** Omits the tagged fields after {@code withVerifiers}. */
+  public DescribeAccessRequest(
+      String after,
+      boolean withVerifiers) {
+    this(after, withVerifiers, false, null);
+  }
+
+  /** Omits the tagged fields after {@code withAcls}. */
+  public DescribeAccessRequest(
+      String after,
+      boolean withVerifiers,
+      boolean withAcls) {
+    this(after, withVerifiers, withAcls, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeAccessRequest withWithVerifiers(boolean withVerifiers) {
-    return new DescribeAccessRequest(after, withVerifiers);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessRequest withWithAcls(boolean withAcls) {
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessRequest withAfterAcl(AccessAcl afterAcl) {
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeAccessRequest read(Reader r) {
     String after = r.string("describe_access_request.after");
     boolean withVerifiers = false;
+    boolean withAcls = false;
+    AccessAcl afterAcl = null;
     for (Reader.TaggedFields tags = r.tags("describe_access_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> withVerifiers = r.bool("describe_access_request.with_verifiers");
+        case 1 -> withAcls = r.bool("describe_access_request.with_acls");
+        case 2 -> afterAcl = AccessAcl.read(r);
         default -> tags.skip();
       }
     }
-    return new DescribeAccessRequest(after, withVerifiers);
+    return new DescribeAccessRequest(after, withVerifiers, withAcls, afterAcl);
   }
 
   /** Writes the structure. */
@@ -45,6 +79,12 @@ public record DescribeAccessRequest(
     Tags tags = new Tags();
     if (withVerifiers) {
       tags.add(0, t -> t.bool(withVerifiers));
+    }
+    if (withAcls) {
+      tags.add(1, t -> t.bool(withAcls));
+    }
+    if (afterAcl != null) {
+      tags.add(2, t -> afterAcl.write(t));
     }
     w.tags(tags);
   }

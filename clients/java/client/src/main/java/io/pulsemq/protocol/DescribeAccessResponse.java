@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -14,13 +15,68 @@ import java.util.List;
  *     listed.
  * @param principals The principals on this page.
  * @param more True if another page follows.
+ * @param acls The ACLs on this page.
+ * @param onlyOwnAcls True if the caller may not list all ACLs, and gets only those that
+ *     apply to it.
+ * @param callerSubject With with_acls: the distinguished name in the caller's certificate.
  */
 public record DescribeAccessResponse(
     String caller,
     List<String> callerGroups,
     boolean complete,
     List<AccessPrincipal> principals,
-    boolean more) {
+    boolean more,
+    List<AccessAcl> acls,
+    boolean onlyOwnAcls,
+    String callerSubject) {
+  /** Omits the tagged fields. */
+  public DescribeAccessResponse(
+      String caller,
+      List<String> callerGroups,
+      boolean complete,
+      List<AccessPrincipal> principals,
+      boolean more) {
+    this(caller, callerGroups, complete, principals, more, List.of(), false, "");
+  }
+
+  /** Omits the tagged fields after {@code acls}. */
+  public DescribeAccessResponse(
+      String caller,
+      List<String> callerGroups,
+      boolean complete,
+      List<AccessPrincipal> principals,
+      boolean more,
+      List<AccessAcl> acls) {
+    this(caller, callerGroups, complete, principals, more, acls, false, "");
+  }
+
+  /** Omits the tagged fields after {@code onlyOwnAcls}. */
+  public DescribeAccessResponse(
+      String caller,
+      List<String> callerGroups,
+      boolean complete,
+      List<AccessPrincipal> principals,
+      boolean more,
+      List<AccessAcl> acls,
+      boolean onlyOwnAcls) {
+    this(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessResponse withAcls(List<AccessAcl> acls) {
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessResponse withOnlyOwnAcls(boolean onlyOwnAcls) {
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessResponse withCallerSubject(String callerSubject) {
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeAccessResponse read(Reader r) {
     String caller = r.string("describe_access_response.caller");
@@ -28,8 +84,18 @@ public record DescribeAccessResponse(
     boolean complete = r.bool("describe_access_response.complete");
     List<AccessPrincipal> principals = r.list("describe_access_response.principals", 27, () -> AccessPrincipal.read(r));
     boolean more = r.bool("describe_access_response.more");
-    r.skipTags("describe_access_response");
-    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more);
+    List<AccessAcl> acls = List.of();
+    boolean onlyOwnAcls = false;
+    String callerSubject = "";
+    for (Reader.TaggedFields tags = r.tags("describe_access_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> acls = r.list("describe_access_response.acls", 8, () -> AccessAcl.read(r));
+        case 1 -> onlyOwnAcls = r.bool("describe_access_response.only_own_acls");
+        case 2 -> callerSubject = r.string("describe_access_response.caller_subject");
+        default -> tags.skip();
+      }
+    }
+    return new DescribeAccessResponse(caller, callerGroups, complete, principals, more, acls, onlyOwnAcls, callerSubject);
   }
 
   /** Writes the structure. */
@@ -39,6 +105,16 @@ public record DescribeAccessResponse(
     w.bool(complete);
     w.list(principals, x -> x.write(w));
     w.bool(more);
-    w.noTags();
+    Tags tags = new Tags();
+    if (!acls.isEmpty()) {
+      tags.add(0, t -> t.list(acls, x -> x.write(t)));
+    }
+    if (onlyOwnAcls) {
+      tags.add(1, t -> t.bool(onlyOwnAcls));
+    }
+    if (!callerSubject.isEmpty()) {
+      tags.add(2, t -> t.string(callerSubject));
+    }
+    w.tags(tags);
   }
 }
