@@ -41,7 +41,8 @@ func pollFaults(t *testing.T, name, source string) (faults []string) {
 		for inner := range ast.Preorder(poll.Body) {
 			switch n := inner.(type) {
 			case *ast.CallExpr:
-				if method, _ := n.Fun.(*ast.SelectorExpr); method != nil && sdkWrite.MatchString(method.Sel.Name) {
+				if method, _ := n.Fun.(*ast.SelectorExpr); method != nil && sdkWrite.MatchString(method.Sel.Name) &&
+					method.Sel.Name != "DeleteFunc" {
 					report(n, "the poll repeats "+method.Sel.Name+": run a write once, and poll for its result")
 				}
 			case *ast.BinaryExpr:

@@ -1,6 +1,7 @@
 package goadapter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,9 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 			at = pulsemq.OffsetEarliest()
 		}
 		found, err := admin.ListOffsets(ctx, topic, at)
+		for _, o := range found {
+			err = cmp.Or(err, o.Err)
+		}
 		return list("offsets", found, func(o pulsemq.PartitionOffset) any { return o.Offset }), err
 	default:
 		return c.groups(ctx, verb, f)
