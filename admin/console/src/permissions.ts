@@ -33,8 +33,12 @@ export function may(
   const acls = (state.access.caller_acls ?? []).filter((a) => a.resource === type);
   return (resource === "cluster" ? ["alter"] : operations[permission]).some((operation) => {
     const rules = acls.filter((a) => a.operation === operation || a.operation === "all");
-    const denied = rules.some((a) => a.effect === "deny" && a.host === "*" && covers(a, name ?? ""));
-    const allowed = rules.some((a) => a.effect === "allow" && (name === undefined || covers(a, name)));
+    const denied = rules.some(
+      (a) => a.effect === "deny" && a.host === "*" && covers(a, name ?? ""),
+    );
+    const allowed = rules.some(
+      (a) => a.effect === "allow" && (name === undefined || covers(a, name)),
+    );
     return (granted || allowed) && !denied;
   });
 }
