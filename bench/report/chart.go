@@ -109,7 +109,7 @@ func newPlot(title, xLabel string) *plot.Plot {
 	plot.DefaultFont.Variant = "Mono"
 	p := plot.New()
 	p.Title.Text, p.X.Label.Text, p.X.Min, p.X.Max = title, xLabel, 0, 1
-	p.Legend.Top, p.Legend.Left = true, true
+	p.Legend.Top, p.Legend.Left, p.Legend.Padding = true, true, 5
 	grid := plotter.NewGrid()
 	grid.Horizontal.Color, grid.Vertical.Color = color.Gray{Y: 225}, color.Gray{Y: 225}
 	p.Add(grid)
