@@ -11,7 +11,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestSilentConnectionsAreEvictedBeforeActiveOnes(t *testing.T) {
