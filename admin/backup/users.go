@@ -134,7 +134,7 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	// ACLs come first, so that no user exists without its denies, and a second run completes the first.
 	acls, skipped := planACLs(stored.ACLs, existing.ACLs, s.Kept)
 	s.ACLs, s.SkippedACLs = len(acls), skipped
-	batches := append(slices.Collect(slices.Chunk(acls, access.ChangesMax)), planUsers(principals, time.Now())...)
+	batches := append(pulsemq.SplitAccessChanges(acls), planUsers(principals, time.Now())...)
 	if err := checkLevel(batches, func() (core.Level, error) {
 		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
 		return core.Level(c.Level), err

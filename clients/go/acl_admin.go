@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -12,6 +11,8 @@ type ACL = proto.AccessACL
 
 const (
 	accessChangesMax = 1_000
+	// aclTextBytesMax keeps a request well below the size limit of a metadata change.
+	aclTextBytesMax = 256 << 10
 	// afterAllPrincipals sorts after the name of every principal.
 	afterAllPrincipals = "~"
 )
@@ -30,15 +31,15 @@ func (a *Admin) ACLs(ctx context.Context) ([]ACL, error) {
 	return all.ACLs, nil
 }
 
-// CreateACLs stores the ACLs that don't exist yet. It requires the secure permission. Up to 1,000
-// ACLs are stored atomically. Beyond that, denies are stored first, so a call that fails partway
+// CreateACLs stores the ACLs that don't exist yet. It requires the secure permission. If they need
+// several requests, denies are stored first, so a call that fails partway
 // never leaves an allow without its exceptions.
 func (a *Admin) CreateACLs(ctx context.Context, acls ...ACL) error {
 	return a.alterACLs(ctx, proto.AccessOpAddACL, acls)
 }
 
 // DeleteACLs deletes the ACLs that match exactly, and ignores those that don't exist. It requires
-// the secure permission. Up to 1,000 ACLs are deleted atomically. Beyond that, denies are deleted last.
+// the secure permission. If they need several requests, denies are deleted last.
 func (a *Admin) DeleteACLs(ctx context.Context, acls ...ACL) error {
 	return a.alterACLs(ctx, proto.AccessOpRemoveACL, acls)
 }
@@ -52,10 +53,25 @@ func (a *Admin) alterACLs(ctx context.Context, op proto.AccessOp, acls []ACL) er
 			widening = append(widening, c)
 		}
 	}
-	for changes := range slices.Chunk(append(narrowing, widening...), accessChangesMax) {
+	for _, changes := range SplitAccessChanges(append(narrowing, widening...)) {
 		if err := a.AlterAccess(ctx, changes...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// SplitAccessChanges splits changes into batches for [Admin.AlterAccess], in order. A batch has up to
+// 1,000 changes, or fewer if its ACLs have very long names.
+func SplitAccessChanges(changes []AccessChange) (batches [][]AccessChange) {
+	first, bytes := 0, 0
+	for i, c := range changes {
+		if c.ACL != nil {
+			bytes += len(c.ACL.Principal) + len(c.ACL.Host) + len(c.ACL.Name)
+		}
+		if next := i + 1; next == len(changes) || next-first == accessChangesMax || bytes >= aclTextBytesMax {
+			batches, first, bytes = append(batches, changes[first:next:next]), next, 0
+		}
+	}
+	return batches
 }

@@ -78,7 +78,7 @@ func lacksSecure(reported *pulsemq.Access) error {
 // alterAccess makes changes and prints them.
 func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange) error {
 	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		for some := range slices.Chunk(changes, access.ChangesMax) {
+		for _, some := range pulsemq.SplitAccessChanges(changes) {
 			if err := a.AlterAccess(ctx, some...); err != nil {
 				return err
 			}
