@@ -133,7 +133,7 @@ func (g *Group) fitClassic(m, old *Member, now int64) bool {
 	}
 	after := g.fullSize() + m.joinSize() - replaced
 	reached := g.classicLimit(before, after, classicBytesMax)
-	if old == nil && len(g.classic.orphans) == 0 { // it replaces nobody
+	if old == nil && !g.hasVacancy() {
 		reached = cmp.Or(g.leaderLimit(m), g.classicLimit(before, after+g.lacking(), classicJoinBytesMax))
 	}
 	if reached == core.GroupLimitNone {
@@ -228,6 +228,17 @@ func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment
 	}
 	c.phase, g.Dirty = classicStable, true
 	return true
+}
+
+// hasVacancy reports whether there are more orphans than members that have joined since the last rebalance.
+func (g *Group) hasVacancy() bool {
+	vacancies := len(g.classic.orphans)
+	for _, m := range g.Members {
+		if len(m.classic.assignment) == 0 {
+			vacancies--
+		}
+	}
+	return vacancies > 0
 }
 
 // hasAssignment reports whether a consumer may have partitions.

@@ -170,10 +170,10 @@ func TestARestartedConsumerTakesOverAtTheSizeLimit(t *testing.T) {
 	n.assign(3, huge)
 	later[kmsg.LeaveGroupResponse](n, "", &kmsg.LeaveGroupRequest{Group: "g", MemberID: "1"})
 	n.join("2", joinWith("", nil))
+	expect(t, "one more", n.join("3", joinWith("", nil))().ErrorCode, groupMaxSizeReached)
 	n.join("", joinWith("0", nil))
 	n.assign(4, huge)
 	expect(t, "assignment", string(n.sync("2", 4)().MemberAssignment), "second")
-	expect(t, "one more", n.join("3", joinWith("", nil))().ErrorCode, groupMaxSizeReached)
 }
 
 func TestClassicGroupRebalancesOnceThereIsMemory(t *testing.T) {
