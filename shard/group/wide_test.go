@@ -65,7 +65,9 @@ func (n *kafkaNode) formWide(t *testing.T, members int, topics []string) (assign
 			n.join(fmt.Sprint(i), joinWith("", subscriptionTo(shuffled)))
 		}
 	}
+	view := n.View
 	n.pass(2 * time.Second)
+	n.View = view // a cluster has published another, without the test's feature level
 	expect(t, "members", len(leader().Metadata), members)
 	want := subscriptionTo(topics)
 	for _, metadata := range leader().Metadata {
