@@ -1,6 +1,10 @@
 package shard
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"cmp"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // Replication is the status of a shard's replicas. Followers are counted by their leaders, so a sum
 // over all nodes counts each one once.
@@ -67,7 +71,9 @@ func (b *SnapshotBuilder) addReplication(r *localReplica, p *PartitionSnapshot) 
 		expectsFailover := b.nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
 		p.NoFailover = expectsFailover && r.serving.Topic.Factor(b.nodes) < core.FactorAuto &&
 			!core.TopicReserved(p.Topic)
-		to.addLeader(r.serving, min(r.serving.Topic.Factor(b.nodes), b.nodes, core.ReplicasMax))
+		// A replica learns of a new replication factor only with its next assignment.
+		topic := cmp.Or(b.machine.Ports.Members.Load().TopicByID(r.serving.Topic.ID), r.serving.Topic)
+		to.addLeader(r.serving, min(topic.Factor(b.nodes), b.nodes, core.ReplicasMax))
 	} else if r.isAssignedLeader() {
 		to.Leaderless++
 	}
