@@ -48,7 +48,7 @@ func (c *Injector) WithFullMemory(do func()) {
 		return
 	}
 	for _, n := range c.Nodes {
-		n.Squeeze(fullRoom, c.Random.IntN(10))
+		n.Squeeze(fullRoom, c.Random.IntN(7)) // only passing requests can use the rest of the overdraft
 	}
 	do()
 	if c.FreeMemory(); c.Clustered {

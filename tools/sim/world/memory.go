@@ -139,8 +139,8 @@ func (n *Node) StateInUse(kinds ...port.StateKind) string {
 // Reservations describes the memory that the node still holds for clients, or returns "".
 func (n *Node) Reservations() string {
 	for i, r := range n.reactors {
-		if r.Reserved() != 0 {
-			return fmt.Sprintf("leak: reactor %d of %v has reserved %d bytes", i, n, r.Reserved())
+		if bytes := r.Reserved() + r.Memory.KafkaInput.Used() + r.Memory.Unsent.Used(); bytes != 0 {
+			return fmt.Sprintf("leak: reactor %d of %v has reserved %d bytes", i, n, bytes)
 		}
 	}
 	for i := range n.pressures {
