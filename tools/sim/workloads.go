@@ -47,7 +47,7 @@ var workloadKinds = []workloadKind{
 	{name: "kafka"},
 	{"attributes", world.ClocksChecked, checkedWhenFull(adapt(attributes.New))},
 	{"requests", world.ClocksChecked, checkedWhenFull(adapt(requests.New))},
-	{"scheduled", world.ClocksChecked, checkedWhenFull(adapt(scheduled.New))},
+	{"scheduled", world.ClocksChecked, adapt(scheduled.New)},
 	{"jobs", world.ClocksChecked, adapt(jobs.New)},
 	{"triage", world.ClocksChecked, adapt(jobs.NewTriage)},
 	{"replays", world.ClocksIgnored, checkedWhenFull(adapt(replays.New))},

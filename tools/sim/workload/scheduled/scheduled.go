@@ -128,7 +128,17 @@ func (s *Run) Recover() {
 	s.Await(world.HealTime, s.Changed)
 }
 
+// Check needs memory only to remember IDs. As the manual says, deliveries wait for that unless deduplication is off.
 func (s *Run) Check() {
+	if s.Plan.Pressure == nil || s.Chance(3) {
+		s.awaitDeliveries()
+		return
+	}
+	s.Configure(s.topic, "dedup.window.ms", 0, func() {})
+	s.faults.WithFullMemory(s.awaitDeliveries)
+}
+
+func (s *Run) awaitDeliveries() {
 	allDue := s.Clock.Now() + scheduleAheadMax + 2*s.ledger.skew + 1e9
 	s.Await(world.HealTime, func() string { return s.ledger.missing(allDue) })
 	s.ask(&proto.DescribeScheduledRequest{TopicID: s.waiting.Topic.ID, MessagesMax: 1},
