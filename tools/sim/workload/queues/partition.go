@@ -38,6 +38,7 @@ type jobState struct {
 	ackedBy       *delivery
 	nackAttempt   uint32 // the attempt of the last confirmed NACK
 	notBefore     int64  // earliest redelivery after that NACK
+	nackLife      int    // the process that got it
 	deadLetters   int    // dead letters found for it
 }
 
@@ -140,7 +141,11 @@ func (s *partitionState) delivered(m *queueMember, offset int64, content *client
 			attempt, what, p.endAttempt)
 		return d
 	}
-	if attempt > p.nackAttempt && now < p.notBefore && !s.group.world.Plan.ClockJumps &&
+	notBefore := p.notBefore
+	if d.life != p.nackLife && m.conn.Node != nil && m.conn.Node.Skew != 0 {
+		notBefore -= s.group.world.ClockSlack // only the wall clock can measure downtime, and it was moved
+	}
+	if attempt > p.nackAttempt && now < notBefore && !s.group.world.Plan.ClockJumps &&
 		!s.group.world.Plan.ClockWrong {
 		s.fail("record %d is delivered to %s in attempt %d %d us before its delay is over", offset,
 			m.id, attempt, (p.notBefore-now)/1000)
@@ -265,7 +270,7 @@ func (o *settling) took(d *delivery) {
 	case proto.SettlementNack:
 		p.nacks.Confirm(d.attempt)
 		p.nackAttempt = max(p.nackAttempt, d.attempt)
-		p.notBefore = max(p.notBefore, o.sent+o.delay)
+		p.notBefore, p.nackLife = max(p.notBefore, o.sent+o.delay), o.life
 	case proto.SettlementExtend:
 		if d.extension == o { // otherwise a later EXTEND sets the duration
 			d.until = max(d.until, o.sent+o.length(d))
