@@ -63,13 +63,26 @@ func (p *Principal) authorizationOf(g *authState, id *access.Identity) *authoriz
 // connection must end, because it may be using a read permission that it no longer has.
 func (c *Conn) authorize(before *access.Permissions) bool {
 	g, l := &c.reactor.auth, &c.login
+	c.Principal.applyPolicy(g)
+	l.authorization = c.Principal.authorizationOf(g, c.identityWithHost())
+	return !l.hasRead || l.authorization.keepsReading(before)
+}
+
+func (c *Conn) identityWithHost() *access.Identity {
+	l := &c.login
 	id := *l.identity
 	if id.Host = access.HostOf(c.Remote()); l.proxy {
 		id.Host, id.Proxy = access.HostOf(strings.TrimPrefix(c.Client.Name, core.APIClientPrefix)), id.Host
 	}
-	c.Principal.applyPolicy(g)
-	l.authorization = c.Principal.authorizationOf(g, &id)
-	return !l.hasRead || l.authorization.keepsReading(before)
+	return &id
+}
+
+// Creator returns the identity to store with a cron schedule, or "" if no ACL can apply to it.
+func (c *Conn) Creator() string {
+	if id := c.login.identity; id == nil || id.Via == viaSocket || c.reactor.view.Level() < core.LevelOperations {
+		return ""
+	}
+	return c.reactor.auth.policy.Creator(c.identityWithHost())
 }
 
 // DetectProxy is called once a native client has sent its name. If the client is the HTTP API, the ACLs

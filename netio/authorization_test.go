@@ -14,6 +14,7 @@ import (
 type topiclessView struct{ policyView }
 
 func (topiclessView) TopicsAfter(string, func(*core.Topic) bool) {}
+func (topiclessView) QueueGroups(func(*core.QueueGroup) bool)    {}
 func (topiclessView) Level() core.Level                          { return core.LevelJobs }
 
 // connectWithACLs returns a connection that may use testTopic, and to which count other ACLs apply.

@@ -206,16 +206,29 @@ func (c *Conn) AllowDeletion(t *core.Topic) *proto.Error {
 	return c.AllowUnlessDenied(proto.ResourceTopic, t.Name, proto.RightConsume)
 }
 
+// AllowGroupDeletion is like AllowDeletion, for a queue group or its dead.letter.topic setting.
+func (c *Conn) AllowGroupDeletion(group string) *proto.Error {
+	if len(c.reactor.auth.deadLetters) == 0 {
+		return nil
+	}
+	if g := c.reactor.view.QueueGroup(group); g != nil && g.Config.Retry.OwnDeadLetterTopic() != "" {
+		return c.AllowUnlessDenied(proto.ResourceTopic, g.Config.Retry.OwnDeadLetterTopic(), proto.RightConsume)
+	}
+	return nil
+}
+
 // AllowQueueSettings is like AllowSettings, but for a queue group. A group can consume any topic, now or
 // later, so whoever chooses its dead-letter topic could read the failed jobs of any topic. That needs a
 // permission on all topics: consume, or manage, with which one can redirect each topic's failed jobs.
-func (c *Conn) AllowQueueSettings(settings []proto.TopicConfig) *proto.Error {
-	for _, s := range settings {
+func (c *Conn) AllowQueueSettings(m *proto.AlterQueueRequest) *proto.Error {
+	changed := slices.Contains(m.Unset, proto.TopicConfigDeadLetterTopic)
+	for _, s := range m.Set {
+		changed = changed || s.Key == proto.TopicConfigDeadLetterTopic
 		target := strings.TrimSpace(s.Value)
 		if s.Key != proto.TopicConfigDeadLetterTopic || target == "" || target == core.FollowTopic {
 			continue
 		}
-		if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
+		if e := c.allowDeadLetterTarget(target); e != nil {
 			return e
 		}
 		if c.Permissions().Denies(proto.ResourceTopic, "", proto.RightConsume) ||
@@ -223,6 +236,9 @@ func (c *Conn) AllowQueueSettings(settings []proto.TopicConfig) *proto.Error {
 			return c.denial("topic:*", proto.RightConsume,
 				"all topics; a group's dead.letter.topic receives failed jobs from any topic, so setting it needs consume or manage on topic:*")
 		}
+	}
+	if changed {
+		return c.AllowGroupDeletion(m.Group)
 	}
 	return nil
 }
@@ -248,7 +264,7 @@ func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right
 	denied := c.Permissions().Denies(resource, name, permission)
 	if permission = access.GrantFor(resource, permission); denied {
 		if on += ": an ACL denies it"; permission == proto.RightConsume {
-			on += ", on this topic or on one that dead-letters to it"
+			on += ", on this topic or on one whose failed jobs it can receive"
 		}
 		return c.denial(access.Object(resource, name), permission, on)
 	}

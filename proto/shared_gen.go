@@ -794,15 +794,24 @@ type RecurringSchedule struct {
 	CatchUp CatchUp
 	// The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.
 	Message ScheduledMessage
+	// Identifies the client that last set the schedule. Runs are skipped while an ACL denies that client writing.
+	// Set by the broker from feature level 10, and sent only in exports and imports. (Tag 0; omitted if empty.)
+	Creator string
 }
 
 // size is the number of bytes that append writes.
 func (m *RecurringSchedule) size() int {
-	n := 2 // fixed fields and the count of tags
+	n := 1 // fixed fields
 	n += sizeBytes(len(m.Name))
 	n += sizeBytes(len(m.Cron))
 	n += sizeBytes(len(m.TimeZone))
 	n += m.Message.size()
+	tags := uint64(0)
+	if len(m.Creator) > 0 {
+		tags++
+		n += sizeTag(0, sizeBytes(len(m.Creator)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -813,7 +822,16 @@ func (m *RecurringSchedule) append(b []byte) []byte {
 	b = appendBytes(b, m.TimeZone)
 	b = append(b, byte(m.CatchUp))
 	b = m.Message.append(b)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Creator) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Creator) > 0 {
+		b = appendTag(b, 0, sizeBytes(len(m.Creator)))
+		b = appendBytes(b, m.Creator)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -823,7 +841,16 @@ func (m *RecurringSchedule) decode(r *reader) {
 	m.TimeZone = r.string("recurring_schedule.time_zone")
 	m.CatchUp = CatchUp(r.u8("recurring_schedule.catch_up"))
 	m.Message.decode(r)
-	r.skipTags("recurring_schedule")
+	m.Creator = ""
+	tags := r.tags("recurring_schedule")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Creator = r.string("recurring_schedule.creator")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // ScheduledPosition is a scheduled message's place in delivery order. The zero value is before all messages.

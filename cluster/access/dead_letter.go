@@ -9,10 +9,16 @@ import (
 )
 
 // DeadLetterRoute is a topic and the dead-letter topic to which the broker copies its failed jobs.
+// From is empty for a queue group's own dead-letter topic, which can get the jobs of any topic.
 type DeadLetterRoute struct{ From, To string }
 
-// DeadLetterRoutes returns the routes of all topics, in the order of their names.
+// DeadLetterRoutes returns the routes of all queue groups and topics, sorted by From.
 func DeadLetterRoutes(view core.View) (routes []DeadLetterRoute) {
+	for g := range view.QueueGroups {
+		if to := g.Config.Retry.OwnDeadLetterTopic(); to != "" {
+			routes = append(routes, DeadLetterRoute{To: to})
+		}
+	}
 	view.TopicsAfter("", func(t *core.Topic) bool {
 		if to := t.Config.Queue.DeadLetterTopic; to != "" {
 			routes = append(routes, DeadLetterRoute{t.Name, to})

@@ -9,6 +9,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -66,8 +67,23 @@ func (s *session) newAccessQuery(ctx context.Context, wanted *access.Grant, host
 	return q, err
 }
 
-// findRoutes reads the dead-letter topics of the topics that the caller can see.
+// findRoutes reads the dead-letter topics of the queue groups and topics that the caller can see.
 func (q *accessQuery) findRoutes(ctx context.Context, a *pulsemq.Admin) error {
+	groups, err := a.ConfiguredQueues(ctx)
+	if err != nil {
+		return err
+	}
+	for _, group := range groups {
+		settings, err := a.QueueConfig(ctx, group)
+		if err != nil && !errors.Is(err, pulsemq.ErrNotAllowed) {
+			return err
+		}
+		for _, c := range settings {
+			if c.Key == proto.TopicConfigDeadLetterTopic && c.Value != "" && c.Value != core.FollowTopic {
+				q.routes = append(q.routes, access.DeadLetterRoute{To: c.Value})
+			}
+		}
+	}
 	for topic, err := range a.Topics(ctx) {
 		if err != nil {
 			return err

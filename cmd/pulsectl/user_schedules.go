@@ -30,7 +30,7 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 			return err
 		}
 		permissions := policy.WithACLs(described.ACLs).Permissions(&access.Identity{Name: name})
-		return s.warnOfSchedulesIn(ctx, a, name, func(topic string) bool {
+		return s.warnOfSchedulesIn(ctx, a, name, "will keep running", func(topic string) bool {
 			on := permissions.On(proto.ResourceTopic, topic)
 			return on.Has(proto.RightManage) && on.Has(proto.RightProduce)
 		})
@@ -41,7 +41,7 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 	}
 }
 
-func (s *session) warnOfSchedulesIn(ctx context.Context, a *pulsemq.Admin, name string, selected func(topic string) bool) error {
+func (s *session) warnOfSchedulesIn(ctx context.Context, a *pulsemq.Admin, name, outcome string, selected func(topic string) bool) error {
 	for topic, err := range a.Topics(ctx) {
 		if err != nil {
 			return err
@@ -54,8 +54,8 @@ func (s *session) warnOfSchedulesIn(ctx context.Context, a *pulsemq.Admin, name 
 			return err
 		}
 		for _, schedule := range scheduled.Schedules {
-			fmt.Fprintf(s.err, "warning: %s may have created a cron schedule, which will keep running; to stop it: pulsectl cron delete %s %s\n",
-				name, topic.Name, schedule.Name)
+			fmt.Fprintf(s.err, "warning: %s may have created a cron schedule, which %s; to stop it: pulsectl cron delete %s %s\n",
+				name, outcome, topic.Name, schedule.Name)
 		}
 	}
 	return nil

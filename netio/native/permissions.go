@@ -119,7 +119,7 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 		e = s.allowAlterTopic(m)
 	case *proto.AlterQueueRequest:
 		if _, e = s.groupScope(m.Command(), m.Group); e == nil {
-			e = s.conn.AllowQueueSettings(m.Set)
+			e = s.conn.AllowQueueSettings(m)
 		}
 	case *proto.DeleteTopicRequest:
 		if e = s.scope().allow(m.Name, m.TopicID); e == nil {
@@ -150,6 +150,9 @@ func (s *session) allowAlterTopic(m *proto.AlterTopicRequest) *proto.Error {
 // allowGroupCommand authorizes a command for a group's coordinator.
 func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error {
 	topics, e := s.groupScope(m.Command(), group)
+	if e == nil && m.Command() == proto.CommandDeleteGroup {
+		return s.conn.AllowGroupDeletion(group)
+	}
 	join, ok := m.(*proto.JoinGroupRequest)
 	if e != nil || !ok {
 		return e

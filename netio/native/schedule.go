@@ -67,6 +67,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		return
 	}
 	if m, ok := m.(*proto.AlterScheduleRequest); ok {
+		m.Schedule.Creator = s.conn.Creator()
 		done = &change{"a recurring schedule was changed",
 			[]any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
 	}

@@ -118,6 +118,8 @@ structs:
       - {name: time_zone, type: string, doc: 'An IANA time zone name. Empty means UTC.'}
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
       - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.'}
+    tagged:
+      - {tag: 0, name: creator, type: string, doc: 'Identifies the client that last set the schedule. Runs are skipped while an ACL denies that client writing. Set by the broker from feature level 10, and sent only in exports and imports.'}
   - name: scheduled_position
     doc: A scheduled message's place in delivery order. The zero value is before all messages.
     fields:

@@ -32,7 +32,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 		next: table.Sorted.Floor(), startEnd: p.Replica.LogEndOffset()}
 	e.flusher = flusher{writer: w, in: &e.intake, lastAt: now}
 	e.merger = merger{writer: w, flusher: &e.flusher, lastAt: now, cancelsSince: now}
-	e.recurring = recurring{w, map[*state.Recurring]*cron.Expression{}}
+	e.recurring = recurring{writer: w, expressions: map[*state.Recurring]*cron.Expression{}}
 	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring, lister: &e.lister,
 		stage: stage{writer: w, outbox: &e.outbox}, next: state.End.Due}
 	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]*delivery{},

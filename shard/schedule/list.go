@@ -119,6 +119,7 @@ func (l *lister) begin(p *page) {
 	}
 	for _, s := range l.table.Schedules {
 		shown := s.RecurringSchedule
+		shown.Creator = ""
 		if p.messagesMax == 0 {
 			shown.Message.Key, shown.Message.Value, shown.Message.Headers = nil, nil, nil
 		}

@@ -3,6 +3,7 @@ package schedule
 import (
 	"maps"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/schedule/cron"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
@@ -33,6 +34,9 @@ type recurring struct {
 	// expressions caches the schedules that have been due. An entry is nil while it is being
 	// parsed, or if parsing failed.
 	expressions map[*state.Recurring]*cron.Expression
+
+	policy *access.Policy
+	denied map[string]bool // by creator, under policy
 }
 
 // fire adds a message to the round of delivery for each occurrence that is due. It returns the next
@@ -49,11 +53,12 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 		if e == nil || fired == firedMax || to.full() {
 			continue
 		}
-		if s.CatchUp != proto.CatchUpAll {
+		denied := r.isDenied(s)
+		if s.CatchUp != proto.CatchUpAll || denied {
 			due = e.Latest(due, now)
 		}
 		for ; due <= now && fired < firedMax && !to.full(); due = e.Next(due) {
-			if s.CatchUp != proto.CatchUpNone || now-due <= missedAfter.Milliseconds() {
+			if !denied && (s.CatchUp != proto.CatchUpNone || now-due <= missedAfter.Milliseconds()) {
 				to.add(occurrence(&s.RecurringSchedule, due))
 			}
 			fired++
@@ -61,6 +66,27 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 		r.change.ops.Recur(&s.RecurringSchedule, due) // committing this triggers the next step
 	}
 	return next
+}
+
+// isDenied reports whether an ACL denies the schedule's creator writing to the topic.
+func (r *recurring) isDenied(s *state.Recurring) bool {
+	if s.Creator == "" {
+		return false
+	}
+	policy := access.Of(r.Shard.Ports.View())
+	if policy != r.policy || len(r.denied) > schedulesMax {
+		r.policy, r.denied = policy, make(map[string]bool)
+	}
+	denied, known := r.denied[s.Creator]
+	if !known && policy.HasDenies() {
+		topic, _ := proto.ScheduledFor(r.Topic.Name)
+		denied = policy.DeniesCreator(s.Creator, topic)
+		if r.denied[s.Creator] = denied; denied {
+			r.Shard.Ports.Log.Warn("skipping the runs of a cron schedule, because an ACL denies its creator writing to the topic",
+				"topic", topic, "schedule", s.Name)
+		}
+	}
+	return denied
 }
 
 func (r *recurring) expression(s *state.Recurring) *cron.Expression {

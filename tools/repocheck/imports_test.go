@@ -107,7 +107,7 @@ var dirRules = []dirRule{
 	{"shard/queue/window", []string{"core", "shard/queue/limit"}, nil},
 	{"shard/queue/limit", []string{"core", "proto"}, nil},
 	{"shard/schedule", []string{"core", "proto", "segment", "segment/format", "shard/port",
-		"shard/schedule/...", "ring/mail"}, nil},
+		"shard/schedule/...", "ring/mail", "cluster/access"}, nil},
 	{"shard/schedule/state", []string{"core", "proto"}, nil},
 	{"shard/schedule/cron", []string{"core"}, []string{"github.com/robfig/cron/v3"}},
 	{"shard/transaction", nil, nil},

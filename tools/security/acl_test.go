@@ -182,3 +182,44 @@ func TestAHostDenyAmongManyHTTPCallers(t *testing.T) {
 	}
 	get(11, "messages", http.StatusOK)
 }
+
+func TestADenyClosesAGroupsDeadLetterTopic(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start()
+	fetch := requests("dead", s.topic("dead"))[proto.CommandFetch]
+	s.expectDenied(false, s.user("owner", everyGrant...),
+		&proto.AlterQueueRequest{Group: "g", Set: []proto.TopicConfig{{Key: "dead.letter.topic", Value: "dead"}}})
+	s.addACLs("deny User:* read on topic:payroll")
+	s.expectDenied(true, s.user("app", everyGrant...), fetch, &proto.DeleteGroupRequest{Group: "g"},
+		&proto.AlterQueueRequest{Group: "g", Unset: []string{"dead.letter.topic"}})
+	s.expectDenied(false, s.user("named", "consume on topic:dead"), fetch)
+}
+
+func TestACronScheduleSkipsRunsWhileItsCreatorIsDenied(t *testing.T) {
+	t.Parallel()
+	s := prepare(t).start()
+	s.topic("t")
+	s.user("app", everyGrant...)
+	set := func(c *pulsemq.Client, name string) {
+		must(c.Admin().SetSchedule(s.ctx, pulsemq.Schedule{Name: name, Cron: "* * * * * *",
+			Message: pulsemq.Message{Topic: "t", Value: []byte(name)}}))
+	}
+	const deny = "deny User:* write on topic:t from 127.0.0.1"
+	set(s.client(pulsemq.ClientUser("app", secret)), "app")
+	s.addACLs(deny)
+	set(s.ops, "ops") // its runs all come after the deny
+	consumer, runs := must(s.ops.NewConsumer()), ""
+	check(consumer.AssignTopic(s.ctx, "t", pulsemq.StartEarliest()))
+	await := func(text string, count int) {
+		for strings.Count(runs, text) < count {
+			for _, r := range must(consumer.Poll(s.ctx)) {
+				runs += " " + string(r.Value)
+			}
+		}
+	}
+	if await("ops", 3); strings.Contains(runs, "ops app") {
+		t.Fatalf("the schedule ran after the deny:%s", runs)
+	}
+	check(s.ops.Admin().AlterAccess(s.ctx, accesstest.Changes(proto.AccessOpRemoveACL, deny)...))
+	await("ops app", 1)
+}

@@ -593,6 +593,12 @@ export interface RecurringSchedule {
    * for mq-priority.
    */
   message: ScheduledMessage;
+  /**
+   * Identifies the client that last set the schedule. Runs are skipped while an ACL denies that
+   * client writing. Set by the broker from feature level 10, and sent only in exports and
+   * imports.
+   */
+  creator?: string;
 }
 
 export function readRecurringSchedule(r: Reader): RecurringSchedule {
@@ -603,7 +609,15 @@ export function readRecurringSchedule(r: Reader): RecurringSchedule {
     catchUp: r.u8('recurring_schedule.catch_up'),
     message: readScheduledMessage(r),
   };
-  r.skipTags('recurring_schedule');
+  r.tags('recurring_schedule', (tag) => {
+    switch (tag) {
+      case 0:
+        m.creator = r.string('recurring_schedule.creator');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -613,7 +627,14 @@ export function writeRecurringSchedule(w: Writer, m: RecurringSchedule): void {
   w.string(m.timeZone);
   w.u8(m.catchUp);
   writeScheduledMessage(w, m.message);
-  w.noTags();
+  const tags = new Tags();
+  const creator = m.creator;
+  if (creator !== undefined && creator.length > 0) {
+    tags.add(0, (t) => {
+      t.string(creator);
+    });
+  }
+  w.tags(tags);
 }
 
 /** A scheduled message's place in delivery order. The zero value is before all messages. */

@@ -30,6 +30,13 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
     /// </summary>
     public required ScheduledMessage Message { get; init; }
 
+    /// <summary>
+    /// Identifies the client that last set the schedule. Runs are skipped while an ACL denies
+    /// that client writing. Set by the broker from feature level 10, and sent only in exports and
+    /// imports.
+    /// </summary>
+    public string Creator { get; set; } = "";
+
     /// <inheritdoc/>
     public static RecurringSchedule Read(Reader r)
     {
@@ -41,7 +48,18 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
             CatchUp = (CatchUp)r.U8("recurring_schedule.catch_up"),
             Message = ScheduledMessage.Read(r),
         };
-        r.SkipTags("recurring_schedule");
+        foreach (var tag in r.Tags("recurring_schedule"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Creator = r.Text("recurring_schedule.creator");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -53,6 +71,11 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
         w.Text(TimeZone);
         w.U8((byte)CatchUp);
         Message.Write(w);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Creator.Length > 0)
+        {
+            tags.Add(0, t => t.Text(Creator));
+        }
+        w.Tags(tags);
     }
 }

@@ -802,6 +802,9 @@ class RecurringSchedule(Structure):
     catch_up: The policy for missed runs: 0 latest, 1 all, 2 none.
     message: The message that the next run delivers. Headers that start with mq- are not
         allowed, except for mq-priority.
+    creator: Identifies the client that last set the schedule. Runs are skipped while an
+        ACL denies that client writing. Set by the broker from feature level 10, and sent
+        only in exports and imports.
     """
 
     __slots__ = (
@@ -810,6 +813,7 @@ class RecurringSchedule(Structure):
         "time_zone",
         "catch_up",
         "message",
+        "creator",
     )
 
     def __init__(
@@ -819,12 +823,14 @@ class RecurringSchedule(Structure):
         time_zone: str,
         catch_up: int,
         message: ScheduledMessage,
+        creator: str = "",
     ) -> None:
         self.name = name
         self.cron = cron
         self.time_zone = time_zone
         self.catch_up = catch_up
         self.message = message
+        self.creator = creator
 
     @classmethod
     def read(cls, r: Reader) -> RecurringSchedule:
@@ -833,13 +839,19 @@ class RecurringSchedule(Structure):
         time_zone = r.text("recurring_schedule.time_zone")
         catch_up = r.one(_L13, "recurring_schedule.catch_up")
         message = ScheduledMessage.read(r)
-        r.skip_tags("recurring_schedule")
+        creator: str = ""
+        for tag in r.tags("recurring_schedule"):
+            if tag == 0:
+                creator = r.text("recurring_schedule.creator")
+            else:
+                r.skip_value()
         return cls(
             name,
             cron,
             time_zone,
             catch_up,
             message,
+            creator,
         )
 
     def write(self, b: bytearray) -> None:
@@ -848,7 +860,12 @@ class RecurringSchedule(Structure):
         put_bytes(b, self.time_zone.encode())
         b += _L13.pack(self.catch_up)
         self.message.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.creator:
+            value = bytearray()
+            put_bytes(value, self.creator.encode())
+            tags.add(0, value)
+        tags.end(b)
 
 
 class ScheduledPosition(Structure):

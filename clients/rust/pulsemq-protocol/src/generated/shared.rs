@@ -589,18 +589,29 @@ pub struct RecurringSchedule {
     /// The message that the next run delivers. Headers that start with mq- are not allowed,
     /// except for mq-priority.
     pub message: ScheduledMessage,
+    /// Identifies the client that last set the schedule. Runs are skipped while an ACL denies
+    /// that client writing. Set by the broker from feature level 10, and sent only in exports and
+    /// imports.
+    pub creator: String,
 }
 
 impl Structure for RecurringSchedule {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             name: r.string("recurring_schedule.name")?,
             cron: r.string("recurring_schedule.cron")?,
             time_zone: r.string("recurring_schedule.time_zone")?,
             catch_up: CatchUp(r.u8("recurring_schedule.catch_up")?),
             message: ScheduledMessage::read(r)?,
+            ..Self::default()
         };
-        r.skip_tags("recurring_schedule")?;
+        r.tags("recurring_schedule", |tag, r| {
+            match tag {
+                0 => m.creator = r.string("recurring_schedule.creator")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -610,7 +621,11 @@ impl Structure for RecurringSchedule {
         b.put_sized(self.time_zone.as_bytes());
         b.put_number(self.catch_up.0);
         self.message.write(b);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.creator.is_empty() {
+            tags.add(0, |b| b.put_sized(self.creator.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 

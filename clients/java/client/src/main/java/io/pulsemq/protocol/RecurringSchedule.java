@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -14,13 +15,32 @@ import io.pulsemq.wire.Writer;
  * @param catchUp The policy for missed runs: 0 latest, 1 all, 2 none.
  * @param message The message that the next run delivers. Headers that start with mq- are not
  *     allowed, except for mq-priority.
+ * @param creator Identifies the client that last set the schedule. Runs are skipped while an
+ *     ACL denies that client writing. Set by the broker from feature level 10, and sent only in
+ *     exports and imports.
  */
 public record RecurringSchedule(
     String name,
     String cron,
     String timeZone,
     int catchUp,
-    ScheduledMessage message) {
+    ScheduledMessage message,
+    String creator) {
+  /** Omits the tagged fields. */
+  public RecurringSchedule(
+      String name,
+      String cron,
+      String timeZone,
+      int catchUp,
+      ScheduledMessage message) {
+    this(name, cron, timeZone, catchUp, message, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public RecurringSchedule withCreator(String creator) {
+    return new RecurringSchedule(name, cron, timeZone, catchUp, message, creator);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static RecurringSchedule read(Reader r) {
     String name = r.string("recurring_schedule.name");
@@ -28,8 +48,14 @@ public record RecurringSchedule(
     String timeZone = r.string("recurring_schedule.time_zone");
     int catchUp = r.u8("recurring_schedule.catch_up");
     ScheduledMessage message = ScheduledMessage.read(r);
-    r.skipTags("recurring_schedule");
-    return new RecurringSchedule(name, cron, timeZone, catchUp, message);
+    String creator = "";
+    for (Reader.TaggedFields tags = r.tags("recurring_schedule"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> creator = r.string("recurring_schedule.creator");
+        default -> tags.skip();
+      }
+    }
+    return new RecurringSchedule(name, cron, timeZone, catchUp, message, creator);
   }
 
   /** Writes the structure. */
@@ -39,6 +65,10 @@ public record RecurringSchedule(
     w.string(timeZone);
     w.u8(catchUp);
     message.write(w);
-    w.noTags();
+    Tags tags = new Tags();
+    if (!creator.isEmpty()) {
+      tags.add(0, t -> t.string(creator));
+    }
+    w.tags(tags);
   }
 }

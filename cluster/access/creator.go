@@ -1,0 +1,46 @@
+package access
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// creatorGroupBytesMax keeps a token with many groups from using up a topic's space for schedules.
+const creatorGroupBytesMax = 256
+
+// Creator encodes an identity for storage with a cron schedule, as a URL query. Of a long list of groups,
+// it keeps those that the policy mentions.
+func (p *Policy) Creator(id *Identity) string {
+	fields := url.Values{"n": {id.Name}, "g": id.Groups}
+	if len(strings.Join(id.Groups, "")) > creatorGroupBytesMax {
+		fields["g"] = slices.DeleteFunc(slices.Clone(id.Groups),
+			func(group string) bool { return p.Entry(group) == nil && len(p.acls.of(group)) == 0 })
+	}
+	if id.Subject != "" {
+		fields.Set("s", id.Subject)
+	}
+	if id.Host.IsValid() {
+		fields.Set("h", id.Host.String())
+	}
+	if id.Proxy.IsValid() {
+		fields.Set("p", id.Proxy.String())
+	}
+	return fields.Encode()
+}
+
+// DeniesCreator reports whether an ACL denies a schedule's creator writing to a topic. It runs on a
+// shard, so it avoids the indexes, which another thread may be building.
+func (p *Policy) DeniesCreator(creator, topic string) bool {
+	fields, _ := url.ParseQuery(creator)
+	id := &Identity{Name: fields.Get("n"), Groups: fields["g"], Subject: fields.Get("s"),
+		Host: HostOf(fields.Get("h")), Proxy: HostOf(fields.Get("p"))}
+	return slices.ContainsFunc(p.bucketsOf(id, p.Sources(id)), func(b *aclBucket) bool {
+		return b.deny && b.matchesHost(id) && slices.ContainsFunc(b.acls, func(a ACL) bool {
+			return (a.Name == Wildcard || strings.HasPrefix(topic, a.Name)) &&
+				ACLAffects(&a, proto.ResourceTopic, topic, proto.RightProduce)
+		})
+	})
+}
