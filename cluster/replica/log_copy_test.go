@@ -53,6 +53,7 @@ func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); retur
 
 func (n *storedNode) Advanced(*segment.Log)                       {}
 func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) {}
+func (n *storedNode) ExpiredCopies(int64) core.Offset             { return 0 }
 func (n *storedNode) SizeHold() core.Offset                       { return segment.NoHold }
 func (n *storedNode) RetentionHold() core.Offset                  { return segment.NoHold }
 func (n *storedNode) Transactions() (*aborted.Table, core.Offset) { return nil, 0 }

@@ -15,6 +15,7 @@ type StateMachine interface {
 	segment.LogOwner
 	segment.RetentionHolder
 	segment.SizeHolder
+	segment.CopyOwner
 	segment.TransactionOwner
 	segment.TieredOwner
 }

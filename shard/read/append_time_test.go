@@ -16,6 +16,7 @@ func TestLookupByAppendTime(t *testing.T) {
 	id, began := n.Create("t", 1).Partitions[0].ID, n.Clock.Wall/1e6
 	for range 5 {
 		n.Clock.Advance(time.Minute)
+		n.RunUntilIdle() // the shard reads the clock once per turn
 		shardtest.ProduceN(n, id, 2, 5, 10)
 	}
 	n.Crash(1, mem.CrashOptions{})
