@@ -107,7 +107,9 @@ func (c *check) comparePolicies(acls []sourceACL, here *pulsemq.Access, sourceOp
 // checkUsers finds the source's users that the destination doesn't know.
 func (c *check) checkUsers(ctx context.Context, acls []sourceACL, here map[string]pulsemq.Principal) {
 	scram := map[string]bool{}
-	err := askSource(ctx, c.Mirror, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), func(r *kmsg.DescribeUserSCRAMCredentialsResponse) int16 {
+	// An empty list asks for all users. So does a null list, but Kafka doesn't respond if it denies that request.
+	all := &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{}}
+	err := askSource(ctx, c.Mirror, all, func(r *kmsg.DescribeUserSCRAMCredentialsResponse) int16 {
 		for _, user := range r.Results {
 			if scram[user.User] = true; len(here["user:"+user.User].Secrets) == 0 {
 				c.add(Warning, "user", user.User, "The user has no password here, and Kafka doesn't export passwords.",

@@ -2,10 +2,12 @@ package kafka
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,8 +33,15 @@ func startKafkaWithLogins(t *testing.T) (*broker, []string) {
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror="password";`)
 	kafka, secret := &broker{kafka: plain}, filepath.Join(t.TempDir(), "secret")
 	must(t, os.WriteFile(secret, []byte("password"), 0o600))
-	client := newClient(t, kafka)
-	processtest.Eventually(t, func() bool { return client.Ping(within(t)) == nil })
+	for _, address := range []string{plain, sasl} {
+		processtest.Eventually(t, func() error {
+			c, err := net.Dial("tcp", address)
+			if err != nil {
+				return err
+			}
+			return c.Close()
+		}, syscall.ECONNREFUSED)
+	}
 	return kafka, []string{"--from", "kafka://" + sasl, "--from-sasl", "plain", "--from-user", "mirror", "--from-secret-file", secret}
 }
 
@@ -79,7 +88,8 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 	addSourceACLs(t, admin, "allow app write topic prefixed shop.", "deny * write topic literal shop.cards",
 		"allow CN=till,O=Shop read group literal billing", "allow mirror read topic literal *")
 	mirror("check").expect(3, "may not list the source's ACLs", "may not list the source's quotas", "may not read the sizes",
-		"may not read the topic's settings", "may not read the source's broker settings", "may hide matching groups")
+		"may not read the topic's settings", "may not read the source's broker settings", "may hide matching groups",
+		"may not list the source's users")
 	addSourceACLs(t, admin, "allow mirror describeconfigs topic literal *")
 	mirror("copy-acls", "--execute").expect(1, "needs Describe on its cluster")
 	addSourceACLs(t, admin, "allow mirror describe group literal *",
