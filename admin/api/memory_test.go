@@ -71,9 +71,11 @@ func (a smallAPI) exhaust() func() {
 
 // setFree takes memory from the pool until it has the given amount free, or until the returned function is called.
 func (a smallAPI) setFree(bytes int) func() {
-	others := a.options.Pool.Budget(memory.Slabs)
-	others.Set(a.options.Pool.Free() - bytes)
-	return func() { others.Set(0) }
+	others := a.options.Pool.Shared(memory.APIReplays).Claim("", func() bool { return true })
+	if !others.Reserve(a.options.Pool.Free() - bytes) {
+		a.Fatalf("cannot bring the pool down to %d bytes", bytes)
+	}
+	return others.Release
 }
 
 // The routes come from the API's description, so a new route is tested without a change here.

@@ -14,6 +14,7 @@ type Budget struct {
 	Size
 	large, small int // the sums over all reservations
 	borrowed     int
+	overdrawn    int // the part of borrowed that came from the overdraft
 
 	pool  *Pool
 	use   Use
@@ -49,11 +50,16 @@ func (b *Budget) Reserve(r *Reservation, who Principal, bytes int) bool {
 // ReserveLarge is like Reserve, without the exception for small amounts. It is for a client that can have many
 // reservations at once.
 func (b *Budget) ReserveLarge(r *Reservation, who Principal, bytes int) bool {
-	if overdraft, ok := b.admit(who, bytes); ok && b.borrow(bytes, overdraft) || b.admitAlone() {
-		b.Charge(r, who, bytes)
-		return true
+	if overdraft, ok := b.admit(who, bytes); !ok || !b.borrow(bytes, overdraft) {
+		if !b.admitAlone() {
+			return false
+		}
+		if b.pool != nil {
+			b.addOverdrawn(max(0, bytes-max(0, b.pool.Free())))
+		}
 	}
-	return false
+	b.Charge(r, who, bytes)
+	return true
 }
 
 // ReserveSmall is like Reserve, but succeeds only for a small amount. An owner that queues its requests calls it
@@ -98,7 +104,9 @@ func (b *Budget) admit(who Principal, bytes int) (overdraft eighths, ok bool) {
 	return noOverdraft, held+bytes <= most-b.rules.leave.of(most)
 }
 
-func (b *Budget) admitAlone() bool { return b.rules.alone && b.large == 0 && !b.pool.Exhausted() }
+func (b *Budget) admitAlone() bool {
+	return b.rules.alone && b.large == 0 && (b.pool == nil || b.pool.overdraftLeft(adminOverdraft) >= 0)
+}
 
 // Charge adds memory that is already allocated to a reservation. If there is no room, later reservations fail
 // until it has been released.
@@ -139,6 +147,9 @@ func (b *Budget) addLarge(r *Reservation, bytes int) {
 
 // Set records the total of an owner that makes no reservations. The owner keeps it within Limit.
 func (b *Budget) Set(bytes int) {
+	if bytes > b.Guaranteed && bytes <= b.rules.overdrawTo {
+		b.borrow(bytes-b.large, smallOverdraft)
+	}
 	b.large = bytes
 	b.settle()
 }
@@ -146,13 +157,17 @@ func (b *Budget) Set(bytes int) {
 // Used returns the memory that is in use.
 func (b *Budget) Used() int { return b.large + b.small }
 
-// Limit returns the most that the budget could use now without overdrawing. While the pool is overdrawn, that
+// Limit returns the most that the budget could use now. While the pool is overdrawn, that
 // can be less than it uses, and an owner that can free memory should.
 func (b *Budget) Limit() int {
-	if b.rules.half {
-		return max(b.rules.essential, min(b.max(), b.available(noOverdraft)/2))
+	bytes := b.available(noOverdraft)
+	switch {
+	case b.rules.half:
+		return max(b.rules.essential, min(b.max(), bytes/2))
+	case bytes < b.rules.overdrawTo:
+		bytes = min(b.rules.overdrawTo, b.available(smallOverdraft))
 	}
-	return min(b.max(), b.available(noOverdraft))
+	return min(b.max(), bytes)
 }
 
 // ReservationMax returns the most that one request, or one principal, can reserve.
@@ -189,16 +204,21 @@ func (b *Budget) available(overdraft eighths) int {
 	if b.pool == nil {
 		return unlimited
 	}
-	return b.Guaranteed + max(0, b.borrowed+b.pool.Free()-b.pool.floor(overdraft))
+	if overdraft == noOverdraft {
+		return b.Guaranteed + max(0, b.borrowed+b.pool.Free())
+	}
+	return b.Guaranteed + b.borrowed + max(0, b.pool.Free()) + max(0, b.pool.overdraftLeft(overdraft))
 }
 
 // borrow makes sure that the budget can pay for some more bytes.
 func (b *Budget) borrow(bytes int, overdraft eighths) bool {
 	if more := b.Used() + bytes - b.Guaranteed - b.borrowed; more > 0 && b.pool != nil {
-		if !b.pool.lend(b.use, more, overdraft) {
+		overdrawn, ok := b.pool.lend(b.use, more, overdraft)
+		if !ok {
 			return false
 		}
 		b.borrowed += more
+		b.overdrawn += overdrawn
 	}
 	return true
 }
@@ -217,7 +237,15 @@ func (b *Budget) adjustLoan() {
 		spare = b.Guaranteed / 32
 	}
 	if b.pool != nil && (b.borrowed < needed || b.borrowed > needed+2*spare) {
+		if repaid := min(b.overdrawn, b.borrowed-needed-spare); repaid > 0 {
+			b.addOverdrawn(-repaid)
+		}
 		b.pool.charge(b.use, needed+spare-b.borrowed)
 		b.borrowed = needed + spare
 	}
+}
+
+func (b *Budget) addOverdrawn(bytes int) {
+	b.overdrawn += bytes
+	b.pool.overdrawn.Add(int64(bytes))
 }

@@ -40,13 +40,13 @@ func TestBudgetsShareAPool(t *testing.T) {
 }
 
 func TestEachKindOfClientLeavesSomeOverdraftForTheNext(t *testing.T) {
-	for _, stateBytes := range []int{10 * mib, 100 * mib} {
+	for _, forced := range []int{10 * mib, 100 * mib} {
 		pool := poolWith(APIResponses, Size{Max: 64 * mib}, 10*mib, 8*mib)
-		state, b := pool.Budget(State), pool.Budget(APIResponses)
-		state.Set(stateBytes)
+		others, b := pool.Budget(SmallRequests), pool.Budget(APIResponses)
+		others.Set(forced)
 		got := []int{fill(&b, Principal{}, mib), fill(&b, user(), mib), fill(&b, Principal{}, 32*kib), fill(&b, admin(), mib)}
 		if want := []int{4 * mib, 2 * mib, mib, mib}; !slices.Equal(got, want) {
-			t.Errorf("with %d bytes of state: got %v, want %v", stateBytes, got, want)
+			t.Errorf("with %d bytes that could not be rejected: got %v, want %v", forced, got, want)
 		}
 		if small := pool.Budget(SmallRequests); !small.Reserve(new(Reservation), Principal{}, 4*kib) {
 			t.Error("a heartbeat was rejected")
@@ -66,6 +66,14 @@ func TestPrincipalsKeepAQuarterWhenThePoolIsEmpty(t *testing.T) {
 	b := poolWith(APIBodies, Size{Max: 8 * mib}, 0, 8*mib).Budget(APIBodies)
 	if first, second := fill(&b, user(), mib), fill(&b, user(), mib); first != 2*mib || second != 2*mib {
 		t.Errorf("got %d and %d bytes, want a quarter of the budget each", first, second)
+	}
+}
+
+func TestKafkaConnectionsSurviveAnEmptyPool(t *testing.T) {
+	pool := poolWith(KafkaInput, Size{Guaranteed: mib}, 0, 4*mib)
+	a, b := pool.Budget(KafkaInput), pool.Budget(KafkaInput)
+	if a.Set(a.Limit()); a.Used() != 4*mib || b.Limit() != mib+mib/2 {
+		t.Errorf("two reactors get %d and %d bytes, want them to share 7/8 of the overdraft", a.Used(), b.Limit())
 	}
 }
 
@@ -89,7 +97,8 @@ func TestEveryBudgetRepaysThePool(t *testing.T) {
 		for i := range held {
 			b.Release(&held[i])
 		}
-		if b.Used() != 0 || pool.Free() != 4*mib || principals[1].Account[use] != 0 || principals[2].Account[use] != 0 {
+		if b.Used() != 0 || pool.Free() != 4*mib || pool.overdrawn.Load() != 0 ||
+			principals[1].Account[use] != 0 || principals[2].Account[use] != 0 {
 			t.Errorf("%v: %d bytes are used and %d free after the last release", use, b.Used(), pool.Free())
 		}
 	}

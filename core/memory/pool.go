@@ -5,9 +5,10 @@ import "sync/atomic"
 // Pool is the part of the heap that all budgets borrow from when they need more than their guaranteed
 // amount. It is safe for concurrent use, and never blocks. The budgets of a nil pool are unlimited.
 type Pool struct {
-	free     atomic.Int64
-	borrowed [Uses]atomic.Int64
-	listable atomic.Int64
+	free      atomic.Int64
+	overdrawn atomic.Int64 // lent from the overdraft, and not repaid yet
+	borrowed  [Uses]atomic.Int64
+	listable  atomic.Int64
 
 	plan Plan
 }
@@ -34,31 +35,33 @@ func (p *Pool) Free() int { return int(p.free.Load()) }
 // Borrowed returns what the budgets of a use have borrowed.
 func (p *Pool) Borrowed(use Use) int { return int(p.borrowed[use].Load()) }
 
-// Exhausted reports whether the pool is overdrawn by more than its overdraft.
+// Exhausted reports whether state or connections have grown into memory that other budgets had already borrowed, by
+// more than the overdraft.
 func (p *Pool) Exhausted() bool {
-	return p != nil && p.Free() < 0 && p.Free() < p.floor(adminOverdraft)
+	return p != nil && p.Free() < 0 &&
+		p.Free() < min(0, p.plan.Pool-p.Borrowed(State)-p.Borrowed(Connections))-p.plan.Overdraft
 }
 
-// floor returns the lowest that a reservation may take Free. State and connections alone never use up the
-// overdraft, because an operator needs it to delete topics from a node that has too many.
-func (p *Pool) floor(overdraft eighths) int {
-	if overdraft == noOverdraft {
-		return 0
-	}
-	return min(0, p.plan.Pool-p.Borrowed(State)-p.Borrowed(Connections)) - overdraft.of(p.plan.Overdraft)
+// overdraftLeft returns what remains of a part of the overdraft. Memory that can't be rejected doesn't use it up,
+// because an operator needs it to repair a node that has too much state or too many clients.
+func (p *Pool) overdraftLeft(part eighths) int {
+	return part.of(p.plan.Overdraft) - min(int(p.overdrawn.Load()), max(0, -p.Free()))
 }
 
-// lend takes bytes from the pool, unless that needs more of the overdraft than is allowed.
-func (p *Pool) lend(use Use, bytes int, overdraft eighths) bool {
-	for floor := p.floor(overdraft); ; {
+// lend takes bytes from the pool, unless that needs more of the overdraft than is allowed. It returns how much
+// came from the overdraft.
+func (p *Pool) lend(use Use, bytes int, overdraft eighths) (overdrawn int, ok bool) {
+	for {
 		free := p.Free()
-		if free-bytes < floor {
-			return false
+		if overdrawn = max(0, bytes-max(0, free)); overdrawn > 0 && overdrawn > p.overdraftLeft(overdraft) {
+			return 0, false
 		}
+		p.overdrawn.Add(int64(overdrawn)) // first, so that a thread that sees the new Free also sees this
 		if p.free.CompareAndSwap(int64(free), int64(free-bytes)) {
 			p.borrowed[use].Add(int64(bytes))
-			return true
+			return overdrawn, true
 		}
+		p.overdrawn.Add(int64(-overdrawn))
 	}
 }
 

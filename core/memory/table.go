@@ -89,6 +89,8 @@ type rules struct {
 	// transient is what a thread may use without asking, if it is done with it before it does other work.
 	transient int
 
+	// overdrawTo is the total up to which an owner that makes no reservations can overdraw like a small one.
+	overdrawTo int
 	// alone grants the budget's only reservation whatever its size, unless the overdraft is used up.
 	alone bool
 	// half limits the budget to half of the memory that it could borrow.
@@ -124,7 +126,7 @@ var table = [Uses]row{
 		name:     "Arriving and queued Kafka requests",
 		whenFull: "The user that has the most loses connections.",
 		scope:    perReactor, atLeast: 64 * mib, guaranteed: 2 * mib,
-		rules: rules{essential: 8 * kib, perClient: true},
+		rules: rules{essential: 8 * kib, perClient: true, overdrawTo: 4 * mib},
 	},
 	KafkaWatches: {
 		name:     "Partitions that Kafka consumers wait on, 256 bytes each",

@@ -62,11 +62,11 @@ func TestDeliveriesOfLargeMessagesWaitForMemory(t *testing.T) {
 		}
 		return n.Owner(n.id).Snapshot().ScheduledDelivered
 	}
-	others := pool.Budget(memory.Slabs)
-	if others.Set(1); delivered() != 0 {
+	otherShard := pool.Shared(memory.DelayedMessages).Claim("", nil)
+	if otherShard.Reserve(2 << 20); delivered() != 0 {
 		t.Fatal("a message was copied although the overdraft is used up")
 	}
-	others.Set(0)
+	otherShard.Release()
 	if got := delivered(); got != messages || pool.Free() != 0 {
 		t.Errorf("with an empty pool, %d of %d messages were delivered, and %d bytes stay reserved", got, messages, -pool.Free())
 	}
