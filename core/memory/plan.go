@@ -71,6 +71,9 @@ func (p Process) Essential() (bytes int) {
 			each += r.essential
 		}
 		bytes += p.Instances(use) * each
+		if r.alone {
+			bytes += mib // the default limit on a message; only one such reservation can exceed the overdraft
+		}
 	}
 	return bytes
 }

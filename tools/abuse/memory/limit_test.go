@@ -67,7 +67,7 @@ func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scena
 	if nodes == 1 {
 		s.nodes = []*processtest.Node{processtest.Start(t, settings...)}
 	} else {
-		s.cluster = processtest.StartCluster(t, nodes, settings...)
+		s.cluster = processtest.StartCluster(t, nodes, append(settings, "remote.url="+t.TempDir())...)
 		s.nodes = s.cluster.Nodes
 	}
 	admin := s.nodes[0].Connect().Admin()
