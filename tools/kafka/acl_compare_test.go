@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -178,10 +177,8 @@ type aclBroker struct {
 
 func startACLBrokers(t *testing.T) (ours, kafka *aclBroker) {
 	installed(t)
-	b, file := startGuarded(t), filepath.Join(t.TempDir(), "password")
-	b.native = "unix:" + filepath.Join(b.Data, "admin.sock")
-	b.pulsectl("", "user", "create", "app", "--save", file)
-	password := lines(t, file)[0]
+	b := startGuarded(t)
+	password := b.createUser("app")
 	login := func(address, user, password string) conn {
 		c := dial(t, address)
 		c.ask(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})

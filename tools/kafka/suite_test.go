@@ -144,7 +144,7 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 }
 
 // needsLogin matches librdkafka's tests that run as an administrator of a broker with authentication.
-var needsLogin = regexp.MustCompile("Acls$|ScramCredentials$|authorized_ops$|^0109")
+var needsLogin = regexp.MustCompile("Acls$|ScramCredentials$|authorized_ops$")
 
 // brokerForLibrdkafka starts what a test expects. Each has its own: their patterns match each
 // other's topics.
@@ -153,6 +153,8 @@ func brokerForLibrdkafka(t *testing.T, name string) (address, scenario string) {
 		return startGuarded(t, append(asKafka, "topics.auto-create=true")...).kafka, "default"
 	}
 	switch name {
+	case "0109_auto_create_topics", "0115_producer_auth", "0119_consumer_auth":
+		return startWithLoginProxy(t, append(asKafka, "topics.auto-create=true")...), "default"
 	case "0077_compaction":
 		return startBroker(t, append(asKafka, "storage.compaction-interval=100ms")...).kafka, "default"
 	case "0107_topic_recreate", "0111_delay_create_topics":
