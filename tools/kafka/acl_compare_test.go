@@ -193,6 +193,7 @@ func startACLBrokers(t *testing.T) (ours, kafka *aclBroker) {
 	port, controller, sasl := freePort(t), freePort(t), net.JoinHostPort("127.0.0.1", freePort(t))
 	admin := startKafkaAt(t, port, controller,
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%s,CONTROLLER://127.0.0.1:%s,SASL_PLAINTEXT://%s", port, controller, sasl),
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS", "sasl.enabled.mechanisms=PLAIN",
 		fmt.Sprintf("listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_app=%q;", password))

@@ -88,7 +88,7 @@ func TestQuotaRequests(t *testing.T) {
 	alter(quotaRequest("user", app, remove), "")
 	alter(quotaRequest("user", nil, remove), "")
 	expect("cert:shop producer_byte_rate=8192, app consumer_byte_rate=4096, default producer_byte_rate=8192")
-	if got := s.pulsectl("", "access", "export"); !strings.Contains(got, "{fetch: 4KiB, connections: 7}") ||
+	if got := s.pulsectl("", "access", "export"); !strings.Contains(got, `{fetch: 4KiB, connections: "7"}`) ||
 		strings.Contains(got, "absent") {
 		t.Errorf("want app's fetch and connection quotas, and no user named absent, but got:\n%s", got)
 	}
