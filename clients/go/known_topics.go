@@ -26,6 +26,9 @@ func (k knownTopics) isNew(key partKey, id TopicID) bool {
 	return k != nil && (t.id != id || int(key.number) >= t.partitions)
 }
 
+// topicLookupsMax is the number of topics above which a member lists all topics instead of looking up each.
+const topicLookupsMax = 100
+
 // lookAround runs before a member joins. It returns the existing topics, if they affect the start
 // offset, and the subscribed topics that don't exist, since a name may be mistyped.
 func (c *Client) lookAround(ctx context.Context, group string, member *memberConfig,
@@ -35,7 +38,20 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		known = knownTopics{}
 		ask = c.cluster.Refresh // cached metadata may be stale
 	}
+	listed := knownTopics{}
+	if len(member.topics) > topicLookupsMax {
+		all, _ := c.Admin().ListTopics(ctx) // after an error, each topic is looked up
+		for _, t := range all {
+			listed[t.Name] = knownTopic{t.ID, len(t.Partitions)}
+		}
+	}
 	for _, name := range member.topics {
+		if t, ok := listed[name]; ok {
+			if latest {
+				known[name] = t
+			}
+			continue
+		}
 		var t *cluster.Topic
 		err := c.checkExists(ctx, name)
 		if err == nil || member.autoCreate {

@@ -19,6 +19,9 @@ import { Backoff, Condition, ignore, limited, race, retry } from './waiting.js';
 export const timeToClose = (deadline: number): number =>
   Math.max(deadline - performance.now(), 1000);
 
+/** Each check for a missing topic is a request. The broker logs those further down a list. */
+const checkedTopicsMax = 100;
+
 /** Partitions with their owner epochs, by idOf. */
 export type Assignment = Map<string, Place & { ownerEpoch: bigint }>;
 
@@ -68,7 +71,7 @@ export class Member {
 
   /** Unlike METADATA, DESCRIBE_TOPIC never creates the topic. */
   private async warnOfMissingTopics(): Promise<void> {
-    for (const name of this.join.topics) {
+    for (const name of this.join.topics.slice(0, checkedTopicsMax)) {
       try {
         const live = await this.cluster.any('coordinate');
         await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });

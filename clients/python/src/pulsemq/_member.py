@@ -25,6 +25,9 @@ from pulsemq.options import require_positive
 # many seconds for its last outcomes, and again for leaving, whatever its deadline is.
 CLOSE_LEAST = 1.0
 
+# Each check for a missing topic is a request. The broker logs those further down a list.
+_CHECKED_TOPICS_MAX = 100
+
 
 def time_to_close(deadline: float) -> float:
     return max(deadline - monotonic(), CLOSE_LEAST)
@@ -80,7 +83,7 @@ class Member:
 
     async def _warn_of_missing_topics(self) -> None:
         # Unlike METADATA, DESCRIBE_TOPIC never creates the topic.
-        for name in self._join.topics:
+        for name in self._join.topics[:_CHECKED_TOPICS_MAX]:
             try:
                 live = await self._cluster.any("coordinate")
                 await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)

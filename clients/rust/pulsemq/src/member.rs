@@ -55,10 +55,13 @@ pub struct Member {
     state: Watched<State>,
 }
 
+/// Each check for a missing topic is a request. The broker logs those further down a list.
+const CHECKED_TOPICS_MAX: usize = 100;
+
 /// The broker waits for a topic to be created, but its name may be misspelled.
 async fn warn_if_missing(cluster: Arc<Cluster>, join: JoinGroupRequest) {
     let admin = Admin(cluster);
-    for topic in &join.topics {
+    for topic in join.topics.iter().take(CHECKED_TOPICS_MAX) {
         // Unlike METADATA, this request never creates the topic.
         if admin.describe_topic(topic).await.is_err_and(|e| e.code() == Code::UNKNOWN_TOPIC) {
             log::warn!("topic {topic:?} does not exist; group {:?} is waiting for it", join.group);

@@ -119,7 +119,9 @@ internal sealed class Membership(
     /// <summary>The broker waits for a topic to be created, but its name may be misspelled.</summary>
     private async Task WarnOfMissingTopics()
     {
-        foreach (var topic in join.Topics)
+        // Each check for a missing topic is a request. The broker logs those further down a list.
+        const int CheckedTopicsMax = 100;
+        foreach (var topic in join.Topics.Take(CheckedTopicsMax))
         {
             try
             {

@@ -58,6 +58,9 @@ public final class Membership {
     }
   }
 
+  /** Each check for a missing topic is a request. The broker logs those further down a list. */
+  private static final int CHECKED_TOPICS_MAX = 100;
+
   /** The right to read a partition. */
   public record Ownership(Partition partition, UUID topicId, long epoch) {}
 
@@ -113,7 +116,7 @@ public final class Membership {
         try {
           JoinGroupResponse joined = join(current);
           backoff.reset();
-          settings.topics.forEach(this::warnIfMissing);
+          settings.topics.stream().limit(CHECKED_TOPICS_MAX).forEach(this::warnIfMissing);
           announce(current, joined.assignment());
           beat(current, joined.memberEpoch());
         } catch (MqException e) {
