@@ -257,17 +257,21 @@ func (s *scenario) windows(topic string) (int, int, error) {
 	})
 }
 
-// compaction writes distinct keys, and waits for a pass.
+// compaction writes distinct keys. It continues until a pass has run, which needs three segments of accepted batches.
 func (s *scenario) compaction(topic string) (accepted, rejected int, err error) {
 	const each = 20_000
 	padding := make([]byte, 32) // so that a few segments end
-	accepted, rejected, err = s.attempt(s.times(s.plan.Budgets[memory.Compaction].Max, each*48), 2, func(c *client, i int) error {
+	write := func(c *client, i int) error {
 		return s.produceToAll(c, nil, topic, 1, batchOf(each, false, func(k int) proto.Record {
 			return proto.Record{Key: strconv.AppendInt(nil, int64(i*each+k), 36), Value: padding}
 		}))
-	})
+	}
+	n := s.times(s.plan.Budgets[memory.Compaction].Max, each*48)
+	accepted, rejected, err = s.attempt(n, 2, write)
 	for passes := 0.0; err == nil && passes == 0; time.Sleep(time.Second) {
-		passes, err = s.nodes[0].Metric("pulsemq_compactions_total")
+		if _, _, err = s.attempt(2, 1, func(c *client, _ int) error { n++; return write(c, n) }); err == nil {
+			passes, err = s.nodes[0].Metric("pulsemq_compactions_total")
+		}
 	}
 	return accepted, rejected, err
 }
