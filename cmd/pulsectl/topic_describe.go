@@ -11,6 +11,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // topicDescription is a topic in JSON output of describe.
@@ -154,6 +155,9 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, remote []operate
 	rows = rows[:0]
 	for _, c := range d.Config {
 		row := []string{c.Key, c.Value, c.Source.String()}
+		if c.Key == proto.TopicConfigMirrorSourceAges && len(c.Value) > 32 { // kilobytes would widen every row
+			row[1] = fmt.Sprintf("%.29s...", c.Value)
+		}
 		if explain {
 			doc, _, _ := strings.Cut(c.Doc, "\n")
 			row = append(row, strings.ReplaceAll(doc, "`", ""))
