@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -85,6 +87,9 @@ func (m *Mirror) storeAgesOf(ctx context.Context, t *topic, bytesMax int) error 
 		base = proto.KafkaAppendTimeBase
 	}
 	ages, err := m.readAges(ctx, t, base)
+	if base != 0 && errors.Is(err, kerr.InvalidRequest) {
+		return permanent{errOldSource}
+	}
 	if err == nil {
 		_, err = m.confirmMirror(ctx, t)
 	}

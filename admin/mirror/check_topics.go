@@ -118,7 +118,7 @@ func (c *check) compareSettings(topic string, settings sourceSettings, here map[
 				warn("The mirror doesn't lower the destination's limit, which is "+ours+".", "Set "+keyAhead+" after the cutover.")
 			}
 		case "min.insync.replicas":
-			if n > int64(replicas/2+1) {
+			if settings.chosen(key) && n > int64(replicas/2+1) {
 				warn(fmt.Sprintf("PulseMQ acknowledges a write once a majority has it, which is %d here.", replicas/2+1), "Use more replicas.")
 			}
 		case "unclean.leader.election.enable":
