@@ -22,6 +22,11 @@ const (
 	// The entry must expire, because the producer may retry the batch on another leader, and then
 	// this session never sees it stored.
 	firstBatchWait = int64(time.Minute)
+
+	// A partition can't have forgotten a producer that it has just stored a batch of. To save a busy producer most
+	// of the bookkeeping, a session remembers that for storedTime, in up to storedMax partitions.
+	storedTime = int64(50 * time.Millisecond)
+	storedMax  = 64
 )
 
 type topicPartition struct {
@@ -29,11 +34,12 @@ type topicPartition struct {
 	number int32
 }
 
-// firstBatch is a batch that the session has not seen stored.
+// firstBatch is a batch that later ones must not overtake.
 type firstBatch struct {
 	sent     int64 // Reactor.Uptime
 	producer int64
 	sequence int32
+	stored   bool
 }
 
 // precedes reports whether b is a later batch of the same producer.
@@ -56,17 +62,19 @@ func (s *session) trackBatchHeader(piece []byte) {
 	if b.ProducerID() == proto.ProducerIDNone || len(in.topic.name) > core.TopicNameBytesMax {
 		return
 	}
-	p, now := topicPartition{in.topic.name, in.exchange.parts[len(in.exchange.parts)-1].number}, s.reactor.Uptime()
+	part := &in.exchange.parts[len(in.exchange.parts)-1]
+	p, now := topicPartition{in.topic.name, part.number}, s.reactor.Uptime()
 	switch first, found := s.firstBatches[p]; {
-	case found && now-first.sent < firstBatchWait && first.precedes(b):
-		in.to.AnySequence = false
+	case first.stored && now-first.sent < storedTime && first.producer == b.ProducerID() && b.BaseSequence() != 0:
+	case found && !first.stored && now-first.sent < firstBatchWait && first.precedes(b):
+		in.to.AnySequence, part.tracked = false, true
 		in.batch.RequireSequence()
 	case in.to.Transaction != nil && b.BaseSequence() != 0: // a gap aborts the transaction
 	case found || s.hasRoomForFirstBatch(b.BaseSequence(), now):
 		if s.firstBatches == nil {
 			s.firstBatches = make(map[topicPartition]firstBatch)
 		}
-		s.firstBatches[p] = firstBatch{now, b.ProducerID(), b.BaseSequence()}
+		s.firstBatches[p], part.tracked = firstBatch{sent: now, producer: b.ProducerID(), sequence: b.BaseSequence()}, true
 	}
 }
 
@@ -81,13 +89,19 @@ func (s *session) hasRoomForFirstBatch(sequence int32, now int64) bool {
 
 // forgetFirstBatch stops tracking a partition in firstBatches, once it has stored a batch.
 func (s *session) forgetFirstBatch(x *exchange, part int) {
-	if len(s.firstBatches) == 0 {
+	if !x.parts[part].tracked {
 		return
 	}
 	before := part
 	for i := range x.topics {
 		if before -= x.topics[i].parts; before < 0 {
-			delete(s.firstBatches, topicPartition{x.topics[i].name, x.parts[part].number})
+			p := topicPartition{x.topics[i].name, x.parts[part].number}
+			if first, found := s.firstBatches[p]; found && len(s.firstBatches) <= storedMax {
+				first.stored = true
+				s.firstBatches[p] = first
+			} else {
+				delete(s.firstBatches, p)
+			}
 			return
 		}
 	}

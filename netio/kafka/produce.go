@@ -17,6 +17,7 @@ type produceTopic struct {
 type producePart struct {
 	number         int32
 	code           code
+	tracked        bool // its result matters to session.firstBatches
 	baseOffset     int64
 	appendTime     int64
 	logStartOffset int64

@@ -84,6 +84,10 @@ func TestSecondBatchCannotOvertakeRejectedFirst(t *testing.T) {
 func TestBatchOfAnEvictedProducerCannotOvertakeARejectedOne(t *testing.T) {
 	for _, pieceBytes := range []int{1, 1000} {
 		b := newBench(t)
+		earlier := proto.Batch(testBatch(t, "value"))
+		earlier.SetProducer(7, 0, 39)
+		ask(b, produce(7, acksAll, earlier, 0), kmsg.NewPtrProduceResponse())
+		b.clock.now += storedTime
 		b.failing = proto.CodeOverloaded.Errorf("no memory for more producers")
 		for _, sequence := range []int32{40, 41, 40, 41} {
 			batch := proto.Batch(testBatch(t, "value"))

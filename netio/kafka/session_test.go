@@ -360,7 +360,9 @@ func TestProduceAllocatesNothing(t *testing.T) {
 func BenchmarkProduce(b *testing.B) {
 	w := newBench(b)
 	w.socket.forgets = true
-	p := request(1, produce(9, -1, testBatch(b, string(make([]byte, 1000))), 0, 1, 2))
+	batch := proto.Batch(testBatch(b, string(make([]byte, 1000))))
+	batch.SetProducer(7, 0, 40)
+	p := request(1, produce(9, -1, batch, 0, 1, 2))
 	b.SetBytes(int64(len(p)))
 	b.ReportAllocs()
 	for b.Loop() {
