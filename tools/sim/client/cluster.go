@@ -81,8 +81,8 @@ func (c *Cluster) StopClients() {
 }
 
 func (c *Cluster) DisconnectAll() {
-	for _, p := range c.Conns {
-		p.Close()
+	for i := 0; i < len(c.Conns); i++ { // a request that fails may open another connection
+		c.Conns[i].Close()
 	}
 }
 
