@@ -17,8 +17,8 @@ func TestMemoryPressure(t *testing.T) {
 	if underMutants() {
 		seeds = 40
 	}
-	for _, nodes := range []int{1, 3} {
-		checkSeeds(t, withPressure(on(nodes, "", "")), seeds, client.CountEvictions, pressure.EventLateDuplicate,
+	for _, of := range []options{on(3, "", ""), on(1, "attributes", "")}[:runs(1, 2)] {
+		checkSeeds(t, withPressure(of), seeds, client.CountEvictions, pressure.EventLateDuplicate,
 			pressure.EventLargeRejected, pressure.EventFullKill)
 	}
 }
@@ -28,9 +28,9 @@ func TestEveryWorkloadUnderMemoryPressure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
 	}
-	mix := []options{withPressure(on(3, "transactions", "")), withPressure(on(3, "scheduled,queues", ""))}
-	for _, k := range workloadKinds {
-		mix = append(mix, withPressure(on(1, k.name, "")))
+	for i, k := range workloadKinds {
+		checkSeed(t, withPressure(on(1, k.name, "")), *firstSeed+uint64(i))
 	}
-	checkMix(t, mix, 1, client.MemoryEvents.Counters)
+	checkSeeds(t, withPressure(on(3, "transactions,scheduled,attributes,queues", "kill,move")), 1,
+		client.MemoryEvents.Counters...)
 }
