@@ -201,6 +201,10 @@ func startACLBrokers(t *testing.T) (ours, kafka *aclBroker) {
 	for _, b := range []*aclBroker{ours, kafka} {
 		for _, name := range aclNames {
 			b.ensureTopic(name)
+			processtest.Eventually(t, func() bool { // the coordinator starts when a client first looks for it
+				return !hasCode(b.admin.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: name}), anyCode) &&
+					!hasCode(b.admin.ask(&kmsg.OffsetFetchRequest{Version: 2, Group: name}), anyCode)
+			})
 			b.run(`OffsetCommit {"Group":"$Name","Topics":[{"Topic":"$Name","Partitions":[{}]}]}`, name)
 			b.run(`InitProducerID {"TransactionalID":"$Name","TransactionTimeoutMillis":60000}`, name)
 		}
