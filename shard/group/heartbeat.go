@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -122,26 +124,35 @@ func revokedFrom(p *Partition) *Member {
 // memberOf returns, if any, and optionally to those of its workers.
 func (g *Group) partitionsByMember(workers bool, memberOf func(*Partition) *Member) [][]proto.AssignedTopic {
 	g.indexMembers()
-	lists := make([][]proto.AssignedTopic, len(g.Members))
-	add := func(m *Member, t *Topic, number int, epoch int64) {
-		list := lists[m.index]
-		if len(list) == 0 || list[len(list)-1].TopicID != t.ID {
-			list = append(list, proto.AssignedTopic{TopicID: t.ID, Name: t.Name})
-			lists[m.index] = list
-		}
-		last := &list[len(list)-1]
-		last.Partitions = append(last.Partitions, proto.AssignedPartition{Partition: uint32(number), OwnerEpoch: epoch})
-	}
-	for _, t := range g.Topics {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if m := memberOf(p); m != nil {
-				add(m, t, i, p.Epoch)
-			}
-			for k := 0; workers && k < len(p.Workers); k++ {
-				add(p.Workers[k], t, i, p.Workers[k].Epoch)
+	each := func(visit func(m *Member, t *Topic, number int, epoch int64)) {
+		for _, t := range g.Topics {
+			for i := range t.Partitions {
+				p := &t.Partitions[i]
+				if m := memberOf(p); m != nil {
+					visit(m, t, i, p.Epoch)
+				}
+				for k := 0; workers && k < len(p.Workers); k++ {
+					visit(p.Workers[k], t, i, p.Workers[k].Epoch)
+				}
 			}
 		}
 	}
+	counts := make([]int, len(g.Members))
+	each(func(m *Member, _ *Topic, _ int, _ int64) { counts[m.index]++ })
+	// All of a member's topics share one array of partitions.
+	lists, partitions := make([][]proto.AssignedTopic, len(counts)), make([][]proto.AssignedPartition, len(counts))
+	each(func(m *Member, t *Topic, number int, epoch int64) {
+		i := m.index
+		if lists[i] == nil {
+			lists[i] = make([]proto.AssignedTopic, 0, min(counts[i], len(g.Topics)))
+			partitions[i] = make([]proto.AssignedPartition, 0, counts[i])
+		}
+		if len(lists[i]) == 0 || lists[i][len(lists[i])-1].TopicID != t.ID {
+			lists[i] = append(lists[i], proto.AssignedTopic{TopicID: t.ID, Name: t.Name})
+			partitions[i] = partitions[i][len(partitions[i]):]
+		}
+		partitions[i] = append(partitions[i], proto.AssignedPartition{Partition: uint32(number), OwnerEpoch: epoch})
+		lists[i][len(lists[i])-1].Partitions = slices.Clip(partitions[i])
+	})
 	return lists
 }

@@ -142,6 +142,7 @@ func BenchmarkWideGroup(b *testing.B) {
 		for id := range 199 {
 			joinWide(b, g, c, id, shape.names, shape.pattern)
 		}
+		g.Heartbeat(g.Members[0], g.Members[0].Version, 1) // it has held all partitions
 		record := g.AppendRecord(nil)
 		run := func(name string, step func()) {
 			b.Run(shape.name+"/"+name, func(b *testing.B) {
