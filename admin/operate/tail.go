@@ -81,6 +81,9 @@ func (t *Tail) Next(ctx context.Context) (Arrivals, error) {
 			arrived.Items = append(arrived.Items, NewMessage(r, ShownBytesMax))
 		}
 	}
+	if !arrived.Sampled && round.Err() == nil { // Records ends without an error when its client is closed
+		return arrived, pulsemq.ErrClosed
+	}
 	if <-round.Done(); arrived.Sampled {
 		return arrived, t.toEnd(ctx)
 	}
