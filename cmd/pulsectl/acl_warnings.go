@@ -37,3 +37,29 @@ func (s *session) warnBeyondDeny(ctx context.Context, deny *access.ACL) {
 		fmt.Fprintf(s.err, "warning: the ACL was created, but the search for cron schedules and dead-letter topics that it doesn't cover failed: %v\n", err)
 	}
 }
+
+// warnIfDenied lists the ACLs that override new grants on exact names.
+// The grants have been made by then, so it ignores errors.
+func (s *session) warnIfDenied(ctx context.Context, a *pulsemq.Admin, changes []proto.AccessChange) {
+	grants := slices.DeleteFunc(slices.Clone(changes),
+		func(c proto.AccessChange) bool { return c.Op != proto.AccessOpGrant || c.Grant.Prefix })
+	if len(grants) == 0 {
+		return
+	}
+	reported, err := a.DescribeAccessWithACLs(ctx)
+	if err != nil {
+		return
+	}
+	p, err := access.NewPolicy(reported.Principals)
+	if err != nil {
+		return
+	}
+	p = p.WithACLs(slices.DeleteFunc(reported.ACLs, func(acl access.ACL) bool { return !acl.Deny }))
+	for _, c := range grants {
+		for _, deny := range p.ACLsOf(&access.Identity{Name: c.Principal}) {
+			if access.ACLAffects(&deny, c.Grant.Resource, c.Grant.Name, c.Grant.Right) {
+				fmt.Fprintf(s.err, "warning: an ACL overrides a grant to %s: %s\n", c.Principal, access.ACLText(&deny))
+			}
+		}
+	}
+}

@@ -86,6 +86,7 @@ func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange
 				return err
 			}
 		}
+		s.warnIfDenied(ctx, a, changes)
 		return nil
 	})
 }
@@ -188,7 +189,7 @@ func newPrincipalList(s *session, parent, kind, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if kind == "" && len(p.ACLs()) > 0 {
+			if len(p.ACLs()) > 0 {
 				defer fmt.Fprintf(s.err, "The cluster also has %s: run pulsectl access acl list\n",
 					counted(len(p.ACLs()), "ACL"))
 			}
