@@ -57,6 +57,8 @@ func TestACLDecisionsMatchKafka(t *testing.T) {
 				}
 			}
 		}
+		ours.app.Close()
+		kafka.app.Close()
 		filter := randomFilter(random, oneOf(random, acls...))
 		shown, _ := json.Marshal(filter)
 		compare("a listing", string(shown), func(b *aclBroker) string { return b.list(filter) })
@@ -172,6 +174,7 @@ func decision(response kmsg.Response) string {
 type aclBroker struct {
 	t          *testing.T
 	admin, app conn
+	dialApp    func() conn
 	offered    []kmsg.ApiVersionsResponseApiKey // by PulseMQ
 }
 
@@ -187,7 +190,8 @@ func startACLBrokers(t *testing.T) (ours, kafka *aclBroker) {
 		return c
 	}
 	offered := dial(t, b.kafka).offered()
-	ours = &aclBroker{t, login(b.kafka, "admin", adminSecret), login(b.kafka, "app", password), offered}
+	ours = &aclBroker{t: t, admin: login(b.kafka, "admin", adminSecret), offered: offered,
+		dialApp: func() conn { return login(b.kafka, "app", password) }}
 	awaitTransactions(ours.admin)
 
 	port, controller, sasl := freePort(t), freePort(t), net.JoinHostPort("127.0.0.1", freePort(t))
@@ -197,7 +201,8 @@ func startACLBrokers(t *testing.T) (ours, kafka *aclBroker) {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS", "sasl.enabled.mechanisms=PLAIN",
 		fmt.Sprintf("listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_app=%q;", password))
-	kafka = &aclBroker{t, admin, login(sasl, "app", password), offered}
+	kafka = &aclBroker{t: t, admin: admin, offered: offered,
+		dialApp: func() conn { return login(sasl, "app", password) }}
 	for _, b := range []*aclBroker{ours, kafka} {
 		for _, name := range aclNames {
 			b.ensureTopic(name)
@@ -246,6 +251,7 @@ func (b *aclBroker) prepare(acls []kmsg.CreateACLsRequestCreation) {
 	}
 	processtest.Eventually(b.t, func() bool { return b.list(everyACL) == aclListing(acls) })
 	b.ensureTopic(spareTopic)
+	b.app = b.dialApp() // PulseMQ disconnects a consumer that loses a permission
 }
 
 func (b *aclBroker) list(f kmsg.DeleteACLsRequestFilter) string {
