@@ -52,10 +52,11 @@ func (p *planner) replicaCounts(topic *core.Topic) []int {
 	return counts
 }
 
-// spreadReplicas moves at most one replica of each partition.
+// spreadReplicas moves at most one replica of each partition. It prefers small partitions, which even out
+// the counts just as well.
 func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 	counts := p.replicaCounts(topic)
-	for i := range topic.Partitions {
+	for _, i := range p.smallestFirst(topic) {
 		if _, moved := p.moved[topic.Partitions[i].ID]; moved {
 			continue
 		}
@@ -72,6 +73,16 @@ func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 			p.moveReplica(move, source, dest, counts)
 		}
 	}
+}
+
+// smallestFirst returns the numbers of a topic's partitions, ordered by size.
+func (p *planner) smallestFirst(topic *core.Topic) []int {
+	numbers, sizes := make([]int, len(topic.Partitions)), make([]float64, len(topic.Partitions))
+	for i := range numbers {
+		numbers[i], sizes[i] = i, p.Weights[topic.Partitions[i].ID][stored]
+	}
+	slices.SortStableFunc(numbers, func(a, b int) int { return cmp.Compare(sizes[a], sizes[b]) })
+	return numbers
 }
 
 // eachReplicaMove visits the ways to move one of a partition's replicas, with the number of racks that

@@ -219,7 +219,7 @@ func TestJoinsBringEveryNodeNearTheMeanWithFewMoves(t *testing.T) {
 					}
 				}
 			}
-			if ratio := float64(c.copied) / (p.spread.mean[stored] * float64(added)); ratio > 1.4 {
+			if ratio := float64(c.copied) / (p.spread.mean[stored] * float64(added)); ratio > 1.2 {
 				t.Errorf("seed %d: growing to %d nodes copied %.2f times the new nodes' share", seed, size, ratio)
 			}
 		}
