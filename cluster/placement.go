@@ -58,6 +58,7 @@ func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *pr
 	p, shards := m.planner(c), m.newShardPlacer()
 	p.reserveRunning()
 	p.markCrowded()
+	p.countProposed()
 	shards.sortNodes(p.order)
 	leads := make([]int, len(p.nodes)) // leaderships among the new partitions
 	placed := make(Placement, partitions)
@@ -88,6 +89,22 @@ func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *pr
 		placed[i] = Replicas{p.nodes[leader].ID, p.ids(chosen)}
 	}
 	return shards.arrange(placed), nil
+}
+
+// countProposed keeps topics that are created at the same time from all choosing the same nodes. A proposal
+// may still fail, so it doesn't count toward a node's limit.
+func (p *planner) countProposed() {
+	for _, placement := range p.Proposed {
+		for _, r := range placement {
+			for _, node := range r.Voters {
+				if at, known := p.m.nodeAt(node); known {
+					if p.nodes[at].proposed++; node == r.Leader {
+						p.nodes[at].Leaders++
+					}
+				}
+			}
+		}
+	}
 }
 
 // crowdedShare is the multiple of the mean load above which a node is the last choice for a new partition.

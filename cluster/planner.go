@@ -17,6 +17,8 @@ type Conditions struct {
 	Usage Usage
 	// Weights are the loads to balance. If they are nil, they are derived from Usage.
 	Weights Weights
+	// Proposed is Rules.Proposed. Only Place uses it.
+	Proposed []Placement
 }
 
 // Snapshot returns a copy that another thread may use.
@@ -54,8 +56,9 @@ type candidate struct {
 	blocked   bool // a balancing move to it is listed as blocked
 
 	// Only Place sets these.
-	added   int  // replicas of the new partitions
-	crowded bool // it has much more load than the others, or little disk space
+	added    int  // replicas of the new partitions
+	proposed int  // replicas in Conditions.Proposed
+	crowded  bool // it has much more load than the others, or little disk space
 }
 
 func (m *Metadata) planner(c Conditions) *planner {
@@ -176,7 +179,8 @@ func (p *planner) better(chosen []int, weight load, at, than int) bool {
 	case a.crowded != b.crowded:
 		return b.crowded
 	}
-	return cmp.Or(cmp.Compare(p.spread.cost(at, weight, 1), p.spread.cost(than, weight, 1)), a.Replicas-b.Replicas) < 0
+	return cmp.Or(cmp.Compare(p.spread.cost(at, weight, 1), p.spread.cost(than, weight, 1)),
+		a.Replicas+a.proposed-b.Replicas-b.proposed) < 0
 }
 
 func (p *planner) anyMayLead(nodes []int) bool {

@@ -24,10 +24,14 @@ type Rules struct {
 	Slow func(core.NodeID) bool
 	// Usage holds the nodes' reports. It is nil on a standalone broker.
 	Usage Usage
+	// Proposed has the placements of the new topics that this node has proposed but not applied yet.
+	Proposed []Placement
 }
 
 // Conditions returns what this node knows about the others.
-func (r Rules) Conditions() Conditions { return Conditions{Fit: r.Up, Avoid: r.Slow, Usage: r.Usage} }
+func (r Rules) Conditions() Conditions {
+	return Conditions{Fit: r.Up, Avoid: r.Slow, Usage: r.Usage, Proposed: r.Proposed}
+}
 
 // Up reports whether a node is alive, as far as this node knows.
 func (r Rules) Up(node core.NodeID) bool { return node == r.Node || r.Down == nil || !r.Down(node) }

@@ -71,7 +71,13 @@ func (s *Service) handle(r *mail.Request) {
 }
 
 func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
-	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
+	rules := s.shard.Options.Rules
+	for c := range s.decider.pending() {
+		if other, ok := c.command.(*cluster.TopicCreate); ok && other.Placement != nil && s.state.View().TopicByName(other.Name) == nil {
+			rules.Proposed = append(rules.Proposed, other.Placement)
+		}
+	}
+	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), rules)
 	if err == nil {
 		err = s.checkGrowth(command, command.Name, command.Partitions)
 	}
