@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestHealthNamesTheConnectionLimit(t *testing.T) {
-	checkHealthAtConnectionLimit(t, nil)
+	checkHealthAtConnectionLimit(t, "")
 }
 
 // A TLS listener at its limit closes connections without sending an error.
@@ -24,14 +25,19 @@ func TestHealthNamesTheConnectionLimitWithTLS(t *testing.T) {
 	processtest.Must(t, err)
 	files := secure.FilesOf(dir, "broker")
 	processtest.Must(t, ca.Issue(files, []string{"127.0.0.1"}, 90*24*time.Hour, x509.ExtKeyUsageServerAuth))
-	checkHealthAtConnectionLimit(t, []string{"--ca", secure.FilesOf(dir, "ca").Cert},
+	checkHealthAtConnectionLimit(t, secure.FilesOf(dir, "ca").Cert,
 		"tls.cert-file="+files.Cert, "tls.key-file="+files.Key)
 }
 
-func checkHealthAtConnectionLimit(t *testing.T, flags []string, settings ...string) {
+func checkHealthAtConnectionLimit(t *testing.T, caFile string, settings ...string) {
 	const limit = 30
-	c := processtest.StartCluster(t, 3,
+	c := processtest.NewCluster(t, 3,
 		append(settings, fmt.Sprint("network.max-connections=", limit), "network.handshake-timeout=5m")...)
+	var flags []string
+	if caFile != "" {
+		flags, c.Client = []string{"--ca", caFile}, append(c.Client, pulsemq.ClientCA(caFile))
+	}
+	c.Start()
 	ctl := c.Ctl.With(flags...)
 	ctl.Run("topic create orders --partitions 3")
 	ctl.Run("cluster health --exit-when-healthy")
