@@ -60,6 +60,7 @@ func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *pr
 	p.markCrowded()
 	p.countProposed()
 	shards.sortNodes(p.order)
+	p.putCrowdedLast()
 	leads := make([]int, len(p.nodes)) // leaderships among the new partitions
 	placed := make(Placement, partitions)
 	for i := range placed {
@@ -119,6 +120,19 @@ func (p *planner) markCrowded() {
 		n := &p.nodes[at]
 		n.crowded = n.diskUsed(0) > crowdedDisk || p.spread.share(p.spread.nodes[at]) > crowdedShare
 	}
+}
+
+// putCrowdedLast makes leaders rotate in the same order as replicas. Otherwise they would be uneven.
+func (p *planner) putCrowdedLast() {
+	var first, last []int
+	for _, at := range p.order {
+		if p.nodes[at].crowded {
+			last = append(last, at)
+		} else {
+			first = append(first, at)
+		}
+	}
+	p.order = append(first, last...)
 }
 
 // chooseForEmpty chooses available nodes for an empty partition. Those without room come last.

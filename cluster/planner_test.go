@@ -156,6 +156,20 @@ func TestANewTopicAvoidsFullNodesWhileOthersHaveRoom(t *testing.T) {
 	}
 }
 
+func TestANewTopicHasEvenLeadersWhicheverNodesAreCrowded(t *testing.T) {
+	for crowded := range 1 << 3 {
+		c := newMeasuredCluster(t, 3)
+		c.create(3, 1, ReplicaUsage{Bytes: 85 * gb})
+		for i := range 3 {
+			if crowded&(1<<i) != 0 {
+				c.disks[core.NodeID(i+1)] = 100 * gb
+			}
+		}
+		c.create(6, 2, ReplicaUsage{})
+		c.wantLoads("3/5 3/5 3/5")
+	}
+}
+
 func TestASmallNodeGetsOnlyWhatFits(t *testing.T) {
 	c := newMeasuredCluster(t, 3)
 	c.create(20, 3, ReplicaUsage{Bytes: gb, Memory: 10e6})
