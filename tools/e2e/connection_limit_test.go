@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net"
+	"os"
 	"regexp"
 	"testing"
 	"time"
@@ -34,7 +36,11 @@ func checkHealthAtConnectionLimit(t *testing.T, caFile string, settings ...strin
 	c := processtest.NewCluster(t, 3,
 		append(settings, fmt.Sprint("network.max-connections=", limit), "network.handshake-timeout=5m")...)
 	var flags []string
+	roots := x509.NewCertPool()
 	if caFile != "" {
+		pem, err := os.ReadFile(caFile)
+		processtest.Must(t, err)
+		roots.AppendCertsFromPEM(pem)
 		flags, c.Client = []string{"--ca", caFile}, append(c.Client, pulsemq.ClientCA(caFile))
 	}
 	c.Start()
@@ -55,6 +61,9 @@ func checkHealthAtConnectionLimit(t *testing.T, caFile string, settings ...strin
 			conn, err := net.Dial("tcp", full.Clients)
 			processtest.Must(t, err)
 			defer conn.Close()
+			if caFile != "" { // a new client would displace a connection that has not finished its handshake
+				_ = tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}).Handshake() // fails at the limit
+			}
 		}
 		full.AwaitLog("rejecting new connections")
 		want = fmt.Sprintf(want, full.ID)
