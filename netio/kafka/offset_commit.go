@@ -75,13 +75,23 @@ func hasOffsets(topic authorizedTopic, number int32) bool {
 		int(number) < len(topic.Partitions)
 }
 
+// commitTopic authorizes a commit's topic and group. The group is checked here too, because a commit
+// without any valid partition is not sent to the coordinator.
+func (s *session) commitTopic(group, name string) authorizedTopic {
+	onGroup, onTopic := s.memberPermissions(group)
+	topic := s.topic(name, onTopic)
+	if topic.err == nil {
+		topic.err = s.allowGroup(group, onGroup)
+	}
+	return topic
+}
+
 func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsCommit, Member: m.MemberID,
 		Instance: textOf(m.InstanceID), Generation: m.Generation}}
 	response := &kmsg.OffsetCommitResponse{}
-	_, permission := s.memberPermissions(m.Group)
 	for _, t := range m.Topics {
-		topic := s.topic(t.Topic, permission)
+		topic := s.commitTopic(m.Group, t.Topic)
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition

@@ -16,11 +16,10 @@ func (s *session) txnOffsetCommit(m *kmsg.TxnOffsetCommitRequest) {
 			Producer: producerOf(m.ProducerID, m.ProducerEpoch)}}}
 	denied := s.allowTransaction(m.TransactionalID, proto.RightProduce)
 	response := &kmsg.TxnOffsetCommitResponse{}
-	_, permission := s.memberPermissions(m.Group)
 	for _, t := range m.Topics {
 		var topic authorizedTopic
 		if denied == nil {
-			topic = s.topic(t.Topic, permission)
+			topic = s.commitTopic(m.Group, t.Topic)
 		}
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
