@@ -104,6 +104,25 @@ func (s *scenario) attempt(n, clients int, try func(c *client, i int) error) (ac
 	return int(succeeded.Load()), int(failed.Load()), nil
 }
 
+// subscribe is like Call, but skips the pushes with which a node reports that it no longer leads a partition.
+func (c *client) subscribe(request *proto.SubscribeRequest, response *proto.SubscribeResponse) error {
+	c.Append(c.NextID(), request)
+	for {
+		switch f, ok, err := c.Next(); {
+		case err != nil:
+			return err
+		case !ok:
+			if err := cmp.Or(c.Flush(), c.SetReadDeadline(time.Now().Add(processtest.Patience)), c.Fill()); err != nil {
+				return err
+			}
+		case f.Command == proto.CommandError:
+			return link.DecodeError(f.Payload)
+		case f.Command != proto.CommandDeliver:
+			return response.Decode(f.Payload)
+		}
+	}
+}
+
 // ask sends a Kafka request of a version without tagged fields, and returns its response.
 func ask[Response kmsg.Response](s *scenario, c *client, request kmsg.Request) (_ Response, err error) {
 	response := request.ResponseKind().(Response)

@@ -174,7 +174,7 @@ func (s *scenario) subscriptions(topic string) (int, int, error) {
 		var rejected error
 		for i := 0; err == nil && i < each; i++ {
 			var r proto.SubscribeResponse
-			err = c.Call(s.ctx, &request, &r)
+			err = c.subscribe(&request, &r)
 			for k := range r.Errors {
 				if e := &r.Errors[k].Error; !s.misdirected(e) {
 					rejected = e
