@@ -95,7 +95,10 @@ func (p *planner) repair(topic *core.Topic) {
 
 // feasible reports whether a partition has a plan that is still wanted and can be carried out.
 func (p *planner) feasible(a *LeaderAssignment, desired int) bool {
-	return min(desired, len(a.Voters)) <= len(a.Target) && len(a.Target) <= desired &&
+	hasLeader := slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
+		return node == a.Leader || !p.m.Node(node).Draining // a draining node never takes over
+	})
+	return hasLeader && min(desired, len(a.Voters)) <= len(a.Target) && len(a.Target) <= desired &&
 		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
 			return !p.nodes[p.at(node)].available &&
 				(!slices.Contains(a.Voters, node) || len(a.Target) < len(a.Voters) && !p.Fit(node))

@@ -170,6 +170,18 @@ func TestANewTopicHasEvenLeadersWhicheverNodesAreCrowded(t *testing.T) {
 	}
 }
 
+func TestAPlanThatKeepsOnlyADrainingFollowerIsReplaced(t *testing.T) {
+	c := newMeasuredCluster(t, 3)
+	topic := c.create(1, 3, ReplicaUsage{})
+	p := topic.Partitions[0]
+	follower := p.Leader%3 + 1
+	applyAll(t, c.Metadata, &FactorSet{topic.ID, 1}, &NodeDecommission{follower},
+		&PartitionsPlan{[]Plan{{p.ID, []core.NodeID{follower}}}})
+	if moves := c.Moves(c.rules().Conditions()).Moves; len(moves) != 1 || !slices.Equal(moves[0].To, []core.NodeID{p.Leader}) {
+		t.Errorf("got %+v, want one move that keeps the leader's replica", moves)
+	}
+}
+
 func TestASmallNodeGetsOnlyWhatFits(t *testing.T) {
 	c := newMeasuredCluster(t, 3)
 	c.create(20, 3, ReplicaUsage{Bytes: gb, Memory: 10e6})
