@@ -20,6 +20,8 @@ type membership struct {
 	Date   int64 // what a wrong date adds to the skew
 	Boots  int   // machine boot count
 
+	TimeDisputedAt int64 // the last true time at which it saw different clocks, and no majority for one
+
 	Force     uint64 // cluster.force-controller
 	Corrupted bool   // a byte of its metadata log was corrupted
 
@@ -98,6 +100,9 @@ func (n *Node) connect(started *loop.Node, between *mail.Nodes) error {
 	var tick func()
 	tick = func() {
 		n.Router.Tick()
+		if n.Step != nil && n.shard(0).Ports.ClusterClock.Disputed.Load() != 0 {
+			n.TimeDisputedAt = n.World.Clock.Now()
+		}
 		n.Router.Peers.Tick(n.Monotonic(), n.dial)
 		for _, r := range n.Router.Replication {
 			r.Send()

@@ -75,11 +75,12 @@ func (l *requestLedger) observed(r *proto.Record) {
 }
 
 // Leased checks a delivery against the earliest time at which the broker could have leased it, so
-// network delays cannot cause false failures.
+// network delays cannot cause false failures. Messages may expire late while the nodes disagree on the time.
 func (l *requestLedger) Leased(w *client.Worker, p *client.Conn, r proto.LeasedRange) {
 	for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 		k := l.at[offset]
-		if late := max(w.SubscribedAt, k.notBefore[r.Attempt]) - k.deadline; late > l.ClockSlack {
+		earliest := max(w.SubscribedAt, k.notBefore[r.Attempt])
+		if late := earliest - k.deadline; late > l.ClockSlack && p.Node.TimeDisputedAt < earliest-l.ClockSlack {
 			l.Fail("late: %v hands out %v, %d ms after its deadline", p.Node, k, late/1e6)
 		}
 	}
