@@ -13,9 +13,10 @@ import (
 // after a timely cancel, and that they arrive in due order while the clocks agree.
 type scheduleLedger struct {
 	*world.World
-	skew     int64 // maximum error of a node's clock
-	sent     []*scheduledMessage
-	recurred [3]int64 // by proto.CatchUp: that schedule's latest due time, in ms
+	skew      int64 // maximum error of a node's clock
+	sent      []*scheduledMessage
+	delivered int      // of sent
+	recurred  [3]int64 // by proto.CatchUp: that schedule's latest due time, in ms
 }
 
 type scheduledMessage struct {
@@ -88,6 +89,7 @@ func (l *scheduleLedger) observed(h *client.History, r *proto.Record, newest *in
 	case l.skew == 0 && r.Timestamp < *newest:
 		h.Fail("message %s, due at %d, comes behind one due at %d", m.id, r.Timestamp, *newest)
 	default:
+		l.delivered++
 		m.observed, *newest = true, r.Timestamp
 	}
 }

@@ -140,6 +140,9 @@ func (s *Run) Check() {
 
 func (s *Run) awaitDeliveries() {
 	allDue := s.Clock.Now() + scheduleAheadMax + 2*s.ledger.skew + 1e9
+	if s.Plan.Pressure != nil {
+		s.awaitBacklog(allDue)
+	}
 	s.Await(world.HealTime, func() string { return s.ledger.missing(allDue) })
 	s.ask(&proto.DescribeScheduledRequest{TopicID: s.waiting.Topic.ID, MessagesMax: 1},
 		func(m proto.Message) {
@@ -154,4 +157,15 @@ func (s *Run) awaitDeliveries() {
 	s.ReadAll(s.readers)
 	s.Calm = false // schedules still recur, so a leader may stop with uncommitted batches
 
+}
+
+// awaitBacklog waits for as long as delayed messages keep arriving. Full memory can hold back most of a run's
+// messages, and with the simulator's tiny blocks and slow disks, only a few of them are delivered per second.
+func (s *Run) awaitBacklog(allDue int64) {
+	for before := -1; s.Failed == nil && s.ledger.delivered > before; {
+		before = s.ledger.delivered
+		for i := 0; i < 30 && s.ledger.missing(allDue) != ""; i++ {
+			s.Sleep(1e9)
+		}
+	}
 }
