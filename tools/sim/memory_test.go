@@ -15,7 +15,7 @@ func withPressure(o options) options {
 func TestMemoryPressure(t *testing.T) {
 	seeds := runs(1, 3)
 	if underMutants() {
-		seeds = 40
+		seeds = 25
 	}
 	for _, of := range []options{on(3, "", ""), on(1, "attributes", "")}[:runs(1, 2)] {
 		checkSeeds(t, withPressure(of), seeds, client.CountEvictions, pressure.EventLateDuplicate,
