@@ -17,6 +17,7 @@ type jobSubscription struct {
 	leased        func(offset int64, attempt uint32) // called for each job
 
 	ownerEpoch int64
+	earliest   int64       // where retention had moved the log start before the group was admitted
 	on         *connection // nil without a subscription
 	id         uint64
 	credit     int // granted and not yet used
@@ -52,7 +53,7 @@ func (s *jobSubscription) request(credit uint32, then func()) {
 			c.native.Leased = func(_ uint64, m *proto.LeasedPush) { s.receive(c, m) }
 			m = &proto.LeaseRequest{Group: s.group, MemberID: s.member, CreditRecords: credit,
 				Add: []proto.LeasePartition{{TopicID: s.log.Topic.ID, Partition: s.log.Number,
-					LeaderEpoch: -1, OwnerEpoch: s.ownerEpoch, StartOffset: s.log.TrimAsked}}}
+					LeaderEpoch: -1, OwnerEpoch: s.ownerEpoch, StartOffset: max(s.earliest, s.log.TrimAsked)}}}
 		}
 		s.credit += int(credit)
 		c.native.Request(m, func(m proto.Message, e *proto.Error) {
@@ -60,6 +61,9 @@ func (s *jobSubscription) request(credit uint32, then func()) {
 				s.id = r.Subscription
 				finish(succeeded)
 			} else if m != nil || e != nil {
+				if e := client.FirstItemError(m); e != nil && e.Offsets != nil && s.id == 0 && s.log.Topic.Expires {
+					s.earliest = e.Offsets.Earliest
+				}
 				s.lastError = fmt.Sprint("LEASE: ", e, client.FirstItemError(m))
 				c.abandon()
 			}
