@@ -28,11 +28,13 @@ type nodeMemory struct {
 	ballast
 	StartedAt int64
 
-	plan        *core.MemoryPlan
-	pool        *memory.Pool
-	poolBallast memory.Budget
-	state       *port.StateMemory
-	pressures   []port.Pressure // by shard
+	plan             *core.MemoryPlan
+	pool             *memory.Pool
+	poolBallast      memory.Budget
+	overdraft        memory.Budget
+	overdraftBallast memory.Reservation
+	state            *port.StateMemory
+	pressures        []port.Pressure // by shard
 }
 
 // ballast stands for the memory of other users. Like stored state, it is back after a restart.
@@ -53,7 +55,8 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	plan.IngestLendable = 0 // the simulated arenas already have the minimum size
 	n.StartedAt, n.plan, n.pool = n.Monotonic(), plan, memory.NewPool(plan.Plan)
 	n.state, n.poolBallast = port.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
-	n.poolBallast.Set(n.poolBallastBytes())
+	n.overdraft, n.overdraftBallast = n.pool.Budget(memory.APIReplays), memory.Reservation{}
+	n.fillPool()
 	n.pressures = make([]port.Pressure, n.Config.Broker.Shards)
 	for i := range n.pressures {
 		n.pressures[i] = port.Pressure{Ballast: n.shardBallast(), Speedup: p.Speedup,
@@ -70,16 +73,24 @@ func (n *Node) shardBallast() (u port.Usage) {
 	return u
 }
 
-// poolBallastBytes returns the part of the pool that full ledgers don't use, and some of the overdraft.
-func (n *Node) poolBallastBytes() int {
-	if n.inState == 0 {
-		return 0
+// fillPool takes the part of the pool that full ledgers don't use, and some of the overdraft.
+func (n *Node) fillPool() {
+	if n.overdraft.Release(&n.overdraftBallast); n.inState == 0 {
+		n.poolBallast.Set(0)
+		return
 	}
-	bytes := n.plan.Pool - stateBytes + n.plan.Overdraft*n.overdrawn/8
+	// Only a reservation from an empty pool uses the overdraft, and only an administrator's can use all of it.
+	n.poolBallast.Set(n.plan.Pool)
+	bytes, eighth := n.plan.Pool-stateBytes, n.plan.Overdraft/8
+	for range n.overdrawn {
+		if !n.overdraft.Reserve(&n.overdraftBallast, memory.Principal{Admin: true}, eighth) {
+			bytes += eighth
+		}
+	}
 	if n.World.Bucket != nil {
 		bytes -= n.plan.Tiering
 	}
-	return max(0, bytes)
+	n.poolBallast.Set(max(0, bytes))
 }
 
 // shard returns a shard of the running process.
@@ -89,7 +100,7 @@ func (n *Node) setBallast(b ballast) {
 	if n.ballast = b; n.State == NodeDown || n.pool == nil {
 		return
 	}
-	n.poolBallast.Set(n.poolBallastBytes())
+	n.fillPool()
 	for i := range n.pressures {
 		for kind, bytes := range n.shardBallast() {
 			n.shard(i).Ledger.Add(port.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
