@@ -228,7 +228,7 @@ var securityKeys = []Key{
 		"File that contains NAME:PASSWORD. If there is no administrator at startup, the broker creates one with this name and password. `auto` means not set.",
 		func(c *Config) any { return &c.Security.AdminFile }},
 	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
-		"How the admin port is secured. `protected` uses the same TLS and authentication as the client port, and `open` uses neither. `auto` is `protected` unless admin.host is a loopback address.",
+		"How the admin port is secured. `protected` uses the same TLS and authentication as the client port, and `open` uses neither. `auto` is `protected` unless admin.host is a loopback address. If the client port requires credentials, the HTTP API always does.",
 		func(c *Config) any { return &c.Security.AdminPort }},
 	{"security.metrics-token-file", "auto", fileDomain,
 		"File with a Bearer token for scraping /metrics without a user account. The token grants no other access and must have at least 20 characters. The file is reread for each scrape. `auto` means not set.",
