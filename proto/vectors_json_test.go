@@ -15,7 +15,7 @@ import (
 
 // snake turns a Go name into the schema's: TopicID into topic_id.
 func snake(s string) string {
-	s = strings.NewReplacer("IDs", "Ids", "ID", "Id").Replace(s)
+	s = strings.NewReplacer("ID", "Id", "ACL", "Acl").Replace(s)
 	var b strings.Builder
 	for i, r := range s {
 		if unicode.IsUpper(r) {
