@@ -56,6 +56,8 @@ func (s *session) rewriteDue() bool {
 		return true
 	case !s.compacts() || !s.due(r.checkAt):
 		return false
+	case s.forSweep.element != nil: // a rewrite would cost the sweep its place, and only sweeps free space
+		return false
 	}
 	r.checkAt = s.Shard.Now + int64(o.CompactionCheckInterval)
 	s.due(r.checkAt)

@@ -143,6 +143,23 @@ func TestARewriteWaitsForARunningSweep(t *testing.T) {
 	b.wantProtected()
 }
 
+// A rewrite would cost the sweep its place in the queue, and frequent ones would never let it run.
+func TestARewriteAfterCompactionWaitsForAQueuedSweep(t *testing.T) {
+	b := newBroker(t, small, compacted...)
+	b.churn()
+	release := b.parts().Remote.OccupySweeps()
+	b.wait(2 * sweepInterval)
+	puts, lists := b.count(core.BucketPut, "/data/"), b.count(core.BucketList, "/data/")
+	if b.wait(8 * core.Day); b.count(core.BucketPut, "/data/") > puts {
+		t.Fatal("a rewrite has started before the queued sweep")
+	}
+	release()
+	if b.wait(time.Second); b.count(core.BucketList, "/data/") == lists || b.count(core.BucketPut, "/data/") == puts {
+		t.Fatal("the sweep and then the rewrite should have run")
+	}
+	b.wantProtected()
+}
+
 func TestARewriteWaitsForTheUploadsInFlight(t *testing.T) {
 	b := needsRewrite(t)
 	b.Bucket.Hold = matching(core.BucketPut, "/data/")
