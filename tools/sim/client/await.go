@@ -92,6 +92,11 @@ func (c *Cluster) Consumed() string {
 	for _, g := range c.Streams {
 		missing = cmp.Or(missing, g.Missing())
 	}
+	return cmp.Or(missing, c.JobsFinished())
+}
+
+// JobsFinished describes a queue group with unfinished jobs, or returns "".
+func (c *Cluster) JobsFinished() (missing string) {
 	for _, g := range c.Queues {
 		missing = cmp.Or(missing, g.Missing())
 	}

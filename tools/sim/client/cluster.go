@@ -30,6 +30,7 @@ type Cluster struct {
 	OwnTiering   bool // it chooses which of its topics are tiered
 	Changes      int  // topic and node changes in progress
 	Calm         bool // clients start no new work
+	Paused       bool // producers create no batches for now
 	// After healing, each partition is written to until it accepts a batch created after
 	// writeAfter.
 	WriteAfter int64

@@ -38,7 +38,7 @@ func (w *kafkaProducer) produce() bool {
 		return false
 	}
 	if w.flying == len(w.waiting) &&
-		(w.Calm || w.flying == w.window || w.Healed && h.AckedFrom > w.WriteAfter) {
+		(w.Calm || w.Paused || w.flying == w.window || w.Healed && h.AckedFrom > w.WriteAfter) {
 		return false
 	}
 	if w.Idempotent && w.id == nil {

@@ -57,7 +57,7 @@ func (w *Producer) send() bool {
 		return false
 	}
 	if w.flying == len(w.waiting) {
-		if w.Calm || w.flying == w.window || w.Healed && h.AckedFrom > w.WriteAfter {
+		if w.Calm || w.Paused || w.flying == w.window || w.Healed && h.AckedFrom > w.WriteAfter {
 			return false
 		}
 		w.waiting = append(w.waiting, w.next())

@@ -36,6 +36,9 @@ func (c *Injector) LoseNodesSafely() bool {
 			view.WriteAfter = c.Clock.Elapsed // its producers pause, so that slow consumers catch up
 			c.Await(world.HealTime, view.Consumed)
 		})
+	} else {
+		defer c.eachWorkload(func(view *client.Cluster) { view.Paused = false })
+		c.eachWorkload(c.emptyQueues)
 	}
 	lost, survivors := c.ChooseLost()
 	if c.Failed != nil || len(lost) == 0 {
@@ -58,6 +61,14 @@ func (c *Injector) LoseNodesSafely() bool {
 		c.Abandon(lost, survivors)
 	}
 	return true
+}
+
+// emptyQueues pauses the producers of a workload with queue groups, and waits until their jobs are finished.
+func (c *Injector) emptyQueues(view *client.Cluster) {
+	view.Paused = len(view.Queues) > 0 && len(view.Producers) > 0
+	if view.Paused {
+		c.Await(world.HealTime, view.JobsFinished)
+	}
 }
 
 // Abandon destroys nodes, and recovers the cluster from the survivors.
