@@ -114,7 +114,8 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 		c.leader, c.notBefore = m.ID, now+min(delay, m.RebalanceTimeout)
 	}
 	g.putClassic(m, old)
-	if old != nil && old.ID != m.ID && !outlined && c.phase == classicStable && g.electProtocol() == c.protocol {
+	if old != nil && old.ID != m.ID && !outlined && c.phase == classicStable && g.electProtocol() == c.protocol &&
+		slices.Equal(g.subscribedTopics(old), g.subscribedTopics(m)) {
 		// A static member has returned, and no rebalance is needed. If it is the leader, it must
 		// not compute new assignments. A client that does not support SkipAssignment is told that
 		// another member is the leader.
@@ -199,6 +200,21 @@ func sameProtocols(a, b *classicMember) bool {
 		func(a, b kmsg.JoinGroupRequestProtocol) bool {
 			return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 		})
+}
+
+// subscribedTopics returns a consumer's sorted topics under the elected protocol. The rest of its metadata
+// changes with every restart.
+func (g *Group) subscribedTopics(m *Member) (topics []string) {
+	if g.classic.protocolType != consumerProtocolType {
+		return nil
+	}
+	metadata, _ := m.classic.metadata(g.classic.protocol)
+	names, _ := cutTopics(g.decode(metadata))
+	for _, name := range names {
+		topics = append(topics, string(name))
+	}
+	slices.Sort(topics)
+	return topics
 }
 
 // joinResponse builds a JoinGroup response. The leader's response lists all members.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -103,6 +105,24 @@ func TestClassicStaticMember(t *testing.T) {
 	expect(t, "assignment", string(n.sync("new", 1)().MemberAssignment), "for old")
 	m.MemberID = "old"
 	expect(t, "the old process", n.join("", m)().ErrorCode, fencedInstance)
+}
+
+func TestClassicStaticMemberWithOtherTopicsRebalances(t *testing.T) {
+	for _, count := range []int{2, 10_000} { // the larger group is packed
+		n, topics := newKafkaNode(t, 1), group.TableNames(count)
+		restart := func(id string, topics []string) {
+			m := joinWith("", (&kmsg.ConsumerMemberMetadata{Topics: topics, UserData: []byte(id)}).AppendTo(nil))
+			m.Version, m.InstanceID = 9, new("pod-0")
+			n.join(id, m)
+		}
+		restart("first", topics)
+		n.sync("first", 1, "first")
+		slices.Reverse(topics)
+		restart("second", topics)
+		expect(t, "with the same topics", n.beat("second", 1), 0)
+		restart("third", append(topics, "orders"))
+		expect(t, "with another topic", n.beat("third", 2), 0)
+	}
 }
 
 func TestClassicGroupIsBounded(t *testing.T) {
