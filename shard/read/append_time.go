@@ -1,6 +1,8 @@
 package read
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -54,9 +56,11 @@ func (s *appendTimeSearch) step() {
 	}
 }
 
-// narrow takes a record's append time in Unix nanoseconds, or 0 if it is unknown.
+// narrow takes a record's append time in Unix nanoseconds, or 0 if it is unknown. Like retention, it compares ages,
+// because the clock may have been set since then.
 func (s *appendTimeSearch) narrow(offset core.Offset, appended int64) {
-	if appended > 0 && appended/1e6 < s.Request.Timestamp {
+	shard, by := s.partition.Shard, min(s.Request.Timestamp, math.MaxInt64/int64(1e6))*1e6
+	if appended > 0 && shard.Age(appended) > shard.Wall-by {
 		s.low = offset + 1
 	} else {
 		s.high = offset

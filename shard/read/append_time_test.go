@@ -29,6 +29,22 @@ func TestLookupByAppendTime(t *testing.T) {
 	}
 }
 
+func TestLookupByAppendTimeAfterTheClockIsSet(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	shardtest.ProduceN(n, id, 2, 5, 10)
+	n.Clock.Wall += int64(30 * 24 * time.Hour)
+	n.Clock.Advance(time.Minute)
+	n.RunUntilIdle()
+	for ago, want := range map[time.Duration]core.Offset{time.Second: 10, time.Hour: 0} {
+		a := n.One(mail.Request{Kind: mail.RequestListOffset, Partition: id, LeaderEpoch: -1,
+			Lookup: mail.LookupAppendTime, Timestamp: n.Clock.Wall/1e6 - ago.Milliseconds()})
+		if a.Err != nil || a.Offset != want {
+			t.Errorf("%v ago, got offset %d and %v, want %d", ago, a.Offset, a.Err, want)
+		}
+	}
+}
+
 func TestCopiedMessagesExpireByTheirAgeAtTheSource(t *testing.T) {
 	n := shardtest.New(t, 1)
 	now, hour := n.Clock.Wall/1e6, time.Hour.Milliseconds()
