@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -77,14 +78,13 @@ func (m *Mirror) storeAges(ctx context.Context) {
 
 func (m *Mirror) storeAgesOf(ctx context.Context, t *topic, bytesMax int) error {
 	request, cancel := m.request(ctx)
-	_, err := m.source.settings(request, t.name) // they show whether the source is PulseMQ
+	settings, err := m.source.settings(request, t.name)
 	if cancel(); err != nil {
 		return err
 	}
-	// Kafka's retention goes by the messages' timestamps, and PulseMQ's by when it stored them.
-	var base int64
-	if m.source.isPulseMQ.Load() {
-		base = proto.KafkaAppendTimeBase
+	base, known := retentionBase(settings)
+	if !known {
+		return m.dropAges(ctx, t, "the source is neither Apache Kafka nor PulseMQ, and may keep messages that have old timestamps")
 	}
 	ages, err := m.readAges(ctx, t, base)
 	if base != 0 && errors.Is(err, kerr.InvalidRequest) {
@@ -101,7 +101,50 @@ func (m *Mirror) storeAgesOf(ctx context.Context, t *topic, bytesMax int) error 
 		m.options.Log.Warn("a topic has too many partitions to store its messages' ages, so retention.ms will count from when they were copied",
 			"topic", t.name)
 	}
+	t.storingAges.Lock()
+	defer t.storingAges.Unlock()
+	if t.agesDropped {
+		return nil
+	}
 	return m.store(ctx, t.name, map[string]string{keyAges: text})
+}
+
+// retentionBase returns what a lookup by time must add to match the retention of a source topic with these settings.
+// Kafka's retention goes by the messages' timestamps, and PulseMQ's by when it stored them. Other brokers may do either.
+func retentionBase(settings map[string]string) (base int64, known bool) {
+	if _, isPulseMQ := settings[keyDeadLetter]; isPulseMQ {
+		return proto.KafkaAppendTimeBase, true
+	}
+	_, isKafka := settings["file.delete.delay.ms"] // only Kafka's own storage engine lists it
+	return 0, isKafka
+}
+
+// dropAgesBefore must succeed before batches are copied. Kafka expires messages without a timestamp by when it stored
+// them, but a lookup by time would give them the age of an earlier message.
+func (m *Mirror) dropAgesBefore(ctx context.Context, t *topic, batches []proto.Batch) error {
+	undated := func(b proto.Batch) bool { return b.Count() > 0 && b.MaxTimestamp() <= 0 } // storableBatch turns -1 into 0
+	if m.source.isPulseMQ.Load() || !slices.ContainsFunc(batches, undated) {
+		return nil
+	}
+	return m.dropAges(ctx, t, "some messages have no timestamp")
+}
+
+// dropAges permanently removes a topic's ages, because they could delete messages before the source would.
+func (m *Mirror) dropAges(ctx context.Context, t *topic, why string) error {
+	t.storingAges.Lock()
+	defer t.storingAges.Unlock()
+	m.mu.Lock()
+	pending := t.stored.agesPending
+	m.mu.Unlock()
+	if t.agesDropped || !pending {
+		return nil
+	}
+	if err := m.store(ctx, t.name, map[string]string{keyAges: ""}); err != nil {
+		return fmt.Errorf("cannot remove %s at the destination: %w", keyAges, err)
+	}
+	t.agesDropped = true
+	m.options.Log.Warn("a topic's retention.ms will count from when its messages were copied", "topic", t.name, "why", why)
+	return nil
 }
 
 // readAges asks the source for a topic's offsets at ageSteps times. It adds base to each time.

@@ -158,3 +158,11 @@ func TestAPromotionReadsTheAgesOfABacklogThatItCopies(t *testing.T) {
 		destination.wantStoredBy(topic, time.Now(), want)
 	}
 }
+
+func TestAgesNeedASourceWhoseRetentionIsKnown(t *testing.T) {
+	for key, want := range map[string]bool{keyDeadLetter: true, "file.delete.delay.ms": true, "redpanda.remote.delete": false} {
+		if _, known := retentionBase(map[string]string{"retention.ms": "604800000", key: ""}); known != want {
+			t.Errorf("a source with the setting %s is known: %v, want %v", key, known, want)
+		}
+	}
+}

@@ -39,8 +39,9 @@ type stored struct {
 	problem, divergence string
 	caughtUp            time.Time // zero if unknown
 
-	hasAges bool
-	ageStep time.Duration // 0 if the topic needs no ages
+	agesPending bool // a promotion would put the ages into effect
+	hasAges     bool
+	ageStep     time.Duration // 0 if the topic needs no ages
 
 	sourceID string
 	promoted string // see promotedOffsets
@@ -52,7 +53,8 @@ func storedIn(d *pulsemq.TopicDescription) stored {
 		own:     ownSettings(d),
 		problem: setting(d, keyProblem).Value, divergence: setting(d, keyDivergence).Value,
 		caughtUp: parseTime(setting(d, keyCaughtUp).Value), selection: setting(d, keySelection).Value,
-		hasAges: setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
+		agesPending: strings.HasPrefix(setting(d, keyAges).Value, core.SourceAgesPending),
+		hasAges:     setting(d, keyAges).Value != core.SourceAgesPending, ageStep: ageStep(d),
 		sourceID: setting(d, keySource).Value, promoted: setting(d, keyPromoted).Value}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,9 @@ type topic struct {
 	lossy atomic.Bool // compaction or a TTL removes records from the destination
 
 	scheduled scheduledCopy // only the rounds use it
+
+	storingAges sync.Mutex // is held while the ages are changed, and guards agesDropped
+	agesDropped bool
 
 	// Mirror.mu guards the rest.
 	state      State

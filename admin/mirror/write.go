@@ -17,6 +17,9 @@ const overloadWait = 20 * time.Millisecond
 // write appends consecutive batches to the destination, and advances the partition's position as
 // they are acknowledged.
 func (m *Mirror) write(ctx context.Context, p *partition, batches []proto.Batch) error {
+	if err := m.dropAgesBefore(ctx, p.topic, batches); err != nil {
+		return err
+	}
 	for progress := time.Now(); len(batches) > 0; {
 		request, cancel := m.request(ctx)
 		n, err := m.admin.MirrorBatches(request, p.key.topic, p.topic.id, uint32(p.key.number), batches)

@@ -76,6 +76,9 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 	for _, days := range []int{5, 3, 1} {
 		must(t, admin.ProduceSync(within(t), &kgo.Record{Topic: "shop.orders", Timestamp: time.Now().AddDate(0, 0, -days)}).FirstErr())
 	}
+	for _, at := range []time.Time{time.Now().AddDate(0, 0, -5), time.UnixMilli(-1)} { // -1 means no timestamp
+		must(t, admin.ProduceSync(within(t), &kgo.Record{Topic: "shop.cards", Timestamp: at}).FirstErr())
+	}
 	for _, kind := range []string{"user", "client-id"} {
 		_, err := (&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: new("app")}},
@@ -104,7 +107,7 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 	mirror("copy-acls", "--execute").expect(0, "copied 9 ACLs")
 	mirror("copy-acls", "--execute", "-o", "json").expect(0, `"added":[],"already_present":9,`)
 	destination.pulsectl("", "quota", "set", "app", "--produce", "5000000")
-	mirror("run", "--interval", "100ms").await(`progress topics=2 problems=0 lag=0 messages=3`)
+	mirror("run", "--interval", "100ms").await(`progress topics=2 problems=0 lag=0 messages=5`)
 	again := mirror("check")
 	if again.expect(0); strings.Contains(again.said(), "lacks the ACL") || strings.Contains(again.said(), "--produce") {
 		t.Error("the check still lists the ACLs or the quota that were copied")
@@ -120,7 +123,11 @@ func TestMigrationFromKafkaWithACLs(t *testing.T) {
 			t.Errorf("a write to %s returns %v, want %v", topic, err, want)
 		}
 	}
-	// The copies are as old as their originals.
+	// The copies are as old as their originals, unless those have no timestamp.
+	destination.pulsectl("", "topic", "alter", "shop.cards", "--config", "retention.ms=2d")
 	destination.pulsectl("", "topic", "alter", "shop.orders", "--config", "retention.ms=2d")
 	processtest.Eventually(t, func() bool { return slices.Equal(logBounds(t, destination.broker, "shop.orders", 1), []int64{2, 4}) })
+	if bounds := logBounds(t, destination.broker, "shop.cards", 1); !slices.Equal(bounds, []int64{0, 2}) {
+		t.Errorf("shop.cards has the offsets %v, want both of its messages", bounds)
+	}
 }
