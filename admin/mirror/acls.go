@@ -123,17 +123,10 @@ func (m *Mirror) CopyACLs(ctx context.Context, execute bool) (*ACLCopy, error) {
 
 // requireKafka fails if the source may be PulseMQ. That lists its grants as ACLs, whose copies could allow more.
 func (m *Mirror) requireKafka(ctx context.Context) error {
-	topics, err := m.connect(ctx)
-	if err != nil {
+	if _, err := m.connect(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := m.request(ctx)
-	defer cancel()
-	err = errors.New("it lists no topic")
-	for i := 0; i < len(topics) && err != nil; i++ {
-		_, err = m.source.settings(ctx, topics[i].name)
-	}
-	if err != nil {
+	if err := m.identifySource(ctx); err != nil {
 		return fmt.Errorf("cannot confirm that the source is Kafka, which needs DescribeConfigs on one of its topics: %w", err)
 	}
 	if m.source.isPulseMQ.Load() {

@@ -41,7 +41,7 @@ type check struct {
 	here destination
 
 	results  sync.Mutex // guards the rest while the topics are checked
-	found    map[[2]string]*Difference
+	found    map[[3]string]*Difference
 	replicas map[string]int // by topic: the replicas that it has or would get
 	tiered   map[string]bool
 }
@@ -53,6 +53,10 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 		return nil, err
 	}
 	c := newCheck(m)
+	if len(topics) == 0 {
+		_ = m.identifySource(ctx) // otherwise, the selected topics' settings identify it
+	}
+	c.checkPatterns(topics)
 	c.readDestination(ctx)
 	c.checkHidden(ctx)
 	c.checkBrokers(ctx)
@@ -67,7 +71,7 @@ func (m *Mirror) Check(ctx context.Context) ([]Difference, error) {
 }
 
 func newCheck(m *Mirror) *check {
-	return &check{Mirror: m, found: map[[2]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{}}
+	return &check{Mirror: m, found: map[[3]string]*Difference{}, replicas: map[string]int{}, tiered: map[string]bool{}}
 }
 
 func (c *check) differences() (all []Difference) {
@@ -77,7 +81,8 @@ func (c *check) differences() (all []Difference) {
 		all = append(all, *d)
 	}
 	slices.SortFunc(all, func(a, b Difference) int {
-		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Text, b.Text))
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Text, b.Text),
+			cmp.Compare(a.Advice, b.Advice))
 	})
 	return all
 }
@@ -86,7 +91,7 @@ func (c *check) differences() (all []Difference) {
 func (c *check) add(severity Severity, kind, name, text, advice string) {
 	c.results.Lock()
 	defer c.results.Unlock()
-	key := [2]string{kind, text}
+	key := [3]string{kind, text, advice}
 	if c.found[key] == nil {
 		c.found[key] = &Difference{severity, kind, []string{}, text, advice}
 	}
@@ -106,6 +111,16 @@ func (c *check) failed(err error, kind, name, action, permission string) bool {
 		c.add(Unchecked, kind, name, fmt.Sprintf("Cannot %s: %s", action, errorText(err)), "Try again, or compare this by hand.")
 	}
 	return err != nil
+}
+
+// checkPatterns keeps a misspelled topic from looking like a clean result.
+func (c *check) checkPatterns(topics []sourceTopic) {
+	for _, pattern := range c.options.Topics.patterns {
+		one := Select([]string{pattern}, nil)
+		if !slices.ContainsFunc(topics, func(t sourceTopic) bool { return one.Has(t.name) }) {
+			c.add(Unchecked, "topic", pattern, "This --topic selects none of the source's topics.", "Check its spelling, and any --exclude-topic.")
+		}
+	}
 }
 
 func (c *check) checkHidden(ctx context.Context) {

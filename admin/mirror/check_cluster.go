@@ -90,6 +90,11 @@ func (c *check) compareBroker(settings sourceSettings) {
 	}
 	atLeast("offsets.retention.minutes", time.Minute, "offsets.retention")
 	atLeast("transaction.max.timeout.ms", time.Millisecond, "transactions.timeout-max")
+	if key, retention := defaultRetention(source); key != "" && here["retention.ms"] != "" &&
+		limitOf("retention.ms", retention) != limitOf("retention.ms", here["retention.ms"]) {
+		warn(key, "The destination's default is "+here["retention.ms"]+". It applies to new topics, and to mirrored ones if a tool removes their overrides.",
+			"Set retention.ms in the destination's configuration.")
+	}
 	for key, value := range source {
 		switch {
 		case !settings.chosen(key) || value == "":
@@ -104,6 +109,20 @@ func (c *check) compareBroker(settings sourceSettings) {
 			warn(key, "PulseMQ has no such restriction.", "Use permissions and quotas instead.")
 		}
 	}
+}
+
+// defaultRetention returns the broker setting that decides the source's retention, and its value as retention.ms.
+func defaultRetention(source map[string]string) (key, retention string) {
+	for _, s := range []struct {
+		key    string
+		millis int64
+	}{{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", 3_600_000}} {
+		if value := source[s.key]; value != "" {
+			millis := strconv.FormatInt(max(-1, number(value)*s.millis), 10)
+			return s.key, wantedSettings(map[string]string{"retention.ms": millis})["retention.ms"]
+		}
+	}
+	return "", ""
 }
 
 // number returns 0 for a text that is not an integer.

@@ -40,6 +40,7 @@ func (c *check) compareGroup(g *sourceGroup) {
 	}
 	if g.protocol == "consumer" || g.queue { // a classic group assigns its own partitions
 		c.limitGroup(g.name, len(g.commits), core.GroupPartitionsMax, "partitions")
+		c.limitGroup(g.name, storedBytes(g), core.GroupRecordBytesMax, "bytes of stored state")
 	}
 	for key, commit := range g.commits {
 		if !c.options.Topics.Has(key.topic) {
@@ -50,6 +51,18 @@ func (c *check) compareGroup(g *sourceGroup) {
 				"Check that the application can resume from its offsets alone.")
 		}
 	}
+}
+
+// storedBytes estimates the size of a group's record without its consumers, from the partitions that it has read.
+func storedBytes(g *sourceGroup) int {
+	const topicBytes, partitionBytes = 25, 10 // see shard/group/size.go
+	bytes, counted := len(g.commits)*partitionBytes, map[string]bool{}
+	for key := range g.commits {
+		if !counted[key.topic] {
+			bytes, counted[key.topic] = bytes+topicBytes+len(key.topic), true
+		}
+	}
+	return bytes
 }
 
 func (c *check) limitGroup(group string, n, limit int, unit string) {

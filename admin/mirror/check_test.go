@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -115,4 +116,51 @@ func TestCheckChangesNothing(t *testing.T) {
 	if after := topics(); after != before {
 		t.Errorf("the topics were %s, and are now %s", before, after)
 	}
+}
+
+func TestCheckReportsAPatternThatSelectsNothing(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("orders", 1)
+	found, err := newMirror(source, destination, Options{Topics: Select([]string{"odrers*"}, nil)}).Check(source.ctx)
+	must(t, err)
+	wantDifferences(t, found, "unchecked topic [odrers*]", "backup --users")
+}
+
+func TestCheckComparesTheDefaultRetention(t *testing.T) {
+	for settings, want := range map[string][]string{
+		"log.retention.hours=168":                           nil,
+		"log.retention.hours=720":                           {"hours=720: The destination's default is 7d"},
+		"log.retention.hours=-1":                            {"hours=-1"},
+		"log.retention.hours=168 log.retention.minutes=5":   {"minutes=5"},
+		"log.retention.hours=24 log.retention.ms=604800000": nil,
+	} {
+		c, source := offlineCheck(), sourceSettings{}
+		for setting := range strings.FieldsSeq(settings) {
+			maps.Copy(source, override(setting))
+		}
+		c.here.settings["retention.ms"] = "7d"
+		c.compareBroker(source)
+		wantDifferences(t, c.differences(), want...)
+	}
+}
+
+func TestCheckEstimatesAGroupsStoredState(t *testing.T) {
+	for topics, want := range map[int][]string{2000: nil, 5000: {"bytes of stored state"}} {
+		c, g := offlineCheck(), &sourceGroup{name: "sink", protocol: "consumer", commits: map[partitionKey]commit{}}
+		for i := range topics {
+			g.commits[partitionKey{fmt.Sprintf("%080d", i), 0}] = commit{}
+		}
+		c.compareGroup(g)
+		wantDifferences(t, c.differences(), want...)
+	}
+}
+
+func TestCheckGivesTheDefaultQuotaItsOwnCommand(t *testing.T) {
+	c := offlineCheck()
+	for _, name := range []*string{new("app"), nil} {
+		c.compareQuota(kmsg.DescribeClientQuotasResponseEntry{
+			Entity: []kmsg.DescribeClientQuotasResponseEntryEntity{{Type: "user", Name: name}},
+			Values: []kmsg.DescribeClientQuotasResponseEntryValue{{Key: "producer_byte_rate", Value: 5e6}}}, nil)
+	}
+	wantDifferences(t, c.differences(), "quota set --default", "quota set PRINCIPAL")
 }

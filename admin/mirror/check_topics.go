@@ -102,7 +102,8 @@ func (c *check) compareSettings(topic string, settings sourceSettings, here map[
 				warn("PulseMQ accepts at most 16 MiB, and a larger message stops the mirror.",
 					"Set producer.max-batch-bytes=16MiB, and keep the producers' batches below that.")
 			} else if batchMax > 0 && n > int64(batchMax)+kafkaBatchOverhead {
-				warn("A message above "+batchMax.String()+" stops the mirror.", "Raise the destination's producer.max-batch-bytes.")
+				warn("A message above "+batchMax.String()+" stops the mirror if the destination has too little memory for it.",
+					"Raise the destination's producer.max-batch-bytes, which reserves that memory.")
 			}
 		case "message.format.version":
 			if oldFormat.MatchString(value) {

@@ -91,6 +91,21 @@ func (s *Source) settings(ctx context.Context, topic string) (map[string]string,
 	return settings, nil
 }
 
+// identifySource finds out whether the source is PulseMQ, from the settings of any topic, even an unselected one.
+func (m *Mirror) identifySource(ctx context.Context) error {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	topics, err := m.source.topics(ctx, &Options{})
+	if err != nil {
+		return err
+	}
+	err = errors.New("it lists no topic")
+	for i := 0; i < len(topics) && err != nil; i++ {
+		_, err = m.source.settings(ctx, topics[i].name)
+	}
+	return err
+}
+
 func (s *Source) describeConfigs(ctx context.Context, resource kmsg.DescribeConfigsRequestResource) (map[string]string, error) {
 	settings, err := s.describeResource(ctx, resource)
 	return settings.values(), err

@@ -19,8 +19,9 @@ func newMirrorCheck(s *session) *cobra.Command {
 		Use:   "check --from kafka://HOST:PORT",
 		Short: "List what would behave differently after a migration",
 		Long: `Compares the source's settings, topics, sizes, groups, users, ACLs and quotas with this
-cluster, and says what to do about each difference. It changes nothing. Give it the flags
-that you plan to give pulsectl mirror run, and run it while the consumers are connected.
+cluster, and says what to do about each difference. It changes nothing. Give it the same
+topics, groups, --config and --replicas as pulsectl mirror run. Run it while the consumers
+are connected.
 
 A difference is critical or a warning. Anything that could not be read is listed as
 unchecked. The exit code is 3 if something is critical or unchecked.`,
