@@ -127,6 +127,15 @@ func TestTimeoutAbortsAndIgnoresTheWallClock(t *testing.T) {
 	}
 }
 
+// A step of less than a second starts no clock era, so it makes every new timestamp look that old.
+func TestASmallClockStepDoesNotShortenLaterTimeouts(t *testing.T) {
+	w := newWorld(t, "app")
+	w.Clock.Wall -= int64(900 * time.Millisecond)
+	w.join(mail.JoinGranted, w.run(w.a, 1))
+	w.wait(timeout - 500*time.Millisecond)
+	w.expectState(proto.TransactionStateOpen)
+}
+
 func TestTimeoutsAreLoggedUpToALimit(t *testing.T) {
 	w := newWorld(t, "app")
 	for _, id := range w.neighbors("n", 12) {

@@ -53,7 +53,8 @@ func (c *Coordinator) begin(id *identity) {
 // adopt watches a transaction's timeout, which counts from its start under any coordinator.
 func (c *Coordinator) adopt(t *transaction) {
 	m := c.shard
-	left := min(int64(t.id.timeout), math.MaxInt64/2) - max(m.Age(t.startedAt), 0)
+	open := m.Age(t.startedAt) - m.Age(m.Stamp) // after a small step of the clock, even a new stamp has an age
+	left := min(int64(t.id.timeout), math.MaxInt64/2) - max(open, 0)
 	t.coordinator, t.deadline = c, m.Now+left
 	if t.ending == notEnded {
 		m.Wheel.Arm(&t.timer, t, max(t.deadline, m.Now))
