@@ -53,19 +53,33 @@ func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
 		if !ineligible(a.Leader) {
 			return true
 		}
-		candidates := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
-			return !c.canLead(node, a, now) || ineligible(node)
-		})
-		if len(candidates) == 0 && c.nodes[a.Leader].Ineligible { // any leader is better than none
-			candidates = slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
-				return !c.canLead(node, a, now) || c.nodes[node].Ineligible
-			})
-		}
-		if len(candidates) > 0 {
+		if candidates := c.successors(now, m, a); len(candidates) > 0 {
 			turn++
 			o.Transfers = append(o.Transfers,
 				Transfer{Epoch{Partition: id, Epoch: a.Epoch}, candidates[turn%len(candidates)]})
 		}
 		return true
 	})
+}
+
+// successors lists the voters that may take over from a leader that avoids leadership. A draining node
+// would only pass the partition on, so it is the last resort, unless the leader can't serve at all.
+func (c *Controller) successors(now int64, m *cluster.Metadata, a *cluster.LeaderAssignment) []core.NodeID {
+	except := func(unwanted func(core.NodeID) bool) []core.NodeID {
+		return slices.DeleteFunc(slices.Clone(a.Voters), func(id core.NodeID) bool {
+			return !c.canLead(id, a, now) || unwanted(id)
+		})
+	}
+	willing := except(func(id core.NodeID) bool { return c.avoidsLeadership(id, now) })
+	if c.nodes[a.Leader].Ineligible {
+		if len(willing) > 0 {
+			return willing
+		}
+		return except(func(id core.NodeID) bool { return c.nodes[id].Ineligible }) // any leader is better than none
+	}
+	draining := func(id core.NodeID) bool { return m.Node(id).Draining }
+	if staying := slices.DeleteFunc(slices.Clone(willing), draining); len(staying) > 0 {
+		return staying
+	}
+	return willing
 }

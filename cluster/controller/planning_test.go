@@ -120,6 +120,33 @@ func TestANodeInMaintenanceLeadsOnlyAsALastResort(t *testing.T) {
 	w.until(50, "the nodes in maintenance take over", w.served)
 }
 
+func TestADrainedNodeTakesOverOnlyAsALastResort(t *testing.T) {
+	for name, demote := range map[string]func(*world, core.NodeID){
+		"in maintenance": func(w *world, id core.NodeID) { w.apply(&cluster.NodeMaintenance{Node: id, On: true}) },
+		"slow":           func(w *world, id core.NodeID) { w.c.Demoted = append(w.c.Demoted, id) },
+	} {
+		w := newWorld(t, 1, 3)
+		w.upgradeForUsage()
+		w.topic("t", 12, 3)
+		w.until(50, "the partitions are served", w.served)
+		w.apply(&cluster.NodeDrain{Node: 1, Drain: true})
+		w.runSteps(50)
+		demote(w, 2)
+		for range 50 {
+			if w.step(); w.m.Node(1).Leaders > 0 {
+				t.Fatalf("the drained node got the leaders of a node that is %s: %+v", name, w.m.Nodes())
+			}
+		}
+		if w.m.Node(3).Leaders != 12 {
+			t.Fatalf("node 2 is %s, so want all leaders on node 3: %+v", name, w.m.Nodes())
+		}
+		demote(w, 3)
+		if w.runSteps(50); w.m.Node(1).Leaders != 12 {
+			t.Errorf("the other nodes are %s, so want all leaders on the drained node: %+v", name, w.m.Nodes())
+		}
+	}
+}
+
 // BenchmarkJoin plans the moves to a fourth node at 12,000 partitions. It also reports the part of that
 // time that the controller's shard spends.
 func BenchmarkJoin(b *testing.B) {
