@@ -19,6 +19,11 @@ import (
 // newAdminBench returns a test broker whose client is user:admin. That user has the "secure"
 // permission directly, not through a role.
 func newAdminBench(t *testing.T, others ...access.Entry) *bench {
+	return newACLBench(t, nil, others...)
+}
+
+// newACLBench is like newAdminBench, but also stores ACLs.
+func newACLBench(t testing.TB, acls []access.ACL, others ...access.Entry) *bench {
 	const password = "a password that is long enough"
 	secret, err := passwords.Verifier(password, []byte("sixteen bytes..."))
 	if err != nil {
@@ -30,7 +35,7 @@ func newAdminBench(t *testing.T, others ...access.Entry) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := newBenchWith(t, testRequestMemory, policy)
+	b := newBenchWith(t, testRequestMemory, policy.WithACLs(acls))
 	b.socket.conn.Login(proto.MechanismPlain, []byte("\x00admin\x00"+password), func(step netio.LoginStep) {
 		if !step.Done {
 			t.Fatal(step.Err)
@@ -136,6 +141,38 @@ func TestCreateACLsAtEachFeatureLevel(t *testing.T) {
 	}
 }
 
+// Tools that copy or reconcile ACLs send all of them in one request.
+func TestLargeACLRequests(t *testing.T) {
+	var texts []string
+	for i := range 1000 {
+		texts = append(texts, fmt.Sprintf("allow User:CN=%0200d read on topic:%0100d", i, i))
+	}
+	create, remove := createRequest(texts...), &kmsg.DeleteACLsRequest{Version: 3}
+	for _, a := range create.Creations {
+		f := filterFor(&a.Principal)
+		f.ResourceName = &a.ResourceName
+		remove.Filters = append(remove.Filters, f)
+	}
+	for _, m := range []kmsg.Request{create, remove} {
+		if size := len(request(1, m)); size <= requestBytesMax {
+			t.Fatalf("the request has only %d bytes, want more than %d", size, requestBytesMax)
+		}
+	}
+	b := newAdminBench(t)
+	b.reactor.Memory.Requests.Max = 16 << 20
+	ask(b, create, &kmsg.CreateACLsResponse{})
+	if got := strings.Count(b.accessChanges(), "add_acl"); got != len(texts) {
+		t.Errorf("%d ACLs were created, want %d", got, len(texts))
+	}
+
+	b = newACLBench(t, accesstest.ACLs(texts...))
+	b.reactor.Memory.Requests.Max = 16 << 20
+	ask(b, remove, &kmsg.DeleteACLsResponse{})
+	if got := strings.Count(b.accessChanges(), "remove_acl"); got != len(texts) {
+		t.Errorf("%d ACLs were deleted, want %d", got, len(texts))
+	}
+}
+
 func TestDeletingACLsThatAreStoredAsGrants(t *testing.T) {
 	const all, revoked = "produce consume manage", "revoke consume on topic:t; revoke produce on topic:t; revoke manage on topic:t"
 	const write = "allow User:a write on topic:t"
@@ -171,6 +208,42 @@ func TestDeletingACLsThatAreStoredAsGrants(t *testing.T) {
 		}
 		if got := b.accessChanges(); got != c.want || fmt.Sprint(matches) != c.matches {
 			t.Errorf("%+v: matched %v, and sent %q", c, matches, got)
+		}
+	}
+}
+
+// BenchmarkACLs measures a session's work for one Produce and one Fetch request. The client has one ACL
+// for its topic, and the given number for other topics.
+func BenchmarkACLs(b *testing.B) {
+	for _, api := range []string{"produce", "fetch"} {
+		for _, count := range []int{0, 10_000} {
+			b.Run(fmt.Sprintf("%s/acls=%d", api, count), func(b *testing.B) {
+				acls := []string{"allow User:admin all on topic:orders"}
+				for i := range count / 2 {
+					acls = append(acls, fmt.Sprint("allow User:admin all on topic:", i, ".*"),
+						fmt.Sprint("deny User:* all on topic:", i, ".x"))
+				}
+				w, batch := newACLBench(b, accesstest.ACLs(acls...)), testBatch(b, string(make([]byte, 1000)))
+				write, read := produce(9, -1, batch, 0), fetchFrom(12, 0, 0)
+				ask(w, write, kmsg.NewPtrProduceResponse())
+				if p := ask(w, read, kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0]; len(p.RecordBatches) != len(batch) {
+					b.Fatalf("fetched %d bytes with error %d, want the produced batch", len(p.RecordBatches), p.ErrorCode)
+				}
+				p := request(1, write)
+				if api == "fetch" {
+					p = request(1, read)
+				}
+				w.socket.forgets = true
+				b.ReportAllocs()
+				for b.Loop() {
+					w.receive(p)
+					w.run()
+					w.seen, w.logs[16] = w.seen[:0], w.logs[16][:1]
+				}
+				if w.session.ended || w.session.Busy() {
+					b.Fatal("a request got no response")
+				}
+			})
 		}
 	}
 }

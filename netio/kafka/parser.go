@@ -199,7 +199,7 @@ func (s *session) parseHeader(r *reader) {
 		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
 		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
 		apiListReassignments, apiDescribeTopicPartitions, apiAddPartitionsToTxn, apiTxnOffsetCommit,
-		apiDescribeProducers, apiConsumerHeartbeat, apiShareHeartbeat:
+		apiDescribeProducers, apiConsumerHeartbeat, apiShareHeartbeat, apiCreateACLs, apiDeleteACLs:
 		limit = max(limit, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {

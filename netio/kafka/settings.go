@@ -34,7 +34,7 @@ type Settings struct {
 
 	// BatchBytesMax is the largest batch that this node can receive.
 	BatchBytesMax int
-	// AdminBytesMax limits the size of a request that lists topics or partitions. ConfigsBytesMax
+	// AdminBytesMax limits the size of a request that lists topics, partitions or ACLs. ConfigsBytesMax
 	// limits the response to a DescribeConfigs request that is larger than requestBytesMax.
 	AdminBytesMax, ConfigsBytesMax int
 
