@@ -60,7 +60,7 @@ func (a *Admin) AlterAccess(ctx context.Context, changes ...AccessChange) error 
 func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstUser bool, _ error) {
 	request := &proto.AlterAccessRequest{Changes: changes, TimeoutMs: timeoutMs(ctx)}
 	response, err := askGuarded[proto.AlterAccessResponse](ctx, a, request, &request.MetadataEpoch)
-	return err == nil && response.FirstUser, err
+	return err == nil && response.FirstUser, a.explainACLs(ctx, changes, err)
 }
 
 // CreateUser creates a user with roles such as "role:admin". The password (secret) must have at
