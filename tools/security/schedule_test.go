@@ -24,6 +24,8 @@ func TestAScheduleTopicHasThePermissionsOfItsTopic(t *testing.T) {
 	if text, code := s.ask(reader, list); code != proto.CodeNone {
 		t.Errorf("who may consume is told %s", text)
 	}
+	// An import keeps each schedule's creator, so it could outlive a deny on the importer.
+	s.expectDenied(true, writer, &proto.ImportScheduledRequest{TopicID: id, Schedules: []proto.RecurringSchedule{{Name: "s"}}})
 	other := s.user("other", "manage on topic:jobs", "consume on topic:_*", "produce on topic:_*")
 	for _, m := range []proto.Message{list, &proto.AlterScheduleRequest{TopicID: id},
 		requests(name, id)[proto.CommandFetch], requests(name, id)[proto.CommandProduce]} {
