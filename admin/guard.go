@@ -66,10 +66,33 @@ func (g *Guard) checks(r *http.Request) bool {
 // Require restricts a route to callers with the given cluster permission.
 func (g *Guard) Require(permission proto.Right, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !g.checks(r) || g.admit(w, r, permission) {
+		admit := g.admitAnonymous
+		if g.checks(r) {
+			admit = g.admit
+		}
+		if admit(w, r, permission) {
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// admitAnonymous is like admit, for a request that need not authenticate. Only a deny ACL can reject it.
+func (g *Guard) admitAnonymous(w http.ResponseWriter, r *http.Request, permission proto.Right) bool {
+	if g == nil {
+		return true
+	}
+	policy, id := g.Policy(), access.Identity{Name: access.Anonymous}
+	if policy == nil || !permissionsOf(r, policy, id).Denies(proto.ResourceCluster, "", permission) {
+		return true
+	}
+	g.deny(w, r, &id, permission)
+	return false
+}
+
+func (g *Guard) deny(w http.ResponseWriter, r *http.Request, id *access.Identity, permission proto.Right) {
+	g.record(r, id, core.AuditAccess, core.AuditDenied, permission.String())
+	http.Error(w, id.Name+" does not have the "+permission.String()+" permission on the cluster",
+		http.StatusForbidden)
 }
 
 // admit reports whether the request is allowed. If not, it has already sent the response.
@@ -91,9 +114,7 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, permission proto.R
 		w.Header().Set("WWW-Authenticate", `Basic realm="PulseMQ"`)
 		http.Error(w, err.Error(), http.StatusUnauthorized)
 	case !permissionsOf(r, policy, *id).On(proto.ResourceCluster, "").Has(permission):
-		g.record(r, id, core.AuditAccess, core.AuditDenied, permission.String())
-		http.Error(w, id.Name+" does not have the "+permission.String()+" permission on the cluster",
-			http.StatusForbidden)
+		g.deny(w, r, id, permission)
 	default:
 		if permission != proto.RightOperate { // scrapes would fill the log
 			g.record(r, id, core.AuditAccess, core.AuditOK, permission.String())

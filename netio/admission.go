@@ -42,6 +42,9 @@ func (c *Conn) enforcePolicy() {
 func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
 	g := &r.auth
+	if l.version != g.version && c.Principal == Anonymous && c.Open() && !c.authorizeAnonymous() {
+		c.endLogin(reasonReadRevoked)
+	}
 	l.version = g.version
 	required, enabled := c.loginRequired(), c.loginEnabled()
 	if g.Security == nil || !c.Open() || !enabled && l.transport.identity == nil {

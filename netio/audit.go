@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Audit records an audit event for the connection, unless it is anonymous because authentication is
-// not required.
+// Audit records an audit event for the connection. For an anonymous connection, it records only denials,
+// and only while a deny ACL applies.
 func (c *Conn) Audit(event, outcome, object, detail string) {
-	if c.Principal != Anonymous {
+	if c.Principal != Anonymous || outcome == core.AuditDenied && !c.Unrestricted() {
 		c.audit(c.Identity(), core.AuditEvent{Event: event, Outcome: outcome, Object: object,
 			Detail: detail})
 	}

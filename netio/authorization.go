@@ -38,7 +38,7 @@ func (g *authState) usePolicy(view core.View) {
 		routes = access.DeadLetterRoutes(view)
 	}
 	if policy != g.policy || !slices.Equal(routes, g.deadLetters) {
-		g.policy, g.deadLetters = policy, routes
+		g.policy, g.deadLetters, g.anonymous = policy, routes, nil
 		g.version++
 	}
 }
@@ -68,21 +68,51 @@ func (c *Conn) authorize(before *access.Permissions) bool {
 	return !l.hasRead || l.authorization.keepsReading(before)
 }
 
+// authorizeAnonymous is like authorize, for a connection that need not authenticate. The connection has an
+// authorization only while a deny applies to it.
+func (c *Conn) authorizeAnonymous() bool {
+	g, l, before := &c.reactor.auth, &c.login, c.Permissions()
+	if l.authorization = nil; !g.hasDenies() {
+		return true
+	}
+	id := c.identityWithHost()
+	key := g.policy.ACLKey(id)
+	if key == "" {
+		return true
+	}
+	if g.anonymous == nil {
+		g.anonymous = make(map[string]*authorization)
+	}
+	if g.anonymous[key] == nil {
+		g.anonymous[key] = &authorization{version: g.version, usedTopics: make(map[core.PartitionID]access.PermissionSet),
+			permissions: g.policy.AnonymousPermissions(id).WithDeadLetters(g.deadLetters)}
+	}
+	l.authorization = g.anonymous[key]
+	return !l.hasRead || l.authorization.keepsReading(before)
+}
+
+func (g *authState) hasDenies() bool { return g.policy != nil && g.policy.HasDenies() }
+
+// Unrestricted reports whether the connection is anonymous and no deny applies to it.
+func (c *Conn) Unrestricted() bool { return c.Principal == Anonymous && c.login.authorization == nil }
+
 func (c *Conn) identityWithHost() *access.Identity {
 	l := &c.login
-	id := *l.identity
+	id := *c.Identity()
 	if id.Host = access.HostOf(c.Remote()); l.proxy {
 		id.Host, id.Proxy = access.HostOf(strings.TrimPrefix(c.Client.Name, core.APIClientPrefix)), id.Host
 	}
 	return &id
 }
 
-// Creator returns the identity to store with a cron schedule, or "" if no ACL can apply to it.
+// Creator returns the identity to store with a cron schedule, or "" if ACLs don't apply to the schedule.
+// An anonymous client is stored only if the cluster has a deny, so that other clusters don't pay for it.
 func (c *Conn) Creator() string {
-	if id := c.login.identity; id == nil || id.Via == viaSocket || c.reactor.view.Level() < core.LevelOperations {
+	g, id := &c.reactor.auth, c.login.identity
+	if id == nil && !g.hasDenies() || c.Identity().Via == viaSocket || c.reactor.view.Level() < core.LevelOperations {
 		return ""
 	}
-	return c.reactor.auth.policy.Creator(c.identityWithHost())
+	return g.policy.Creator(c.identityWithHost())
 }
 
 // DetectProxy is called once a native client has sent its name. If the client is the HTTP API, the ACLs
@@ -90,7 +120,11 @@ func (c *Conn) Creator() string {
 func (c *Conn) DetectProxy() {
 	l := &c.login
 	l.proxy = c.Client.Name == core.APIClient || strings.HasPrefix(c.Client.Name, core.APIClientPrefix)
-	if l.proxy && l.identity != nil { // by a certificate
+	switch {
+	case !l.proxy:
+	case l.identity != nil: // by a certificate
 		c.authorize(c.Permissions())
+	case c.Principal == Anonymous:
+		c.authorizeAnonymous()
 	}
 }

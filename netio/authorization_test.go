@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/cluster/access/accesstest"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/login"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -39,6 +40,27 @@ func TestCheckingACLsDoesNotAllocate(t *testing.T) {
 		}
 	}); allocations != 0 {
 		t.Errorf("%v allocations, want 0", allocations)
+	}
+}
+
+func TestAnonymousChecksDoNotAllocate(t *testing.T) {
+	for acl, unrestricted := range map[string]bool{"allow User:* all on topic:x": true, "deny User:a all on topic:x": true,
+		"deny User:* all on topic:x": false} {
+		g := newGuardedFixture(proto.AccessQuota{})
+		g.auth.Logins = login.New(&core.Config{Security: core.SecurityConfig{Login: core.LoginNone}}, nil, nil)
+		g.views.Publish(topiclessView{policyView{policy: access.Empty.WithACLs(accesstest.ACLs(acl))}})
+		c, _, _ := g.connect(false)
+		if allocations := testing.AllocsPerRun(100, func() {
+			c.checkAccess()
+			if c.AllowTopic(testTopic, proto.RightProduce) != nil || c.Unrestricted() != unrestricted {
+				t.Fatalf("wrong decision with %q", acl)
+			}
+		}); allocations != 0 {
+			t.Errorf("%v allocations with %q, want 0", allocations, acl)
+		}
+		if denied := c.Allow(proto.ResourceTopic, "x", proto.RightProduce) != nil; denied == unrestricted || denied != (g.audited == 1) {
+			t.Errorf("with %q: denied=%v and %d audit events, want one event for a denial", acl, denied, g.audited)
+		}
 	}
 }
 

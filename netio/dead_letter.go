@@ -28,7 +28,7 @@ type deadLetterView interface{ IsDeadLetterTopic(name string) bool }
 
 func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
 	r := c.reactor
-	if c.login.identity == nil || d.topic == topic && d.epoch == r.auth.changes {
+	if c.login.authorization == nil || d.topic == topic && d.epoch == r.auth.changes {
 		return
 	}
 	*d = deadLetterCheck{epoch: r.auth.changes, topic: topic}

@@ -63,7 +63,7 @@ func (c *Conn) AllowUnlessDenied(resource proto.Resource, name string, permissio
 // neither allocate nor read the topic's name.
 func (c *Conn) AllowTopic(t *core.Topic, permission proto.Right) *proto.Error {
 	a := c.login.authorization
-	if c.Principal == Anonymous || a != nil && a.usedTopics[t.Partitions[0].ID].Has(permission) {
+	if c.Unrestricted() || a != nil && a.usedTopics[t.Partitions[0].ID].Has(permission) {
 		c.recordUse(permission)
 		return nil
 	}
@@ -158,7 +158,7 @@ func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error
 	if c.reactor.view.Level() >= core.LevelOperations {
 		return c.AllowAnyTopic(permission)
 	}
-	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(permission) {
+	if c.Unrestricted() || c.Permissions().OnPattern(pattern).Has(permission) {
 		return nil
 	}
 	return c.denial("pattern:"+pattern, permission, "every topic that the pattern "+core.Quote(pattern)+

@@ -36,7 +36,7 @@ type object struct {
 
 var (
 	// Anonymous is the principal of connections that have not authenticated and don't need to.
-	Anonymous = &Principal{Name: "anonymous", permissions: access.Unauthenticated}
+	Anonymous = &Principal{Name: access.Anonymous, permissions: access.Unauthenticated}
 	// unauthenticated is the principal of connections that have yet to authenticate.
 	unauthenticated = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
 )

@@ -69,6 +69,9 @@ type authState struct {
 	deadLetters []access.DeadLetterRoute // nil if the policy has no denies
 	version     uint64                   // starts at 1, and rises when policy or deadLetters changes
 
+	// anonymous holds the authorizations of anonymous connections to which a deny applies, by Policy.ACLKey.
+	anonymous map[string]*authorization
+
 	principals      map[string]*Principal    // connected principals, by name and groups
 	unauthenticated core.Queue[mail.ConnRef] // recent connections, oldest first
 	overflow        core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
@@ -97,7 +100,7 @@ type loginState struct {
 	authenticator *login.Authenticator // nil selects Security.Logins
 	transport     transportAuth
 	identity      *access.Identity // nil until authenticated
-	authorization *authorization   // nil until authenticated
+	authorization *authorization   // nil until authenticated, unless a deny applies
 	version       uint64           // authState.version at the last checkAccess
 	proxy         bool             // see Conn.DetectProxy
 	hasRead       bool             // has used the consume or join permission

@@ -84,7 +84,7 @@ type callers struct {
 // combination of credentials and address on a new connection.
 func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
 	host, _, _ := net.SplitHostPort(exchangeOf(ctx).r.RemoteAddr)
-	if login != (Login{}) {
+	if login != (Login{}) || !p.mayShare("", host) {
 		login.Address = host
 	}
 	if c := p.find(login); c != nil {
@@ -234,7 +234,7 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 		}
 		c, p.open = fresh, append(p.open, fresh)
 		c.idle = time.AfterFunc(callerIdleTime, c.expire)
-		if c.address == "" && c.principal != "" {
+		if c.address == "" && p.policy != nil {
 			c.watchHosts(networks)
 		}
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -14,12 +15,12 @@ import (
 // hostCheckInterval is how often a shared client looks for new ACLs that name a host.
 const hostCheckInterval = 100 * time.Millisecond
 
-// networks returns the hosts of the ACLs that may apply to a principal.
+// networks returns the hosts of the ACLs that may apply to a principal, which is "" for anonymous callers.
 func (p *callers) networks(principal string) []netip.Prefix {
-	if p.policy == nil || principal == "" {
+	if p.policy == nil {
 		return nil
 	}
-	return p.policy().Networks(principal)
+	return p.policy().Networks(cmp.Or(principal, access.Anonymous))
 }
 
 func (p *callers) mayShare(principal, address string) bool {

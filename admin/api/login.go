@@ -28,7 +28,7 @@ type Login struct {
 
 	// Chain is the TLS-verified certificate chain in DER, leaf first. A request body cannot set it.
 	Chain string `json:"-"`
-	// Address is the caller's IP address, for the audit log. It is set only for Options.Connect,
+	// Address is the caller's IP address, for ACLs and the audit log. It is set only for Options.Connect,
 	// and is empty if the client will serve several addresses.
 	Address string `json:"-"`
 

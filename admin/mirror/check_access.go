@@ -70,8 +70,9 @@ func (c *check) checkACLs(acls []sourceACL) {
 		switch name := access.ACLText(&a.ACL); {
 		case a.problem != "":
 			c.add(Critical, "acl", name, "PulseMQ can't store the ACL: "+a.problem, "Replace it at the source.")
-		case a.Principal == "User:ANONYMOUS":
-			c.add(Warning, "acl", name, "PulseMQ doesn't apply ACLs to clients that don't authenticate.", "Give those clients a user.")
+		case a.Principal == "User:ANONYMOUS" && !a.Deny:
+			c.add(Warning, "acl", name, "The allow has no effect here. Where authentication is not required, anonymous clients may use everything that no ACL denies.",
+				"Give those clients a user, and require authentication.")
 		case !strings.HasPrefix(a.Principal, "User:"):
 			c.add(Warning, "acl", name, "The principal's type is not User, so the ACL may apply to other clients here, even if Kafka ignores it.",
 				"Check who has that name, role or group here before you copy the ACLs.")

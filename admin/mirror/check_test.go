@@ -77,6 +77,15 @@ func TestCheckComparesBrokerSettings(t *testing.T) {
 	wantDifferences(t, c.differences(), "not ACLs", "10081", "Kerberos", "rewrite principals")
 }
 
+func TestCheckWarnsOnlyOfAllowsForAnonymousClients(t *testing.T) {
+	for permission, want := range map[kmsg.ACLPermissionType][]string{
+		kmsg.ACLPermissionTypeAllow: {"The allow has no effect"}, kmsg.ACLPermissionTypeDeny: nil} {
+		c := offlineCheck()
+		c.checkACLs([]sourceACL{readACL("User:ANONYMOUS", "t", kmsg.ACLResourcePatternTypeLiteral, permission)})
+		wantDifferences(t, c.differences(), want...)
+	}
+}
+
 func TestCheckCountsReplicasAndWhatIsAlreadyCopied(t *testing.T) {
 	node := report.Status{Broker: report.Broker{DiskFreeBytes: 60, MemoryLimitBytes: 1 << 30}, Topics: []report.TopicActivity{{Name: "t", SizeBytes: 40}}}
 	for size, want := range map[int64][]string{70: nil, 90: {"warning size"}, 110: {"[t] A partition", "critical size []"}} {

@@ -164,8 +164,11 @@ func (p *Policy) ACLsOf(id *Identity) []ACL { return sortedACLs(p.bucketsOf(id, 
 
 // Networks returns the hosts that ACLs name. It leaves out the ACLs of users with another name.
 func (p *Policy) Networks(principal string) (networks []netip.Prefix) {
-	alias := User + principal[len(Kind(principal)):]
-	for _, b := range p.acls.buckets {
+	buckets, alias := p.acls.buckets, User+principal[len(Kind(principal)):]
+	if principal == Anonymous {
+		buckets, alias = p.acls.anonymousBuckets(), anonymousUser
+	}
+	for _, b := range buckets {
 		if b.network.IsValid() && (b.principal == alias || Kind(b.principal) != User || strings.ContainsAny(b.principal, "*=")) {
 			networks = append(networks, b.network)
 		}
@@ -200,6 +203,9 @@ func (p *Policy) WithACLs(acls []ACL) *Policy {
 func (p *Policy) bucketsOf(id *Identity, sources []*Entry) (buckets []*aclBucket) {
 	if len(p.acls.buckets) == 0 {
 		return nil
+	}
+	if id.Name == Anonymous {
+		return p.acls.anonymousBuckets()
 	}
 	names := append([]string{everyone, id.Name}, id.Groups...)
 	if id.Subject != "" {

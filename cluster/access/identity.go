@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Identity is an authenticated principal. It is immutable.
+// Identity is an authenticated principal, or Anonymous. It is immutable.
 type Identity struct {
 	Name   string   // the principal's name, including its kind
 	Groups []string // a token's groups, as sorted principal names

@@ -19,7 +19,8 @@ func (s *session) warnBeyondDeny(ctx context.Context, deny *access.ACL) {
 		return access.ACLAffects(deny, proto.ResourceTopic, topic, proto.RightConsume)
 	}
 	err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		if err := s.warnOfSchedulesIn(ctx, a, deny.Principal, "keeps running if it predates feature level 10", func(topic string) bool {
+		const outcome = "keeps running if it predates feature level 10, or if an anonymous client set it before any deny existed"
+		if err := s.warnOfSchedulesIn(ctx, a, deny.Principal, outcome, func(topic string) bool {
 			return access.ACLAffects(deny, proto.ResourceTopic, topic, proto.RightProduce)
 		}); err != nil {
 			return err

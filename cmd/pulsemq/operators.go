@@ -72,7 +72,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 		pulsemq.ClientDecompressor(b.operators.decompressor.Decompress),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	logins, policy := b.security.Logins, b.security.policy()
-	switch given := login != (api.Login{}); {
+	switch given := login != (api.Login{Address: login.Address}); {
 	case len(chain) > 0:
 		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
 			return nil, proto.CodeUnauthenticated.Errorf(

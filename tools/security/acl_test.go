@@ -200,12 +200,16 @@ func TestACronScheduleSkipsRunsWhileItsCreatorIsDenied(t *testing.T) {
 	s := prepare(t).start()
 	s.topic("t")
 	s.user("app", everyGrant...)
+	s.expectSkippedRuns(s.client(pulsemq.ClientUser("app", secret)), "deny User:* write on topic:t from 127.0.0.1")
+}
+
+// expectSkippedRuns checks that a client's cron schedule for the topic t runs only without a deny.
+func (s *fixture) expectSkippedRuns(creator *pulsemq.Client, deny string) {
 	set := func(c *pulsemq.Client, name string) {
 		must(c.Admin().SetSchedule(s.ctx, pulsemq.Schedule{Name: name, Cron: "* * * * * *",
 			Message: pulsemq.Message{Topic: "t", Value: []byte(name)}}))
 	}
-	const deny = "deny User:* write on topic:t from 127.0.0.1"
-	set(s.client(pulsemq.ClientUser("app", secret)), "app")
+	set(creator, "app")
 	s.addACLs(deny)
 	set(s.ops, "ops") // its runs all come after the deny
 	consumer, runs := must(s.ops.NewConsumer()), ""
@@ -218,7 +222,7 @@ func TestACronScheduleSkipsRunsWhileItsCreatorIsDenied(t *testing.T) {
 		}
 	}
 	if await("ops", 3); strings.Contains(runs, "ops app") {
-		t.Fatalf("the schedule ran after the deny:%s", runs)
+		s.Fatalf("the schedule ran after the deny:%s", runs)
 	}
 	check(s.ops.Admin().AlterAccess(s.ctx, accesstest.Changes(proto.AccessOpRemoveACL, deny)...))
 	await("ops app", 1)
