@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sort"
 	"strings"
 	"testing"
 
@@ -26,16 +27,22 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
 
 // mostGranted returns the broker's memory when its state and connections are at their limits, and every kind of client
-// has reserved from every budget until it was rejected. It excludes each client's essential amounts (see ADR 128).
-func mostGranted(p *MemoryPlan) int {
+// has reserved from every budget until it was rejected. The first use gets the pool. The result excludes each client's
+// essential amounts (see ADR 128).
+func mostGranted(p *MemoryPlan, first memory.Use) int {
 	pool := memory.NewPool(p.Plan)
 	state, connections := pool.Budget(memory.State), pool.Budget(memory.Connections)
 	state.Set(max(0, p.State+p.TransactionalIDs-p.IngestLendable))
 	connections.Set(p.Connections * p.ConnectionBytes)
 	heap := state.Used() + connections.Used()
-	for use := range memory.Uses {
+	for i := range memory.Uses {
+		use := (first + i) % memory.Uses
 		for range p.process.Instances(use) {
 			b := pool.Budget(use)
+			// Some owners make no reservations. The essential amount is granted once, so it is left to the loop below.
+			if bytes := min(b.Max, b.Limit()); use != memory.DelayedMessages && !b.Essential(bytes) {
+				b.Set(bytes)
+			}
 			for _, who := range []memory.Principal{{}, {Account: new(memory.Account)}, {Account: new(memory.Account), Admin: true}} {
 				bytes := b.Max
 				if use == memory.DelayedMessages {
@@ -46,14 +53,14 @@ func mostGranted(p *MemoryPlan) int {
 					}
 				}
 			}
-			heap += b.Used()
+			heap += b.Used() + sort.Search(int(GiB), func(bytes int) bool { return !b.Transient(bytes + 1) })
 		}
 	}
 	return programBytes + p.arenas() + p.garbage + runtimeBytes + heap + memory.StateOverdrafts(p.State)
 }
 
 func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
-	checked := 0
+	checked, nearlyFull := 0, 0
 	for limit := memoryLimitMin; limit <= 16<<10*GiB; limit += limit / 4 / MiB * MiB {
 		for _, threads := range [][2]int{{1, 1}, {2, 1}, {1, 8}, {4, 4}, {16, 16}, {64, 64}} {
 			for _, variant := range append([]string{"producer.max-batch-bytes=16MiB",
@@ -77,14 +84,20 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 				if p.Total() > int(limit) || programBytes+p.arenas()+p.Heap > int(limit) {
 					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, limit, p.Total(), p.Heap)
 				}
-				if most := mostGranted(p); most > int(limit+limit/10) || p.Overdraft < int(limit/32) {
-					t.Fatalf("%s%v: the budgets grant %d bytes, with an overdraft of %d", settings, limit, most, p.Overdraft)
+				first := memory.Use(checked % int(memory.Uses))
+				most := mostGranted(p, first)
+				if most > int(limit+limit/10) || p.Overdraft < int(limit/32) {
+					t.Fatalf("%s%v: the budgets grant %d bytes, with an overdraft of %d, if this one is first: %v",
+						settings, limit, most, p.Overdraft, first)
+				}
+				if most > int(limit+limit/100*9) {
+					nearlyFull++
 				}
 			}
 		}
 	}
-	if checked < 1000 {
-		t.Errorf("only %d configurations were accepted", checked)
+	if checked < 1000 || nearlyFull < 100 {
+		t.Errorf("only %d configurations were accepted, and %d reached 109%% of their limit", checked, nearlyFull)
 	}
 }
 

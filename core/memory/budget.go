@@ -207,11 +207,18 @@ func (b *Budget) available(overdraft eighths) int {
 	if overdraft == noOverdraft {
 		return b.Guaranteed + max(0, b.borrowed+b.pool.Free())
 	}
-	return b.Guaranteed + b.borrowed + max(0, b.pool.Free()) + max(0, b.pool.overdraftLeft(overdraft))
+	return b.Guaranteed + max(b.needed(), b.borrowed+b.pool.Free()) + max(0, b.pool.overdraftLeft(overdraft))
 }
+
+// needed returns the least that the budget must have borrowed.
+func (b *Budget) needed() int { return max(0, b.Used()-b.Guaranteed) }
 
 // borrow makes sure that the budget can pay for some more bytes.
 func (b *Budget) borrow(bytes int, overdraft eighths) bool {
+	// A spare amount may have been taken from an empty pool, for memory that couldn't be rejected.
+	if b.borrowed > b.needed() && b.pool.Free() < 0 {
+		b.setLoan(b.needed())
+	}
 	if more := b.Used() + bytes - b.Guaranteed - b.borrowed; more > 0 && b.pool != nil {
 		overdrawn, ok := b.pool.lend(b.use, more, overdraft)
 		if !ok {
@@ -232,17 +239,21 @@ func (b *Budget) settle() {
 
 // adjustLoan keeps a little more than the budget needs, so that small changes don't write to the shared counter.
 func (b *Budget) adjustLoan() {
-	needed, spare := max(0, b.Used()-b.Guaranteed), 0
+	needed, spare := b.needed(), 0
 	if needed > 0 {
 		spare = b.Guaranteed / 32
 	}
 	if b.pool != nil && (b.borrowed < needed || b.borrowed > needed+2*spare) {
-		if repaid := min(b.overdrawn, b.borrowed-needed-spare); repaid > 0 {
-			b.addOverdrawn(-repaid)
-		}
-		b.pool.charge(b.use, needed+spare-b.borrowed)
-		b.borrowed = needed + spare
+		b.setLoan(needed + spare)
 	}
+}
+
+func (b *Budget) setLoan(bytes int) {
+	if repaid := min(b.overdrawn, b.borrowed-bytes); repaid > 0 {
+		b.addOverdrawn(-repaid)
+	}
+	b.pool.charge(b.use, bytes-b.borrowed)
+	b.borrowed = bytes
 }
 
 func (b *Budget) addOverdrawn(bytes int) {

@@ -77,6 +77,26 @@ func TestKafkaConnectionsSurviveAnEmptyPool(t *testing.T) {
 	}
 }
 
+func TestEssentialAmountsDoNotPayForOtherRequests(t *testing.T) {
+	b := poolWith(Requests, Size{Guaranteed: mib, Max: 16 * mib}, 0, 0).Budget(Requests)
+	fill(&b, Principal{}, 64*kib)
+	b.Reserve(new(Reservation), Principal{}, 4*kib)
+	for range 1000 {
+		var commit Reservation
+		b.Reserve(&commit, Principal{}, 4*kib)
+		b.Release(&commit)
+		b.ReserveLarge(new(Reservation), Principal{}, 16*kib)
+	}
+	if b.Used() != mib+4*kib {
+		t.Errorf("requests got %d bytes from an empty pool, want only the guaranteed amount and one commit", b.Used())
+	}
+
+	input := poolWith(KafkaInput, Size{Guaranteed: mib}, 0, 0).Budget(KafkaInput)
+	if input.Set(mib + 8*kib); input.Limit() != input.Used() {
+		t.Errorf("the limit is %d bytes, want no more than the %d that are in use", input.Limit(), input.Used())
+	}
+}
+
 func TestEveryBudgetRepaysThePool(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for use := range Uses {
