@@ -43,6 +43,8 @@ var kept = []struct {
 	{on(3, "", ""), 4422, "a follower loses the end of its log in a failed write, while a fetch waits there"},
 	{on(3, "", ""), 103530, "the lasting fault began while a node with recovered metadata was still starting"},
 	{on(3, "", ""), 106986, "dead letters need a buffer while the free memory is all in blocks for other sizes"},
+	{withPressure(on(3, "any", "")), 9200053, "a node that starts with a wrong date applies a topic's TTL late"},
+	{withPressure(on(3, "any", "")), 9200433, "the same, after three such starts"},
 }
 
 func TestRegressionSeeds(t *testing.T) {

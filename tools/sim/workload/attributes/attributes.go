@@ -16,7 +16,7 @@ import (
 
 // Run tests deduplication and expiry on one or more nodes. Producers send duplicate IDs to
 // one partition, readers reread it repeatedly, and a queue group starts late. The checks are in
-// attributes_audit.go.
+// check.go.
 type Run struct {
 	*client.Cluster
 	log            *client.History
