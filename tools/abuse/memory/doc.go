@@ -3,6 +3,6 @@
 // A watchdog kills the broker at 110% of the limit. The same is then done to a follower whose leader has more memory.
 //
 // The test takes many minutes, so it runs only if MEMORY_LIMITS lists limits in MiB, as make memory-limit
-// does. MEMORY_FACTOR replaces the factor of ten. MEMORY_SETTINGS adds settings to the broker, such as
-// "broker.shards=2 admin.pprof=true".
+// does. MEMORY_FACTOR replaces the factor of ten, and the factor of two that a cluster gets to keep its run short.
+// MEMORY_SETTINGS adds settings to the broker, such as "broker.shards=2 admin.pprof=true".
 package memory

@@ -59,9 +59,9 @@ func planScenario(t *testing.T, limitMiB string) *scenario {
 		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
 }
 
-// clusterFactorMax keeps the run short, because all nodes share one machine. The loads together still ask for about
+// clusterFactor keeps the run short, because all nodes share one machine. The loads together still ask for about
 // twenty times the memory for state.
-const clusterFactorMax = 2
+const clusterFactor = 2
 
 func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scenario {
 	s := planScenario(t, limitMiB)
@@ -73,7 +73,9 @@ func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scena
 	} else {
 		s.cluster = processtest.StartCluster(t, nodes, append(settings, "remote.url="+t.TempDir())...)
 		s.nodes = s.cluster.Nodes
-		s.factor = min(s.factor, clusterFactorMax)
+		if os.Getenv("MEMORY_FACTOR") == "" {
+			s.factor = clusterFactor
+		}
 	}
 	admin := s.nodes[0].Connect().Admin()
 	for _, l := range loads {
