@@ -1,6 +1,8 @@
 package lookup
 
 import (
+	"fmt"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
@@ -112,6 +114,9 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 		if s.Frame.Kind == format.FrameData {
 			l.finder.batches(s.Payload)
 		}
+	}
+	if s.Window.Unreadable > 0 && (len(s.Holes) > 0 || s.Torn) { // the result may be among the skipped records
+		return fmt.Errorf("%w: %w", format.ErrUnreadable, s.Window.Err)
 	}
 	return s.Err()
 }
