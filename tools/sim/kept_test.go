@@ -45,6 +45,7 @@ var kept = []struct {
 	{on(3, "", ""), 106986, "dead letters need a buffer while the free memory is all in blocks for other sizes"},
 	{withPressure(on(3, "any", "")), 9200053, "a node that starts with a wrong date applies a topic's TTL late"},
 	{withPressure(on(3, "any", "")), 9200433, "the same, after three such starts"},
+	{withPressure(on(3, "any", "")), 9200259, "nodes were abandoned while another workload's job was being dead-lettered"},
 }
 
 func TestRegressionSeeds(t *testing.T) {

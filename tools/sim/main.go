@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/sim/fault"
 	"github.com/pulsemq/pulsemq/tools/sim/workload/load"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
@@ -18,6 +19,9 @@ import (
 const ballastBytes = 192 << 20
 
 func main() {
+	// Brokers send their version. Its length depends on the build, and would change what a seed does.
+	core.Version = core.Release + "-dev"
+
 	var r runner
 	flag.Uint64Var(&r.first, "seed", 0, "seed of the first run; later runs count up from it, and 0 picks one")
 	flag.IntVar(&r.runs, "runs", 200, "number of runs")
