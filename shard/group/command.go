@@ -160,6 +160,11 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := validateJoin(b); err != nil {
 		return err
 	}
+	if Kind(b.Kind) == Queue && b.Pattern == "" {
+		if err := c.checkListed(b.Group, b.Topics, command.View); err != nil {
+			return err
+		}
+	}
 	e, err := c.groupToJoin(b.Group, Kind(b.Kind), b.MemberID, b.InstanceID)
 	if err != nil {
 		return err

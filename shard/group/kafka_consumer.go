@@ -83,6 +83,11 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 	}
 	e := c.ByName[b.Group]
 	if b.MemberEpoch == joinEpoch {
+		if kind == Queue {
+			if err := c.checkListed(b.Group, b.SubscribedTopicNames, command.View); err != nil {
+				return err
+			}
+		}
 		var err *proto.Error
 		if e, err = c.groupToJoin(b.Group, kind, b.MemberID, textOf(b.InstanceID)); err != nil {
 			return err

@@ -84,3 +84,9 @@ func MirrorTopic(t *core.Topic) *proto.Error {
 		"topic %s is a read-only mirror of a topic in another cluster: write to the source, or run pulsectl mirror promote to make this topic writable",
 		t.Name)
 }
+
+// UnlistedGroup returns the error for a queue group that a topic's queue.groups setting doesn't allow.
+func UnlistedGroup(code proto.Code, group string, t *core.Topic) *proto.Error {
+	return code.Errorf("queue group %s is not in the queue.groups setting of topic %s: correct the group's name, or add it to that setting",
+		core.Quote(group), t.Name)
+}

@@ -1,8 +1,8 @@
 package queue
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // checkListed keeps a worker from starting a group that is not in the topic's queue.groups. A group that has
@@ -16,6 +16,5 @@ func (p *Partition) checkListed(group string) *proto.Error {
 	if p.Number > 0 { // the worker must retry, because a groupStarter may be about to start the group here
 		code = proto.CodeUnknownGroup
 	}
-	return code.Errorf("queue group %s is not in the queue.groups setting of topic %s: correct the group's name, or add it to that setting",
-		core.Quote(group), p.Topic.Name)
+	return port.UnlistedGroup(code, group, p.Topic)
 }
