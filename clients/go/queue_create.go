@@ -66,13 +66,14 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	group := cmp.Or(spec.Group, spec.Name)
 	g, err := a.DescribeGroup(ctx, group)
 	switch {
-	case errors.Is(err, ErrInvalidName),
+	case errors.Is(err, ErrInvalidName), errors.Is(err, ErrNotAllowed), // the group could not be started
 		err != nil && len(spec.GroupConfig) > 0 && !errors.Is(err, ErrUnknownGroup): // it may exist, with newer settings
 		return CreatedQueue{}, err
 	case err == nil && g.Kind != GroupQueue:
 		return CreatedQueue{}, ErrGroupKindMismatch.Errorf(
 			"group %q is a consumer group; choose another name for the queue group", group)
 	}
+	newGroup := errors.Is(err, ErrUnknownGroup)
 	groupChanges, differences, err := a.planGroup(ctx, &spec, group, err == nil)
 	if err != nil {
 		return CreatedQueue{}, err
@@ -80,6 +81,11 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 	// Describing comes first, so that an existing queue needs no permission to create topics.
 	d, err := a.DescribeTopic(ctx, spec.Name)
 	existed := err == nil
+	if errors.Is(err, ErrUnknownTopic) || existed && newGroup {
+		if err := spec.checkListed(group, settingsOf(&d), existed); err != nil {
+			return CreatedQueue{}, err
+		}
+	}
 	if errors.Is(err, ErrUnknownTopic) {
 		err = a.createQueueTopics(ctx, TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
 			Replicas: spec.Replicas, Config: spec.Config})
@@ -122,6 +128,21 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 			"topic", d.Name, "differences", q.Differences)
 	}
 	return q, nil
+}
+
+// checkListed returns an error if the topic's queue.groups setting would keep a group from starting. The broker
+// can report that only after the topics have been created or changed.
+func (spec *QueueSpec) checkListed(group string, settings map[string]string, topicExists bool) error {
+	list, given := spec.Config[proto.TopicConfigQueueGroups]
+	if topicExists && (!given || !spec.Update) {
+		list = settings[proto.TopicConfigQueueGroups]
+	}
+	listed := slices.ContainsFunc(strings.Split(list, ","), func(name string) bool { return strings.TrimSpace(name) == group })
+	if listed || list == "" || settings[proto.TopicConfigMirror] == "true" {
+		return nil
+	}
+	return ErrInvalidRequest.Errorf("queue group %q is not in the queue.groups setting of topic %s: correct the group's name, or add it to that setting",
+		group, spec.Name)
 }
 
 // createQueueTopics returns ErrTopicExists if the queue's own topic exists.

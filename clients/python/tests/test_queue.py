@@ -74,6 +74,17 @@ async def test_plain_handler_and_canceled_subtask(client: pulsemq.Client, topic:
     assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1
 
 
+async def test_create_queue_leaves_no_topic_if_its_group_is_not_listed(
+    client: pulsemq.Client,
+) -> None:
+    with pytest.raises(pulsemq.Refused, match=r"not in the queue\.groups setting"):
+        await client.admin.create_queue("unlisted", config={"queue.groups": "a, b"})
+    for name in ("unlisted", "unlisted.dead"):
+        with pytest.raises(pulsemq.Refused, match="UNKNOWN_TOPIC"):
+            await client.admin.describe_topic(name)
+    await client.admin.create_queue("unlisted", group="b", config={"queue.groups": "a, b"})
+
+
 async def test_create_queue_reports_or_applies_a_changed_setting(
     client: pulsemq.Client, caplog: pytest.LogCaptureFixture
 ) -> None:

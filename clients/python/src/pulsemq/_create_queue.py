@@ -59,7 +59,7 @@ async def topic_exists(admin: Admin, name: str) -> bool:
 
 
 async def create_topics(
-    admin: Admin, name: str, partitions: int, replicas: int, given: Mapping[str, str]
+    admin: Admin, name: str, group: str, partitions: int, replicas: int, given: Mapping[str, str]
 ) -> None:
     async def refusal(settings: Mapping[str, str]) -> Refused | None:
         listed = [TopicConfig(*pair) for pair in settings.items()]
@@ -74,6 +74,9 @@ async def create_topics(
     dead = config.pop("dead.letter.topic", f"{name}.dead")
     if dead == name:
         raise ValueError(f"topic {name!r} cannot be its own dead-letter topic")
+    if (listed := config.get("queue.groups")) and group not in map(str.strip, listed.split(",")):
+        problem = f"queue group {group!r} is not in the queue.groups setting of topic {name}"
+        raise Refused.of(Code.INVALID_REQUEST, f"{problem}: add it to that setting")
     # Validate first, so that a wrong setting leaves no dead-letter topic behind.
     if error := await refusal(config):
         if error.code == Code.TOPIC_EXISTS:

@@ -155,11 +155,12 @@ class Admin:
         safe to call this at every startup. If the topic exists and differs from the arguments, it
         is left unchanged and a warning is logged. With update, config is applied to it instead.
         """
-        await _create_queue.require_queue_group(self, group or name)
+        group = group or name
+        await _create_queue.require_queue_group(self, group)
         if not await _create_queue.topic_exists(self, name):
-            await _create_queue.create_topics(self, name, partitions, replicas, config or {})
+            await _create_queue.create_topics(self, name, group, partitions, replicas, config or {})
         await _create_queue.compare(self, name, partitions, replicas, config or {}, update)
-        await _create_queue.start_group(self, group or name, name)
+        await _create_queue.start_group(self, group, name)
 
     async def alter_topic(
         self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None

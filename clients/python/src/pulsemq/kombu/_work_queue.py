@@ -61,7 +61,7 @@ class WorkQueue:
         admin, topic = self._admin, self.topic
         await _create_queue.require_queue_group(admin, topic)
         if not await _create_queue.topic_exists(admin, topic):
-            await _create_queue.create_topics(admin, topic, 0, 0, {**_DEFAULTS, **config})
+            await _create_queue.create_topics(admin, topic, topic, 0, 0, {**_DEFAULTS, **config})
         await _create_queue.start_group(admin, topic, topic)
 
     async def ready(self) -> int | None:
