@@ -299,6 +299,10 @@ func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	priorities := priorityCheck{read: func(offset int64) ([]byte, error) {
 		return j.readBatches(ctx, &cut{topic: topic, number: p.Number}, offset)
 	}}
+	if err == nil {
+		priorities.batches, err = priorities.read(from)
+		w.noteCodec(priorities.batches)
+	}
 	for missed = from - w.Next; err == nil; {
 		var records []pulsemq.Record
 		records, err = within(ctx, j, consumer.Poll)

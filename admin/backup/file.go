@@ -118,6 +118,7 @@ func (w *writer) flush() error {
 	}
 	w.CRC = crc32.Update(w.CRC, crc32.IEEETable, batch)
 	w.BatchBytesMax = max(w.BatchBytesMax, len(batch))
+	w.UncompressedBytesMax = max(w.UncompressedBytesMax, w.builder.Bytes())
 	w.builder.Reset(proto.CodecZstd)
 	w.kind = attributesNone
 	return err

@@ -41,3 +41,25 @@ func TestOnlyReplayedJobsAreRestrictedToTheirGroup(t *testing.T) {
 		t.Errorf("attributes are in effect for %v, want %v (error: %v)", active, want, err)
 	}
 }
+
+func TestARestoreUsesTheCodecOfTheSource(t *testing.T) {
+	record := proto.Record{Timestamp: 1, Key: []byte("k"), Value: make([]byte, 1000)}
+	batchIn := func(codec proto.Codec) proto.Batch {
+		var builder proto.BatchBuilder
+		builder.Reset(codec)
+		_ = builder.Append(&record)
+		b, _ := builder.Build()
+		return b
+	}
+	for want, sample := range map[proto.Codec][]byte{
+		proto.CodecZstd: nil, // a backup of an earlier release
+		proto.CodecNone: batchIn(proto.CodecNone),
+		proto.CodecGzip: slices.Concat(batchIn(proto.CodecNone), batchIn(proto.CodecGzip), batchIn(proto.CodecNone)),
+	} {
+		var p Partition
+		p.noteCodec(sample)
+		if got, err := p.recode(batchIn(proto.CodecZstd)); err != nil || !slices.Equal(got, batchIn(want)) {
+			t.Errorf("got %x and %v, want the batch in codec %v", got, err, want)
+		}
+	}
+}

@@ -73,6 +73,10 @@ type Partition struct {
 	BatchBytesMax int    `json:"batch_bytes_max"`
 	Attributes    bool   `json:"attributes,omitempty"` // some batches have attributes
 
+	// Codec is how the source compresses the partition. It is empty if that is unknown.
+	Codec                string `json:"codec,omitempty"`
+	UncompressedBytesMax int    `json:"uncompressed_bytes_max,omitempty"` // of a batch
+
 	DeadLetters []DeadLetters `json:"dead_letters,omitempty"` // in offset order
 
 	// LeftOut has the batches of transactions that may be incomplete. They are in the file and count in

@@ -160,7 +160,7 @@ func (j *Job) checkTiering(ctx context.Context, t *Topic) error {
 func (t *Topic) loadingSettings() map[string]string {
 	largest := batchBytes
 	for _, p := range t.Partitions {
-		largest = max(largest, p.BatchBytesMax)
+		largest = max(largest, p.restoredBytesMax())
 	}
 	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
 		"retention.ms": "unlimited", "retention.bytes": "unlimited",
@@ -241,16 +241,17 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 			moved.add(b.BaseOffset(), next, count)
 			states.add(b.BaseOffset(), next, count)
 			b.SetBaseOffset(0)
-			base, err := within(ctx, j, func(ctx context.Context) (int64, error) {
-				for ; ; time.Sleep(pollTime) {
-					// If this stores a batch twice, the returned offset reveals it.
-					base, err := j.Client.Admin().AppendBatch(ctx, t.Name, number, b)
-					if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) ||
-						ctx.Err() != nil {
-						return base, err
-					}
-				}
-			})
+			recoded, err := t.Partitions[number].recode(b)
+			if err != nil {
+				return err
+			}
+			if len(recoded) > core.BatchBytesMax {
+				recoded = b
+			}
+			base, err := j.appendBatch(ctx, t.Name, number, recoded)
+			if errors.Is(err, pulsemq.ErrBatchTooLarge) && len(b) < len(recoded) { // for this broker's memory
+				base, err = j.appendBatch(ctx, t.Name, number, b)
+			}
 			if err == nil && base != next {
 				err = fmt.Errorf("partition %d received other messages during the restore; stop its producers",
 					number)
@@ -271,6 +272,18 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 		return err
 	}
 	return j.restoreDeadLetters(ctx, t.Name, number, &states)
+}
+
+// appendBatch retries until a batch is stored. If that stores it twice, the returned offset reveals it.
+func (j *Job) appendBatch(ctx context.Context, topic string, number uint32, b proto.Batch) (int64, error) {
+	return within(ctx, j, func(ctx context.Context) (int64, error) {
+		for ; ; time.Sleep(pollTime) {
+			base, err := j.Client.Admin().AppendBatch(ctx, topic, number, b)
+			if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) || ctx.Err() != nil {
+				return base, err
+			}
+		}
+	})
 }
 
 func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
