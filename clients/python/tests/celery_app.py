@@ -78,7 +78,11 @@ def decline(order: int) -> None:
     raise ValueError(f"card declined for order {order}")
 
 
-for function in (note, hold, now, spawn, reject_until_fixed):
+def exhaust_memory() -> None:
+    raise MemoryError("no room for the report")
+
+
+for function in (note, hold, now, spawn, reject_until_fixed, exhaust_memory):
     app.task(function, name=function.__name__)
 app.task(fail_once, name="fail_once", bind=True)
 app.task(decline, name="decline", acks_on_failure_or_timeout=False)

@@ -194,6 +194,33 @@ def test_a_failed_task_is_found_by_its_id_with_its_name_and_error(
             assert error in job
 
 
+def test_a_task_that_stops_its_workers_with_a_memory_error_is_dead_lettered(
+    broker: Broker, tmp_path: Path, pulsectl: Callable[..., str]
+) -> None:
+    with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
+        site.admin.create_queue("celery", config={"queue.max.deliveries": "1"})
+        task = site.app.send_task("exhaust_memory")
+        site.start("worker", "--pool=solo", "--without-mingle").wait(WAIT)
+        eventually(lambda: site.admin.offsets("celery.dead") == [1], "a dead letter")
+        job = pulsectl("--brokers", broker.address, "queue", "job", "celery", "--id", task.id)
+        assert "MemoryError('no room for the report')" in job
+
+
+def test_a_restored_queue_needs_no_optional_codec(
+    broker: Broker, tmp_path: Path, pulsectl: Callable[..., str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    backup = str(tmp_path / "backup")
+    with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
+        site.app.send_task("note", ["restored" * 100], ignore_result=True)
+    pulsectl("--brokers", broker.address, "backup", backup)
+    (tmp_path / "zstandard.py").write_text("raise ImportError")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    with Broker() as new, contextlib.closing(Deployment(new.address, tmp_path)) as site:
+        pulsectl("--brokers", new.address, "restore", backup)
+        site.start("worker", "--pool=solo", "--without-mingle")
+        site.await_note("restored" * 100)
+
+
 def test_run_now_runs_a_task_whose_eta_has_no_time_zone(broker: Broker, tmp_path: Path) -> None:
     with contextlib.closing(Deployment(broker.address, tmp_path)) as site:
         site.start("worker", "--pool=solo", "--without-mingle")

@@ -97,9 +97,10 @@ def _on_failure(request: Any, exc_info: Any, *_: object, **__: object) -> None:
     error = exc_info.exception
     if type(error).__name__ == "ExceptionWithTraceback":  # unless it came from another process
         error = error.exc
-    _note_failure(request.message, reason_for(error, exc_info.tb))
+    # After a MemoryError, Celery shuts the worker down without acking or rejecting the task.
+    _note_failure(request.message, reason_for(error, exc_info.tb), isinstance(error, MemoryError))
 
 
-def _note_failure(message: Any, reason: str) -> None:
+def _note_failure(message: Any, reason: str, stops_worker: bool = False) -> None:
     if note := getattr(message.channel, "note_failure", None):
-        note(message.delivery_tag, reason)
+        note(message.delivery_tag, reason, stops_worker)

@@ -287,10 +287,10 @@ class Channel(StdChannel):  # type: ignore[misc]
     def basic_ack(self, delivery_tag: int, multiple: bool = False) -> None:
         self._post(self._dispatcher.settle, delivery_tag, "ack", multiple)
 
-    def note_failure(self, delivery_tag: int, error: str) -> None:
+    def note_failure(self, delivery_tag: int, error: str, stops_worker: bool) -> None:
         """Set the error that the broker stores if this message is rejected or requeued."""
         if not self.closed:
-            self._post(self._dispatcher.note_failure, delivery_tag, error)
+            self._post(self._dispatcher.note_failure, delivery_tag, error, stops_worker)
 
     def basic_reject(self, delivery_tag: int, requeue: bool = False) -> None:
         """Dead-letter a message, or return it to its queue, which counts as an attempt."""

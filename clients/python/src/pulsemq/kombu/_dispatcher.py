@@ -96,6 +96,7 @@ class Delivery:
     consumer: Consumer | None
     seen: bool = False  # the application has it
     error: str = ""  # why its task failed
+    stops_worker: bool = False  # the failure counts as an attempt even if the message is released
 
 
 class Dispatcher:
@@ -151,9 +152,9 @@ class Dispatcher:
         self._unacked[delivery.tag] = delivery
         return delivery
 
-    def note_failure(self, tag: int, error: str) -> None:
+    def note_failure(self, tag: int, error: str, stops_worker: bool) -> None:
         if delivery := self._unacked.get(tag):
-            delivery.error = error
+            delivery.error, delivery.stops_worker = error, stops_worker
 
     def settle(self, tag: int, outcome: Outcome, multiple: bool = False) -> None:
         for each in [t for t in self._unacked if t <= tag] if multiple else [tag]:
@@ -165,6 +166,8 @@ class Dispatcher:
             if consumer := delivery.consumer:
                 consumer.unacked -= 1
                 self._prefetched -= not consumer.no_ack
+            if outcome == "release" and delivery.stops_worker:
+                outcome = "requeue"
             if outcome == "requeue":
                 self._requeued.add(delivery.queue)
             delivery.taken.settle(outcome, delivery.error)
