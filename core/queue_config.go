@@ -30,6 +30,10 @@ const (
 	// QueueErrorBytesMax bounds the text that is kept of a nack's reason until the next attempt.
 	QueueErrorBytesMax = 256
 
+	// A queue group remembers which jobs of a partition have failed as a bounded number of offset ranges.
+	QueueFailureRangesMin = 16
+	QueueFailureRangesMax = 1024
+
 	groupListBytesMax = 1024
 )
 
@@ -52,6 +56,7 @@ type QueueConfig struct {
 	DeadLetterTopic string // "" when there is none
 	Groups          string // comma-separated; "" allows every group
 	ErrorBytesMax   int    // of the last error of a job that waits for a retry
+	FailureRanges   int
 }
 
 // MayStart reports whether a queue group may start to consume the topic.
@@ -95,7 +100,7 @@ func (a QueueAttempts) String() string { return queueAttempts[a] }
 // queueDefaults returns a topic's default queue settings.
 func queueDefaults(backoff Backoff) QueueConfig {
 	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,
-		Backoff: backoff, Priorities: 1, ErrorBytesMax: QueueErrorBytesMax}
+		Backoff: backoff, Priorities: 1, ErrorBytesMax: QueueErrorBytesMax, FailureRanges: QueueFailureRangesMin}
 }
 
 // deadLetterProblem returns the reason why text is not a valid dead-letter topic name, or "". It

@@ -23,6 +23,7 @@ var topicKeyLevels = map[string]Level{
 
 	"queue.groups":          LevelOperations,
 	"queue.error.max.bytes": LevelOperations,
+	"queue.failures.max":    LevelOperations,
 
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,

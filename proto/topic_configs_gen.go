@@ -59,6 +59,8 @@ const (
 	TopicConfigQueueGroups = "queue.groups"
 	// How much of its last error a job keeps while it waits for a retry.
 	TopicConfigQueueErrorMaxBytes = "queue.error.max.bytes"
+	// How many failed jobs a queue group tracks individually in a partition, for lookups.
+	TopicConfigQueueFailuresMax = "queue.failures.max"
 	// The topic to which queue groups send records that have failed permanently. Empty means none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
 	// Records expire this long after they are stored, and are then no longer delivered. May be unlimited.

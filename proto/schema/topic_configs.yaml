@@ -25,6 +25,7 @@ topic_configs:
   - {key: queue.priorities, kind: number, doc: 'Number of priority levels for queue groups.'}
   - {key: queue.groups, kind: text, doc: 'Comma-separated queue groups that may start on the topic. Empty allows all.'}
   - {key: queue.error.max.bytes, kind: number, doc: 'How much of its last error a job keeps while it waits for a retry.'}
+  - {key: queue.failures.max, kind: number, doc: 'How many failed jobs a queue group tracks individually in a partition, for lookups.'}
   - {key: dead.letter.topic, kind: text, doc: 'The topic to which queue groups send records that have failed permanently. Empty means none.'}
   - {key: message.ttl.ms, kind: duration, doc: 'Records expire this long after they are stored, and are then no longer delivered. May be unlimited.'}
   - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}

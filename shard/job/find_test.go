@@ -164,10 +164,17 @@ func TestInvalidCursors(t *testing.T) {
 }
 
 func TestAJobIsDoneOnlyIfItCannotHaveFailed(t *testing.T) {
-	const jobs, deleted = 120, 60 // every other job fails, which is more than a window lists one by one
+	t.Run("by default", func(t *testing.T) { testOutcomesAfterFailures(t, "16", 29) })
+	t.Run("with a higher limit", func(t *testing.T) { testOutcomesAfterFailures(t, "60", 119) })
+}
+
+// testOutcomesAfterFailures expects the acked jobs among the last ones to be known as done.
+func testOutcomesAfterFailures(t *testing.T, failuresMax string, last int64) {
+	const jobs, deleted = 120, 60 // every other job fails
 	n := shardtest.New(t, 1)
 	dead := n.Create("dead", 1).Partitions[0].ID
-	shardtest.ProduceN(n, n.Create("jobs", 1, "dead.letter.topic", "dead").Partitions[0].ID, 1, jobs, 10)
+	shardtest.ProduceN(n, n.Create("jobs", 1, "dead.letter.topic", "dead", "queue.failures.max", failuresMax).Partitions[0].ID,
+		1, jobs, 10)
 	w := newWorker(n, 0)
 	w.Credit(jobs)
 	for offset := int64(0); offset < jobs; offset += 2 {
@@ -188,7 +195,7 @@ func TestAJobIsDoneOnlyIfItCannotHaveFailed(t *testing.T) {
 	n.Restart(n.Disks[0].Dir.FS)
 	want(0, deleted, proto.JobStateOutcomeUnknown)
 	want(deleted, jobs, proto.JobStateDead)
-	want(jobs-29, jobs, proto.JobStateDone)
+	want(jobs-last, jobs, proto.JobStateDone)
 }
 
 // A restore from a backup resets the group in the same way.

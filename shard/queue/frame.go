@@ -96,6 +96,9 @@ func (p *Partition) holdsOps() bool {
 // write writes an entry with as many of the group's ops as fit in a frame.
 func (q *queueGroup) write() {
 	sortOps(q)
+	if n := q.config().FailureRanges; n > core.QueueFailureRangesMin && slices.ContainsFunc(q.ops, fails) {
+		q.ops = slices.Insert(q.ops, 0, window.Op{Kind: window.AllowFailures, Next: int64(n)})
+	}
 	p := q.partition
 	t := opBatches.Get(p.Shard)
 	t.queue, t.Waiter, t.Header = q, t, q.header()
@@ -172,6 +175,8 @@ func (q *queueGroup) windowsChanged() {
 	q.writeDeadLetters()
 	q.enqueue()
 }
+
+func fails(op window.Op) bool { return op.Fails() }
 
 func addsLevel(op window.Op) bool { return op.Kind == window.AddLevel }
 

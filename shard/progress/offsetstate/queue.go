@@ -228,16 +228,22 @@ func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Ou
 	for i, w := range p.levels {
 		ranges[i] = w.DeadRangeCount()
 	}
+	var failuresWanted int64
 	for i := range ops {
-		op, room := &ops[i], 0
+		op, room, failuresMax := &ops[i], 0, 0
+		if failuresWanted > 0 && op.Fails() {
+			failuresMax = p.levels[0].Failures.RangesAllowed(failuresWanted, t.textCapacity())
+		}
 		if op.Text != "" || op.Kind == window.HandOff {
 			room = t.textCapacity()
 		}
 		if level := int(op.Level); op.Kind == window.MakeSparse {
 			p.makeSparse(op)
+		} else if op.Kind == window.AllowFailures {
+			failuresWanted = op.Next
 		} else if level < len(p.levels) {
 			if lowest := p.levels[0]; lowest.Sparse {
-				lowest.Failures.Apply(p.levels[level], op, head.Time)
+				lowest.Failures.Apply(p.levels[level], op, head.Time, failuresMax)
 			}
 			p.levels[level].Apply(op, room)
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {

@@ -5,12 +5,18 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
-	failureRangesMax = 16
-	// failuresBytes is the maximum size of Failures in a snapshot.
-	failuresBytes = 2*9 + 1 + failureRangesMax*3*9
+	failureRangeBytes = 3 * 9
+	// failuresBytes is the maximum size of Failures in a snapshot, without extraBytes.
+	failuresBytes = 2*9 + 1 + core.QueueFailureRangesMin*failureRangeBytes
+	// extraRangeBytes includes a share of the longer count.
+	extraRangeBytes = failureRangeBytes + 1
+	// failuresReserved is the part of a partition's budget for error text that extra ranges may not use.
+	failuresReserved = core.QueueTextBytesMax / 4
 )
 
 // FailureRange counts the jobs in [Base, Next) that have failed permanently.
@@ -32,6 +38,17 @@ func (f *Failures) Skip(w *Window) {
 	f.unknownBelow = max(f.unknownBelow, next)
 }
 
+// extraBytes returns the size of the ranges beyond the default number. They count as error text.
+func (f *Failures) extraBytes() int {
+	return max(0, len(f.ranges)-core.QueueFailureRangesMin) * extraRangeBytes
+}
+
+// RangesAllowed returns how many of the wanted ranges the summary may have, given the room for error text.
+func (f *Failures) RangesAllowed(wanted int64, room int) int {
+	affordable := max(len(f.ranges), core.QueueFailureRangesMin) + max(0, room-failuresReserved)/extraRangeBytes
+	return int(min(wanted, int64(affordable), core.QueueFailureRangesMax))
+}
+
 // Around returns the range that contains an offset. Its Jobs is 0 if the job has not failed, and -1 if
 // nothing is known about it.
 func (f *Failures) Around(offset int64) FailureRange {
@@ -50,12 +67,13 @@ func (f *Failures) find(offset int64) (int, bool) {
 }
 
 // Apply counts the jobs that an op is about to fail, requeue or archive in a window, at a time in
-// milliseconds. An archived job no longer counts, because a lookup finds it.
-func (f *Failures) Apply(w *Window, op *Op, now int64) {
+// milliseconds. An archived job no longer counts, because a lookup finds it. The summary doesn't grow beyond
+// rangesMax, or the default if that is higher.
+func (f *Failures) Apply(w *Window, op *Op, now int64, rangesMax int) {
 	if op.Kind == Import {
 		f.unknownBelow = max(f.unknownBelow, op.Next)
 	}
-	fails := op.Kind == MarkDeadLettering || op.Kind == MarkDead
+	fails := op.Fails()
 	if !fails && op.Kind != Requeue && op.Kind != Archive {
 		return
 	}
@@ -72,7 +90,8 @@ func (f *Failures) Apply(w *Window, op *Op, now int64) {
 		case found:
 			f.ranges[i].Jobs++
 		case fails:
-			if f.ranges = slices.Insert(f.ranges, i, FailureRange{offset, offset + 1, 1}); len(f.ranges) > failureRangesMax {
+			f.ranges = slices.Insert(f.ranges, i, FailureRange{offset, offset + 1, 1})
+			if len(f.ranges) > max(rangesMax, core.QueueFailureRangesMin) {
 				f.merge()
 			}
 		}
@@ -117,7 +136,7 @@ func (f *Failures) append(b []byte) []byte {
 
 func (f *Failures) read(r *reader) {
 	f.Since, f.unknownBelow = r.after(0), r.after(0)
-	for n, next := r.uvarint(failureRangesMax), int64(0); n > 0; n-- {
+	for n, next := r.uvarint(core.QueueFailureRangesMax), int64(0); n > 0; n-- {
 		base := r.after(next)
 		next = r.after(base)
 		f.ranges = append(f.ranges, FailureRange{base, next, r.after(0)})

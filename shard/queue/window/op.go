@@ -59,6 +59,9 @@ const (
 	// Import notes that the records' states come from another cluster, so Failures doesn't know which of them
 	// have failed. It needs core.LevelOperations.
 	Import OpKind = 24
+	// AllowFailures lets the later ops of its entry grow Failures to Next ranges. Every replica thus applies
+	// the same limit, whichever topic settings it has seen. It needs core.LevelOperations.
+	AllowFailures OpKind = 25
 )
 
 // An op's first byte has the lowest kindBits bits of the kind, then the level, and then the kind's fifth bit.
@@ -120,6 +123,9 @@ const (
 	// record in a snapshot.
 	timeMax = 1 << 47
 )
+
+// Fails reports whether the op fails records permanently.
+func (op *Op) Fails() bool { return op.Kind == MarkDeadLettering || op.Kind == MarkDead }
 
 // follows reports whether op can be merged into o: both make the same change, and op's range starts
 // where o's ends.
@@ -296,7 +302,7 @@ func Parse(body []byte, ops []Op) (Header, []Op, error) {
 			op.Identity = r.u64()
 		case Lease, Reserve:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive, Import:
+		case Settle, Compact, OpenBreaker, CloseBreaker, MakeSparse, Requeue, Keep, Archive, Import, AllowFailures:
 		case SetFilters:
 			op.Text = r.string(core.GatherFrameBytesMax)
 			if _, err := ParseFilters(op.Text); err != nil {

@@ -36,3 +36,25 @@ func TestSpansAndFiltersKeepTheirFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestExtraFailureRangesUseTheRoomForText(t *testing.T) {
+	allow := Op{Kind: AllowFailures, Next: 300}
+	body := allow.Append(Header{}.Append(nil), 0)
+	if _, ops, err := Parse(body, nil); err != nil || ops[0] != allow || hex.EncodeToString(body) != "00008900ac02" {
+		t.Fatalf("got %+v and %v from %x, want %+v", ops, err, body, allow)
+	}
+	for room, want := range map[int]int{0: 16, failuresReserved + 10*extraRangeBytes: 26, 1 << 20: 300} {
+		w := New(0, 1)
+		w.Apply(&Op{Kind: MakeSparse}, 0)
+		for offset := int64(0); offset < 800; offset += 2 {
+			op := &Op{Kind: MarkDead, Base: offset, Next: offset + 1}
+			w.Failures.Apply(w, op, 0, w.Failures.RangesAllowed(allow.Next, room-w.TextBytes()))
+		}
+		snapshot := w.AppendSnapshot(nil)
+		restored, err := Restore(snapshot)
+		if err != nil || len(restored.Failures.ranges) != want || len(snapshot) > w.Bytes() {
+			t.Errorf("with room for %d bytes: %v, and %d ranges in %d bytes; want %d in at most %d",
+				room, err, len(w.Failures.ranges), len(snapshot), want, w.Bytes())
+		}
+	}
+}

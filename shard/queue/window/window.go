@@ -551,5 +551,7 @@ func (w *Window) Reset(offset int64) {
 	w.leaseDue, w.delayDue = never, never
 }
 
-// TextBytes is the size of the failure reasons and stored leases that the window keeps.
-func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes + w.handOffs.bytes }
+// TextBytes is the size of the failure reasons, stored leases and extra failure ranges that the window keeps.
+func (w *Window) TextBytes() int {
+	return w.causes.bytes + w.errors.bytes + w.handOffs.bytes + w.Failures.extraBytes()
+}
