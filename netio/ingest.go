@@ -338,16 +338,17 @@ func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 	if in.mirrored { // the source may have stored the batch before its limit was lowered
 		limit = core.BatchBytesMax
 	}
-	room := 0
+	room, removed := 0, 0
 	if in.named != nil { // it may be a replayed job, which the shard checks
 		room = proto.ReplayRoomBytes
 	}
 	if name, scheduled := proto.ScheduledFor(topic.Name); scheduled && size > limit {
 		if target := in.conn.reactor.View().TopicByName(name); target != nil { // the scheduler checks each message
 			limit, room = max(limit, int(target.Config.MessageBytesMax)), proto.ScheduleRoomBytes
+			removed = room // the scheduling headers don't count toward the node's limit either
 		}
 	}
-	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size > node &&
+	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size-removed > node &&
 		node < limit+room {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),
 			Text: fmt.Sprintf("the batch is %d bytes, but this node has memory for at most %d; send smaller batches, or raise producer.max-batch-bytes",

@@ -291,7 +291,7 @@ func (p *Producer) checkSize(t *producerTopic, r *proto.Record, size int) error 
 	if limits == nil {
 		return nil
 	}
-	const produceFrameRoom = 4 << 10
+	const produceFrameRoom = 2 << 10
 	if _, scheduled := proto.ScheduledFor(t.name); scheduled && size+produceFrameRoom <= int(limits.FrameBytesMax) {
 		return nil // the broker checks its size without the scheduling headers, against the topic's own limit
 	}

@@ -1,9 +1,6 @@
 package port
 
-import (
-	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
-)
+import "github.com/pulsemq/pulsemq/proto"
 
 // Pieces assembles a value that is too large for one request. It holds one value at a time, which its checksum
 // identifies. Pieces may be repeated.
@@ -17,10 +14,10 @@ func (p *Pieces) Len() int { return len(p.bytes) }
 
 // Add adds the piece that begins at start in a value of the given size, and returns the value once it is complete.
 // It calls reserve before it takes more memory.
-func (p *Pieces) Add(piece []byte, start, size, checksum uint32, reserve func(int) *proto.Error) ([]byte, *proto.Error) {
-	if size > core.BatchBytesMax || int(start)+len(piece) > int(size) {
+func (p *Pieces) Add(piece []byte, start, size, sizeMax, checksum uint32, reserve func(int) *proto.Error) ([]byte, *proto.Error) {
+	if size > sizeMax || int(start)+len(piece) > int(size) {
 		return nil, proto.CodeInvalidRequest.Errorf("the piece must lie within the value's %d bytes, which must be at most %d",
-			size, core.BatchBytesMax)
+			size, sizeMax)
 	}
 	if len(piece) < int(size) {
 		if start == 0 && checksum != p.checksum {

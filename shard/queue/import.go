@@ -197,7 +197,7 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 		return proto.CodeStaleEpoch.Errorf("group %s has %d archived jobs, not %d: read its archive again",
 			core.Quote(q.name), jobs, m.JobsBefore)
 	}
-	batch, err := q.pieces.Add(m.Piece, m.PieceStart, m.BatchBytes, m.BatchChecksum, func(bytes int) *proto.Error {
+	batch, err := q.pieces.Add(m.Piece, m.PieceStart, m.BatchBytes, core.BatchBytesMax, m.BatchChecksum, func(bytes int) *proto.Error {
 		return q.partition.ReserveState(port.Jobs, bytes, port.NewState)
 	})
 	if err != nil {

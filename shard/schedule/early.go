@@ -61,8 +61,10 @@ func (r *releaser) takeEarly(now int64) {
 	if p == nil {
 		return
 	}
+	if r.wake(); !r.stage.makeRoom(&p.early.found) {
+		return
+	}
 	r.lister.searched = nil
-	r.wake()
 	e, response := p.early, &proto.CancelScheduledResponse{}
 	p.response = response
 	switch {

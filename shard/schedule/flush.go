@@ -59,7 +59,7 @@ func (f *flusher) run() {
 	memtable := &f.in.memtable
 	slice := f.Shard.BeginSlice(port.BackgroundSlice)
 	f.filling = false
-	for n := 1; len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes(); n++ {
+	for n := 1; len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes() && f.block.fits(&memtable.heap[0]); n++ {
 		if f.filling = n%messagesPerTimeCheck == 0 && slice.Over(); f.filling {
 			f.wake()
 			return

@@ -113,7 +113,7 @@ func (im *importer) addPage(ops *state.Ops, p *proto.ScheduledPage, target *core
 	case bytes >= waitingBytesMax || im.Replica.LacksRoom():
 		return proto.CodeStorageFull.Errorf("there is no room for more scheduled messages of topic %s", target.Name)
 	}
-	encoded, err := im.pieces.Add(p.Piece, p.PieceStart, p.BlockBytes, p.BlockChecksum, im.reserve)
+	encoded, err := im.pieces.Add(p.Piece, p.PieceStart, p.BlockBytes, blockBytesMax, p.BlockChecksum, im.reserve)
 	if err != nil || len(encoded) < int(p.BlockBytes) {
 		return err
 	}

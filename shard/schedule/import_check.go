@@ -40,9 +40,8 @@ func checkBlock(encoded []byte, p *proto.ScheduledPage, target *core.Topic) (sta
 			return block, errPage
 		}
 		c.decode(m)
-		var alone proto.BatchBuilder
 		if a, err := proto.AttributesOf(c.Headers); err != nil || a.Scheduled() || c.partition < anyPartition ||
-			alone.BytesWith(&c.Record) > messageBytesMax {
+			c.batchBytes() > messageBytesMax {
 			return block, errPage
 		}
 		if c.partition >= int64(len(target.Partitions)) {

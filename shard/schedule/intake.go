@@ -80,8 +80,7 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 // checkDeliverable rejects a message that the topic would reject now, because there is no client to
 // report an error to when it is due.
 func checkDeliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
-	var alone proto.BatchBuilder
-	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
+	size, limit := c.batchBytes(), min(bytesMax, int(to.Config.MessageBytesMax))
 	switch {
 	case to.Config.Mirror:
 		err = port.MirrorTopic(to)

@@ -15,12 +15,32 @@ import (
 // largestValue returns the value of a record that fills a batch of the given size.
 func largestValue(size int) string {
 	var b proto.BatchBuilder
-	overhead := b.BytesWith(&proto.Record{Value: make([]byte, size-100)}) - (size - 100)
-	return strings.Repeat("v", size-overhead)
+	_ = b.Append(&proto.Record{Value: make([]byte, size-100)})
+	return strings.Repeat("v", size-100+size-b.Bytes())
+}
+
+// fetchEach returns the first delivered values, also if they take several fetches.
+func (n *node) fetchEach(count int) (values []string) {
+	id := n.topic.Partitions[0].ID
+	for fetches := 0; len(values) < count && fetches < count; fetches++ {
+		for got := n.Ask(n.FetchRequest(id, core.Offset(len(values)))); len(got) > 0; got = n.Responses() {
+			records := shardtest.RecordsIn(n.T, got[0].Batches)
+			for _, r := range records {
+				if values = append(values, string(r.Value)); len(r.Value) > core.BatchBytesMax-100 && len(records) > 1 {
+					n.T.Errorf("the largest message was delivered with %d others", len(records)-1)
+				}
+			}
+			if got[0].Batches != nil {
+				n.ReturnBatches(id, got[0].Batches)
+			}
+			n.RunUntilIdle()
+		}
+	}
+	return values
 }
 
 func TestTheLargestMessageOfATopicCanBeDelayed(t *testing.T) {
-	for _, limit := range []core.Size{core.MiB, 15 * core.MiB} {
+	for _, limit := range []core.Size{core.MiB, 15 * core.MiB, core.BatchBytesMax} {
 		n := newNode(t, 4<<20, 1, "max.message.bytes", limit.String())
 		want := []string{strings.Repeat("s", 100<<10), largestValue(int(limit)), "last"}
 		shardtest.WantCode(t, n.One(n.produceRequest(record("", want[1]+"v", after(time.Minute)))).Err,
@@ -33,17 +53,43 @@ func TestTheLargestMessageOfATopicCanBeDelayed(t *testing.T) {
 			t.Errorf("with a limit of %v, %d messages are listed, want all 3 unchanged", limit, len(got))
 		}
 		n.crash(1, time.Hour)
-		n.pass(time.Second)
-		id := n.topic.Partitions[0].ID
-		got := n.delivered()[:2] // a fetch ends with a large batch
-		rest := n.One(n.FetchRequest(id, 2)).Batches
-		for _, r := range shardtest.RecordsIn(t, rest) {
-			got = append(got, string(r.Value))
+		for range 5 {
+			n.pass(time.Second)
 		}
-		n.ReturnBatches(id, rest)
-		if !slices.Equal(got, want) {
+		if got := n.fetchEach(len(want)); !slices.Equal(got, want) {
 			t.Errorf("with a limit of %v, %d messages were delivered, want all 3 unchanged", limit, len(got))
 		}
+	}
+}
+
+func TestTheLargestMessageSharesNoPageAndNoBlock(t *testing.T) {
+	n := newNode(t, 4<<20, 1, "max.message.bytes", "16MiB")
+	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "c", Cron: "@yearly",
+		Message: proto.ScheduledMessage{Partition: -1, Value: make([]byte, 60<<10)}}}))
+	n.schedule(record("", largestValue(core.BatchBytesMax), after(time.Hour)))
+	if page := n.must(n.command(&proto.DescribeScheduledRequest{MessagesMax: 9})).(*proto.DescribeScheduledResponse); len(page.Messages) > 0 {
+		t.Error("the first page has the message in addition to the schedule")
+	}
+	if got := len(n.listed()); got != 1 {
+		t.Fatalf("%d messages are listed, want 1", got)
+	}
+	n.schedule(record("", strings.Repeat("s", 100<<10), after(time.Minute)), record("gone", "", after(time.Hour)))
+	n.cancel(false, "gone") // which merges all runs
+	for range 20 {
+		n.pass(time.Second)
+		n.pass(time.Second)
+	}
+	if got := len(n.listed()); got != 2 {
+		t.Fatalf("%d messages are listed after the merge, want 2", got)
+	}
+}
+
+func TestAStandbyCopiesTheLargestMessage(t *testing.T) {
+	source, standby := newNode(t, 4<<20, 1, "max.message.bytes", "16MiB"), newNode(t, 4<<20, 1, "mirror", "true")
+	source.schedule(record("", largestValue(core.BatchBytesMax), after(time.Hour)))
+	standby.must(standby.command(standby.nextPage(source)))
+	if got := standby.listed(); len(got) != 1 || !slices.Equal(got, source.listed()) {
+		t.Errorf("the standby lists %d messages, want the source's one", len(got))
 	}
 }
 

@@ -48,8 +48,7 @@ func (w *writer) reserve(bytes int) *proto.Error {
 // reserveLarge admits a message above largeMessageBytes. Each topic keeps its next message in memory, so the
 // limits for sorting and reading don't bound those.
 func (w *writer) reserveLarge(c *content) *proto.Error {
-	var alone proto.BatchBuilder
-	size := alone.BytesWith(&c.Record)
+	size := c.batchBytes()
 	if size <= largeMessageBytes {
 		return nil
 	}

@@ -12,8 +12,12 @@ const (
 	waitingBytesMax = 24 << 30
 	cancelBytesMax  = 4 << 20
 
-	// messageBytesMax leaves room for the smaller messages that share a block, a batch or a page with it.
-	messageBytesMax = core.BatchBytesMax - 1<<20
+	messageBytesMax = core.BatchBytesMax
+	// A message above sharedBytesMax gets a block, a batch and a page to itself. A smaller one leaves room
+	// for the messages that share them with it.
+	sharedBytesMax = messageBytesMax - 1<<20
+	// blockBytesMax allows for the position that a block stores with the largest message.
+	blockBytesMax = messageBytesMax + 64
 	// A message above largeMessageBytes needs core.LevelOperations, and room in the shard's ledger.
 	largeMessageBytes = 1 << 20
 

@@ -176,7 +176,11 @@ func (p *page) add(m message) bool {
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due
 	}
-	if len(p.Messages) == p.messagesMax || p.bytes >= pageBytesMax {
+	if len(p.Messages) == p.messagesMax || p.bytes >= pageBytesMax ||
+		m.needsOwnBatch() && len(p.Messages)+len(p.Schedules) > 0 {
+		if len(p.Messages) == 0 { // the next page must not be a first page again
+			p.runs.after = state.Position{Due: m.Due, Offset: m.Offset - 1}
+		}
 		if p.messagesMax > 0 {
 			p.Cursor, _ = binary.Append(nil, binary.BigEndian, p.runs.after)
 		}

@@ -43,7 +43,7 @@ func (m *merge) advance() (done bool) {
 		if !known {
 			return false
 		}
-		if done = c == nil; done || m.block.Bytes >= m.blockBytes() {
+		if done = c == nil; done || m.block.Bytes >= m.blockBytes() || !m.block.fits(&c.head) {
 			m.addBlock(m.into, &m.block)
 			m.consume()
 			m.block.reset()

@@ -18,6 +18,9 @@ type message struct {
 	body []byte
 }
 
+// needsOwnBatch reports whether the message is too large to be stored or sent with others.
+func (m *message) needsOwnBatch() bool { return len(m.body) > sharedBytesMax }
+
 // anyPartition means that the partition is chosen at delivery, by key if there is one.
 const anyPartition = -1
 
@@ -53,6 +56,14 @@ func (c *content) fromRecord(r *proto.Record, arrived int64) error {
 		}
 	}
 	return nil
+}
+
+// batchBytes returns the exact size of a batch with only this message.
+func (c *content) batchBytes() int {
+	var alone proto.BatchBuilder
+	var length [binary.MaxVarintLen64]byte
+	record := alone.BytesWith(&c.Record) - proto.BatchHeaderBytes - binary.MaxVarintLen32 // without its length
+	return proto.BatchHeaderBytes + binary.PutVarint(length[:], int64(record)) + record
 }
 
 func (c *content) id() (id []byte) {
@@ -92,6 +103,8 @@ func (b *blockBuilder) add(m message) {
 	b.bytes = appendBytes(b.bytes, m.body)
 	b.Count, b.Bytes, b.Last = b.Count+1, int64(len(b.bytes)), m.Position
 }
+
+func (b *blockBuilder) fits(m *message) bool { return b.Count == 0 || !m.needsOwnBatch() }
 
 func (b *blockBuilder) reset() { *b = blockBuilder{bytes: b.bytes[:0]} }
 

@@ -94,7 +94,7 @@ func (r *releaser) take(until int64) (last state.Position) {
 	slice := r.Shard.BeginSlice(port.ForegroundSlice)
 	for n := 1; n <= stepMessagesMax && !r.stage.full(); n++ {
 		if n%messagesPerTimeCheck == 0 && slice.Over() {
-			r.stage.outOfTime = len(r.stage.batches) > 0
+			r.stage.cutShort = len(r.stage.batches) > 0
 			break
 		}
 		var m message
@@ -113,6 +113,9 @@ func (r *releaser) take(until int64) (last state.Position) {
 		if r.isPending(m) {
 			if r.next = m.Due; m.Due > until {
 				return last
+			}
+			if !r.stage.makeRoom(&m) {
+				break
 			}
 			r.content.decode(m)
 			r.stage.add(&r.content)

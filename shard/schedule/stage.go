@@ -47,7 +47,7 @@ type stage struct {
 	partitions uint32 // the topic's partition count
 	batches    []stagedBatch
 	bytes      int
-	outOfTime  bool   // more messages were due, but the time slice ended
+	cutShort   bool   // more messages were due, but the time slice ended or the next one didn't fit
 	round      uint32 // selects the partition for messages without a partition, key or ID
 
 	due proto.ScheduledTransit // due time range of the newest stage
@@ -59,7 +59,16 @@ type stagedBatch struct {
 }
 
 func (s *stage) full() bool {
-	return s.outOfTime || s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax
+	return s.cutShort || s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax
+}
+
+// makeRoom reports whether a message can join the round. If not, it ends the round.
+func (s *stage) makeRoom(m *message) bool {
+	if len(s.batches) > 0 && m.needsOwnBatch() {
+		s.cutShort = true
+		return false
+	}
+	return true
 }
 
 // partitionOf chooses a message's partition in the same way as producers do.
@@ -129,7 +138,7 @@ func (s *stage) close() {
 		}})
 	}
 	s.change.ops.Sequence(sequence)
-	s.batches, s.bytes, s.outOfTime, s.change.stages = nil, 0, false, true
+	s.batches, s.bytes, s.cutShort, s.change.stages = nil, 0, false, true
 	s.round++
 }
 
