@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"path"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -55,11 +56,18 @@ func (c *Injector) flipMetadata(n *world.Node) {
 			contents[i], failed = format.ReadFile(n.Files, name, 32<<20)
 		}
 		err = errors.Join(err, failed)
-		// The last one may be in the journal's last write, where corruption looks like a torn write.
 		parts := bytes.SplitAfter(contents[i], []byte(n.Address()))
 		for _, part := range parts[:max(0, len(parts)-2)] {
 			patterns = append(patterns, part[max(0, len(part)-160):])
 		}
+	}
+	// In a journal's last write, corruption looks like a torn write. That write may have several registrations.
+	for _, file := range contents {
+		last := lastJournalWrite(file)
+		patterns = slices.DeleteFunc(patterns, func(pattern []byte) bool {
+			at := bytes.Index(file, pattern)
+			return at >= 0 && at+len(pattern) > last
+		})
 	}
 	if len(patterns) > 0 {
 		pattern := world.Pick(c.World, patterns...)
@@ -75,6 +83,18 @@ func (c *Injector) flipMetadata(n *world.Node) {
 	if err != nil {
 		c.Fail("corrupt the metadata of %v: %v", n, err)
 	}
+}
+
+// lastJournalWrite returns the position of a journal file's last write, or the size of any other file.
+func lastJournalWrite(file []byte) int {
+	last := len(file)
+	var s format.JournalScanner
+	if s.Open(bytes.NewReader(file), int64(len(file)), nil) == nil {
+		for s.Next() {
+			last = int(s.Position)
+		}
+	}
+	return last
 }
 
 // overwriteMetadataHeaders destroys the start of each metadata segment, so that the log cannot be
