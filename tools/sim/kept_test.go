@@ -46,6 +46,7 @@ var kept = []struct {
 	{withPressure(on(3, "any", "")), 9200053, "a node that starts with a wrong date applies a topic's TTL late"},
 	{withPressure(on(3, "any", "")), 9200433, "the same, after three such starts"},
 	{withPressure(on(3, "any", "")), 9200259, "nodes were abandoned while another workload's job was being dead-lettered"},
+	{withPressure(on(1, "any", "")), 9101406, "the checker attributed a delay from before a restart to a later nack"},
 }
 
 func TestRegressionSeeds(t *testing.T) {

@@ -270,7 +270,9 @@ func (o *settling) took(d *delivery) {
 	case proto.SettlementNack:
 		p.nacks.Confirm(d.attempt)
 		p.nackAttempt = max(p.nackAttempt, d.attempt)
-		p.notBefore, p.nackLife = max(p.notBefore, o.sent+o.delay), o.life
+		if due := o.sent + o.delay; due >= p.notBefore {
+			p.notBefore, p.nackLife = due, o.life
+		}
 	case proto.SettlementExtend:
 		if d.extension == o { // otherwise a later EXTEND sets the duration
 			d.until = max(d.until, o.sent+o.length(d))
