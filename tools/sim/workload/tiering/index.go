@@ -22,6 +22,8 @@ type bucketIndex struct {
 	data       map[dataKey]*storedData
 	points     map[pointDir][]*storedPoint // in ascending order
 	overtaken  map[pointDir]bool           // the highest restore point has been a clone's
+	// lostPoints has the highest restore points at the time when the bucket was emptied.
+	lostPoints map[pointDir]string
 }
 
 // dataKey identifies an object or a page.
@@ -139,7 +141,7 @@ func (c *bucketIndex) Deleted(key string) {
 		return
 	}
 	// Only a resume may delete the highest restore point, and only because of a clone.
-	if points := c.points[dir]; len(points) > 0 && points[len(points)-1].Key == key &&
+	if points := c.points[dir]; len(points) > 0 && points[len(points)-1].Key == key && key >= c.lostPoints[dir] &&
 		!(r.mayFence && c.overtaken[dir]) && (p == nil && !c.foreign(dir) || p != nil && p.alwaysProtected()) {
 		r.Fail("the highest restore point, %s, is deleted", key)
 	}

@@ -20,6 +20,12 @@ func (r *Run) loseBucket() {
 	r.Count(eventBucketLost)
 	r.bucketLost, r.Bucket.Store = true, mem.Store{}
 	clear(r.contents.data)
+	r.contents.lostPoints = map[pointDir]string{}
+	for dir, points := range r.contents.points {
+		if len(points) > 0 {
+			r.contents.lostPoints[dir] = points[len(points)-1].Key
+		}
+	}
 	clear(r.contents.points)
 	r.runFaults(r.Between(0, 1500e6))
 	r.Recover()
