@@ -183,7 +183,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 		c.findLost(now, m, &o)
 		c.startPlanning(now, m)
 	}
-	if quiet {
+	if c.submitPlanning(); quiet {
 		c.applyPlanning(now, m, &o)
 	}
 	for items := leaderChange.items; len(items) > 0; {

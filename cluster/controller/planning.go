@@ -31,10 +31,10 @@ type planning struct {
 	moving    bool           // replica moves remain
 	transfers []cluster.Move
 
-	done, applied bool // only the controller's thread uses these
+	submitted, done, applied bool // only the controller's thread uses these
 }
 
-// startPlanning starts a job, unless the last one is still running.
+// startPlanning prepares a job, unless the last one is unfinished.
 func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 	last := c.planning
 	if last != nil && !last.applied {
@@ -60,13 +60,21 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 	if last != nil && !last.awaited && !last.balanced() && last.m.LayoutEpoch() == m.LayoutEpoch() {
 		p.weights, p.exchanges = last.weights, last.exchanges
 	}
-	if c.Workers == nil {
+	c.planning = p
+}
+
+// submitPlanning gives the job to a worker. It is tried in every step, because other periodic jobs may fill
+// the workers' queue each time that maintenance is due.
+func (c *Controller) submitPlanning() {
+	switch p := c.planning; {
+	case p == nil || p.submitted:
+	case c.Workers == nil:
+		p.submitted = true
 		p.Run()
 		p.Done()
-	} else if !c.Workers.Submit(p) {
-		return
+	default:
+		p.submitted = c.Workers.Submit(p)
 	}
-	c.planning = p
 }
 
 // reporting reports whether a node is alive and has reported its usage, if the cluster has such reports.

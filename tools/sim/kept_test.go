@@ -48,6 +48,7 @@ var kept = []struct {
 	{withPressure(on(3, "any", "")), 9200259, "nodes were abandoned while another workload's job was being dead-lettered"},
 	{withPressure(on(1, "any", "")), 9101406, "the checker attributed a delay from before a restart to a later nack"},
 	{withPressure(on(3, "any", "")), 9201420, "an old restore point arrives just after the bucket was emptied, and is deleted"},
+	{on(3, "", ""), 9303114, "the workers' queue was full each time that the controller wanted to plan moves"},
 }
 
 func TestRegressionSeeds(t *testing.T) {
