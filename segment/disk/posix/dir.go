@@ -37,7 +37,8 @@ type Dir struct {
 	root      *os.Root
 	resolver  resolver
 	lock      *os.File // nil without DirOptions.Lock
-	lockFD    int
+	writeLock *os.File // see takeWriteLock; nil if lock is
+	writeFD   int      // its descriptor
 	direct    bool
 	directErr error // why direct I/O is off although it was requested
 	pool      filePool
@@ -49,7 +50,7 @@ type Dir struct {
 }
 
 // OpenDir opens and locks a data directory. The error wraps ErrLocked if another process holds
-// the lock.
+// the lock. If that process has just crashed, OpenDir waits for its last writes.
 func OpenDir(dir string, options DirOptions) (*Dir, error) {
 	if options.Create {
 		if err := os.MkdirAll(dir, dataDirMode); err != nil {
@@ -73,7 +74,11 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 			_ = errors.Join(f.resolver.close(), root.Close())
 			return nil, err
 		}
-		f.lockFD = int(f.lock.Fd())
+		if f.writeLock, err = takeWriteLock(root); err != nil {
+			_ = errors.Join(f.lock.Close(), f.resolver.close(), root.Close())
+			return nil, err
+		}
+		f.writeFD = int(f.writeLock.Fd())
 	}
 	if f.direct && f.lock != nil {
 		f.directErr = directProblem(f.lock)
@@ -84,6 +89,10 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 
 // DirectErr returns the reason files use the page cache although a Driver should bypass it, or nil.
 func (f *Dir) DirectErr() error { return f.directErr }
+
+// WriteLockFD returns a descriptor that the kernel must keep open for as long as it has writes in flight, even after
+// the process has exited. It returns false if the directory is not locked.
+func (f *Dir) WriteLockFD() (int, bool) { return f.writeFD, f.writeLock != nil }
 
 // Path returns the directory's path as it was given.
 func (f *Dir) Path() string { return f.dir }
@@ -97,7 +106,8 @@ func (f *Dir) Close() error {
 	f.reclaimer.close()
 	var err error
 	if f.lock != nil {
-		err = f.lock.Close() // closing the descriptor releases the lock
+		unlockWrites(f.writeFD)
+		err = errors.Join(f.writeLock.Close(), f.lock.Close()) // closing the descriptor releases the lock
 	}
 	return errors.Join(err, f.resolver.close(), f.root.Close())
 }

@@ -1,6 +1,7 @@
 package posix
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -90,4 +91,23 @@ func TestOnlyADrainOfDirectWritesSkipsTheFile(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A drain in io_uring keeps its file open after the process has exited.
+func TestADrainInFlightDoesNotKeepTheDirectoryLocked(t *testing.T) {
+	path := t.TempDir()
+	dir, err := OpenDir(path, DirOptions{Lock: true, Direct: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := dir.Execute(&core.DiskOp{Kind: core.DiskCreate, Path: "a", File: 1}, nil)
+	inFlight, err := unix.Dup(file.SyncFD(&core.DiskOp{Kind: core.DiskSync, Drain: true}))
+	if err = errors.Join(err, file.Close(), dir.Close()); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(inFlight)
+	if dir, err = OpenDir(path, DirOptions{Lock: true}); err != nil {
+		t.Fatal(err)
+	}
+	_ = dir.Close()
 }

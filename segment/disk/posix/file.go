@@ -40,7 +40,7 @@ func (f *File) SyncsWrites() bool { return f.syncsWrites }
 // file system's journal. That is enough to drain direct writes, so a drain uses the lock file.
 func (f *File) SyncFD(op *core.DiskOp) int {
 	if op.Drain && f.syncsWrites && f.dir.direct && f.dir.lock != nil {
-		return f.dir.lockFD
+		return f.dir.writeFD
 	}
 	return f.fd
 }

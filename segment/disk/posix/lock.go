@@ -53,6 +53,24 @@ func takeLock(root *os.Root, dir string) (*os.File, error) {
 	return file, nil
 }
 
+// takeWriteLock waits until the disk has finished the writes of the directory's previous owner. The caller has the
+// directory's lock, so that process has exited. But io_uring's requests outlive it, and a late write could replace
+// what the next process has acknowledged. Each ring therefore holds the returned file open.
+//
+// The file is opened a second time, because a request that used the descriptor from takeLock would keep the
+// directory locked after a crash, and a quick restart would fail.
+func takeWriteLock(root *os.Root) (*os.File, error) {
+	file, err := root.OpenFile(lockName, os.O_RDWR, fileMode)
+	if err != nil {
+		return nil, fmt.Errorf("cannot open the data directory's lock file: %w", err)
+	}
+	if err := lockWrites(int(file.Fd())); err != nil {
+		_ = file.Close()
+		return nil, fmt.Errorf("cannot wait for earlier writes to the data directory: %w", err)
+	}
+	return file, nil
+}
+
 // lockHolder describes the process that wrote the lock file.
 func lockHolder(file *os.File) string {
 	text, err := io.ReadAll(io.NewSectionReader(file, 0, 32))

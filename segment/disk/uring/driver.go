@@ -72,6 +72,9 @@ func New(dir *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 	if err != nil {
 		return nil, explainUnavailable(err, "")
 	}
+	if fd, locked := dir.WriteLockFD(); locked {
+		k.holdOpen(fd)
+	}
 	return &Driver{
 		kernel:        k,
 		waker:         waker,
@@ -228,6 +231,7 @@ func (d *Driver) Close() error {
 	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	d.workers.close()
 	d.table.Close()
+	d.kernel.releaseFiles()
 	return d.kernel.close()
 }
 

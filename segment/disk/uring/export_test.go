@@ -12,3 +12,6 @@ func FromSetup(first int) (restore func()) {
 	setupFlags = setupFlags[first:]
 	return func() { setupFlags = saved }
 }
+
+// RingFD returns the ring's descriptor.
+func (d *Driver) RingFD() int { return d.kernel.fd }
