@@ -32,6 +32,9 @@ type MemoryPlan struct {
 
 	// IngestLendable is how much of all reactors' arenas may go to the heap instead.
 	IngestLendable int
+	// If the heap needs more than its part of the plan, the arenas shrink: first Local by up to LocalYield per shard, and
+	// then Ingest down to IngestKept, which holds the largest batches. While the pool is exhausted, it keeps only IngestMin.
+	LocalYield, IngestKept, IngestMin int64
 
 	// Heap is the garbage collector's limit while the arenas lend nothing.
 	Heap int
@@ -154,18 +157,35 @@ func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 	if p.planPool(c); p.Total() <= limit {
 		p.Heap = limit - programBytes - p.arenas() // the minimum is only for a plan that does not fit
 	}
-	p.SetMaximums(p.process)
 	// The pool's overdraft gets what the other overdrafts leave of the 10% that the manual allows above the limit.
 	p.Overdraft = max(0, limit/10-memory.StateOverdrafts(p.State)-p.process.Essential())
+	p.planLateGrowth()
+	p.SetMaximums(p.process)
 	return p
 }
+
+// planLateGrowth provides for connections and state that arrive after requests have emptied the pool. The arenas
+// shrink to pay for them. Connections can't be rejected, so the pool sets aside what they could need beyond that.
+func (p *MemoryPlan) planLateGrowth() {
+	left := p.arenaYield() - p.Connections*p.ConnectionBytes
+	p.StateShortage = min(max(0, left), p.Overdraft)
+	each := min(max(0, -left), p.Pool-p.poolMin()) / p.process.Reactors
+	p.Budgets[memory.Connections].Guaranteed = each
+	p.Pool -= each * p.process.Reactors
+}
+
+// arenaYield returns the most that the arenas can give up for the heap.
+func (p *MemoryPlan) arenaYield() int {
+	return p.process.Shards * (int(p.LocalYield) + p.process.Reactors*int(p.Ingest-p.IngestMin))
+}
+
+func (p *MemoryPlan) poolMin() int { return apiBytesMin - p.Budgets[memory.APIBodies].Guaranteed }
 
 // planPool gives the pool the memory that is left, and sets the limits on state. State gets 5/16 of
 // the limit if there is enough, and never less than 1/10.
 func (p *MemoryPlan) planPool(c *Config) {
 	limit, pairs := int(c.Memory.Limit), int64(p.process.Shards*p.process.Reactors)
-	poolMin := apiBytesMin - p.Budgets[memory.APIBodies].Guaranteed
-	spare := limit - p.Total()
+	poolMin, spare := p.poolMin(), limit-p.Total()
 
 	// Incoming batches keep half of their memory in any case. What the pool's minimum needs of the
 	// other half is moved to the heap right away.
@@ -174,6 +194,8 @@ func (p *MemoryPlan) planPool(c *Config) {
 	p.Ingest, spare = p.Ingest-moved, spare+int(moved*pairs)
 	p.IngestGuaranteed = min(p.IngestGuaranteed, p.Ingest)
 	p.IngestLendable = int((lendable - moved) * pairs)
+	p.IngestMin = max(p.Ingest/8, ingestMin)
+	p.IngestKept = max(p.IngestMin, p.minIngestBytes(c, pairs))
 
 	// However much state there is, the pool keeps a reserve for connections and requests.
 	reserve := max(limit/16, p.Connections*p.ConnectionBytes)
@@ -222,6 +244,7 @@ func (p *MemoryPlan) planArenas(c *Config) {
 	p.Cache, p.History = cache/shards, history/shards
 	p.Reads = max(readsMin, limit/32/shards)
 	p.Local = max(localMin, p.Cache+limit/8/shards-p.Reads) + p.History + part/shards
+	p.LocalYield = min(p.Cache+p.History, p.Local-localMin)
 	p.Burst = 6 * part / shards
 }
 

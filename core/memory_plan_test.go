@@ -26,17 +26,43 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 	"tls.cert-file=c tls.key-file=k",
 	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
 
-// mostGranted returns the broker's memory when its state and connections are at their limits, and every kind of client
-// has reserved from every budget until it was rejected. The first use gets the pool. The result excludes each client's
+// mostGranted returns the broker's memory when its state and connections are at their limits, and then every kind of
+// client has reserved from every budget until it was rejected. The first use gets the pool. The result excludes each client's
 // essential amounts (see ADR 128).
 func mostGranted(p *MemoryPlan, first memory.Use) int {
 	pool := memory.NewPool(p.Plan)
 	state, connections := pool.Budget(memory.State), pool.Budget(memory.Connections)
 	state.Set(max(0, p.State+p.TransactionalIDs-p.IngestLendable))
+	connections.Guaranteed *= p.process.Reactors
 	connections.Set(p.Connections * p.ConnectionBytes)
-	heap := state.Used() + connections.Used()
+	return p.outsideBudgets() + state.Used() + connections.Used() + drainBudgets(p, pool, first)
+}
+
+// mostGrantedLate is like mostGranted for the worst order. Requests empty the pool, state grows for as long as it is
+// admitted, requests take the overdraft, and the connections come last. The arenas then shrink as far as they can.
+func mostGrantedLate(p *MemoryPlan, first memory.Use) int {
+	pool := memory.NewPool(p.Plan)
+	requests, state := pool.Budget(memory.Slabs), pool.Budget(memory.State)
+	requests.Set(p.Pool)
+	existing := p.State / memory.StateOverdraftShare
+	for step := existing / 64; pool.StateRoom(existing) >= step && state.Used() < p.State; {
+		state.Set(state.Used() + step)
+	}
+	heap := requests.Used() + state.Used() + drainBudgets(p, pool, first) + p.Connections*p.ConnectionBytes
+	return p.outsideBudgets() - existing + heap - p.arenaYield() // existing state's overdraft is in both
+}
+
+func (p *MemoryPlan) outsideBudgets() int {
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + memory.StateOverdrafts(p.State)
+}
+
+// drainBudgets takes all that it can from every budget, and returns the total.
+func drainBudgets(p *MemoryPlan, pool *memory.Pool, first memory.Use) (heap int) {
 	for i := range memory.Uses {
 		use := (first + i) % memory.Uses
+		if use == memory.Connections {
+			continue
+		}
 		for range p.process.Instances(use) {
 			b := pool.Budget(use)
 			// Some owners make no reservations. The essential amount is granted once, so it is left to the loop below.
@@ -56,7 +82,7 @@ func mostGranted(p *MemoryPlan, first memory.Use) int {
 			heap += b.Used() + sort.Search(int(GiB), func(bytes int) bool { return !b.Transient(bytes + 1) })
 		}
 	}
-	return programBytes + p.arenas() + p.garbage + runtimeBytes + heap + memory.StateOverdrafts(p.State)
+	return heap
 }
 
 func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
@@ -74,7 +100,8 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 				checked++
 				c.FitMemory()
 				p := PlanMemory(&c)
-				if all := p.State + p.TransactionalIDs + p.Connections*p.ConnectionBytes; all > p.Pool+p.IngestLendable ||
+				setAside := c.Broker.Reactors * p.Budgets[memory.Connections].Guaranteed
+				if all := p.State + p.TransactionalIDs + p.Connections*p.ConnectionBytes; all > p.Pool+setAside+p.IngestLendable ||
 					p.State < int(limit/10) {
 					t.Fatalf("%s%v: state and connections need %d bytes, and the plan is %+v", settings, limit, all, p)
 				}
@@ -89,6 +116,9 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 				if most > int(limit+limit/10) || p.Overdraft < int(limit/32) {
 					t.Fatalf("%s%v: the budgets grant %d bytes, with an overdraft of %d, if this one is first: %v",
 						settings, limit, most, p.Overdraft, first)
+				}
+				if late := mostGrantedLate(p, first); late > int(limit+limit/10) {
+					t.Fatalf("%s%v: the budgets grant %d bytes if state and connections come last", settings, limit, late)
 				}
 				if most > int(limit+limit/100*9) {
 					nearlyFull++
@@ -214,7 +244,7 @@ func TestTotalCountsEveryBudget(t *testing.T) {
 	p := PlanMemory(&c)
 	for field, value := range reflect.ValueOf(p).Elem().Fields() {
 		if !field.IsExported() ||
-			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap",
+			slices.Contains([]string{"Cache", "History", "Hold", "Burst", "Windows", "IngestGuaranteed", "Heap", "LocalYield", "IngestKept", "IngestMin",
 				// The pool and the arenas pay for these.
 				"IngestLendable", "State", "TransactionalIDs", "Scheduled", "Tiering", "TieringInState", "StateInPool",
 				"Recovery", "Connections", "ConnectionBytes"}, field.Name) {

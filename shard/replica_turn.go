@@ -18,7 +18,7 @@ func newReplicas(m *Machine) *replicas {
 		return s
 	}
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
-		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
+		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s, CopyMemory: &m.Ledger.ReplicaCopies})
 	s.replicator.Limits = m.Options.Cluster.Limits
 	s.usage.machine = m
 	m.DeferError = s.deferError

@@ -533,7 +533,7 @@ func TestConsumersCanSubscribeToAFullBroker(t *testing.T) {
 
 func TestOnlyExistingStateGrowsWhileTheOverdraftIsUsedUp(t *testing.T) {
 	var l port.Ledger
-	pool := memory.NewPool(memory.Plan{Pool: stateBytes, Overdraft: 1000})
+	pool := memory.NewPool(memory.Plan{Pool: stateBytes, StateShortage: 1000})
 	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool))
 	requests := pool.Budget(memory.Requests)
 	requests.Set(stateBytes)
@@ -546,5 +546,29 @@ func TestOnlyExistingStateGrowsWhileTheOverdraftIsUsedUp(t *testing.T) {
 	}
 	if requests.Set(0); l.Reserve(port.Groups, 1, port.NewState) != nil {
 		t.Error("new state was rejected after the requests had finished")
+	}
+}
+
+func TestExistingStateHasOnlyItsOwnOverdraftWhileThePoolIsExhausted(t *testing.T) {
+	var l port.Ledger
+	pool := memory.NewPool(memory.Plan{Pool: stateBytes})
+	node := port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool)
+	l.Limit(node)
+	requests, used := pool.Budget(memory.Requests), 0
+	requests.Set(2 * stateBytes) // memory that couldn't be rejected must not use up that overdraft
+	for i, class := range []port.StateClass{port.ExistingState, port.Rebalance} {
+		for l.Reserve(port.Groups, 100, class) == nil {
+			used += 100
+			l.Set(&port.Usage{port.Groups: used})
+		}
+		if want := stateBytes / 64 * (i + 1); used < want || used > want+100 {
+			t.Errorf("class %d grew to %d bytes, want %d", i, used, want)
+		}
+	}
+	if free := node.Announced(); free != 0 {
+		t.Errorf("the node tells its leaders that it has room for %d bytes", free)
+	}
+	if requests.Set(0); l.Reserve(port.Groups, 100, port.ExistingState) != nil || node.Announced() <= 0 {
+		t.Error("there is no room after the requests have finished")
 	}
 }

@@ -109,7 +109,7 @@ func (f *logCopy) followLeader() {
 
 // startCopies starts queued copies while there is capacity.
 func (r *Replicator) startCopies() {
-	for len(r.copies) < copiesMax && r.copyQueue.count > 0 {
+	for len(r.copies) < copiesMax && r.copyQueue.count > 0 && (len(r.copies) == 0 || r.countCopyMemory() > 0) {
 		f := *r.copyQueue.at(0)
 		r.copyQueue.drop(1)
 		begin := f.log.store.BeginCopy
@@ -152,6 +152,7 @@ func (r *Replicator) tickCopies() {
 		}
 	}
 	r.startCopies()
+	r.countCopyMemory()
 }
 
 func (r *Replicator) requestPiece(f *logCopy) {
@@ -165,7 +166,7 @@ func (r *Replicator) requestPiece(f *logCopy) {
 	}
 	if r.PipelinedCopies {
 		// The copies share the window, and the oldest ones get the remainder.
-		ahead := (copiesMax - 1 - slices.Index(r.copies, f)) / len(r.copies)
+		ahead := min((copiesMax-1-slices.Index(r.copies, f))/len(r.copies), r.countCopyMemory())
 		m.add(messagePieceWindow, appendPieceWindow(m.body, pieceWindow{w, uint8(ahead)}))
 	} else {
 		m.add(messagePieceRequest, appendPieceRequest(m.body, w))

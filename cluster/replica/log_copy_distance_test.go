@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core/memory"
 )
 
 // distantLinks delays a follower's responses and acks by a round trip.
@@ -110,5 +111,23 @@ func TestCopyContinuesAfterALostPiece(t *testing.T) {
 			t.Errorf("pipelined %v: the leader has sent %d pieces before the retry, want %d", pipelined, links.pieces, want)
 		}
 		s.until("the copy", s.same)
+	}
+}
+
+func TestCopySendsNothingAheadIfEitherSideLacksMemory(t *testing.T) {
+	for short := range 2 {
+		s := newLongLog(t, 70, true)
+		pool := memory.NewPool(memory.Plan{})
+		budget := pool.Budget(memory.ReplicaCopies)
+		links := &lossyLinks{Links: s.links[0], drop: 1}
+		s.replicators[0].ports.Links, s.replicators[short].ports.CopyMemory = links, &budget
+		s.planLearner()
+		if s.pass(pieceTimeout / 2); links.pieces != 1 {
+			t.Errorf("node %d is short: the leader has sent %d pieces before the retry, want 1", short, links.pieces)
+		}
+		s.until("the copy", s.same)
+		if s.pass(pieceTimeout); pool.Free() != 0 {
+			t.Errorf("node %d still has %d bytes after the copy", short, -pool.Free())
+		}
 	}
 }

@@ -52,10 +52,12 @@ func (s *copySource) advance(w pieceWindow) {
 	s.window = w
 }
 
-// mayRead reports whether the window and the link have room for another piece.
+// mayRead reports whether the window, the link and the memory have room for another piece.
 func (s *copySource) mayRead() bool {
+	c := s.peer
 	return s.hasNext && len(s.started) <= int(s.window.ahead) && !s.log.AwaitsWholeState() &&
-		s.peer.pieceReads*pieceBytes+len(s.peer.outbox.body) < catchUpBytesMax
+		c.pieceReads*pieceBytes+len(c.outbox.body) < catchUpBytesMax &&
+		(c.pieceReads+c.queuedPieceBytes() == 0 || s.log.replicator.countCopyMemory() > 0)
 }
 
 // offerCopy tells a follower that it must copy the log. Each periodic check repeats it.

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -99,4 +100,6 @@ type Ports struct {
 	Links Links
 	Slabs core.SlabSource
 	Owner Owner
+	// CopyMemory pays for the pieces of log copies. If it is nil, there is no limit.
+	CopyMemory *memory.Budget
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +16,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// heapCheckEvery is how often the garbage collector's limit is compared with the live heap.
-const heapCheckEvery = time.Second
+const (
+	// heapCheckEvery is how often the garbage collector's limit is compared with the live heap.
+	heapCheckEvery = time.Second
+	// fullHeapChecks is how many checks there are in that time once the heap has used half of its memory.
+	fullHeapChecks = 10
+)
 
 // brokerMemory is the division of memory.limit, and the pool that its budgets share.
 type brokerMemory struct {
@@ -57,18 +62,20 @@ func (m brokerMemory) heapMax() int {
 // The collector would otherwise run all the time without freeing anything. The arenas then shrink by
 // as much. They start early, because the heap can grow before the next check. It returns when ctx ends.
 func (m brokerMemory) keepHeadroom(ctx context.Context) {
-	ticker := time.NewTicker(heapCheckEvery)
-	defer ticker.Stop()
-	for previous := 0; ; {
+	var recent [fullHeapChecks]int
+	for i, wait := 0, heapCheckEvery; ; i++ {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(wait):
 		}
-		needed := heapNeeded()
-		debug.SetMemoryLimit(int64(max(m.heapMax(), min(previous, needed)))) // ignore a brief peak
-		m.state.Shortfall.Store(int64(max(0, max(previous, needed)+m.plan.Heap/8-m.state.HeapMax())))
-		previous = needed
+		recent[i%len(recent)] = heapNeeded()
+		least, most, planned := slices.Min(recent[:]), slices.Max(recent[:]), m.state.HeapMax()
+		debug.SetMemoryLimit(int64(max(m.heapMax(), least))) // ignore a brief peak
+		m.state.Shortfall.Store(int64(max(0, most+m.plan.Heap/8-planned)))
+		if wait = heapCheckEvery; most > planned/2 {
+			wait /= fullHeapChecks
+		}
 	}
 }
 

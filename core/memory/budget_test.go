@@ -31,7 +31,7 @@ func TestBudgetsShareAPool(t *testing.T) {
 	if a.Set(90); fill(&b, user(), 1) != 30 || a.Limit() != 90 {
 		t.Fatalf("want exactly the pool to be lent: the limits are %d and %d", a.Limit(), b.Limit())
 	}
-	if a.Set(200); b.Limit() != 10 || !pool.Exhausted() {
+	if a.Set(200); b.Limit() != 10 || pool.StateRoom(0) >= 0 {
 		t.Errorf("the limit is %d while the pool is overdrawn, want the guaranteed 10", b.Limit())
 	}
 	if a.Set(0); b.Limit() != 110 {

@@ -4,7 +4,9 @@ package memory
 type Plan struct {
 	Pool      int
 	Overdraft int // how far reservations can take the pool below zero
-	Budgets   [Uses]Size
+	// StateShortage is how far below zero the pool can be while new state is admitted.
+	StateShortage int
+	Budgets       [Uses]Size
 }
 
 // Size is the memory of one budget, in bytes.

@@ -7,6 +7,7 @@ import "sync/atomic"
 type Pool struct {
 	free      atomic.Int64
 	overdrawn atomic.Int64 // lent from the overdraft, and not repaid yet
+	lateState atomic.Int64 // the growth of state since there was no more room for new state
 	borrowed  [Uses]atomic.Int64
 	listable  atomic.Int64
 
@@ -35,11 +36,24 @@ func (p *Pool) Free() int { return int(p.free.Load()) }
 // Borrowed returns what the budgets of a use have borrowed.
 func (p *Pool) Borrowed(use Use) int { return int(p.borrowed[use].Load()) }
 
-// Exhausted reports whether state or connections have grown into memory that other budgets had already borrowed, by
-// more than the overdraft.
-func (p *Pool) Exhausted() bool {
-	return p != nil && p.Free() < 0 &&
-		p.Free() < min(0, p.plan.Pool-p.Borrowed(State)-p.Borrowed(Connections))-p.plan.Overdraft
+// StateRoom returns how much more state the pool can pay for. New state takes its memory even if other budgets have
+// borrowed it, until the pool is short by Plan.StateShortage. Existing state can then still grow by its own overdraft,
+// whatever else has been charged to the pool.
+func (p *Pool) StateRoom(overdraft int) int {
+	if p == nil {
+		return unlimited
+	}
+	room := p.plan.StateShortage - p.shortage()
+	if overdraft == 0 {
+		return room
+	}
+	return max(room, -int(p.lateState.Load())) + overdraft
+}
+
+// shortage returns how far the pool is below zero. It ignores state and connections that exceed the pool on their own,
+// as after a restart with a lower limit.
+func (p *Pool) shortage() int {
+	return min(0, p.plan.Pool-p.Borrowed(State)-p.Borrowed(Connections)) - p.Free()
 }
 
 // overdraftLeft returns what remains of a part of the overdraft. Memory that can't be rejected doesn't use it up,
@@ -67,6 +81,11 @@ func (p *Pool) lend(use Use, bytes int, overdraft eighths) (overdrawn int, ok bo
 
 // charge takes bytes from the pool in any case. A negative amount repays it.
 func (p *Pool) charge(use Use, bytes int) {
+	if use == State && p.StateRoom(0) < 0 {
+		p.lateState.Add(max(int64(bytes), -p.lateState.Load()))
+	} else if use == State && p.lateState.Load() != 0 {
+		p.lateState.Store(0)
+	}
 	p.borrowed[use].Add(int64(bytes))
 	p.free.Add(int64(-bytes))
 }

@@ -14,6 +14,7 @@ const (
 	Decompression
 	Compaction
 	DelayedMessages
+	ReplicaCopies
 	AdminConnections
 	APICallers
 	APIBodies
@@ -157,6 +158,11 @@ var table = [Uses]row{
 		whenFull: "Deliveries take turns.",
 		scope:    perShard, limitShare: 16,
 		rules: rules{small: 512 * kib, essential: 4 * kib, perClient: true, alone: true},
+	},
+	ReplicaCopies: {
+		name:     "Replicas being copied, in pieces of 2 MiB",
+		whenFull: "Copies take turns.",
+		scope:    perShard, limitShare: 8, atLeast: 64 * mib,
 	},
 	AdminConnections: {
 		name:     "Admin port connections, 64 KiB each",

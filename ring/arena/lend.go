@@ -5,17 +5,18 @@ package arena
 const lendBlocksMax = 16
 
 // Lend makes the share's arena do without some of its memory, so that the heap can use it. The function
-// returns how many bytes, which must be at most half of the arena. Shrink calls it, and takes blocks away
-// as they become free. Call Lend before the first Get.
+// returns how many bytes. They come from the memory that is guaranteed to no share, and then from all shares
+// equally. Shrink calls it, and takes blocks away as they become free. Call Lend before the first Get.
 func (s *Share) Lend(bytes func() int64) { s.toLend = bytes }
 
 // lend adjusts the arena to the amount that it should lend. The shares' quotas fall at once, which makes
 // their threads release cached slabs.
 func (d *division) lend() {
 	s, blocks := d.arena.space, int((d.toLend()+blockBytes/2)/blockBytes)
-	if change := int64(blocks-d.owed) * blockBytes; change != 0 {
-		d.owed = blocks
-		d.borrowed.Add(change)
+	if bytes := int64(blocks) * blockBytes; bytes != d.owed {
+		d.borrowed.Add(min(bytes, d.pool) - min(d.owed, d.pool))
+		d.withheld.Store(max(0, bytes-d.pool) / d.count)
+		d.owed = bytes
 	}
 	for n := 0; n < lendBlocksMax && len(d.lent) < blocks && s.dropLarges(1); n++ {
 		number := s.popNonresident()

@@ -25,3 +25,14 @@ func TestAnArenaLendsMemoryAsItBecomesFree(t *testing.T) {
 		t.Errorf("%d blocks came back, want 8", len(more))
 	}
 }
+
+func TestSharesGiveUpTheirGuaranteedMemoryEqually(t *testing.T) {
+	shares := divided(t, 2, 32*blockBytes)
+	shares[0].Lend(func() int64 { return 48 * blockBytes })
+	shares[0].Shrink(1)
+	for i, s := range shares {
+		if slabs := fill(s, blockBytes); len(slabs) != 8 {
+			t.Errorf("share %d got %d of the 16 blocks that are left, want half", i, len(slabs))
+		}
+	}
+}

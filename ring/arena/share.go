@@ -34,17 +34,19 @@ type Share struct {
 type division struct {
 	arena      *Arena
 	origin     uint8
+	count      int64 // of shares
 	equal      int64 // the arena's size divided by the number of shares
 	guaranteed int64 // for each share
 	pool       int64 // guaranteed to no share
 	reserved   int   // free blocks that cannot be borrowed
 
 	toLend func() int64 // see Share.Lend; may be nil
-	owed   int          // blocks that the arena should lend
+	owed   int64        // bytes that the arena should lend
 	lent   []int32      // blocks that it has lent
 
 	_        [cacheLinePadBytes]byte
 	borrowed atomic.Int64 // from the pool, by all shares and by the heap
+	withheld atomic.Int64 // from each share's guaranteed memory, for the heap
 	_        [cacheLinePadBytes]byte
 }
 
@@ -53,7 +55,7 @@ type division struct {
 // only through the shares.
 func (a *Arena) Divide(count int, guaranteed int64, origin uint8) []*Share {
 	size := int64(len(a.space.bytes))
-	d := &division{arena: a, origin: origin, equal: size / int64(count)}
+	d := &division{arena: a, origin: origin, count: int64(count), equal: size / int64(count)}
 	d.guaranteed = d.equal
 	if count > 1 {
 		d.guaranteed, d.reserved = min(guaranteed, d.equal), len(a.space.blocks)/reservedBlocksShare
@@ -69,7 +71,7 @@ func (a *Arena) Divide(count int, guaranteed int64, origin uint8) []*Share {
 // Get is like Arena.Get, but also returns nil if the slab would exceed the share's quota.
 func (s *Share) Get(n int) *core.Slab {
 	held := s.held.Load()
-	if after := held + int64(s.arena.space.slabBytes(n)); after > s.guaranteed &&
+	if after := held + int64(s.arena.space.slabBytes(n)); after > s.guaranteed-s.withheld.Load() &&
 		(after > s.quota(held) || s.fewerBlocksFree(s.reserved)) {
 		return nil
 	}
@@ -146,7 +148,7 @@ func (s *Share) Shrink(now int64) {
 
 // quota returns the most that the share can hold, given what it and the others hold now.
 func (s *Share) quota(held int64) int64 {
-	return max(held, s.guaranteed) + s.pool - s.borrowed.Load()
+	return max(held, s.guaranteed) + s.pool - s.borrowed.Load() - s.withheld.Load()
 }
 
 // charge adds to the bytes that the share holds. Any thread may call it.

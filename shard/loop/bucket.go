@@ -18,7 +18,8 @@ func (n *Node) connectBucket(l *Loop, ports *port.Ports, memoryBytes int64) {
 	}
 	ports.RemoteStatus = &n.RemoteStatus
 	ports.UploadSlabs = &lazyArena{node: n, loop: l, bytes: memoryBytes / 2}
-	ports.ColdSlabs = &lazyArena{node: n, loop: l, bytes: memoryBytes / 2}
+	ports.ColdSlabs = &lazyArena{node: n, loop: l, bytes: memoryBytes / 2,
+		limit: n.shrinking(memoryBytes/2, coldMin, n.shortfallAfterCache)}
 	ports.Nonce = func() uint64 {
 		id := n.topicIDs()
 		return binary.BigEndian.Uint64(id[:])
@@ -59,6 +60,7 @@ type lazyArena struct {
 	node   *Node
 	loop   *Loop
 	bytes  int64
+	limit  func() int64 // see arena.Local.Limit; may be nil
 	memory *arena.Local
 }
 
@@ -70,6 +72,7 @@ func (a *lazyArena) Get(bytes int) *core.Slab {
 			a.node.options.Log.Error("cannot reserve memory for tiered storage", "error", err)
 			return nil
 		}
+		memory.Limit(a.limit)
 		if a.node.prepareArena != nil {
 			a.node.prepareArena(memory)
 		}

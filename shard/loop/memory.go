@@ -23,6 +23,9 @@ type budget struct {
 	history    int64 // part of local that keeps older frames for readers, in addition to cache
 	recovery   int64 // heap for the frames that startup replays
 	guaranteed int64 // part of ingest that other shards cannot borrow
+	localYield int64 // the most that local gives up for the heap
+	ingestKept int64 // what ingest keeps while the heap is short
+	ingestMin  int64 // the same while the pool is exhausted too
 	shared     bool  // whether a reactor has one arena for all shards, instead of one for each
 
 	// Cluster nodes only.
@@ -34,8 +37,8 @@ const (
 	// creditMax is the most data in flight on one link. It is enough for 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
 
-	// localMin is what a shard's own arena keeps for journal writes, tails and reads, whatever the heap needs.
-	localMin = 8 * core.SlabClassBytesMax
+	// coldMin is what a shard keeps for downloads from the bucket, whatever the heap needs.
+	coldMin = 2 * core.SlabClassBytesMax
 
 	// readsMin is enough address space for the largest possible batch, which may have been stored
 	// when the limit was higher. It uses no memory until such a batch is read.
@@ -46,6 +49,7 @@ const (
 func planBudget(c *core.Config) budget {
 	p := core.PlanMemory(c)
 	return budget{history: p.History, recovery: int64(p.Recovery), guaranteed: p.IngestGuaranteed,
+		localYield: p.LocalYield, ingestKept: p.IngestKept, ingestMin: p.IngestMin,
 		shared: p.Ingest*int64(c.Broker.Shards) >= arena.SharedBytesMin,
 		ingest: p.Ingest, local: p.Local, reads: p.Reads, cache: p.Cache, hold: p.Hold,
 		burst: p.Burst, links: p.Links, credit: uint32(min(p.Links/2, creditMax))}
@@ -65,31 +69,50 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 		}
 		n.arenas = append(n.arenas, memory)
 		shares = append(shares, memory.Divide(sharing, n.budget.guaranteed, slabOrigin(reactor))...)
-		if state := n.options.StateMemory; state != nil {
-			arenas := int64(n.options.Config.Broker.Reactors * shards / sharing)
-			shares[len(shares)-1].Lend(func() int64 { return state.Lent() / arenas })
+		if n.options.StateMemory != nil {
+			shares[len(shares)-1].Lend(func() int64 { return n.ingestToLend() * int64(sharing) })
 		}
 	}
 	return shares, nil
 }
 
+// ingestToLend returns how much of each reactor's memory for each shard the heap needs.
+func (n *Node) ingestToLend() int64 {
+	state, least, threads := n.options.StateMemory, n.budget.ingestKept, n.options.Config.Broker
+	if state.PoolExhausted() {
+		least = n.budget.ingestMin
+	}
+	wanted := (state.Lent() + n.shortfallAfterCache()) / int64(threads.Reactors*threads.Shards)
+	return max(0, min(wanted, n.budget.ingest-least))
+}
+
 // yieldToHeap makes a shard's arenas shrink while the heap needs more than its part of the plan. The
 // local arena gives up as much as its tail cache, and reads gives up the room that readsMin has added.
 func (n *Node) yieldToHeap(local, reads *arena.Local) {
-	state, b, shards := n.options.StateMemory, n.budget, int64(n.options.Config.Broker.Shards)
-	if state == nil {
-		return
+	if state, b := n.options.StateMemory, n.budget; state != nil {
+		local.Limit(n.shrinking(b.local, b.local-b.localYield, state.Shortfall.Load))
+		reads.Limit(n.shrinking(b.reads, b.reads, state.Shortfall.Load))
 	}
-	limit := func(planned, least int64) func() int64 {
-		return func() int64 {
-			if shortfall := state.Shortfall.Load(); shortfall > 0 {
-				return max(least, planned-shortfall/shards)
-			}
-			return math.MaxInt64
+}
+
+// shrinking returns the limit for an arena that each shard has, and that gives up its part of a shortfall.
+func (n *Node) shrinking(planned, least int64, shortfall func() int64) func() int64 {
+	shards := int64(n.options.Config.Broker.Shards)
+	return func() int64 {
+		if bytes := shortfall(); bytes > 0 {
+			return max(least, planned-bytes/shards)
 		}
+		return math.MaxInt64
 	}
-	local.Limit(limit(b.local, max(localMin, b.local-b.cache-b.history)))
-	reads.Limit(limit(b.reads, b.reads))
+}
+
+// shortfallAfterCache returns what the heap still lacks once the tail cache is gone. The arenas for incoming batches
+// and for downloads make up for that, which costs throughput.
+func (n *Node) shortfallAfterCache() int64 {
+	if state := n.options.StateMemory; state != nil {
+		return max(0, state.Shortfall.Load()-n.budget.localYield*int64(n.options.Config.Broker.Shards))
+	}
+	return 0
 }
 
 // slabOrigin returns the core.Slab.Origin of a reactor's slabs.

@@ -55,16 +55,9 @@ func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 	}
 	local, reads := reserve(n.budget.local), reserve(readsMin)
 	n.yieldToHeap(local, reads)
-	fill := func(memory *arena.Local) (mib int64) {
-		for slab := memory.Get(1 << 20); slab != nil; slab = memory.Get(1 << 20) {
-			defer slab.Release()
-			mib++
-		}
-		return mib
-	}
 	for _, step := range []struct{ shortfall, want int64 }{{0, 60}, {4, 44}, {100, 32}, {0, 60}} {
 		state.Shortfall.Store(step.shortfall << 20)
-		got := fill(local) + fill(reads)
+		got := int64(roomIn(local) + roomIn(reads))
 		if resident := (local.Gauges().ResidentBytes + reads.Gauges().ResidentBytes) >> 20; got != step.want || resident != got {
 			t.Errorf("%+v: the arenas held %d MiB, and %d MiB are resident", step, got, resident)
 		}
@@ -75,6 +68,44 @@ func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 		t.Fatal("the largest batch can't be read")
 	}
 	largest.Release()
+}
+
+func TestIncomingBatchesAndDownloadsGiveWayAfterTheCache(t *testing.T) {
+	c := testConfig(1, 1, func(c *core.Config) {
+		c.Memory.Limit, c.Storage.TailCache, c.Producer.MaxBatchBytes = 256*core.MiB, 16*core.MiB, 4*core.MiB
+	})
+	plan := core.PlanMemory(c)
+	pool := memory.NewPool(plan.Plan)
+	state, requests := port.NewStateMemory(plan, 1, pool), pool.Budget(memory.Requests)
+	n := &Node{budget: planBudget(c), options: Options{Config: c, StateMemory: state}}
+	shares, err := n.reserveIngest(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.release()
+	var ports port.Ports
+	n.connectBucket(new(Loop), &ports, 40<<20)
+	for i, step := range []struct {
+		shortfall, requests, ingest, cold int
+	}{{0, 0, 64, 20}, {16, 0, 64, 20}, {24, 0, 56, 12}, {200, 0, 12, 4}, {200, 200, 8, 4}, {0, 0, 64, 20}} {
+		state.Shortfall.Store(int64(step.shortfall) << 20)
+		requests.Set(step.requests << 20)
+		for range 2 { // one call lends only a part
+			shares[0].Shrink(int64(i))
+		}
+		if ingest, cold := roomIn(shares[0]), roomIn(ports.ColdSlabs); ingest != step.ingest || cold != step.cold {
+			t.Errorf("%+v: got %d MiB for incoming batches, and %d MiB for downloads", step, ingest, cold)
+		}
+	}
+}
+
+// roomIn returns how many MiB an arena can hold.
+func roomIn(memory core.SlabSource) (mib int) {
+	for slab := memory.Get(1 << 20); slab != nil; slab = memory.Get(1 << 20) {
+		defer slab.Release()
+		mib++
+	}
+	return mib
 }
 
 func TestTieredStorageShrinksToFitASmallLimit(t *testing.T) {

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core/memory"
@@ -59,6 +60,7 @@ type Ledger struct {
 	// These are not state, and come straight from the node's pool.
 	Slabs           PoolSlabs
 	DelayedMessages memory.Budget
+	ReplicaCopies   memory.Budget
 
 	node    *StateMemory
 	used    Usage
@@ -102,7 +104,7 @@ func (l *Ledger) Limit(node *StateMemory) {
 	l.budgets[Tiering] = node.shared.Budget(memory.State)
 	l.budgets[Tiering].Guaranteed = (node.plan.Tiering - node.plan.TieringInState) / node.shards
 	l.heap, l.Slabs.budget = node.heap.Budget(memory.State), node.heap.Budget(memory.Slabs)
-	l.DelayedMessages = node.heap.Budget(memory.DelayedMessages)
+	l.DelayedMessages, l.ReplicaCopies = node.heap.Budget(memory.DelayedMessages), node.heap.Budget(memory.ReplicaCopies)
 }
 
 func (l *Ledger) guaranteed() int { return l.node.plan.State / memory.StateKindShare / l.node.shards }
@@ -135,11 +137,18 @@ func (l *Ledger) charged(kind StateKind) int { return l.used[kind] - l.allowance
 // roomFor returns how much state of a class the ledger would admit now.
 func (l *Ledger) roomFor(kind StateKind, class StateClass) int {
 	room := l.Room(kind) - l.margin(class)
-	// State takes its memory from the pool even if other budgets have borrowed it, but not beyond the overdraft.
-	if class.overdraftHalves == 0 && l.node != nil && l.node.heap.Exhausted() {
+	if l.poolRoom(class) < 0 {
 		return min(-class.following, room)
 	}
 	return room
+}
+
+// poolRoom returns how much state of a class the node's pool could pay for at the last count.
+func (l *Ledger) poolRoom(class StateClass) int {
+	if l.node == nil {
+		return math.MaxInt
+	}
+	return l.node.heap.StateRoom(l.node.plan.State / memory.StateOverdraftShare * class.overdraftHalves / 2)
 }
 
 // takeAllowance charges the current principal's allowance, and reports whether it had room.
@@ -194,7 +203,7 @@ func (l *Ledger) Add(kind StateKind, bytes int) {
 	l.budgets[kind].Set(l.charged(kind))
 	// Much of the growth may be over already, and other leaders may be using the same room.
 	l.added += bytes
-	l.urgent = l.urgent || l.added > l.Room(kind)/4
+	l.urgent = l.urgent || l.added > min(l.Room(kind), l.poolRoom(NewState))/4
 }
 
 // Urgent reports whether the shard should count its state as soon as it can afford to.

@@ -22,8 +22,7 @@ type StateMemory struct {
 	wanted      atomic.Int64 // the largest request that this node has rejected since the last call of TakeWanted
 	peersWanted atomic.Int64 // the same for the other nodes
 
-	// Shortfall is how much more than HeapMax the heap needed when it was last measured. The shards' own arenas
-	// make up for it.
+	// Shortfall is how much more than HeapMax the heap needed when it was last measured. The arenas make up for it.
 	Shortfall atomic.Int64
 }
 
@@ -41,6 +40,17 @@ func (n *StateMemory) HeapMax() int { return n.plan.Heap + int(n.lent.Load()-n.t
 
 // Free returns the memory that any kind could still use. It is negative while the node has too much state.
 func (n *StateMemory) Free() int { return n.shared.Free() }
+
+// PoolExhausted reports whether other budgets have left the pool no room for new state.
+func (n *StateMemory) PoolExhausted() bool { return n.heap.StateRoom(0) < 0 }
+
+// Announced returns the free memory to report to the other nodes.
+func (n *StateMemory) Announced() int {
+	if n.PoolExhausted() {
+		return min(0, n.Free())
+	}
+	return n.Free()
+}
 
 // TakeWanted returns the size of the largest request that was rejected since the last call.
 func (n *StateMemory) TakeWanted() int { return int(n.wanted.Swap(0)) }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,6 +31,9 @@ func TestMemoryLimit(t *testing.T) {
 		}
 		// Batches fill the arenas a second time once the state is at its largest.
 		t.Run(limit+"MiB/together", func(t *testing.T) { newScenario(t, limit, 1, loads...).run(loads, traffic) })
+		t.Run(limit+"MiB/requests-first", func(t *testing.T) {
+			newScenario(t, limit, 1, loads...).run(waiting, slices.Concat(stateLoads, traffic), traffic)
+		})
 		t.Run(limit+"MiB/cluster", func(t *testing.T) { newScenario(t, limit, 3, loads...).run(loads, traffic) })
 		t.Run(limit+"MiB/follower", func(t *testing.T) { overloadFollower(t, limit) })
 	}

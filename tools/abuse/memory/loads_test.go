@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -37,13 +38,16 @@ type load struct {
 // wide is the number of partitions that a producer, transaction or group uses.
 const wide = 200
 
-var loads = append([]load{
+var loads = slices.Concat(stateLoads, waiting, traffic)
+
+var stateLoads = []load{
 	{"partitions", (*scenario).partitions, true, 0, nil},
 	{"producers", (*scenario).producers, true, wide, nil},
 	{"finished-transactions", (*scenario).finishedTransactions, true, wide, nil},
 	{"open-transactions", (*scenario).openTransactions, true, wide, nil},
 	{"transactional-ids", (*scenario).transactionalIDs, true, 0, nil},
 	{"groups", (*scenario).groups, true, 4, nil},
+	{"members", (*scenario).members, true, 4, nil},
 	{"offsets", (*scenario).offsets, true, wide, nil},
 	{"subscriptions", (*scenario).subscriptions, true, wide, nil},
 	{"message-ids", (*scenario).messageIDs, true, 16, map[string]string{"dedup.window.ms": "1h"}},
@@ -52,8 +56,13 @@ var loads = append([]load{
 	{"delayed-messages", (*scenario).delayedMessages, false, 16, map[string]string{"max.message.bytes": "5MiB"}},
 	{"small-batches", (*scenario).smallBatches, false, wide, nil},
 	{"listings", (*scenario).listings, false, 1000, nil},
+}
+
+// waiting takes memory from the pool, and still has it when the load returns.
+var waiting = []load{
 	{"small-requests", (*scenario).smallRequests, false, 1, nil},
-}, traffic...)
+	{"empty-subscriptions", (*scenario).emptySubscriptions, false, 0, nil},
+}
 
 // traffic fills the arenas, the memory for tiered storage, and the budget for unread responses.
 var traffic = []load{
@@ -126,9 +135,9 @@ func (s *scenario) transactions(topic string, n, partitions int, end bool) (int,
 	})
 }
 
-func (s *scenario) join(c *client, group string, kind proto.GroupKind, topic string) (epoch int64, err error) {
+func (s *scenario) join(c *client, group, member string, kind proto.GroupKind, topic string) (epoch int64, err error) {
 	var r proto.JoinGroupResponse
-	err = c.Call(s.ctx, &proto.JoinGroupRequest{Group: group, Kind: kind, MemberID: "m", Topics: []string{topic},
+	err = c.Call(s.ctx, &proto.JoinGroupRequest{Group: group, Kind: kind, MemberID: member, Topics: []string{topic},
 		SessionTimeoutMs: 1_800_000, RebalanceTimeoutMs: 1_800_000}, &r)
 	return r.MemberEpoch, err
 }
@@ -138,7 +147,19 @@ func (s *scenario) groups(topic string) (int, int, error) {
 		return 0, 0, err
 	}
 	return s.attempt(s.times(s.plan.State, 3000), 64, func(c *client, i int) error {
-		_, err := s.join(c, fmt.Sprint(topic, "-", i), proto.GroupKindStream, topic)
+		_, err := s.join(c, fmt.Sprint(topic, "-", i), "m", proto.GroupKindStream, topic)
+		return err
+	})
+}
+
+// members adds consumers to existing groups, which a broker admits for longer than new groups.
+func (s *scenario) members(topic string) (int, int, error) {
+	if err := s.findCoordinator(0); err != nil {
+		return 0, 0, err
+	}
+	n := s.times(s.plan.State, 2000)
+	return s.attempt(n, 16, func(c *client, i int) error {
+		_, err := s.join(c, fmt.Sprint(topic, "-", i%(n/500)), fmt.Sprint("m", i), proto.GroupKindStream, topic)
 		return err
 	})
 }
@@ -182,6 +203,19 @@ func (s *scenario) subscriptions(topic string) (int, int, error) {
 			}
 		}
 		return cmp.Or(err, rejected)
+	})
+}
+
+// emptySubscriptions opens subscriptions without partitions, which are not state.
+func (s *scenario) emptySubscriptions(string) (int, int, error) {
+	const each = 64
+	n := min(s.times(s.plan.Budgets[memory.Subscriptions].Max, each<<10), s.plan.Connections/5)
+	return s.attempt(n, 4, func(to *client, _ int) error {
+		c, err := s.dial(to.node)
+		for i := 0; err == nil && i < each; i++ {
+			err = c.subscribe(new(proto.SubscribeRequest), new(proto.SubscribeResponse))
+		}
+		return err
 	})
 }
 
@@ -231,7 +265,7 @@ func (s *scenario) windows(topic string) (int, int, error) {
 	groups := s.times(s.plan.State, jobs*55)
 	return s.attempt(groups, groups, func(c *client, i int) error {
 		group := fmt.Sprint("workers-", i)
-		epoch, err := s.join(c, group, proto.GroupKindQueue, topic)
+		epoch, err := s.join(c, group, "m", proto.GroupKindQueue, topic)
 		if err != nil {
 			return err
 		}
