@@ -1,7 +1,13 @@
 package core
 
-// queueKeepMax is the largest capacity that an empty queue keeps after Shrink.
-const queueKeepMax = 64
+import "math/bits"
+
+const (
+	// queueCapacityMin is the size of a queue's first buffer.
+	queueCapacityMin = 8
+	// queueKeepMax is the largest capacity that an empty queue keeps after Shrink.
+	queueKeepMax = 64
+)
 
 // Queue is a FIFO ring buffer that grows as needed and keeps its capacity until Shrink is called.
 // The owner must limit its length. The zero value is an empty queue.
@@ -19,14 +25,18 @@ func (q *Queue[T]) Len() int { return q.count }
 // Push adds an item at the back.
 func (q *Queue[T]) Push(item T) {
 	if q.count == len(q.items) {
-		larger := make([]T, max(8, 2*len(q.items)))
-		for i := range q.count {
-			larger[i] = *q.At(i)
-		}
-		q.items, q.first = larger, 0
+		q.resize(max(queueCapacityMin, 2*len(q.items)))
 	}
 	q.items[(q.first+q.count)&(len(q.items)-1)] = item
 	q.count++
+}
+
+func (q *Queue[T]) resize(capacity int) {
+	items := make([]T, capacity)
+	for i := range q.count {
+		items[i] = *q.At(i)
+	}
+	q.items, q.first = items, 0
 }
 
 // At returns the item at index i from the front, which must exist. The pointer is valid until the
@@ -61,5 +71,13 @@ func (q *Queue[T]) PopBack() T {
 func (q *Queue[T]) Shrink() {
 	if q.count == 0 && len(q.items) > queueKeepMax {
 		q.items, q.first = nil, 0
+	}
+}
+
+// ShrinkTo moves the items to a smaller buffer if the current one is far larger than both the queue's
+// length and the expected length.
+func (q *Queue[T]) ShrinkTo(expected int) {
+	if needed := max(expected, q.count, queueCapacityMin/2); len(q.items) >= 4*needed {
+		q.resize(1 << bits.Len(uint(needed)))
 	}
 }

@@ -70,3 +70,31 @@ func TestIdleQueueShrinks(t *testing.T) {
 		t.Fatal("a small queue gave its memory up")
 	}
 }
+
+func TestElasticQueueFollowsItsRecentUse(t *testing.T) {
+	var q ElasticQueue[[8]int]
+	burst := func() {
+		for i := range 1000 {
+			q.Push([8]int{i})
+		}
+		for q.Len() > 3 {
+			q.Pop()
+		}
+		q.Trim()
+	}
+	if n := testing.AllocsPerRun(10, burst); n != 0 {
+		t.Errorf("%v allocations under a steady load, want none", n)
+	}
+	if q.Trim(); len(q.items) != queueCapacityMin {
+		t.Errorf("3 items keep a capacity of %d, want %d", len(q.items), queueCapacityMin)
+	}
+	for want := 997; want < 1000; want++ {
+		if got := q.Pop()[0]; got != want {
+			t.Errorf("got item %d, want %d", got, want)
+		}
+	}
+	q.Trim()
+	if q.Trim(); q.items != nil {
+		t.Errorf("an unused queue keeps a capacity of %d, want none", len(q.items))
+	}
+}
