@@ -43,6 +43,7 @@ type Conn struct {
 
 	lastReadAt  int64 // Reactor.Uptime when the last byte arrived
 	endedAt     int64 // when connEnding began
+	trimmedAt   int64 // see TrimDue
 	resumedTick int64 // Reactor.ticks when reading last resumed
 
 	openedAt int64 // Reactor.Now when the connection was opened

@@ -38,8 +38,12 @@ func (c *Conn) OnClose() {
 	c.reactor.release(c)
 }
 
-// shrinkIdleTime is the idle time after which a connection frees the memory that a burst needed.
-const shrinkIdleTime = int64(1e9)
+// TrimInterval is how often a connection frees the memory that it has not needed since the last time, in
+// nanoseconds. Waiting until it is idle would not be enough, because a client that polls is never idle.
+const TrimInterval = int64(1e9)
+
+// TrimDue reports whether a session must free its spare memory in this call to Tick.
+func (c *Conn) TrimDue() bool { return c.reactor.uptime-c.trimmedAt >= TrimInterval }
 
 // tick checks deadlines.
 func (c *Conn) tick() {
@@ -53,8 +57,10 @@ func (c *Conn) tick() {
 		if slow {
 			c.End()
 		}
-		if c.IdleTime() >= shrinkIdleTime {
-			c.out.records.Shrink()
+		if c.TrimDue() {
+			c.trimmedAt = c.reactor.uptime
+			c.out.records.Trim()
+			c.throttle.acks.Trim()
 		}
 	case connEnding:
 		c.halfClose()

@@ -51,7 +51,7 @@ func (r *Records) bytes() int {
 // nil or borrowed from the reactor.
 type output struct {
 	control     []byte
-	records     core.Queue[Records]
+	records     core.ElasticQueue[Records]
 	recordBytes int
 	heads       []byte
 	headsSent   int // bytes of heads already written
@@ -355,7 +355,7 @@ func (c *Conn) dropRecords() {
 	}
 	c.reactor.buffers.put(c.out.heads)
 	c.out.heads, c.out.headsSent = nil, 0
-	c.out.records = core.Queue[Records]{}
+	c.out.records = core.ElasticQueue[Records]{}
 	c.out.recordBytes = 0
 }
 

@@ -11,8 +11,8 @@ import (
 
 // throttle holds a connection's work that is delayed by a quota.
 type throttle struct {
-	acks    core.Queue[heldAck] // bounded by the session's limit on requests in flight
-	reading bool                // the session has been told that the connection is Full
+	acks    core.ElasticQueue[heldAck] // bounded by the session's limit on requests in flight
+	reading bool                       // the session has been told that the connection is Full
 }
 
 type heldAck struct {
@@ -80,7 +80,6 @@ func (c *Conn) unthrottle() {
 	for t.acks.Len() > 0 && c.Open() && (t.acks.Front().due <= r.now || r.phase != Serving) {
 		held := t.acks.Pop()
 		c.session.HandleResponse(held.shard, &held.response)
-		t.acks.Shrink()
 	}
 	if t.reading && c.Open() && !c.overFetchQuota() {
 		t.reading = false

@@ -35,6 +35,7 @@ func (r *Reactor) open(socket core.Conn, kind SessionFactory, address Address, l
 		Address:    address,
 		Principal:  Anonymous,
 		lastReadAt: r.uptime,
+		trimmedAt:  r.uptime,
 		openedAt:   r.now,
 		login:      login,
 	}
