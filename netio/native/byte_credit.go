@@ -26,7 +26,7 @@ type byteCredit struct {
 	sub    *subscription
 	bytes  int64
 	lent   []int64 // unused credit by shard; negative if overdrawn
-	parked core.Queue[parkedPush]
+	parked core.ElasticQueue[parkedPush]
 }
 
 // parkedPush waits for credit.
@@ -55,7 +55,6 @@ func (c *byteCredit) add(bytes uint64) {
 		push := c.parked.Pop()
 		c.deliver(push.shard, &push.response, &push.at)
 	}
-	c.parked.Shrink()
 	c.lend()
 }
 
@@ -144,5 +143,6 @@ func (c *byteCredit) drop() {
 		push := c.parked.Pop()
 		c.sub.session.reactor.Return(push.shard, push.response.Batches)
 	}
-	c.parked.Shrink()
 }
+
+func (c *byteCredit) trim() { c.parked.Trim() }

@@ -30,7 +30,7 @@ func (s *session) drain() {
 		s.conn.Withdraw(id)
 		s.reject(id, errShuttingDown)
 	}
-	s.delayed = core.Queue[delayedFetch]{}
+	s.delayed = core.ElasticQueue[delayedFetch]{}
 }
 
 // Busy reports whether a response is outstanding.

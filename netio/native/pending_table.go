@@ -24,6 +24,7 @@ type pending struct {
 type pendingTable struct {
 	slots   []pending
 	count   int
+	peak    int    // the greatest count since the last trim
 	highest uint64 // the highest ID ever added; a higher ID needs no search
 }
 
@@ -61,9 +62,10 @@ func (p *pendingTable) index(id uint64) int {
 // add stores a request. Its ID must not be in the table. The caller fills in the rest of the entry.
 func (p *pendingTable) add(id uint64) *pending {
 	if 2*(p.count+1) > len(p.slots) {
-		p.grow()
+		p.resize(max(pendingSlotsMin, 2*len(p.slots)))
 	}
 	p.count++
+	p.peak = max(p.peak, p.count)
 	p.highest = max(p.highest, id)
 	entry := p.freeSlot(id)
 	entry.id, entry.used = id, true
@@ -79,9 +81,9 @@ func (p *pendingTable) freeSlot(id uint64) *pending {
 	return &p.slots[i]
 }
 
-func (p *pendingTable) grow() {
+func (p *pendingTable) resize(slots int) {
 	old := p.slots
-	p.slots = make([]pending, max(pendingSlotsMin, 2*len(old)))
+	p.slots = make([]pending, slots)
 	for _, entry := range old {
 		if entry.used {
 			*p.freeSlot(entry.id) = entry
@@ -89,14 +91,15 @@ func (p *pendingTable) grow() {
 	}
 }
 
-// pendingSlotsKeep is the largest table that is kept while empty.
-const pendingSlotsKeep = 64
-
-// shrink frees a table that a burst has enlarged.
-func (p *pendingTable) shrink() {
-	if p.count == 0 && len(p.slots) > pendingSlotsKeep {
-		p.slots = nil
+// trim shrinks the table if it has been mostly empty since the previous call, and reports whether it did.
+func (p *pendingTable) trim() bool {
+	needed := max(2*p.peak, pendingSlotsMin/2)
+	p.peak = p.count
+	if len(p.slots) < 4*needed {
+		return false
 	}
+	p.resize(1 << bits.Len(uint(needed)))
+	return true
 }
 
 // remove moves an entry to *removed, if it exists. It closes the gap, so no tombstones are needed.

@@ -74,9 +74,8 @@ func TestIdleSessionReleasesMemory(t *testing.T) {
 	if len(s.inFlight.slots) < 1000 {
 		t.Fatal("a busy session gave its memory up")
 	}
-	b.clock.now.Add(shrinkIdleTime)
-	b.reactor.Tick()
-	if n := len(s.inFlight.slots); n > pendingSlotsKeep {
+	b.trimTwice()
+	if n := len(s.inFlight.slots); n > pendingSlotsMin {
 		t.Fatalf("%d places for requests are kept", n)
 	}
 	if s.inFlight.add(5); s.inFlight.find(5) == nil {

@@ -156,3 +156,6 @@ func (c *recordCredit) removed(core.PartitionID) {}
 
 // drop has nothing to release, because leased records are sent immediately.
 func (c *recordCredit) drop() {}
+
+// trim has nothing to free, because the credit has a fixed size.
+func (c *recordCredit) trim() {}

@@ -24,7 +24,7 @@ const (
 	stateEnded
 )
 
-// shrinkIdleTime is the idle time after which a session frees the memory that a burst needed.
+// shrinkIdleTime is the idle time after which a session gives up the window that a burst needed.
 const shrinkIdleTime = int64(time.Second)
 
 // session implements the native protocol on one connection, and tracks its requests in flight.
@@ -70,7 +70,7 @@ type session struct {
 
 	subscriptions []*subscription // in creation order
 	lastKey       uint64          // last subscription.key assigned
-	delayed       core.Queue[delayedFetch]
+	delayed       core.ElasticQueue[delayedFetch]
 	// rejected is the set of long polls that were rejected at shutdown before their shard responded.
 	rejected map[uint64]struct{}
 
@@ -120,7 +120,7 @@ func (s *session) end(id uint64, e *proto.Error) {
 	s.state = stateEnded
 	s.conn.End()
 	s.in.drop(s.reactor)
-	s.delayed = core.Queue[delayedFetch]{}
+	s.delayed = core.ElasticQueue[delayedFetch]{}
 	for _, sub := range s.subscriptions {
 		sub.credit.drop()
 	}

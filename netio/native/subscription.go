@@ -1,6 +1,8 @@
 package native
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -29,6 +31,7 @@ type subscription struct {
 	// cannot reach a different subscription.
 	key        uint64
 	partitions map[core.PartitionID]*subscribedPartition
+	peak       int   // of partitions; see core.ShrinkMap
 	perShard   []int // number of partitions, by shard
 	credit     credit
 
@@ -36,7 +39,7 @@ type subscription struct {
 	release       bool   // LEASE only: the member is shutting down gracefully
 
 	change  *subscriptionChange // in progress
-	changes core.Queue[*subscriptionChange]
+	changes core.ElasticQueue[*subscriptionChange]
 }
 
 // credit tracks how much the client allows to be pushed, and lends that to the shards.
@@ -54,6 +57,8 @@ type credit interface {
 	idle(shard core.ShardID)
 	// drop releases pushes that have not been sent.
 	drop()
+	// trim frees the memory that has not been needed since the previous call.
+	trim()
 }
 
 // subscribedPartition is one partition of a subscription.
@@ -107,6 +112,7 @@ func (sub *subscription) remove(id core.PartitionID, at *subscribedPartition) {
 // forget drops a partition that the shard no longer pushes.
 func (sub *subscription) forget(id core.PartitionID, at *subscribedPartition) {
 	delete(sub.partitions, id)
+	sub.partitions = core.ShrinkSmallMap(sub.partitions, &sub.peak)
 	sub.perShard[at.shard]--
 	if sub.perShard[at.shard] == 0 {
 		sub.credit.idle(at.shard)
@@ -139,12 +145,7 @@ func (sub *subscription) close() {
 	}
 	sub.credit.drop()
 	s := sub.session
-	for i, other := range s.subscriptions {
-		if other == sub {
-			s.subscriptions = append(s.subscriptions[:i], s.subscriptions[i+1:]...)
-			break
-		}
-	}
+	s.subscriptions = slices.DeleteFunc(s.subscriptions, func(other *subscription) bool { return other == sub })
 	s.reactor.Memory.Subscriptions.Shrink(&s.subscribed, subscriptionBytes)
 	s.reactor.Stats.Subscriptions--
 }

@@ -3,6 +3,7 @@ package native
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -31,8 +32,8 @@ func (s *session) Tick() {
 		s.balanceWindow()
 		s.expireDelayed()
 	}
-	if s.conn.IdleTime() >= shrinkIdleTime {
-		s.shrink()
+	if s.conn.TrimDue() {
+		s.trim()
 	}
 }
 
@@ -85,8 +86,16 @@ func slowConsumer(waiting int, settings *Settings) *proto.Error {
 	return e
 }
 
-// shrink frees an idle session's spare memory. Most connections are idle most of the time.
-func (s *session) shrink() {
-	s.inFlight.shrink()
-	s.delayed.Shrink()
+// trim frees the memory that the session has not needed since the previous call. No budget counts it.
+func (s *session) trim() {
+	if s.inFlight.trim() { // these maps have at most one entry for each request in flight
+		s.reserved, s.scatters = core.CompactMap(s.reserved), core.CompactMap(s.scatters)
+		s.creating, s.changes = core.CompactMap(s.creating), core.CompactMap(s.changes)
+		s.listing = core.CompactMap(s.listing)
+	}
+	s.delayed.Trim()
+	for _, sub := range s.subscriptions {
+		sub.changes.Trim()
+		sub.credit.trim()
+	}
 }
