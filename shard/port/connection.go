@@ -15,7 +15,8 @@ type connectionKey struct {
 // Connection is a shard's state for one client connection. It exists only while it is not empty.
 type Connection struct {
 	key           connectionKey
-	fetches       []Fetch
+	fetches       *FetchLink // the newest pending fetch
+	fetchCount    int
 	subscriptions []Subscription // in the order of their creation
 
 	reservedBytes int64 // bytes of responses that are being read or sent
@@ -30,8 +31,13 @@ var connections = NewPool[Connection]()
 type Fetch interface {
 	// Cancel ends the fetch without a response, because its connection has closed.
 	Cancel()
-	// SetIndex gives the fetch its new index among the connection's fetches.
-	SetIndex(index int)
+}
+
+// FetchLink is a fetch's entry in its connection's list. Unlike a slice, the list keeps no memory after
+// a burst of fetches.
+type FetchLink struct {
+	fetch        Fetch
+	newer, older *FetchLink
 }
 
 // Subscription pushes records to a connection.
@@ -64,12 +70,16 @@ func (s *Shard) ConnectionCount() int { return len(s.connections) }
 
 // ReleaseConnection drops a connection's state if it is empty.
 func (s *Shard) ReleaseConnection(c *Connection) {
-	if s.connections[c.key] != c || len(c.fetches) > 0 || len(c.subscriptions) > 0 || c.reservedBytes != 0 {
+	if s.connections[c.key] != c || c.fetchCount > 0 || c.reservedBytes != 0 {
+		return
+	}
+	if len(c.subscriptions) > 0 {
+		c.waiting.Shrink()
 		return
 	}
 	core.Assert(c.waiting.Len() == 0, "no request may wait for memory while all of it is free")
 	delete(s.connections, c.key)
-	*c = Connection{fetches: c.fetches[:0], subscriptions: c.subscriptions[:0]}
+	*c = Connection{subscriptions: c.subscriptions[:0]}
 	connections.Put(s, c)
 }
 
@@ -80,8 +90,10 @@ func (s *Shard) Disconnect(r *mail.Request) {
 	if c == nil {
 		return
 	}
-	for i := len(c.fetches) - 1; i >= 0; i-- {
-		c.fetches[i].Cancel()
+	for link := c.fetches; link != nil; {
+		f := link.fetch
+		link = link.older // Cancel may remove the fetch
+		f.Cancel()
 	}
 	for len(c.subscriptions) > 0 {
 		c.subscriptions[len(c.subscriptions)-1].End()
@@ -90,21 +102,30 @@ func (s *Shard) Disconnect(r *mail.Request) {
 }
 
 // Fetches returns the number of pending fetches.
-func (c *Connection) Fetches() int { return len(c.fetches) }
+func (c *Connection) Fetches() int { return c.fetchCount }
 
-// AddFetch adds a pending fetch.
-func (c *Connection) AddFetch(f Fetch) {
-	f.SetIndex(len(c.fetches))
-	c.fetches = append(c.fetches, f)
+// AddFetch adds a pending fetch. The link must be a field of that fetch.
+func (c *Connection) AddFetch(f Fetch, link *FetchLink) {
+	*link = FetchLink{fetch: f, older: c.fetches}
+	if c.fetches != nil {
+		c.fetches.newer = link
+	}
+	c.fetches = link
+	c.fetchCount++
 }
 
-// RemoveFetch removes the fetch at an index.
-func (c *Connection) RemoveFetch(index int) {
-	last := len(c.fetches) - 1
-	c.fetches[index] = c.fetches[last]
-	c.fetches[index].SetIndex(index)
-	c.fetches[last] = nil
-	c.fetches = c.fetches[:last]
+// RemoveFetch removes a pending fetch.
+func (c *Connection) RemoveFetch(link *FetchLink) {
+	if link.newer != nil {
+		link.newer.older = link.older
+	} else {
+		c.fetches = link.older
+	}
+	if link.older != nil {
+		link.older.newer = link.newer
+	}
+	*link = FetchLink{}
+	c.fetchCount--
 }
 
 // subscriptionsMax limits a connection's subscriptions of one kind on a shard.

@@ -39,5 +39,5 @@ func remove[S subscribed](partitions *[]S, s S, which list) {
 	last := list[len(list)-1]
 	list[index], last.base().indexes[which] = last, index
 	clear(list[len(list)-1:])
-	*partitions = list[:len(list)-1]
+	*partitions = core.ShrinkSmallSlice(list[:len(list)-1])
 }

@@ -95,14 +95,15 @@ const endedSlack = 16
 func MostlyEnded(partitions, live int) bool { return partitions > 2*live+endedSlack }
 
 // Purge removes ended partitions once they outnumber the others. They can pile up because every
-// seek by a client that has no credit leaves an ended entry in the list.
+// seek by a client that has no credit leaves an ended entry in the list. Purge also frees the capacity
+// that the live partitions can't use.
 func (r *RoundRobin[S]) Purge(live int) {
-	if !MostlyEnded(r.ready.Len(), live) {
-		return
-	}
-	for n := r.ready.Len(); n > 0; n-- {
-		if s := r.ready.Pop(); !s.base().Ended {
-			r.ready.Push(s)
+	if MostlyEnded(r.ready.Len(), live) {
+		for n := r.ready.Len(); n > 0; n-- {
+			if s := r.ready.Pop(); !s.base().Ended {
+				r.ready.Push(s)
+			}
 		}
 	}
+	r.ready.ShrinkTo(live)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -120,4 +121,25 @@ func TestEndedSharesAreForgotten(t *testing.T) {
 		}
 	}
 	t.Error("the share that lives is gone")
+}
+
+func TestRemovedPartitionsLeaveNoCapacity(t *testing.T) {
+	s := Subscription[*testShare]{Shard: new(port.Shard)}
+	var r RoundRobin[*testShare]
+	var source []*testShare
+	usage := netiotest.Measure(func() {
+		for id := range core.PartitionID(10_000) {
+			h := &testShare{id: id}
+			s.Add(h, &source)
+			r.Push(h)
+		}
+		for len(s.Partitions) > 1 {
+			s.Remove(s.Partitions[0], &source)
+			r.Purge(len(s.Partitions))
+		}
+	})
+	if usage.Retained > 16<<10 || cap(s.Partitions) > 16 || cap(source) > 16 {
+		t.Errorf("one partition keeps lists of %d and %d entries (%v), want at most 16 entries and 16 KiB",
+			cap(s.Partitions), cap(source), usage)
+	}
 }

@@ -151,3 +151,27 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 		t.Errorf("got %d records of %d partitions", len(got), partitions)
 	}
 }
+
+// A subscription pays only for its current partitions, so it must not keep the ones that it has removed.
+func TestRemovedPartitionsDoNotStayParked(t *testing.T) {
+	n := shardtest.New(t, 1)
+	partitions := n.Create("jobs", 300).Partitions
+	w := n.Worker(partitions[0].ID, 1)
+	for _, p := range partitions {
+		shardtest.ProduceN(n, p.ID, 1, 1, 10)
+		w.ID = p.ID
+		w.Lease(0)
+	}
+	s := n.Machines[0].Parts(partitions[0].ID).Queue.ByName()["g"].Shares()[0]
+	if got := s.ListCapacity(); got < len(partitions) {
+		t.Fatalf("%d partitions are parked without credit, want %d", got, len(partitions))
+	}
+	for _, p := range partitions[1:] {
+		w.ID = p.ID
+		leave := w.Request(mail.RequestUnlease)
+		n.Machines[0].Receive(&leave)
+	}
+	if got := s.ListCapacity(); got > 64 {
+		t.Errorf("one partition keeps lists of %d entries, want at most 64", got)
+	}
+}

@@ -73,3 +73,8 @@ func (x *queueGroup) ReadArchived(from int64, done func(proto.Batch, int64, *pro
 func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
 	x.writeArchived(batch, done)
 }
+
+// ListCapacity returns the capacity of the parked and departed lists of a consumer's subscription.
+func (s *consumer) ListCapacity() int {
+	return cap(s.subscription.parked) + cap(s.subscription.departed)
+}

@@ -107,7 +107,8 @@ type queueGroup struct {
 	counts    progress.QueueCounts
 	index     int // index in partition.list
 
-	pruneAt int // length of departed at which pruneDeparted scans the window
+	membersPeak int // see core.ShrinkMap
+	pruneAt     int // length of departed at which pruneDeparted scans the window
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.

@@ -335,12 +335,19 @@ func (l *leaseSubscription) unparkAll() {
 func (s *consumer) park() {
 	l := s.subscription
 	s.waiting = false
-	if push.MostlyEnded(len(l.parked), len(l.Partitions)) {
-		l.parked = slices.DeleteFunc(l.parked, func(other *consumer) bool {
-			return other.Ended
-		})
-	}
+	l.purgeParked()
 	l.parked = append(l.parked, s)
+}
+
+// purgeParked removes ended consumers from the parked list once they outnumber the others. It also frees
+// the capacity that the remaining partitions can't use.
+func (l *leaseSubscription) purgeParked() {
+	if push.MostlyEnded(len(l.parked), len(l.Partitions)) {
+		l.parked = slices.DeleteFunc(l.parked, func(s *consumer) bool { return s.Ended })
+	}
+	if push.MostlyEnded(cap(l.parked)/2, max(len(l.parked), len(l.Partitions))) {
+		l.parked = append([]*consumer(nil), l.parked...)
+	}
 }
 
 func (s *consumer) markReady() {
@@ -385,6 +392,7 @@ func (s *consumer) end(abandon bool) {
 		s.forget()
 	}
 	q.ready.Purge(len(q.consumers))
+	l.purgeParked()
 	if len(q.consumers) == 0 {
 		for _, v := range q.levels {
 			if v.window.Shrink(); v.window.Size() == 0 {
@@ -422,9 +430,11 @@ func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
 	same := func(other *consumer) bool { return other == s }
 	q.departed, l.departed = slices.DeleteFunc(q.departed, same), slices.DeleteFunc(l.departed, same)
+	q.departed, l.departed = core.ShrinkSmallSlice(q.departed), core.ShrinkSmallSlice(l.departed)
 	if q.members[s.member] == s {
 		if q.members[s.member] = s.older; s.older == nil {
 			delete(q.members, s.member)
+			q.members = core.ShrinkSmallMap(q.members, &q.membersPeak)
 		}
 		return
 	}

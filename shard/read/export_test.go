@@ -1,6 +1,7 @@
 package read
 
 import (
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/push"
 )
@@ -20,3 +21,6 @@ func (x *subscribedPartition) Subscription() *subscription            { return x
 func (x *Partition) Shares() []*subscribedPartition                   { return x.subscribers }
 func (x *subscription) Ready() *push.RoundRobin[*subscribedPartition] { return &x.ready }
 func (x *Partition) Lookups() int                                     { return x.shard.lookups }
+
+func (x *Shard) SourcesCapacity(r *mail.Request) int { return cap(x.watcher(r).set.sources) }
+func (x *Partition) Machine() *Shard                 { return x.shard }

@@ -20,7 +20,7 @@ type fetch struct {
 	timer     port.Timer
 	partition *Partition
 	client    *port.Connection
-	connIndex int // index in the connection's fetches
+	link      port.FetchLink // in the connection's fetches
 
 	set  *fetchSet // nil unless the fetch reads one part of a set
 	part int
@@ -98,7 +98,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 		min(max(r.Wait, 0), int64(m.Options.FetchWaitMax))
 	f.waitExpired = f.bytesMin == 0 || f.deadline <= m.Now
 	f.client = client
-	client.AddFetch(f)
+	client.AddFetch(f, &f.link)
 	return f
 }
 
@@ -339,7 +339,7 @@ func (f *fetch) end() {
 	f.done = true
 	m.Wheel.Disarm(&f.timer)
 	f.download.Cancel()
-	f.client.RemoveFetch(f.connIndex)
+	f.client.RemoveFetch(&f.link)
 	m.ReleaseConnection(f.client)
 	if f.set != nil {
 		f.set.ended(f)
@@ -348,9 +348,6 @@ func (f *fetch) end() {
 		f.release()
 	}
 }
-
-// SetIndex records the fetch's new index in its connection.
-func (f *fetch) SetIndex(index int) { f.connIndex = index }
 
 // Cancel ends the fetch without a response, because its connection has closed.
 func (f *fetch) Cancel() {

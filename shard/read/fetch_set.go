@@ -13,6 +13,9 @@ const (
 
 	// setPartsPerTurn limits the partitions of a set that one turn starts.
 	setPartsPerTurn = 1024
+
+	// setSourcesKeep is the capacity of fetchSet.sources that a connection without watches keeps.
+	setSourcesKeep = 32
 )
 
 // fetchSet serves a RequestFetchSet. It routes each part like a FETCH, so the same checks apply,
@@ -160,4 +163,7 @@ func (s *fetchSet) finish() {
 	}
 	clear(s.sources)
 	s.parts, s.sources, s.batches = nil, s.sources[:0], nil
+	if cap(s.sources) > setSourcesKeep+3*len(w.watches) { // only watches are charged to a budget
+		s.sources = nil
+	}
 }

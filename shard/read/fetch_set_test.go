@@ -1,6 +1,7 @@
 package read_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -22,5 +23,19 @@ func TestRecordsKeepTheirBoundsIfThePartitionRetiresDuringASet(t *testing.T) {
 	// Available tells the reactor to read the retired partition again.
 	if p := set.Parts[0]; p.Batches == nil || p.Available != 1 || p.HighWatermark != 3 || p.LogStartOffset != 0 {
 		t.Fatalf("got %+v, want records, the bounds [0, 3) and 1 available byte", p)
+	}
+}
+
+// A connection that polls has no watches, so nothing pays for the memory of its last set.
+func TestSetWithoutWatchesKeepsNoMemory(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	set := &mail.FetchSet{Parts: slices.Repeat([]mail.FetchPart{{Partition: id, LeaderEpoch: -1, ReadyBytes: 1}}, 1000)}
+	r := &mail.Request{Kind: mail.RequestFetchSet, Body: set}
+	n.Send(r)
+	n.RunUntilIdle()
+	got := n.Machines[0].Parts(id).Readers.Machine().SourcesCapacity(r)
+	if last := set.Parts[999].Outcome; last != mail.FetchWatched || got != 0 {
+		t.Errorf("the last part has outcome %d and %d sources are kept, want a finished set and none", last, got)
 	}
 }
