@@ -117,8 +117,8 @@ var table = [Uses]row{
 		rules: rules{leave: 2, principal: 2, admin: 2, small: 16 * kib, essential: 4 * kib, perClient: true},
 	},
 	Subscriptions: {
-		name:     "Subscriptions, 1 KiB each",
-		whenFull: "New ones get `OVERLOADED`.",
+		name:     "Subscriptions, 1 KiB each, and the state of Kafka producers and share consumers",
+		whenFull: "New subscriptions get `OVERLOADED`. Share consumers get fewer records and no new partitions. An evicted producer can't continue its sequence.",
 		scope:    perReactor, limitShare: 8, atLeast: 16 * mib,
 		rules: rules{leave: 2, anyone: 1, principal: 1, admin: 1, essential: 2 * kib, perClient: true},
 	},
@@ -129,7 +129,7 @@ var table = [Uses]row{
 		rules: rules{essential: 8 * kib, perClient: true, overdrawTo: 4 * mib},
 	},
 	KafkaWatches: {
-		name:     "Partitions that Kafka consumers wait on, 256 bytes each",
+		name:     "Partitions that Kafka consumers wait on, 768 bytes each",
 		whenFull: "The broker polls them every 100 ms.",
 		scope:    perReactor, limitShare: 8, atLeast: 32 * mib,
 		rules: rules{leave: 2, anyone: 1, principal: 1, essential: 8 * kib, perClient: true},

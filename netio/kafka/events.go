@@ -89,9 +89,17 @@ func (s *session) Tick() {
 		s.call.resume()
 	}
 	s.advance() // the client may have read enough to unblock requests
-	if idle >= shrinkIdleTime {
-		s.exchanges.Shrink()
+	if s.conn.TrimDue() {
+		s.trim()
 	}
+}
+
+// trim frees the memory that the session no longer needs.
+func (s *session) trim() {
+	s.exchanges.Trim()
+	s.sweepFirstBatches()
+	s.redirects.expire(s.reactor.Uptime())
+	s.share.trim()
 }
 
 // idleTimeout is the idle timeout of a connection. Kafka clients send no pings, and expect their

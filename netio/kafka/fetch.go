@@ -13,7 +13,9 @@ const (
 
 	// fetchPartsKeep is the number of partitions up to which a Fetch's slices are always kept for the
 	// next Fetch.
-	fetchPartsKeep = 1024
+	fetchPartsKeep = 8
+	// headBytesKeep is the capacity of fetch.heads that is kept for each partition.
+	headBytesKeep = 256
 )
 
 // fetch is the Fetch request being served. It responds when its partitions together have the
@@ -126,6 +128,8 @@ func (f *fetch) begin(x *exchange) {
 		s.end("malformed request", nil)
 		return
 	}
+	s.reactor.PutBuffer(x.body) // it can be far larger than the request, and the wait can be long
+	x.body = nil
 	s.call = f // from here on, dropping the watches leaves the parts alone
 	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {
 		return
@@ -252,7 +256,11 @@ func (f *fetch) storeBatches(p *fetchPart, shard core.ShardID, batches *mail.Bat
 // shrink frees the slices that are kept for the next Fetch, unless they are small or the
 // connection's watches account for their memory.
 func (f *fetch) shrink() {
-	if cap(f.parts) > max(fetchPartsKeep, 2*len(f.session.watches.all)) {
+	clear(f.topics) // the names of unknown topics can be long
+
+	// A slice that has grown by appending can have a little more than twice the capacity that it needs.
+	keep := max(fetchPartsKeep, 3*len(f.session.watches.all))
+	if cap(f.parts) > keep || cap(f.heads) > keep*headBytesKeep {
 		f.parts, f.topics, f.sets, f.heads, f.splices = nil, nil, nil, nil, nil
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -25,14 +26,11 @@ const (
 
 // redirects holds, by partition, the Reactor.Uptime before which a connection is not redirected.
 type redirects struct {
-	until    map[core.PartitionID]int64
-	expireAt int64 // when every entry has expired
+	until   map[core.PartitionID]int64
+	sweepAt int64 // when expire next looks for expired entries
 }
 
 func (r *redirects) allow(id core.PartitionID, now int64) bool {
-	if now >= r.expireAt {
-		r.until = nil
-	}
 	until, known := r.until[id]
 	return now >= until && (known || len(r.until) < redirectsMax)
 }
@@ -41,7 +39,19 @@ func (r *redirects) record(id core.PartitionID, now int64) {
 	if r.until == nil {
 		r.until = make(map[core.PartitionID]int64)
 	}
-	r.until[id], r.expireAt = now+redirectCooldown, now+redirectCooldown
+	r.until[id] = now + redirectCooldown
+}
+
+// expire periodically frees the entries that have expired.
+func (r *redirects) expire(now int64) {
+	if r.until == nil || now < r.sweepAt {
+		return
+	}
+	before := len(r.until)
+	if maps.DeleteFunc(r.until, func(_ core.PartitionID, until int64) bool { return now >= until }); len(r.until) < before {
+		r.until = core.CompactMap(r.until)
+	}
+	r.sweepAt = now + redirectCooldown/4
 }
 
 // parseRack reads the client's rack, which follows the topics in the request. It returns nil if

@@ -17,7 +17,7 @@ func (s *session) begin(h header) *exchange {
 		s.end("the client has too many requests in flight", nil)
 		return nil
 	}
-	x := s.reactor.getExchange()
+	x := s.reactor.getExchange(h.api)
 	x.header, x.received = h, s.reactor.Now()
 	x.number = (s.first + uint32(s.exchanges.Len())) & numberMask
 	s.exchanges.Push(x)

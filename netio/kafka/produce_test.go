@@ -105,14 +105,13 @@ func TestBatchOfAnEvictedProducerCannotOvertakeARejectedOne(t *testing.T) {
 }
 
 func TestRejectedBatchesLeaveRoomForNewProducersAndExpire(t *testing.T) {
-	s := session{firstBatches: map[topicPartition]firstBatch{}}
-	for number := int32(0); s.hasRoomForFirstBatch(40, 0); number++ {
-		s.firstBatches[topicPartition{"t", number}] = firstBatch{}
+	b := newBench(t)
+	f := &b.session.firstBatches
+	b.sendFirstBatches("unknown", 40, firstBatchesMax)
+	if f.hasRoom(40) || !f.hasRoom(0) {
+		t.Errorf("%d entries, want room only for new producers", len(f.byPartition))
 	}
-	if !s.hasRoomForFirstBatch(0, 0) {
-		t.Error("there is no room for a new producer")
-	}
-	if !s.hasRoomForFirstBatch(40, firstBatchWait) {
+	if b.tickFor(firstBatchWait + firstBatchSweepInterval); !f.hasRoom(40) {
 		t.Error("expired entries still take room")
 	}
 }

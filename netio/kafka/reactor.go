@@ -15,6 +15,11 @@ const (
 	// pooledExchangesMax and pooledPartsMax limit the number and size of pooled exchanges.
 	pooledExchangesMax = 256
 	pooledPartsMax     = 1024
+	// The slices of pooled exchanges may use 1/pooledBytesShare of the maximum for requests, but at least
+	// pooledBytesMin. pooledPartBytes is the size of one of their elements.
+	pooledBytesShare = 16
+	pooledBytesMin   = 1 << 20
+	pooledPartBytes  = 96
 
 	// namesMax limits a reactor's cache of topic names.
 	namesMax = 10_000
@@ -29,11 +34,14 @@ type reactor struct {
 	settings Settings
 	log      *slog.Logger
 
-	exchanges []*exchange       // pool
-	names     map[string]string // interned topic names, to avoid allocations
-	held      int               // sum over all sessions
-	unacked   int               // sum over all sessions
-	logged    int64             // Reactor.Uptime of the last log line
+	// Produce exchanges have their own pool, so that a request that waits doesn't keep their slices.
+	produceExchanges, otherExchanges []*exchange
+	pooledParts                      int // the capacity of the slices in produceExchanges
+
+	names   map[string]string // interned topic names, to avoid allocations
+	held    int               // sum over all sessions
+	unacked int               // sum over all sessions
+	logged  int64             // Reactor.Uptime of the last log line
 
 	memoryWaits  map[*netio.Principal]*list.List // of *memoryWait; no list is empty
 	reservations int                             // exchanges that have a large reservation
@@ -53,25 +61,38 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		logged: -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
 
-func (r *reactor) getExchange() *exchange {
-	if n := len(r.exchanges); n > 0 {
-		x := r.exchanges[n-1]
-		r.exchanges = r.exchanges[:n-1]
-		return x
+func (r *reactor) exchangePool(a api) *[]*exchange {
+	if a == apiProduce {
+		return &r.produceExchanges
 	}
-	return &exchange{}
+	return &r.otherExchanges
+}
+
+func (r *reactor) getExchange(a api) *exchange {
+	pool := r.exchangePool(a)
+	last := len(*pool) - 1
+	if last < 0 {
+		return &exchange{}
+	}
+	x := (*pool)[last]
+	(*pool)[last], *pool = nil, (*pool)[:last]
+	r.pooledParts -= cap(x.topics) + cap(x.parts)
+	return x
 }
 
 func (r *reactor) putExchange(x *exchange) {
 	r.PutBuffer(x.body)
 	r.endReservation(x)
-	if len(r.exchanges) >= pooledExchangesMax || cap(x.topics)+cap(x.parts) > pooledPartsMax {
+	pool, parts := r.exchangePool(x.api), cap(x.topics)+cap(x.parts)
+	if len(*pool) >= pooledExchangesMax || parts > pooledPartsMax ||
+		(r.pooledParts+parts)*pooledPartBytes > max(pooledBytesMin, r.Memory.Requests.Max/pooledBytesShare) {
 		return
 	}
 	clear(x.topics)
 	clear(x.parts)
 	*x = exchange{topics: x.topics[:0], parts: x.parts[:0]}
-	r.exchanges = append(r.exchanges, x)
+	*pool = append(*pool, x)
+	r.pooledParts += parts
 }
 
 // The topic method looks up a topic by name, and returns nil if there is none. It also returns the

@@ -2,9 +2,9 @@ package kafka
 
 import (
 	"log/slog"
-	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -15,9 +15,6 @@ const (
 	// protocol cannot announce these limits to clients.
 	exchangesMax = 10_000
 	partsMax     = 100_000
-
-	// shrinkIdleTime is the idle time after which a session frees the memory that a burst needed.
-	shrinkIdleTime = int64(time.Second)
 )
 
 // session implements Kafka's protocol on one connection. Responses are sent in request order.
@@ -35,16 +32,18 @@ type session struct {
 	producing, consuming bool // for the metrics
 
 	in        parser
-	exchanges core.Queue[*exchange]
+	exchanges core.ElasticQueue[*exchange]
 	first     uint32 // number of the oldest exchange
 	parts     int    // topics and batches of all exchanges
 	unacked   int    // batch bytes in flight to shards
 	held      int    // request bytes other than batches
 
-	firstBatches      map[topicPartition]firstBatch // see trackBatchHeader
-	firstBatchesSwept int64                         // Reactor.Uptime
-	exactTimes        bool                          // the client library is known to write exact batch headers
-	unaudited         []proto.AccessChange          // changes of users and grants that await their outcome
+	// kept is the memory of firstBatches and the share session, which outlive their requests.
+	kept memory.Reservation
+
+	firstBatches firstBatches
+	exactTimes   bool                 // the client library is known to write exact batch headers
+	unaudited    []proto.AccessChange // changes of users and grants that await their outcome
 
 	transaction *mail.Transaction // of the last transactional Produce request, without a producer
 	challenges  challenges
@@ -91,10 +90,19 @@ func (s *session) drop() {
 	}
 	s.watches = watches{session: s}
 	s.share.close()
+	s.firstBatches = firstBatches{}
+	s.reactor.Memory.Subscriptions.Release(&s.kept)
 	for s.exchanges.Len() > 0 {
 		s.reactor.putExchange(s.exchanges.Pop())
 	}
 }
+
+// keep reserves memory for state that outlives its request, and reports whether there is any.
+func (s *session) keep(bytes int) bool {
+	return s.conn.Reserve(&s.reactor.Memory.Subscriptions, &s.kept, bytes)
+}
+
+func (s *session) releaseKept(bytes int) { s.reactor.Memory.Subscriptions.Shrink(&s.kept, bytes) }
 
 // end closes the connection and logs the reason, which Kafka's protocol cannot carry.
 func (s *session) end(why string, e *proto.Error) {

@@ -118,11 +118,15 @@ func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
 
 // lend allows the next shard that may have records to deliver as many as the request can accept.
 func (f *shareFetch) lend() {
-	for f.wants != 0 && f.lent == 0 {
+	if f.wants == 0 || f.lent != 0 {
+		return
+	}
+	records := f.affordable(int(min(f.request.MaxRecords, shareFetchRecordsMax)))
+	for records > 0 && f.lent == 0 {
 		f.creditShard = core.ShardID((int(f.creditShard) + 1) % f.session.reactor.Shards())
 		if f.wants&(1<<f.creditShard) != 0 {
 			f.wants &^= 1 << f.creditShard
-			f.lent = uint32(min(f.request.MaxRecords, shareFetchRecordsMax))
+			f.lent = uint32(records)
 			f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseCredit, Records: f.lent})
 		}
 	}
@@ -205,17 +209,13 @@ func (f *shareFetch) add(d delivery) bool {
 		core.Assert(err == nil, "shards deliver whole batches")
 		r.next, rest = batch.NextOffset(), after
 	}
-	f.records -= len(d.part.attempts)
 	for _, leased := range d.ranges {
 		r.AcquiredRecords = append(r.AcquiredRecords,
 			kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
 				FirstOffset: leased.BaseOffset, LastOffset: leased.NextOffset - 1,
 				DeliveryCount: int16(min(leased.Attempt, math.MaxInt16))})
-		for offset := leased.BaseOffset; offset < leased.NextOffset; offset++ {
-			d.part.attempts[offset] = leased.Attempt
-		}
 	}
-	f.records += len(d.part.attempts)
+	f.noteAttempts(d.part, d.ranges)
 	return true
 }
 

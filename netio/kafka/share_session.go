@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -19,6 +20,12 @@ const (
 	// shareRecordsMax limits a session's unacknowledged records. Above it, the session is closed
 	// and the client opens a new one.
 	shareRecordsMax = 100_000
+	// shareRecordsMin is how many unacknowledged records a session can have while memory is short.
+	shareRecordsMin = 32
+
+	// These estimate the memory of a session's partition, and of an entry in its attempts.
+	sharePartBytes   = 384
+	shareRecordBytes = 40
 )
 
 // shareSession is a share consumer's session. It is one lease subscription (mail.Lease), and ends
@@ -37,6 +44,7 @@ type shareSession struct {
 	groupState mail.ShareGroup // the coordinator's last response
 	deliveries []delivery      // leased, and not sent yet
 	records    int             // total entries in the parts' attempts
+	reserved   int             // bytes in session.kept
 	lockMillis int32           // of the last delivery
 	bytesMax   int             // response limit when partitions were last added
 
@@ -55,6 +63,8 @@ type sharePart struct {
 	leasing      bool             // it is in the subscription, or about to be
 	err          *proto.Error     // not yet reported to the client
 	attempts     map[int64]uint32 // by offset, for sent records; needed to settle them
+	capacity     int              // the entries of attempts that memory is reserved for
+	peak         int              // the most entries since the last trim
 	acknowledged uint64           // the last request that acknowledged records here
 }
 
@@ -104,10 +114,56 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 		return h.byID[partition.ID], e
 	case e != nil:
 		return nil, e
+	case !h.session.keep(sharePartBytes):
+		return nil, netio.ErrOverloaded
 	}
-	p := &sharePart{topic: topic.Topic, number: number, attempts: make(map[int64]uint32)}
+	h.reserved += sharePartBytes
+	p := &sharePart{topic: topic.Topic, number: number}
 	h.parts, h.byID[partition.ID] = append(h.parts, p), p
 	return p, nil
+}
+
+// affordable lowers a number of records to lease if there is no memory to remember their attempts.
+func (h *shareSession) affordable(records int) int {
+	s, essential := h.session, max(0, shareRecordsMin-h.records)
+	if records <= essential || s.reactor.Memory.Subscriptions.Fits(s.conn.MemoryPrincipal(), records*shareRecordBytes) {
+		return records
+	}
+	return essential
+}
+
+// noteAttempts stores the attempts of records that are being sent, and counts their memory.
+func (h *shareSession) noteAttempts(p *sharePart, ranges []proto.LeasedRange) {
+	if p.attempts == nil {
+		p.attempts = make(map[int64]uint32)
+	}
+	h.records -= len(p.attempts)
+	for _, leased := range ranges {
+		for offset := leased.BaseOffset; offset < leased.NextOffset; offset++ {
+			p.attempts[offset] = leased.Attempt
+		}
+	}
+	h.records += len(p.attempts)
+	if p.peak = max(p.peak, len(p.attempts)); p.peak > p.capacity {
+		s, bytes := h.session, (p.peak-p.capacity)*shareRecordBytes
+		s.reactor.Memory.Subscriptions.Charge(&s.kept, s.conn.MemoryPrincipal(), bytes)
+		p.capacity, h.reserved = p.peak, h.reserved+bytes
+	}
+}
+
+// trim shrinks the attempts that have been mostly empty since the previous call; h may be nil.
+func (h *shareSession) trim() {
+	if h == nil {
+		return
+	}
+	for _, p := range h.parts {
+		if p.capacity > 0 && p.peak <= p.capacity/4 {
+			bytes := (p.capacity - len(p.attempts)) * shareRecordBytes
+			h.session.releaseKept(bytes)
+			p.attempts, p.capacity, h.reserved = core.CompactMap(p.attempts), len(p.attempts), h.reserved-bytes
+		}
+		p.peak = len(p.attempts)
+	}
 }
 
 // forget removes a partition. Its records that were already sent can still be acknowledged.
@@ -202,7 +258,8 @@ func (h *shareSession) close() {
 			h.submit(core.ShardID(shard), mail.Request{Kind: mail.RequestUnlease})
 		}
 	}
-	h.session.share = nil
+	h.session.releaseKept(h.reserved)
+	h.session.share, h.reserved = nil, 0
 }
 
 // shareCodeOf maps a partition's error for a share consumer, which retries only a few codes.

@@ -16,8 +16,9 @@ const (
 	// two fetches, so that partitions that the client no longer reads don't stay watched.
 	watchLifetime = int64(30 * time.Second)
 
-	// watchBytes covers the reactor's and the shard's memory for a watch.
-	watchBytes = 256
+	// watchBytes covers the reactor's and the shard's memory for a watch, including the slices that
+	// fetch.shrink keeps for it.
+	watchBytes = 768
 
 	// pollInterval is the minimum time between two polls by a Fetch without watches. It is shorter
 	// than the reactor's tick, so the Fetch polls on every tick.
