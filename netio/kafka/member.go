@@ -44,10 +44,10 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	}
 	// All members wait at the same time, so neither the request's bytes nor m may stay in memory.
 	x, member := *s.exchanges.Front(), m.MemberID
-	if x.join = command; x.memory.Large() {
-		s.reactor.PutBuffer(x.body)
+	s.reactor.PutBuffer(x.body)
+	if x.join, x.body = command, nil; x.memory.Large() {
 		s.releaseHeld(x.held)
-		x.body, x.held = nil, 0
+		x.held = 0
 	}
 	s.forward(command, func(e *proto.Error) kmsg.Response {
 		if !e.Code.Retriable() { // the response has no error message field

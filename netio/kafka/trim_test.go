@@ -132,6 +132,14 @@ func TestWaitingFetchKeepsNoPooledMemory(t *testing.T) {
 	}
 }
 
+func TestWaitingJoinKeepsNoPooledBuffer(t *testing.T) {
+	b := newMemoryBench(t)
+	b.receive(request(1, &kmsg.JoinGroupRequest{Version: 5, Group: "g", ProtocolType: "consumer"}))
+	if x := *b.session.exchanges.Front(); x.join == nil || x.body != nil {
+		t.Errorf("got a buffer of %d bytes (waiting: %v), want a waiting request without one", cap(x.body), x.join != nil)
+	}
+}
+
 func TestFetchOfUnknownPartitionsKeepsNoMemory(t *testing.T) {
 	many, long := fetchFrom(12, 0, make([]int64, 500)...), fetchFrom(12, 0, 0)
 	many.Topics[0].Topic, long.Topics[0].Topic = "unknown", strings.Repeat("t", 4000)
