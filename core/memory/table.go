@@ -132,7 +132,7 @@ var table = [Uses]row{
 	KafkaWatches: {
 		name:     "Partitions that Kafka consumers wait on, 768 bytes each",
 		whenFull: "The broker polls them every 100 ms.",
-		scope:    perReactor, limitShare: 8, atLeast: 32 * mib,
+		scope:    perReactor, limitShare: 3, atLeast: 96 * mib,
 		rules: rules{leave: 2, anyone: 1, principal: 1, essential: 8 * kib, perClient: true},
 	},
 	Unsent: {
