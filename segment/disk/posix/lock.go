@@ -66,7 +66,7 @@ func takeWriteLock(root *os.Root) (*os.File, error) {
 	}
 	if err := lockWrites(int(file.Fd())); err != nil {
 		_ = file.Close()
-		return nil, fmt.Errorf("cannot wait for earlier writes to the data directory: %w", err)
+		return nil, fmt.Errorf("cannot lock the data directory for writing: %w", err)
 	}
 	return file, nil
 }
