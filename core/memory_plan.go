@@ -165,11 +165,12 @@ func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 }
 
 // planLateGrowth provides for connections and state that arrive after requests have emptied the pool. The arenas
-// shrink to pay for them. Connections can't be rejected, so the pool sets aside what they could need beyond that.
+// shrink to pay for them. If that is not enough, the pool sets memory aside for connections, which can't be rejected.
 func (p *MemoryPlan) planLateGrowth() {
-	left := p.arenaYield() - p.Connections*p.ConnectionBytes
-	p.StateShortage = min(max(0, left), p.Overdraft)
-	each := min(max(0, -left), p.Pool-p.poolMin()) / p.process.Reactors
+	connections := p.Connections * p.ConnectionBytes
+	left := p.arenaYield() - connections
+	each := min(max(0, p.Overdraft-left), connections, p.Pool-p.poolMin()) / p.process.Reactors
+	p.StateShortage = min(max(0, left+each*p.process.Reactors), p.Overdraft)
 	p.Budgets[memory.Connections].Guaranteed = each
 	p.Pool -= each * p.process.Reactors
 }
@@ -187,7 +188,7 @@ func (p *MemoryPlan) planPool(c *Config) {
 	limit, pairs := int(c.Memory.Limit), int64(p.process.Shards*p.process.Reactors)
 	poolMin, spare := p.poolMin(), limit-p.Total()
 
-	// Incoming batches keep half of their memory in any case. What the pool's minimum needs of the
+	// Incoming batches keep half of their memory, however much state there is. What the pool's minimum needs of the
 	// other half is moved to the heap right away.
 	lendable := p.Ingest - max(p.Ingest/2, p.minIngestBytes(c, pairs))
 	moved := min(lendable, (int64(max(0, poolMin-spare))+pairs-1)/pairs)
@@ -195,7 +196,8 @@ func (p *MemoryPlan) planPool(c *Config) {
 	p.IngestGuaranteed = min(p.IngestGuaranteed, p.Ingest)
 	p.IngestLendable = int((lendable - moved) * pairs)
 	p.IngestMin = max(p.Ingest/8, ingestMin)
-	p.IngestKept = max(p.IngestMin, p.minIngestBytes(c, pairs))
+	largest := int64(SlabClassBytes(BatchRoomBytes+int(c.LargestBatch()))) + SlabClassBytesMax
+	p.IngestKept = min(max(p.IngestMin, p.minIngestBytes(c, pairs), largest), p.Ingest+moved-lendable)
 
 	// However much state there is, the pool keeps a reserve for connections and requests.
 	reserve := max(limit/16, p.Connections*p.ConnectionBytes)

@@ -111,6 +111,10 @@ func TestBudgetsFitEveryAcceptedLimit(t *testing.T) {
 				if p.Total() > int(limit) || programBytes+p.arenas()+p.Heap > int(limit) {
 					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, limit, p.Total(), p.Heap)
 				}
+				lent := p.Ingest - int64(p.IngestLendable/c.Broker.Shards/c.Broker.Reactors)
+				if p.IngestMin > p.IngestKept || p.IngestKept > lent || p.IngestKept < min(lent, int64(c.LargestBatch())) {
+					t.Fatalf("%s%v: a short heap leaves no room for a batch of %v: %+v", settings, limit, c.LargestBatch(), p)
+				}
 				first := memory.Use(checked % int(memory.Uses))
 				most := mostGranted(p, first)
 				if most > int(limit+limit/10) || p.Overdraft < int(limit/32) {

@@ -109,7 +109,7 @@ func (f *logCopy) followLeader() {
 
 // startCopies starts queued copies while there is capacity.
 func (r *Replicator) startCopies() {
-	for len(r.copies) < copiesMax && r.copyQueue.count > 0 && (len(r.copies) == 0 || r.countCopyMemory() > 0) {
+	for len(r.copies) < copiesMax && r.copyQueue.count > 0 {
 		f := *r.copyQueue.at(0)
 		r.copyQueue.drop(1)
 		begin := f.log.store.BeginCopy

@@ -88,11 +88,12 @@ func TestCopyIsAsFastAsCatchUpOverALongLink(t *testing.T) {
 // lossyLinks counts a leader's pieces, and drops one of them.
 type lossyLinks struct {
 	Links
-	pieces, drop int
+	pieces, drop, largest int
 }
 
 func (l *lossyLinks) Send(to link.Address, kind link.MessageKind, body []byte) bool {
 	if kind == messagePiece {
+		l.largest = max(l.largest, len(body))
 		if l.pieces++; l.pieces == l.drop {
 			return true
 		}
@@ -125,7 +126,9 @@ func TestCopySendsNothingAheadIfEitherSideLacksMemory(t *testing.T) {
 		if s.pass(pieceTimeout / 2); links.pieces != 1 {
 			t.Errorf("node %d is short: the leader has sent %d pieces before the retry, want 1", short, links.pieces)
 		}
-		s.until("the copy", s.same)
+		if s.until("the copy", s.same); short == 0 && links.largest > 2*smallPieceBytes {
+			t.Errorf("a leader without memory has sent a piece of %d bytes", links.largest)
+		}
 		if s.pass(pieceTimeout); pool.Free() != 0 {
 			t.Errorf("node %d still has %d bytes after the copy", short, -pool.Free())
 		}

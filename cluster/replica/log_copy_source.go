@@ -57,7 +57,7 @@ func (s *copySource) mayRead() bool {
 	c := s.peer
 	return s.hasNext && len(s.started) <= int(s.window.ahead) && !s.log.AwaitsWholeState() &&
 		c.pieceReads*pieceBytes+len(c.outbox.body) < catchUpBytesMax &&
-		(c.pieceReads+c.queuedPieceBytes() == 0 || s.log.replicator.countCopyMemory() > 0)
+		(len(s.started) == 0 || s.log.replicator.countCopyMemory() > 0)
 }
 
 // offerCopy tells a follower that it must copy the log. Each periodic check repeats it.
@@ -138,9 +138,15 @@ func (r *Replicator) continueCopy(s *copySource) {
 func (r *Replicator) readPiece(s *copySource, charged int) {
 	l, c, w, restarts := s.log, s.peer, s.window.pieceRequest, s.restarts
 	w.from, s.started, s.hasNext = s.next, append(s.started, s.next), false
+	bytes := cmp.Or(charged, pieceBytes)
+	if r.countCopyMemory() == 0 {
+		bytes = min(bytes, smallPieceBytes)
+	}
 	c.pieceReads++
-	l.store.ReadPiece(l.log, w.from, cmp.Or(charged, pieceBytes), &s.round, func(piece *transfer.Piece, err error) {
+	r.pieceReadBytes += bytes
+	l.store.ReadPiece(l.log, w.from, bytes, &s.round, func(piece *transfer.Piece, err error) {
 		c.pieceReads--
+		r.pieceReadBytes -= bytes
 		current := restarts == s.restarts
 		if err != nil || c.node.shards == 0 || !current && w.from != s.window.from {
 			if current {

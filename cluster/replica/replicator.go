@@ -44,6 +44,8 @@ type Replicator struct {
 	// copyBudget is the bytes that learners may still be sent. It is negative after an overshoot.
 	copyBudget int64
 	throttled  ring[followerID] // learners waiting for budget
+	// pieceReadBytes is the size of the pieces that are being read for all followers.
+	pieceReadBytes int
 
 	waits      pool[wait]
 	deliveries pool[delivery]

@@ -119,7 +119,7 @@ var table = [Uses]row{
 	},
 	Subscriptions: {
 		name:     "Subscriptions, 1 KiB each, and the state of Kafka producers and share consumers",
-		whenFull: "New subscriptions get `OVERLOADED`. Share consumers get fewer records and no new partitions. An evicted producer can't continue its sequence.",
+		whenFull: "New subscriptions get `OVERLOADED`. Share consumers get fewer records, or wait for a new session. An evicted producer can't continue its sequence.",
 		scope:    perReactor, limitShare: 8, atLeast: 16 * mib,
 		rules: rules{leave: 2, anyone: 1, principal: 1, admin: 1, essential: 2 * kib, perClient: true},
 	},
@@ -161,8 +161,9 @@ var table = [Uses]row{
 	},
 	ReplicaCopies: {
 		name:     "Replicas being copied, in pieces of 2 MiB",
-		whenFull: "Copies take turns.",
+		whenFull: "Copies send smaller pieces, and none ahead.",
 		scope:    perShard, limitShare: 8, atLeast: 64 * mib,
+		rules: rules{half: true},
 	},
 	AdminConnections: {
 		name:     "Admin port connections, 64 KiB each",

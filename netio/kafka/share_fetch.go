@@ -52,7 +52,12 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	for _, t := range m.Topics {
 		for _, requested := range t.Partitions {
 			r := f.result(t.TopicID, requested.Partition)
-			if part, e := h.part(t.TopicID, requested.Partition); e != nil {
+			if part, e := h.part(t.TopicID, requested.Partition); e == netio.ErrOverloaded {
+				// A client lists a partition only once in a session, so it needs a new session to try again.
+				h.close()
+				s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
+				return
+			} else if e != nil {
 				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
 			} else {
 				part.wanted = true

@@ -123,9 +123,10 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 	return p, nil
 }
 
-// affordable lowers a number of records to lease if there is no memory to remember their attempts.
+// affordable lowers a number of records to lease if there is no memory to remember their attempts. It always
+// allows one, because the attempts of a partition that has moved away are never acknowledged.
 func (h *shareSession) affordable(records int) int {
-	s, essential := h.session, max(0, shareRecordsMin-h.records)
+	s, essential := h.session, max(1, shareRecordsMin-h.records)
 	if records <= essential || s.reactor.Memory.Subscriptions.Fits(s.conn.MemoryPrincipal(), records*shareRecordBytes) {
 		return records
 	}

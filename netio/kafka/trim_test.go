@@ -222,13 +222,29 @@ func TestShareSessionStopsGrowingWithoutMemory(t *testing.T) {
 	if e != netio.ErrOverloaded || len(h.parts) == 0 {
 		t.Fatalf("got %v after %d partitions, want OVERLOADED after a few", e, len(h.parts))
 	}
-	for _, want := range []uint32{shareRecordsMin, 0} {
+	for _, want := range []uint32{shareRecordsMin, 1} {
 		h.wants, h.lent, b.seen = 1, 0, nil
 		(&shareFetch{shareSession: h, request: &kmsg.ShareFetchRequest{MaxRecords: 500}}).lend()
 		b.reactor.Flush()
-		if b.run(); h.lent != want || want > 0 && b.seen[0].Kind != mail.RequestLeaseCredit {
+		if b.run(); h.lent != want || b.seen[0].Kind != mail.RequestLeaseCredit {
 			t.Errorf("the shard got credit for %d records, want %d", h.lent, want)
 		}
 		h.noteAttempts(h.parts[0], []proto.LeasedRange{{NextOffset: shareRecordsMin, Attempt: 1}})
+	}
+}
+
+func TestShareConsumerOpensANewSessionIfAPartitionFindsNoMemory(t *testing.T) {
+	b := newBench(t)
+	b.views.Publish(&testView{topics: []*core.Topic{testTopic(1, "orders", 16, 100)}})
+	b.open()
+	b.reactor.Memory.Subscriptions.Max = 1
+	topic := kmsg.ShareFetchRequestTopic{TopicID: core.TopicID{1}}
+	for number := range int32(100) {
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: number})
+	}
+	r := ask(b, &kmsg.ShareFetchRequest{Version: 1, GroupID: new("g"), MemberID: new("m"), MaxRecords: 1, MaxBytes: 1 << 20,
+		Topics: []kmsg.ShareFetchRequestTopic{topic}}, kmsg.NewPtrShareFetchResponse())
+	if code(r.ErrorCode) != codeShareSessionNotFound || b.session.kept.Bytes() != 0 {
+		t.Errorf("got error %d with %d bytes reserved, want SHARE_SESSION_NOT_FOUND and none", r.ErrorCode, b.session.kept.Bytes())
 	}
 }

@@ -70,20 +70,21 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 		n.arenas = append(n.arenas, memory)
 		shares = append(shares, memory.Divide(sharing, n.budget.guaranteed, slabOrigin(reactor))...)
 		if n.options.StateMemory != nil {
-			shares[len(shares)-1].Lend(func() int64 { return n.ingestToLend() * int64(sharing) })
+			shares[len(shares)-1].Lend(func() int64 { return n.ingestToLend(int64(sharing)) })
 		}
 	}
 	return shares, nil
 }
 
-// ingestToLend returns how much of each reactor's memory for each shard the heap needs.
-func (n *Node) ingestToLend() int64 {
+// ingestToLend returns what the heap needs of a reactor's arena that serves some shards.
+func (n *Node) ingestToLend(shards int64) int64 {
+	const block = core.SlabClassBytesMax
 	state, least, threads := n.options.StateMemory, n.budget.ingestKept, n.options.Config.Broker
 	if state.PoolExhausted() {
 		least = n.budget.ingestMin
 	}
-	wanted := (state.Lent() + n.shortfallAfterCache()) / int64(threads.Reactors*threads.Shards)
-	return max(0, min(wanted, n.budget.ingest-least))
+	wanted := (state.Lent() + n.shortfallAfterCache()) / int64(threads.Reactors*threads.Shards) * shards
+	return min(wanted, max(0, n.budget.ingest-least)*shards/block*block) // the arena would round up
 }
 
 // yieldToHeap makes a shard's arenas shrink while the heap needs more than its part of the plan. The

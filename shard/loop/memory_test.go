@@ -71,9 +71,7 @@ func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 }
 
 func TestIncomingBatchesAndDownloadsGiveWayAfterTheCache(t *testing.T) {
-	c := testConfig(1, 1, func(c *core.Config) {
-		c.Memory.Limit, c.Storage.TailCache, c.Producer.MaxBatchBytes = 256*core.MiB, 16*core.MiB, 4*core.MiB
-	})
+	c := testConfig(1, 1, func(c *core.Config) { c.Memory.Limit, c.Storage.TailCache = 256*core.MiB, 16*core.MiB })
 	plan := core.PlanMemory(c)
 	pool := memory.NewPool(plan.Plan)
 	state, requests := port.NewStateMemory(plan, 1, pool), pool.Budget(memory.Requests)
@@ -87,7 +85,7 @@ func TestIncomingBatchesAndDownloadsGiveWayAfterTheCache(t *testing.T) {
 	n.connectBucket(new(Loop), &ports, 40<<20)
 	for i, step := range []struct {
 		shortfall, requests, ingest, cold int
-	}{{0, 0, 64, 20}, {16, 0, 64, 20}, {24, 0, 56, 12}, {200, 0, 12, 4}, {200, 200, 8, 4}, {0, 0, 64, 20}} {
+	}{{0, 0, 64, 20}, {16, 0, 64, 20}, {24, 0, 56, 12}, {200, 0, 20, 4}, {200, 200, 8, 4}, {0, 0, 64, 20}} {
 		state.Shortfall.Store(int64(step.shortfall) << 20)
 		requests.Set(step.requests << 20)
 		for range 2 { // one call lends only a part
