@@ -71,8 +71,23 @@ func (s *Store) dropStep(l *Log) bool {
 	}
 	s.tails.release(l)
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
+	l.leaveJournal()
+	s.logs.writeback.dropped(l)
 	s.jobs.submit(&removeDirJob{store: s, log: l})
 	return true
+}
+
+// droppedLog stands for every dropped log in the journal's usages. Nothing modifies it.
+var droppedLog = &Log{state: logDropped}
+
+// leaveJournal removes the journal's references to a dropped log. They would keep it and its owner in memory
+// until their files are recycled, which can take days.
+func (l *Log) leaveJournal() {
+	f, i := l.journal.file, l.journal.usageIndex
+	for l.journal.file = nil; f != nil && i < len(f.usages) && f.usages[i].log == l; {
+		t := &f.usages[i]
+		t.log, f, i = droppedLog, t.previousFile, t.previousIndex
+	}
 }
 
 // removeDirJob is the job that removes a partition's directory.

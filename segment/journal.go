@@ -51,6 +51,18 @@ type logUsage struct {
 	// this log, only generation records or checkpoints.
 	last  core.Index
 	bytes int64 // total size of the log's frames
+
+	// The log's previous usage was at this position, unless that file has been recycled since.
+	previousFile  *journalFile
+	previousIndex int
+}
+
+// addUsage makes t the newest usage of its log.
+func (f *journalFile) addUsage(t logUsage) {
+	newest := &t.log.journal
+	t.previousFile, t.previousIndex = newest.file, newest.usageIndex
+	newest.file, newest.usageIndex = f, len(f.usages)
+	f.usages = append(f.usages, t)
 }
 
 // groupPart is the range of a log's frames in a group. If first > last, the group has no log
@@ -426,8 +438,7 @@ func (j *journal) recordFrames(g *journalGroup, l *Log, first core.Index) {
 func (j *journal) recordUsage(l *Log, last core.Index, bytes int64) {
 	f := j.current
 	if l.journal.file != f {
-		l.journal.file, l.journal.usageIndex = f, len(f.usages)
-		f.usages = append(f.usages, logUsage{log: l})
+		f.addUsage(logUsage{log: l})
 	}
 	t := &f.usages[l.journal.usageIndex]
 	t.last = max(t.last, last)

@@ -351,8 +351,7 @@ func (j *journal) restoreUsage(l *Log, p *replay.Partition) {
 		}
 		t.last = min(t.last, l.index)
 		if held {
-			l.journal.file, l.journal.usageIndex = file, len(file.usages)
-			file.usages = append(file.usages, t)
+			file.addUsage(t)
 		}
 	}
 }

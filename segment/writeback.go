@@ -26,6 +26,7 @@ const (
 // writeback decides when each log is written back.
 type writeback struct {
 	rotation core.Queue[*Log] // logs with frames in the journal, by their last visit
+	drops    int              // of logs in the rotation, since it was last purged
 	visits   float64          // that the rotation owes
 
 	waiting core.Queue[*Log] // have a write due, and wait for their turn
@@ -38,6 +39,23 @@ func (w *writeback) add(l *Log) {
 		l.writing.rotating = true
 		w.rotation.Push(l)
 	}
+}
+
+// dropped is called for a log that is gone. The rotation advances only with the journal, so it is purged once a quarter
+// of it may be such logs.
+func (w *writeback) dropped(l *Log) {
+	if !l.writing.rotating {
+		return
+	}
+	if w.drops++; w.drops < w.rotation.Len()/4 {
+		return
+	}
+	for range w.rotation.Len() {
+		if l := w.rotation.Pop(); l.state != logDropped {
+			w.rotation.Push(l)
+		}
+	}
+	w.drops, w.visits = 0, min(w.visits, float64(w.rotation.Len()))
 }
 
 // paceWriteback advances the rotation for a group that takes some bytes of the journal. A round ends

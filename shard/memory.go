@@ -32,6 +32,10 @@ const (
 	// recoveredBytesMin. Each byte can take about ten on the heap.
 	recoveredBytesMin = 256 << 10
 
+	// droppingBytes is what a removed replica keeps until its files are gone. Topics can be created and deleted
+	// faster than that.
+	droppingBytes = 2400
+
 	// indexShare is the fraction of the memory for state that indexes keep when it is short.
 	indexShare = 16
 )
@@ -170,6 +174,7 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 	if c.counting {
 		return false
 	}
+	c.usage[port.Partitions] += m.replicas.dropping * droppingBytes
 	if pressure := m.Options.Pressure; pressure != nil {
 		for kind, bytes := range pressure.Ballast {
 			c.usage[kind] += bytes

@@ -97,7 +97,11 @@ func (r *localReplica) remove() {
 		s.bySlot[log.Slot], r.log = nil, nil
 	}
 	if log := r.applied.Log; log != nil {
-		s.machine.Store.DropLog(log, func() {})
+		s.dropping++
+		s.machine.Store.DropLog(log, func() {
+			s.dropping--
+			s.machine.TrackMemory()
+		})
 	}
 	if s.machine.clustered() {
 		s.replicator.AwaitReplacement(r.applied.ID, nil)

@@ -339,6 +339,24 @@ func TestPartitionsStayWithinTheMemoryForState(t *testing.T) {
 	}
 }
 
+func TestDeletedPartitionsCountUntilTheirFilesAreGone(t *testing.T) {
+	const partitions = 40
+	n := shardtest.New(t, 1, shardtest.LimitState(stateBytes, nil))
+	empty := stateOf(n).PartitionMemory
+	n.Create("t", partitions)
+	n.Workers[0].Held = true
+	if err := n.Admin(&proto.DeleteTopicRequest{Name: "t"}).Err; err != nil {
+		t.Fatal(err)
+	}
+	if got := stateOf(n).PartitionMemory - empty; got < partitions*2000 {
+		t.Errorf("%d partitions that wait for their removal count as %d bytes", partitions, got)
+	}
+	n.Workers[0].Held = false
+	if stateOf(n); stateOf(n).PartitionMemory > empty+2000 {
+		t.Error("the partitions still count after their removal")
+	}
+}
+
 func TestConcurrentCreationsShareTheMemoryForState(t *testing.T) {
 	n := shardtest.New(t, 2, shardtest.LimitState(stateBytes, nil))
 	for i := range 10 {

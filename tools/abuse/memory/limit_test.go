@@ -35,6 +35,11 @@ func TestMemoryLimit(t *testing.T) {
 			newScenario(t, limit, 1, loads...).run(waiting, slices.Concat(stateLoads, traffic), traffic)
 		})
 		t.Run(limit+"MiB/cluster", func(t *testing.T) { newScenario(t, limit, 3, loads...).run(loads, traffic) })
+		t.Run(limit+"MiB/cluster-deleted-topics", func(t *testing.T) {
+			s := newScenario(t, limit, 3)
+			s.factor = 5 * clusterFactor
+			s.run([]load{{name: "deleted-topics", run: (*scenario).deletedTopics}})
+		})
 		t.Run(limit+"MiB/follower", func(t *testing.T) { overloadFollower(t, limit) })
 	}
 }

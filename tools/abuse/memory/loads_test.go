@@ -42,6 +42,7 @@ var loads = slices.Concat(stateLoads, waiting, traffic)
 
 var stateLoads = []load{
 	{"partitions", (*scenario).partitions, true, 0, nil},
+	{"deleted-topics", (*scenario).deletedTopics, false, 0, nil},
 	{"producers", (*scenario).producers, true, wide, nil},
 	{"finished-transactions", (*scenario).finishedTransactions, true, wide, nil},
 	{"open-transactions", (*scenario).openTransactions, true, wide, nil},
@@ -81,6 +82,22 @@ func (s *scenario) partitions(string) (int, int, error) {
 			err = s.produceToAll(c, nil, name, each, batchOf(1, false, tiny))
 		}
 		return err
+	})
+}
+
+// deletedTopics creates topics, writes to them and deletes them. All their partitions would not fit at once.
+func (s *scenario) deletedTopics(prefix string) (int, int, error) {
+	const each = 20
+	batch := batchOf(1, false, tiny)
+	return s.attempt(s.times(s.plan.State, each*4700), 50, func(c *client, i int) error {
+		name := fmt.Sprint(prefix, "-", i)
+		err := c.Call(s.ctx, &proto.CreateTopicRequest{Name: name, Partitions: each, TimeoutMs: 100_000}, new(proto.CreateTopicResponse))
+		if err != nil {
+			time.Sleep(200 * time.Millisecond) // while the broker removes files
+			return err
+		}
+		return cmp.Or(s.produceToAll(c, nil, name, each, batch),
+			c.Call(s.ctx, &proto.DeleteTopicRequest{Name: name, TimeoutMs: 100_000}, new(proto.DeleteTopicResponse)))
 	})
 }
 
