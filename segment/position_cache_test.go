@@ -171,3 +171,32 @@ func TestReadersKeepTheirCachedPositions(t *testing.T) {
 		t.Errorf("%d of %d places were forgotten", lost, readers*steps)
 	}
 }
+
+func TestReadOfAFewRecordsStopsAtTheNextIndexEntry(t *testing.T) {
+	const records, wanted = 1000, 10
+	r := newFixture(t, func(o *storeFixtureOptions) {
+		o.store.IdleNanos = 1e9
+		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 16 << 20}
+	})
+	o := r.serve(16)[0]
+	for range records {
+		o.append(1, 1000)
+		r.settle()
+	}
+	for range 4 {
+		r.tick(2e9)
+	}
+	for from := core.Offset(0); from < records/2; from += 37 {
+		read := &fixtureRead{Read: Read{Log: o.log, Offset: from, Limit: records, BytesMax: 256 << 10, RecordsMax: wanted}}
+		read.Owner = read
+		before := r.store.stats.ReadBytes
+		if !r.store.Read(&read.Read) {
+			r.until("the read", func() bool { return read.done })
+		}
+		bytes := r.store.stats.ReadBytes - before
+		if read.Err != nil || read.Records != wanted || from > 0 && (bytes == 0 || bytes > 2*core.IndexIntervalBytes+3*core.DiskAlignment) {
+			t.Errorf("from %d: got %d records and %v after reading %d bytes", from, read.Records, read.Err, bytes)
+		}
+		read.Release()
+	}
+}

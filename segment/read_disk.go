@@ -98,7 +98,7 @@ func (d *diskRead) locate() {
 	g := d.segment
 	if position, ok := d.reads.positions.get(g, d.read.Offset); ok {
 		d.frame, d.fromCachedPosition = position, true
-		d.fetch(d.initialBytes())
+		d.fetch(d.untilLastRecord(d.initialBytes()))
 		return
 	}
 	d.seekByIndex()
@@ -107,6 +107,20 @@ func (d *diskRead) locate() {
 // initialBytes returns how many bytes to read when starting at the first requested batch.
 func (d *diskRead) initialBytes() int {
 	return max(readBytesMin, min(d.read.BytesMax, core.ResponseChunkBytesMax)+2*core.DiskAlignment)
+}
+
+// untilLastRecord shortens a read of n bytes if the index shows that the requested records end sooner. A queue's
+// delivery often wants only a few. In a compacted segment, offsets say too little about the number of records.
+func (d *diskRead) untilLastRecord(n int) int {
+	g, r := d.segment, d.read
+	if r.RecordsMax <= 0 || g.header.ReplacesNext != 0 || !g.indexed(r.Offset) {
+		return n
+	}
+	end, ok := g.index.FindAbove(r.Offset + core.Offset(r.RecordsMax) - 1)
+	if !ok || end.Position <= d.frame {
+		return n
+	}
+	return int(min(int64(n), end.Position-(d.frame&^(core.DiskAlignment-1))))
 }
 
 // restartFromIndex restarts the read from the index. A read that started from a cached position
@@ -138,7 +152,7 @@ func (d *diskRead) seekByIndex() {
 		entry.Position = format.FileHeaderBytes
 	}
 	d.frame = entry.Position
-	d.fetch(d.initialBytes() + core.IndexIntervalBytes) // the entry may be one interval before the frame
+	d.fetch(d.untilLastRecord(d.initialBytes() + core.IndexIntervalBytes)) // the entry may be one interval before the frame
 }
 
 // indexLoaded resumes the read once the segment's index is loaded.

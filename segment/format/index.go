@@ -164,6 +164,15 @@ func (x *Index) Find(offset core.Offset) (IndexEntry, bool) {
 	return x.Entries[i-1], true
 }
 
+// FindAbove returns the first entry above an offset. The frame with that offset ends before it.
+func (x *Index) FindAbove(offset core.Offset) (IndexEntry, bool) {
+	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset })
+	if i == len(x.Entries) {
+		return IndexEntry{}, false
+	}
+	return x.Entries[i], true
+}
+
 // FindIndex returns the last entry at or below a frame's index.
 func (x *Index) FindIndex(index core.Index) (IndexEntry, bool) {
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Index > index })
