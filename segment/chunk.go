@@ -40,6 +40,7 @@ type chunk struct {
 	used     int // end of the last whole frame in the slab
 	placedAt int // where copying to the journal last stopped, if recorded
 	pointAt  int // the first frame at or after this position gets the next entry in points
+	readTo   int // readers may refer to the slab up to this position
 	limit    int // how far the chunk may grow
 	state    chunkState
 

@@ -65,7 +65,7 @@ func (c *chunk) relocate() {
 	slab := core.HeapSlabs{}.Get(c.used)
 	copy(slab.Bytes[c.start:], c.slab.Bytes[c.start:c.used])
 	c.slab.Release()
-	c.slab = slab
+	c.slab, c.readTo = slab, 0
 }
 
 // batches returns a copy of the chunk's record batches.

@@ -230,6 +230,7 @@ func (j *exportJob) pin() {
 	for i := l.chunks.findOffset(j.From); i < l.chunks.len() && l.chunks.at(i).base < j.end; i++ {
 		c := l.chunks.at(i)
 		c.slab.Retain()
+		c.readTo = c.used
 		j.slabs = append(j.slabs, c.slab)
 		j.chunks = append(j.chunks, c.slab.Bytes[c.start+format.FrameHeaderBytes:c.used])
 	}

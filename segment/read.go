@@ -119,7 +119,7 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			}
 			// Copying pays only if it merges slices, and a consumer that is caught up gets one run.
 			if len(run) > 0 && (len(r.Slices) == 0 && !more || !s.copySmall(r, run)) {
-				r.Slices = append(r.Slices, run)
+				r.Slices, c.readTo = append(r.Slices, run), max(c.readTo, at)
 				if !retained {
 					c.slab.Retain()
 					r.Slabs = append(r.Slabs, c.slab)

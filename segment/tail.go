@@ -173,8 +173,8 @@ func (s *tails) truncate(l *Log, next core.Index) {
 		c := l.chunks.at(i)
 		if c.lastIndex >= next {
 			used := c.used
-			if c.truncate(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
-				c.relocate() // a replication link may still be sending the truncated bytes
+			if c.truncate(next); c.readTo > c.used || l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
+				c.relocate() // a reader or a replication link may still be using the truncated bytes
 			}
 		}
 		s.states.drop(c)
