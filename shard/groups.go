@@ -67,6 +67,19 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 	}
 }
 
+// listOffsets lists the partitions that have a group's offsets. One that could not be opened may have some too.
+// Omitting it would tell the client that the group has never committed there.
+func (m *Machine) listOffsets(r *mail.Message) {
+	var unknown []core.PartitionID
+	for _, id := range m.replicas.unopened {
+		if local := m.replicas.byID[id]; local != nil && local.applied.Unavailable != nil && local.applied.kind == kindData &&
+			(!m.clustered() || local.isAssignedLeader()) && r.Topics().MayHave(local.applied.Topic.Name) {
+			unknown = append(unknown, id)
+		}
+	}
+	m.progress.ListOffsets(r, unknown)
+}
+
 // onceAllServe wraps the handler of a query that goes to all shards. The query is ignored, and so sent
 // again, while the response could miss a partition.
 func (m *Machine) onceAllServe(handle func(*mail.Message)) func(*mail.Message) {

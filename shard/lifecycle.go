@@ -44,7 +44,7 @@ func (m *Machine) Open(placements []Placement, failed func(error)) {
 			r.awaitReplacement(logs[i].Corrupt)
 		}
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
-			p.Unavailable = err
+			p.Unavailable, m.replicas.unopened = err, append(m.replicas.unopened, p.ID)
 			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
 				p.Topic.Name, p.ID, err))
 			continue

@@ -168,7 +168,7 @@ func (m *Machine) partTypes() []partType {
 			Messages: messages{
 				mail.MessageFindOffsets:     m.onceAllServe(m.progress.FindOffsets),
 				mail.MessageDeleteOffsets:   m.onceAllServe(m.progress.DeleteOffsets),
-				mail.MessageListOffsets:     m.onceAllServe(m.progress.ListOffsets),
+				mail.MessageListOffsets:     m.onceAllServe(m.listOffsets),
 				mail.MessageSetOffset:       m.handleOffsetMessage,
 				mail.MessageStageOffset:     m.handleOffsetMessage,
 				mail.MessageGetOffset:       m.handleOffsetMessage,

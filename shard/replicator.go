@@ -21,6 +21,7 @@ type replicas struct {
 	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
 	transferring []*localReplica           // waiting for their transferees' acks; checked every turn
 	watched      []*localReplica           // checked every tick
+	unopened     []core.PartitionID        // could not be opened at startup
 	dropping     int                       // removed replicas whose files still exist
 	parked       int                       // parked requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller

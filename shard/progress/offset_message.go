@@ -37,9 +37,12 @@ func ParseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 }
 
 // ListOffsets responds with this shard's partitions in which a group has a committed or
-// staged offset.
-func (m *Shard) ListOffsets(r *mail.Message) {
+// staged offset. It includes the unknown ones, so that the request for their offsets fails.
+func (m *Shard) ListOffsets(r *mail.Message, unknown []core.PartitionID) {
 	var ids []byte
+	for _, id := range unknown {
+		ids = binary.BigEndian.AppendUint64(ids, uint64(id))
+	}
 	for _, cs := range m.logs {
 		if s, _ := cs.Table.Get(r.Group); (s.Offset >= 0 || cs.hasStagedOffset(r.Group)) && !cs.Retired {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
