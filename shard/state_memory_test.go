@@ -574,14 +574,15 @@ func TestExistingStateHasOnlyItsOwnOverdraftWhileThePoolIsExhausted(t *testing.T
 	l.Limit(node)
 	requests, used := pool.Budget(memory.Requests), 0
 	requests.Set(2 * stateBytes) // memory that couldn't be rejected must not use up that overdraft
-	for i, class := range []port.StateClass{port.ExistingState, port.Rebalance} {
-		for l.Reserve(port.Groups, 100, class) == nil {
-			used += 100
-			l.Set(&port.Usage{port.Groups: used})
-		}
-		if want := stateBytes / 64 * (i + 1); used < want || used > want+100 {
-			t.Errorf("class %d grew to %d bytes, want %d", i, used, want)
-		}
+	for l.Reserve(port.Groups, 100, port.ExistingState) == nil {
+		used += 100
+		l.Set(&port.Usage{port.Groups: used})
+	}
+	if want := stateBytes / 64; used < want || used > want+100 {
+		t.Errorf("existing state grew to %d bytes, want %d", used, want)
+	}
+	if l.Set(&port.Usage{port.Groups: stateBytes / 4}); l.Reserve(port.Groups, 100, port.Rebalance) != nil {
+		t.Error("a rebalance was rejected, although a client can't retry it")
 	}
 	if free := node.Announced(); free != 0 {
 		t.Errorf("the node tells its leaders that it has room for %d bytes", free)

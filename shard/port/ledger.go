@@ -143,9 +143,10 @@ func (l *Ledger) roomFor(kind StateKind, class StateClass) int {
 	return room
 }
 
-// poolRoom returns how much state of a class the node's pool could pay for at the last count.
+// poolRoom returns how much state of a class the node's pool could pay for at the last count. The pool never
+// stops a rebalance, because that error would be fatal to a Kafka consumer. It stops new members instead.
 func (l *Ledger) poolRoom(class StateClass) int {
-	if l.node == nil {
+	if l.node == nil || class.overdraftHalves == Rebalance.overdraftHalves {
 		return math.MaxInt
 	}
 	return l.node.heap.StateRoom(l.node.plan.State / memory.StateOverdraftShare * class.overdraftHalves / 2)

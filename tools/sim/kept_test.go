@@ -48,6 +48,9 @@ var kept = []struct {
 	{withPressure(on(3, "any", "")), 9200259, "nodes were abandoned while another workload's job was being dead-lettered"},
 	{withPressure(on(1, "any", "")), 9101406, "the checker attributed a delay from before a restart to a later nack"},
 	{withPressure(on(3, "any", "")), 9201420, "an old restore point arrives just after the bucket was emptied, and is deleted"},
+	{withPressure(on(1, "any", "")), 9400038, "a failed write erases batches that a worker is still reading"},
+	{withPressure(on(1, "any", "")), 9401270, "a list of a group's offsets omits a partition that could not be opened"},
+	{withPressure(on(1, "any", "")), 9400149, "an exhausted pool stops a rebalance"},
 	{on(3, "", ""), 9303114, "the workers' queue was full each time that the controller wanted to plan moves"},
 }
 
