@@ -116,6 +116,7 @@ func (d *diskRead) untilLastRecord(n int) int {
 	if r.RecordsMax <= 0 || g.header.ReplacesNext != 0 || !g.indexed(r.Offset) {
 		return n
 	}
+	g.indexUsed = d.reads.mono
 	end, ok := g.index.FindAbove(r.Offset + core.Offset(r.RecordsMax) - 1)
 	if !ok || end.Position <= d.frame {
 		return n

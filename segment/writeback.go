@@ -26,7 +26,7 @@ const (
 // writeback decides when each log is written back.
 type writeback struct {
 	rotation core.Queue[*Log] // logs with frames in the journal, by their last visit
-	drops    int              // of logs in the rotation, since it was last purged
+	drops    int              // logs in the rotation that were dropped since the last purge
 	visits   float64          // that the rotation owes
 
 	waiting core.Queue[*Log] // have a write due, and wait for their turn
@@ -41,8 +41,8 @@ func (w *writeback) add(l *Log) {
 	}
 }
 
-// dropped is called for a log that is gone. The rotation advances only with the journal, so it is purged once a quarter
-// of it may be such logs.
+// dropped is called for a log that is gone. The rotation advances only with the journal, so it is purged when dropped
+// logs make up a quarter of it.
 func (w *writeback) dropped(l *Log) {
 	if !l.writing.rotating {
 		return

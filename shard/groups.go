@@ -72,8 +72,11 @@ func (m *Machine) handleOffsetMessage(r *mail.Message) {
 func (m *Machine) listOffsets(r *mail.Message) {
 	var unknown []core.PartitionID
 	for _, id := range m.replicas.unopened {
-		if local := m.replicas.byID[id]; local != nil && local.applied.Unavailable != nil && local.applied.kind == kindData &&
-			(!m.clustered() || local.isAssignedLeader()) && r.Topics().MayHave(local.applied.Topic.Name) {
+		local := m.replicas.byID[id]
+		if local == nil || local.applied.Unavailable == nil || m.clustered() && !local.isAssignedLeader() {
+			continue
+		}
+		if name := local.applied.Topic.Name; !core.TopicReserved(name) && r.Topics().MayHave(name) {
 			unknown = append(unknown, id)
 		}
 	}

@@ -33,7 +33,7 @@ const (
 	recoveredBytesMin = 256 << 10
 
 	// droppingBytes is what a removed replica keeps until its files are gone. Topics can be created and deleted
-	// faster than that.
+	// faster than their files are removed.
 	droppingBytes = 2400
 
 	// indexShare is the fraction of the memory for state that indexes keep when it is short.

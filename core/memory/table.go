@@ -161,7 +161,7 @@ var table = [Uses]row{
 	},
 	ReplicaCopies: {
 		name:     "Replicas being copied, in pieces of 2 MiB",
-		whenFull: "Copies send smaller pieces, and none ahead.",
+		whenFull: "Copies slow down.",
 		scope:    perShard, limitShare: 8, atLeast: 64 * mib,
 		rules: rules{half: true},
 	},

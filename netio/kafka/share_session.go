@@ -20,7 +20,8 @@ const (
 	// shareRecordsMax limits a session's unacknowledged records. Above it, the session is closed
 	// and the client opens a new one.
 	shareRecordsMax = 100_000
-	// shareRecordsMin is how many unacknowledged records a session can have while memory is short.
+	// shareRecordsMin is how many unacknowledged records a session can have before a shortage of memory
+	// limits it to one for each fetch.
 	shareRecordsMin = 32
 
 	// These estimate the memory of a session's partition, and of an entry in its attempts.
@@ -114,8 +115,14 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 		return h.byID[partition.ID], e
 	case e != nil:
 		return nil, e
-	case !h.session.keep(sharePartBytes):
-		return nil, netio.ErrOverloaded
+	}
+	// An empty pool doesn't reject a partition, because that costs the client its session and its leases.
+	s, budget := h.session, &h.session.reactor.Memory.Subscriptions
+	if !s.keep(sharePartBytes) {
+		if budget.Used() >= budget.Max {
+			return nil, netio.ErrOverloaded
+		}
+		budget.Charge(&s.kept, s.conn.MemoryPrincipal(), sharePartBytes)
 	}
 	h.reserved += sharePartBytes
 	p := &sharePart{topic: topic.Topic, number: number}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/proto"
@@ -246,5 +247,19 @@ func TestShareConsumerOpensANewSessionIfAPartitionFindsNoMemory(t *testing.T) {
 		Topics: []kmsg.ShareFetchRequestTopic{topic}}, kmsg.NewPtrShareFetchResponse())
 	if code(r.ErrorCode) != codeShareSessionNotFound || b.session.kept.Bytes() != 0 {
 		t.Errorf("got error %d with %d bytes reserved, want SHARE_SESSION_NOT_FOUND and none", r.ErrorCode, b.session.kept.Bytes())
+	}
+}
+
+func TestShareSessionKeepsItsPartitionsWhileThePoolIsEmpty(t *testing.T) {
+	b := newBench(t)
+	b.views.Publish(&testView{topics: []*core.Topic{testTopic(1, "orders", 16, 100)}})
+	b.open()
+	b.reactor.Memory.Subscriptions = memory.NewPool(memory.Plan{}).Budget(memory.Subscriptions)
+	b.reactor.Memory.Subscriptions.Max = 1 << 20
+	h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)
+	for number := range int32(100) {
+		if _, e := h.part(core.TopicID{1}, number); e != nil {
+			t.Fatalf("partition %d: %v", number, e)
+		}
 	}
 }

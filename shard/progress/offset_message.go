@@ -37,10 +37,10 @@ func ParseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 }
 
 // ListOffsets responds with this shard's partitions in which a group has a committed or
-// staged offset. It includes the unknown ones, so that the request for their offsets fails.
-func (m *Shard) ListOffsets(r *mail.Message, unknown []core.PartitionID) {
+// staged offset. It adds the partitions that could not be opened, so that the request for their offsets fails.
+func (m *Shard) ListOffsets(r *mail.Message, unopened []core.PartitionID) {
 	var ids []byte
-	for _, id := range unknown {
+	for _, id := range unopened {
 		ids = binary.BigEndian.AppendUint64(ids, uint64(id))
 	}
 	for _, cs := range m.logs {
