@@ -43,6 +43,9 @@ const (
 	// LevelOperations adds the formats of release 0.5.
 	LevelOperations
 
+	// LevelRecovery adds the formats of release 0.6, which make restarts and restores safer.
+	LevelRecovery
+
 	levelNext
 )
 
@@ -61,6 +64,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelMirroring:    {"mirroring", "0.3"},
 	LevelJobs:         {"queues with many waiting jobs, filters and retry policies for queue groups", "0.4"},
 	LevelOperations:   {"placement by capacity, dead jobs that outlive retention", "0.5"},
+	LevelRecovery:     {"safer restarts and restores", "0.6"},
 }
 
 // This fails to compile if the newest level has no description.
