@@ -1,0 +1,101 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// notMirrored matches the settings that the manual doesn't list as copied.
+var notMirrored = regexp.MustCompile(`^setting (paused |durability |(flush|segment|remote|local|compression|producer)\.|message\.timestamp\.ahead)`)
+
+// promoteMirror starts a mirror after the first phase, kills and restarts it during the last one, and then cuts
+// over. Nothing may be lost.
+func (b *batch) promoteMirror() *broker {
+	source, standby := b.start(b.newBroker("source")), b.start(b.newBroker("standby"))
+	from := " --scheduled --from kafka://" + source.Kafka
+	log := must(os.Create(filepath.Join(b.dir, "mirror.log")))
+	defer log.Close()
+	stop := func() {}
+	defer func() { stop() }()
+	restart := func() {
+		stop()
+		mirror := b.pulsectl(standby.Address, "mirror run"+from)
+		mirror.Stderr = log
+		check(mirror.Start())
+		stop = sync.OnceFunc(func() {
+			mirror.Process.Kill()
+			mirror.Wait()
+		})
+	}
+	b.play(source, 0)
+	restart()
+	b.play(source, 1)
+	b.interrupt(source, restart)
+
+	client := source.connect()
+	defer client.Close()
+	b.each(standby, func(a *application) { a.awaitCopy(client.Admin()) })
+	b.checkAlerts(standby, true)
+	stop()
+	b.each(standby, (*application).preparePromotion)
+	promote := fmt.Sprint("mirror promote --quiet-period 1s --wait ", patience, from)
+	for _, a := range b.applications {
+		if a.failure != nil {
+			promote += " --exclude-topic " + a.name + "*"
+		}
+	}
+	succeed("dry run", b.pulsectl(standby.Address, promote))
+	succeed("promotion after a passing dry run", b.pulsectl(standby.Address, promote+" --execute"))
+	source.kill()
+	return standby
+}
+
+// awaitCopy waits until the standby has all topics. It also waits for a compacted topic's messages, so that
+// any divergence is known before the promotion.
+func (a *application) awaitCopy(source *pulsemq.Admin) {
+	a.doing = "waiting for the mirror"
+	for name, f := range a.facts {
+		if topic, is := strings.CutPrefix(name, "topic "); is && f.is(present) {
+			original := must(source.DescribeTopic(a.ctx, topic))
+			a.await("stuck mirror", func() error {
+				d, exists := a.lookUp(topic)
+				complete := slices.EqualFunc(d.Partitions, original.Partitions, func(p, q pulsemq.PartitionDescription) bool {
+					return p.HighWatermark == q.HighWatermark
+				})
+				return process.Want(exists && (complete || !a.compacts), "topic %s has not been copied", topic)
+			})
+		}
+	}
+}
+
+// preparePromotion does what the manual asks of an operator. It deletes the topics that the source has deleted,
+// and accepts the mirror's warning about tombstones.
+func (a *application) preparePromotion() {
+	for _, name := range a.temporaryTopics {
+		if _, exists := a.lookUp(name); exists && a.facts.get("topic "+name).is(absent) {
+			must(a.admin.DeleteTopic(a.ctx, name))
+		}
+	}
+	warned := a.compacts && slices.ContainsFunc(a.describe().Config, func(c pulsemq.ConfigEntry) bool {
+		return c.Key == "mirror.divergence" && strings.Contains(c.Value, "tombstones")
+	})
+	if warned {
+		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
+	}
+	for name, f := range a.facts {
+		switch {
+		case notMirrored.MatchString(name), warned && strings.HasPrefix(name, "key ") && f.may(absent):
+			f.allow(anything)
+		case strings.HasPrefix(name, "group "): // deletions are not copied
+			f.allow(present)
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package main
+
+import (
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// verify drains the recovered broker and compares it with the model. It then checks that the queue still works.
+func (a *application) verify(keepsOffsets bool) {
+	a.doing = "draining the recovered broker"
+	found := observed{}
+	a.observeTopics(found)
+	a.observeGroups(found)
+	a.observeMessages(found, keepsOffsets)
+	for _, g := range a.groups {
+		a.drainWaiting(found, g)
+	}
+	for _, g := range a.groups {
+		a.drainFailed(found, g)
+	}
+	if f := a.facts.compare(found); f != nil {
+		panic(f)
+	}
+
+	a.doing = "using the recovered broker"
+	for _, j := range a.jobs() {
+		j.set(absent)
+	}
+	r := random(0)
+	a.endDelays(1, false)
+	a.send(r)
+	a.replay(a.groups[0], r)
+	a.finishAll(ack)
+	if a.deletes {
+		a.age(r)
+	}
+}
+
+func (a *application) lookUp(topic string) (_ pulsemq.TopicDescription, exists bool) {
+	d, err := a.admin.DescribeTopic(a.ctx, topic)
+	if errors.Is(err, pulsemq.ErrUnknownTopic) || errors.Is(err, pulsemq.ErrInvalidName) { // the latter for an internal topic
+		return d, false
+	}
+	return must(d, err), true
+}
+
+func (a *application) observeTopics(found observed) {
+	for name := range a.facts {
+		if topic, is := strings.CutPrefix(name, "topic "); is {
+			if _, exists := a.lookUp(topic); exists {
+				found.add(name, present)
+			}
+		}
+	}
+	d := a.describe()
+	a.partitions = uint32(len(d.Partitions))
+	for _, c := range d.Config {
+		if name := settingName(a.name, c.Key); a.facts[name] != nil && (c.Key != "retention.ms" || c.Value != "7d") {
+			found.add(name, c.Value)
+		}
+	}
+	if found[settingName(a.name, "retention.ms")] != nil { // it was recovered in the middle of aging
+		a.expire()
+		a.resetRetention()
+	}
+}
+
+// observeGroups reads the groups' settings. It deletes the groups that came or went during the recovery,
+// because nothing is promised about their jobs.
+func (a *application) observeGroups(found observed) {
+	for _, name := range a.groupNames {
+		_, err := a.admin.DescribeGroup(a.ctx, name)
+		if !errors.Is(err, pulsemq.ErrUnknownGroup) {
+			check(err)
+			found.add("group "+name, present)
+		}
+		if a.facts.get("group " + name).allows(absent) {
+			a.groups = slices.DeleteFunc(a.groups, func(g *group) bool { return g.name == name })
+			maps.DeleteFunc(a.facts, func(fact string, _ *fact) bool { return strings.HasSuffix(fact, " of "+name) })
+			if err == nil {
+				check(a.admin.DeleteGroup(a.ctx, name))
+			}
+			continue
+		}
+		for _, c := range must(a.admin.QueueConfig(a.ctx, name)) {
+			if !c.Changed {
+				c.Value = absent
+			}
+			found.add(settingName(name, c.Key), c.Value)
+			a.setting(name, c.Key).now = []string{c.Value}
+		}
+	}
+}
+
+// read returns all messages of a topic.
+func (a *application) read(topic string) (all []pulsemq.Record) {
+	consumer := must(a.client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest)))
+	defer consumer.Close()
+	check(consumer.AssignTopic(a.ctx, topic, pulsemq.StartEarliest()))
+	for {
+		records, err := consumer.Poll(a.ctx)
+		if all = append(all, records...); errors.Is(err, pulsemq.ErrEndOfLog) {
+			return all
+		}
+		if !errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // retention has overtaken the consumer
+			check(err)
+		}
+	}
+}
+
+func (a *application) observeMessages(found observed, keepsOffsets bool) {
+	waiting := a.listScheduled()
+	for _, m := range waiting.Messages {
+		found.add(a.identify(m.Key, m.Value, m.Headers).name(), scheduled)
+	}
+	for _, s := range waiting.Schedules {
+		found.add("schedule "+s.Name, s.Cron)
+	}
+	committed, newest, seen := map[uint32]int64{}, map[uint32]int64{}, map[*message]int{}
+	if offsets, err := a.admin.GroupOffsetsIn(a.ctx, a.consumerGroup(), a.name); !errors.Is(err, pulsemq.ErrUnknownGroup) {
+		for _, o := range must(offsets, err) {
+			committed[o.Partition] = must(o.Committed, o.Err)
+		}
+	}
+	a.awaitVisible()
+	for _, r := range a.read(a.name) {
+		m := a.identify(r.Key, r.Value, r.Headers)
+		if a.compacts {
+			found["key "+m.key] = []string{m.tableValue()}
+		}
+		if seen[m]++; seen[m] > 1 && seen[m] <= 1+m.copies {
+			continue
+		}
+		if r.Offset < committed[r.Partition] {
+			found.add(m.name(), consumed)
+		} else {
+			found.add(m.name(), unread)
+		}
+		if m.checkAttributes(&r); m.copies == 0 && m.offset >= 0 {
+			if m.offset < newest[r.Partition] || keepsOffsets && r.Offset != m.offset {
+				fail("moved message", "%s has moved from offset %d to %d, or is out of order", m.name(), m.offset, r.Offset)
+			}
+			newest[r.Partition] = m.offset + 1
+		}
+	}
+	for _, messages := range a.transactions {
+		if slices.ContainsFunc(messages, func(m *message) bool { return seen[m] > 0 }) &&
+			slices.ContainsFunc(messages, func(m *message) bool { return seen[m] == 0 && !m.fragile }) {
+			fail("partial transaction", "only a part of the transaction of %s was recovered", messages[0].name())
+		}
+	}
+}
+
+// checkAttributes compares everything that identify doesn't. A copy has no TTL, and may have a new timestamp.
+func (m *message) checkAttributes(r *pulsemq.Record) {
+	expires, timestamp := max(0, r.ExpiresAt().UnixMilli()), r.Timestamp.UnixMilli()
+	if r.Partition != m.partition || r.ID() != m.id || r.Priority() != m.priority ||
+		m.copies == 0 && (expires != m.expires || m.timestamp != 0 && timestamp != m.timestamp) {
+		fail("changed message", "got partition %d, ID %q, priority %d, expiration %d and timestamp %d, want %+v",
+			r.Partition, r.ID(), r.Priority(), expires, timestamp, *m)
+	}
+}
+
+// drain acks a group's ready jobs, and records the state that each of them had.
+func (a *application) drain(found observed, g *group, expectsMore func() bool, state func(*pulsemq.QueueMessage, *job) string) {
+	a.serve(g, expectsMore, func(delivery *pulsemq.QueueMessage, j *job) {
+		found.add(g.jobName(j.message), state(delivery, j))
+		if err := delivery.Ack().Wait(a.ctx); !j.allows(absent) || !errors.Is(err, pulsemq.ErrLeaseLost) {
+			check(err)
+		}
+	})
+}
+
+func (a *application) drainWaiting(found observed, g *group) {
+	retries := map[[2]int64]pulsemq.RetryingJob{}
+	for r, err := range a.admin.RetryingJobs(a.ctx, g.name) {
+		check(err)
+		retries[[2]int64{int64(r.Partition), r.Offset}] = r
+	}
+	for _, r := range retries {
+		must(a.admin.RetryNow(a.ctx, g.name, a.name, r.Partition, r.Offset, r.Offset+1))
+	}
+	a.drain(found, g, func() bool {
+		return slices.ContainsFunc(g.jobs, func(j *job) bool {
+			return found[g.jobName(j.message)] == nil && !j.allows(absent) && !j.allows(dead) && !j.allows(deadLettered)
+		})
+	}, func(delivery *pulsemq.QueueMessage, j *job) string {
+		r, listed := retries[[2]int64{int64(delivery.Partition), delivery.Offset}]
+		if !listed {
+			return ready
+		}
+		if want := errorText(j.message, j.attempt); j.certain() && (delivery.Attempt != j.attempt+1 || r.Reason != want) {
+			fail("wrong retry", "%s runs attempt %d after the error %q, want the one after %q", g.jobName(j.message), delivery.Attempt, r.Reason, want)
+		}
+		return retrying
+	})
+}
+
+// drainFailed reads the dead letters, and requeues the dead jobs for as long as the broker accepts any.
+func (a *application) drainFailed(found observed, g *group) {
+	for _, letter := range a.deadLetters(g) {
+		found.add(g.jobName(letter.job.message), deadLettered)
+	}
+	for before := uint64(math.MaxUint64); ; {
+		partitions, left := a.describeQueue(g), uint64(0)
+		for _, p := range partitions {
+			left += p.Dead
+		}
+		for _, p := range partitions {
+			if p.Dead > 0 && left < before {
+				a.requeueRange(g, p.Partition, 0, math.MaxInt64)
+			} else if p.Dead > 0 {
+				must(a.admin.DiscardDead(a.ctx, g.name, a.name, p.Partition, 0, math.MaxInt64))
+			}
+		}
+		if left == 0 || left >= before {
+			return
+		}
+		before = left
+		a.drain(found, g, func() bool { return false }, func(*pulsemq.QueueMessage, *job) string { return dead })
+	}
+}
