@@ -92,6 +92,7 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) sim SEED=$(SEED) WORKLOADS=transactions,tiering,queues,kafka RUNS=200 NODES=3
 	for nodes in 1 3; do $(MAKE) sim SEED=$(SEED) WORKLOADS=any RUNS=1000 NODES=$$nodes SIMFLAGS=-memory || exit 1; done
 	$(MAKE) chaos SEED=$(SEED)
+	$(MAKE) recovery SEED=$(SEED) RUNS=1000
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
 
@@ -274,6 +275,10 @@ console-check: ## Lint the web console and test it in Chromium
 .PHONY: upgrade-check
 upgrade-check: ## Upgrade a data directory from each earlier release, roll it back, and run a sample of its tests
 	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
+
+.PHONY: recovery
+recovery: ## Recover generated histories by restart, backup, mirror, bucket and upgrade: make recovery RUNS=1000 SEED=0
+	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/recovery $(if $(RUNS),-runs $(RUNS) -seed $(SEED))
 
 .PHONY: compatibility
 compatibility: ## Run the scripts and SDK scenarios of earlier releases against this build: make compatibility ONLY=0.3/scripts

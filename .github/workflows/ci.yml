@@ -31,6 +31,7 @@ jobs:
           - console-check
           - deploy-check
           - upgrade-check
+          - recovery
           - install-check
     steps:
       - uses: actions/checkout@v4

@@ -18,10 +18,10 @@ type action struct {
 }
 
 var actions = []action{
-	{"send", 100, 6, (*application).send},
-	{"work", 100, 6, (*application).work},
-	{"age", 85, 3, (*application).age},
-	{"finish", 70, 2, (*application).finish},
+	{"send", 100, 4, (*application).send},
+	{"work", 100, 5, (*application).work},
+	{"age", 90, 5, (*application).age},
+	{"finish", 60, 1, (*application).finish},
 	{"burst", 40, 2, (*application).burst},
 	{"transaction", 60, 2, (*application).transact},
 	{"tombstone", 60, 2, (*application).sendTombstone},

@@ -11,11 +11,20 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-// diskSlackBytes is the space that a topic may use beyond its live data.
-const diskSlackBytes = 2 << 20
+const (
+	// diskSlackBytes is the obsolete data that a topic may keep, in addition to a multiple of its live data.
+	diskSlackBytes = 1536 << 10
 
-// age stands in for weeks. It lowers retention.ms until retention and compaction have done their work.
-func (a *application) age(*rand.Rand) bool {
+	// preallocatedBytes is the space that a partition may reserve for future messages.
+	preallocatedBytes = 2 << 20
+)
+
+// age stands in for weeks. It lowers retention.ms until retention and compaction have done their work. The
+// workers may catch up first.
+func (a *application) age(r *rand.Rand) bool {
+	if r.IntN(2) == 0 {
+		a.finish(r)
+	}
 	if !a.deletes {
 		return a.linger(a.compacted)
 	}
@@ -27,17 +36,18 @@ func (a *application) age(*rand.Rand) bool {
 		}
 	}
 	a.setting(a.name, "retention.ms").set("1s")
-	must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}}))
+	a.shortenRetention()
 	trimmed := a.linger(a.trimmed())
-	if !a.broker.previous && !slices.ContainsFunc(a.jobs(), func(j *job) bool { return j.waits() || j.may(unscanned) }) {
-		a.checkDiskUse()
-	}
+	a.setting(a.name, "retention.ms").set(absent)
 	a.resetRetention()
 	return trimmed
 }
 
+func (a *application) shortenRetention() {
+	must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}}))
+}
+
 func (a *application) resetRetention() {
-	a.setting(a.name, "retention.ms").set(absent)
 	must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"retention.ms"}}))
 }
 
@@ -76,28 +86,33 @@ func (a *application) compacted() bool {
 	return true
 }
 
-// checkDiskUse waits until the topic and its archive use space only for dead jobs. Retention must be free to
-// remove all other messages.
+// checkDiskUse waits until the topic and its archive use space only for dead jobs. No job may be waiting.
 func (a *application) checkDiskUse() {
+	a.shortenRetention()
 	var live int64
-	for _, j := range a.jobs() {
-		if j.may(dead) {
-			live += int64(j.message.bytes)
+	for _, g := range a.groups {
+		for _, p := range a.describeQueue(g) {
+			if p.Partition == burstPartition {
+				live += int64(p.Dead) * largeBytes
+			}
 		}
 	}
-	ids := []pulsemq.TopicID{a.describe().ID}
-	if archive, exists := a.lookUp(core.ArchiveTopic(core.TopicID(ids[0]))); exists {
-		ids = append(ids, archive.ID)
-	}
+	topics := []string{a.name, core.ArchiveTopic(core.TopicID(a.describe().ID))}
 	a.await("disk use", func() error {
-		var used int64
-		for _, id := range ids {
-			for _, name := range must(filepath.Glob(filepath.Join(a.broker.data, "topics", id.String(), "*", "*"))) {
+		var reported, files, reserved int64
+		for _, topic := range topics {
+			d, _ := a.lookUp(topic)
+			for _, p := range d.Partitions {
+				reported, reserved = reported+int64(p.SizeBytes), reserved+preallocatedBytes
+			}
+			for _, name := range must(filepath.Glob(filepath.Join(a.broker.data, "topics", d.ID.String(), "*", "*"))) {
 				if info, err := os.Stat(name); !os.IsNotExist(err) {
-					used += must(info, err).Size()
+					files += must(info, err).Size()
 				}
 			}
 		}
-		return process.Want(used <= 4*live+diskSlackBytes, "the topic uses %d bytes for %d bytes of dead jobs", used, live)
+		return process.Want(max(reported, files-reserved) <= 3*live+diskSlackBytes,
+			"the topic and its archive have %d bytes in %d bytes of files, for at most %d bytes of dead jobs", reported, files, live)
 	})
+	a.resetRetention()
 }

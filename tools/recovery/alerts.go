@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -19,7 +21,7 @@ func (b *batch) checkAlerts(n *broker, standby bool) {
 		if alert.Severity != "act" {
 			continue
 		}
-		f := &failure{"alert " + alert.Alarm, alert.Summary + ": " + alert.Detail}
+		f := &failure{"alert " + alert.Alarm, fmt.Sprintf("%s: %s (on the %s)", alert.Summary, alert.Detail, filepath.Base(n.data))}
 		i := slices.IndexFunc(b.applications, func(a *application) bool { return strings.Contains(alert.Subject, a.name) })
 		if i < 0 {
 			panic(f)

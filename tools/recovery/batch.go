@@ -96,7 +96,9 @@ func (b *batch) play(n *broker, phases ...int) {
 		}
 		a.facts.protect()
 	})
-	b.checkAlerts(n, false)
+	if phases[len(phases)-1] > 0 {
+		b.checkAlerts(n, false)
+	}
 }
 
 // interrupt runs the last phase, and calls event after half of all steps. Every completed step is protected.

@@ -43,7 +43,7 @@ func generate(seed int) history {
 		}
 	}
 	h.phases[0] = []step{{"send", r.IntN(1000)}}
-	for i, most := range []int{16, 14, 8} {
+	for i, most := range []int{10, 10, 6} {
 		for range most/2 + r.IntN(most/2+1) {
 			h.phases[i] = append(h.phases[i], step{choices[r.IntN(len(choices))], r.IntN(1000)})
 		}

@@ -17,6 +17,9 @@ const (
 	// largeBytes is the size of a burst's messages.
 	largeBytes = 128 << 10
 
+	// burstPartition has all large messages.
+	burstPartition = 0
+
 	// later is a delay that doesn't end during a run.
 	later = 12 * time.Hour
 )
@@ -205,7 +208,7 @@ func (a *application) burst(r *rand.Rand) bool {
 	for range rounds {
 		for range size {
 			m := a.newMessage(r, false)
-			m.partition, m.kind, m.bytes = 0, "a", largeBytes
+			m.partition, m.kind, m.bytes = burstPartition, "a", largeBytes
 			if a.has("size-limit") {
 				a.expire()
 			}

@@ -150,7 +150,10 @@ func changesTopic(f *fact) bool {
 
 // awaitRestorePoint waits until the main topic's restore points are up to date, and protects what they contain.
 func (a *application) awaitRestorePoint() {
-	partitions := func() []pulsemq.RemotePartition { return must(a.admin.DescribeRemote(a.ctx, a.name))[0].Partitions }
+	partitions := func() []pulsemq.RemotePartition {
+		topics := must(a.admin.DescribeRemote(a.ctx, a.name)) // includes its internal topics
+		return topics[slices.IndexFunc(topics, func(t pulsemq.RemoteTopic) bool { return t.Name == a.name })].Partitions
+	}
 	for i, goal := range partitions() {
 		a.await("late restore point", func() error {
 			p := partitions()[i]

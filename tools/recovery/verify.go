@@ -20,8 +20,18 @@ func (a *application) verify(keepsOffsets bool) {
 	for _, g := range a.groups {
 		a.drainWaiting(found, g)
 	}
+	// The disk is measured while only the oldest dead jobs are left, because old data is the hardest to free.
 	for _, g := range a.groups {
-		a.drainFailed(found, g)
+		for _, letter := range a.deadLetters(g) {
+			found.add(g.jobName(letter.job.message), deadLettered)
+		}
+		a.drainDead(found, g, !a.deletesUnfinished)
+	}
+	if a.deletes && slices.Contains(a.effective, "burst") {
+		a.checkDiskUse()
+	}
+	for _, g := range a.groups {
+		a.drainDead(found, g, false)
 	}
 	if f := a.facts.compare(found); f != nil {
 		panic(f)
@@ -36,9 +46,6 @@ func (a *application) verify(keepsOffsets bool) {
 	a.send(r)
 	a.replay(a.groups[0], r)
 	a.finishAll(ack)
-	if a.deletes {
-		a.age(r)
-	}
 }
 
 func (a *application) lookUp(topic string) (_ pulsemq.TopicDescription, exists bool) {
@@ -201,27 +208,24 @@ func (a *application) drainWaiting(found observed, g *group) {
 	})
 }
 
-// drainFailed reads the dead letters, and requeues the dead jobs for as long as the broker accepts any.
-func (a *application) drainFailed(found observed, g *group) {
-	for _, letter := range a.deadLetters(g) {
-		found.add(g.jobName(letter.job.message), deadLettered)
-	}
-	for before := uint64(math.MaxUint64); ; {
-		partitions, left := a.describeQueue(g), uint64(0)
-		for _, p := range partitions {
-			left += p.Dead
-		}
-		for _, p := range partitions {
-			if p.Dead > 0 && left < before {
-				a.requeueRange(g, p.Partition, 0, math.MaxInt64)
-			} else if p.Dead > 0 {
-				must(a.admin.DiscardDead(a.ctx, g.name, a.name, p.Partition, 0, math.MaxInt64))
+// drainDead requeues and acks a group's dead jobs for as long as the broker accepts any.
+func (a *application) drainDead(found observed, g *group, keepOldest bool) {
+	for {
+		requeued := 0
+		for _, p := range a.describeQueue(g) {
+			if keepOldest && p.Dead > 1 {
+				requeued += a.requeueRange(g, p.Partition, p.LowOffset+1, math.MaxInt64)
+			} else if !keepOldest && p.Dead > 0 {
+				requeued += a.requeueRange(g, p.Partition, 0, math.MaxInt64)
 			}
 		}
-		if left == 0 || left >= before {
+		if requeued == 0 {
 			return
 		}
-		before = left
-		a.drain(found, g, func() bool { return false }, func(*pulsemq.QueueMessage, *job) string { return dead })
+		// On a compacted topic, one requeued job can replace another.
+		a.drain(found, g, func() bool { return requeued > 0 && !a.compacts }, func(*pulsemq.QueueMessage, *job) string {
+			requeued--
+			return dead
+		})
 	}
 }

@@ -149,8 +149,10 @@ func (a *application) finish(r *rand.Rand) bool { return a.finishAll(pick(r, ack
 
 func (a *application) finishAll(o outcome) (ran bool) {
 	for _, g := range a.groups {
-		a.retryNow(g)
-		ran = a.runJobs(g, always(o)) || ran
+		if slices.ContainsFunc(g.jobs, func(j *job) bool { return j.waits() || j.may(unscanned) }) {
+			a.retryNow(g)
+			ran = a.runJobs(g, always(o)) || ran
+		}
 	}
 	return ran
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -62,11 +61,8 @@ func (s source) checkOut(t *testing.T) string {
 
 // build compiles the release's programs. They never change, so later runs reuse them.
 func (s source) build(t *testing.T) release {
-	dir := filepath.Join(processtest.Programs(t), "release-"+s.commit)
-	if _, err := os.Stat(dir); err != nil {
-		run(t, s.checkOut(t), "go", "build", process.QuickBuild, "-o", dir+".new/", "./cmd/pulsemq", "./cmd/pulsectl")
-		processtest.Must(t, os.Rename(dir+".new", dir))
-	}
+	dir, err := process.Release(s.commit)
+	processtest.Must(t, err)
 	return release{dir, s.level}
 }
 
