@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"math"
@@ -27,13 +28,14 @@ func (a *application) verify(keepsOffsets bool) {
 		}
 		a.drainDead(found, g, !a.deletesUnfinished)
 	}
+	var diskUse *failure
 	if a.deletes && slices.Contains(a.effective, "burst") {
-		a.checkDiskUse()
+		diskUse = try(a.checkDiskUse)
 	}
 	for _, g := range a.groups {
 		a.drainDead(found, g, false)
 	}
-	if f := a.facts.compare(found); f != nil {
+	if f := cmp.Or(a.facts.compare(found), diskUse); f != nil {
 		panic(f)
 	}
 
