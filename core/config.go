@@ -114,6 +114,7 @@ type StorageConfig struct {
 	DataDir            string
 	JournalDir         string // empty if the journal is in DataDir
 	Disk               DiskChoice
+	TrustFUA           bool
 	SegmentSize        Size
 	SegmentTime        time.Duration
 	JournalSize        Size // per shard

@@ -86,7 +86,8 @@ type DiskOp struct {
 	Length  int64
 
 	// Sync makes a DiskWrite durable before it completes, with one disk command if the disk allows.
-	// Unlike DiskSync, it does nothing for earlier writes to the file.
+	// Unlike DiskSync, it does nothing for earlier writes to the file. It is meant for overwriting blocks
+	// that are already durable: a write that changes the file's metadata needs a DiskSync.
 	Sync bool
 
 	// Drain lets a DiskSync skip the file's metadata. It then only moves earlier writes out of the

@@ -47,7 +47,7 @@ func (w goWorkers) Submit(j core.Job) bool {
 func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	dir, err := disk.Open(b.TempDir(), core.DiskAuto)
+	dir, err := disk.Open(b.TempDir(), disk.Options{Driver: core.DiskAuto})
 	if err != nil {
 		b.Skip(err)
 	}

@@ -138,6 +138,21 @@ func TestCommitSurvivesPowerLoss(t *testing.T) {
 	}
 }
 
+func TestDriveThatIgnoresFUALosesCommitsOnlyIfTrusted(t *testing.T) {
+	for _, trust := range []bool{false, true} {
+		r := newFixture(t, func(o *storeFixtureOptions) {
+			o.driver = mem.DriverOptions{IgnoresFUA: true, TrustFUA: trust}
+		})
+		o := r.serve(16)[0]
+		o.append(1, 10)
+		r.until("the commit", func() bool { return o.log.DurableOffset() == 1 })
+		r.crash(1, dropAll)
+		if lost := r.open(16).log.EndOffset() == 0; lost != trust {
+			t.Errorf("trusting FUA is %v, and losing the commit is %v", trust, lost)
+		}
+	}
+}
+
 // The followers must be able to commit while the leader's disk hangs.
 func TestFramesAreReplicatedWhileTheJournalHangs(t *testing.T) {
 	r, replicated := newSpacedLeader(t)

@@ -71,7 +71,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	b.memory = limitMemory(b.config, log)
 	go b.memory.keepHeadroom(ctx)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
-	dir, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
+	dir, err := disk.Open(cfg.Storage.DataDir, disk.Options{Driver: cfg.Storage.Disk, TrustFUA: cfg.Storage.TrustFUA})
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory %s: %w", cfg.Storage.DataDir, err)
 	}
@@ -231,7 +231,8 @@ func (b *broker) start(ctx context.Context) error {
 		b.config.Storage.DataDir,
 		"disk", b.dir.Choice().Driver.String(), "shards", b.config.Broker.Shards, "reactors",
 		b.config.Broker.Reactors,
-		"start_ms", time.Since(began).Milliseconds()), b.progress.stageFields()...)...)
+		"start_ms", time.Since(began).Milliseconds(), "extra_flushes", b.dir.AvoidsFUA()),
+		b.progress.stageFields()...)...)
 	return nil
 }
 

@@ -163,7 +163,7 @@ func restoreCluster(ctx context.Context, b *offlineBucket, o restore.Options, ex
 }
 
 func executeRestore(ctx context.Context, plan *restore.Plan, dir string, target restore.Target) (string, error) {
-	directory, err := disk.Open(dir, core.DiskPosix)
+	directory, err := disk.Open(dir, disk.Options{Driver: core.DiskPosix})
 	if err != nil {
 		return "", fmt.Errorf("cannot open the data directory %s: %w", dir, err)
 	}

@@ -54,7 +54,7 @@ func (c *chains) Complete(op *core.DiskOp) {
 func benchmarkChains(b *testing.B, kind core.DiskChoice, size, depth int, synced bool) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	dir, err := Open(b.TempDir(), kind)
+	dir, err := Open(b.TempDir(), Options{Driver: kind})
 	if err != nil {
 		b.Skip(err)
 	}

@@ -29,8 +29,7 @@ func (f *Dir) OpenJournalDir(path string) (core.FS, error) {
 		return nil, err
 	}
 	// The directory exists, so Create only makes its name durable.
-	dir, err := posix.OpenDir(path,
-		posix.DirOptions{Create: true, Lock: true, Direct: f.choice.Driver == core.DiskUring})
+	dir, err := posix.OpenDir(path, f.options)
 	if err != nil {
 		return nil, err
 	}

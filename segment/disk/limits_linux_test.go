@@ -24,7 +24,7 @@ type use struct {
 
 func newUse(t *testing.T, dir string, kind core.DiskChoice) *use {
 	runtime.LockOSThread() // never unlocked: the thread ends with the test's goroutine
-	directory, err := Open(dir, kind)
+	directory, err := Open(dir, Options{Driver: kind})
 	if err != nil {
 		t.Skip(err)
 	}

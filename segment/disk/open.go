@@ -18,28 +18,38 @@ type Limits struct {
 	Workers int
 }
 
+// Options controls how a data directory is accessed.
+type Options struct {
+	// Driver is the setting storage.disk.
+	Driver core.DiskChoice
+	// TrustFUA is the setting storage.trust-fua.
+	TrustFUA bool
+}
+
 // Dir is an open data directory.
 type Dir struct {
-	posix  *posix.Dir
-	wanted core.DiskChoice
-	choice Choice
+	posix   *posix.Dir
+	wanted  core.DiskChoice
+	choice  Choice
+	options posix.DirOptions // for the journal directories too
 
 	journalDirs map[string]*posix.Dir // by path
 }
 
 // Open opens and locks a broker's data directory, creating it if it is missing. The error wraps
 // posix.ErrLocked if another process holds the lock.
-func Open(dir string, wanted core.DiskChoice) (*Dir, error) {
-	choice, err := choose(wanted)
+func Open(dir string, o Options) (*Dir, error) {
+	choice, err := choose(o.Driver)
 	if err != nil {
 		return nil, err
 	}
-	directory, err := posix.OpenDir(dir,
-		posix.DirOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring})
+	options := posix.DirOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring,
+		TrustFUA: o.TrustFUA}
+	directory, err := posix.OpenDir(dir, options)
 	if err != nil {
 		return nil, err
 	}
-	return &Dir{posix: directory, wanted: wanted, choice: choice}, nil
+	return &Dir{posix: directory, wanted: o.Driver, choice: choice, options: options}, nil
 }
 
 // choose selects the driver to use for the requested one.
@@ -67,6 +77,16 @@ func (f *Dir) Choice() Choice { return f.choice }
 
 // DirectErr returns the reason files use the page cache although io_uring should bypass it, or nil.
 func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
+
+// AvoidsFUA reports whether the broker adds flushes on the drive of the data or of the journal, so as not to
+// rely on FUA.
+func (f *Dir) AvoidsFUA() bool {
+	avoids := f.posix.AvoidsFUA()
+	for _, dir := range f.journalDirs {
+		avoids = avoids || dir.AvoidsFUA()
+	}
+	return avoids
+}
 
 // FS returns the blocking view of the directory.
 func (f *Dir) FS() core.FS { return f.posix.FS() }

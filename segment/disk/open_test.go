@@ -25,7 +25,7 @@ func TestConformanceOfTheSelectedDriver(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				dir, err := Open(filepath.Join(t.TempDir(), "made", "by", "open"), kind)
+				dir, err := Open(filepath.Join(t.TempDir(), "made", "by", "open"), Options{Driver: kind})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -53,11 +53,11 @@ func TestConformanceOfTheSelectedDriver(t *testing.T) {
 
 func TestSecondBrokerIsRejected(t *testing.T) {
 	dir := t.TempDir()
-	first, err := Open(dir, core.DiskPosix)
+	first, err := Open(dir, Options{Driver: core.DiskPosix})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = Open(dir, core.DiskPosix)
+	_, err = Open(dir, Options{Driver: core.DiskPosix})
 	if !errors.Is(err, posix.ErrLocked) ||
 		!strings.Contains(err.Error(), fmt.Sprintf("process %d", os.Getpid())) ||
 		!strings.Contains(err.Error(), dir) {
@@ -66,7 +66,7 @@ func TestSecondBrokerIsRejected(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Open(dir, core.DiskPosix)
+	again, err := Open(dir, Options{Driver: core.DiskPosix})
 	if err != nil {
 		t.Fatalf("open after close: %v", err)
 	}

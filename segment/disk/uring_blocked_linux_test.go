@@ -34,11 +34,11 @@ func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 	}
 	blockUring(t)
 	dir := t.TempDir()
-	if _, err := Open(dir, core.DiskUring); !errors.Is(err, unix.EPERM) ||
+	if _, err := Open(dir, Options{Driver: core.DiskUring}); !errors.Is(err, unix.EPERM) ||
 		!strings.Contains(err.Error(), "seccomp") {
 		t.Fatalf("uring: %v", err)
 	}
-	directory, err := Open(dir, core.DiskAuto)
+	directory, err := Open(dir, Options{Driver: core.DiskAuto})
 	if err != nil {
 		t.Fatal(err)
 	}

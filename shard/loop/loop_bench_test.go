@@ -20,7 +20,7 @@ func BenchmarkLoop(b *testing.B) {
 	for _, spin := range []Spin{SpinNever, SpinAdaptive, SpinAlways} {
 		for _, window := range []int{1, 16, 512} {
 			b.Run(fmt.Sprintf("spin=%v/window=%d", spin, window), func(b *testing.B) {
-				dataDir, err := disk.Open(b.TempDir(), core.DiskAuto)
+				dataDir, err := disk.Open(b.TempDir(), disk.Options{Driver: core.DiskAuto})
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -231,7 +231,7 @@ func eachDisk(t *testing.T, run func(t *testing.T, open func() (Disks, func())))
 		t.Run(kind.String(), func(t *testing.T) {
 			dir := t.TempDir()
 			run(t, func() (Disks, func()) {
-				dataDir, err := disk.Open(dir, kind)
+				dataDir, err := disk.Open(dir, disk.Options{Driver: kind})
 				if err != nil {
 					t.Skip(err)
 				}

@@ -166,7 +166,7 @@ func (c *clonedFS) applyInFlight(s *FS, chooser *chooser, fate Fate) {
 					h := d.files[op.File-1]
 					interrupted := op.Sync && !chooser.keep(fate) // such a write can be torn like any other
 					op.Sync = op.Sync && !interrupted
-					if c.onFile(&op, c.nodes[h.node], h.path) != nil || interrupted {
+					if c.onFile(&op, c.nodes[h.node], h.path, d.losesFUA()) != nil || interrupted {
 						break
 					}
 					continue

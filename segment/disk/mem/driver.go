@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
+	"github.com/pulsemq/pulsemq/segment/disk/drive"
 )
 
 // DriverOptions controls a Driver's behavior. With the zero value, operations complete at the next
@@ -27,6 +28,10 @@ type DriverOptions struct {
 	LatencyMin, LatencyMax int64
 	// Device, if set, adds the time that operations spend on a disk of finite speed. It needs a Clock.
 	Device *Device
+	// IgnoresFUA makes the drive claim to support FUA, and leave such writes in its volatile cache.
+	IgnoresFUA bool
+	// TrustFUA is the setting storage.trust-fua.
+	TrustFUA bool
 	// Park waits on Waker when nothing is pending. If Waker is nil, Park returns immediately, which
 	// suits simulations.
 	Waker core.Waker
@@ -264,7 +269,13 @@ func (d *Driver) do(op *core.DiskOp) error {
 		return d.open(op)
 	}
 	h := d.handle(op.File)
-	return d.fs.onFile(op, h.node, h.path)
+	return d.fs.onFile(op, h.node, h.path, d.losesFUA())
+}
+
+// losesFUA reports whether the driver relies on FUA although the drive ignores it. It follows the same
+// rule as the real drivers.
+func (d *Driver) losesFUA() bool {
+	return d.options.IgnoresFUA && !drive.WriteBackFUA.NeedsFlush(d.options.TrustFUA)
 }
 
 func (d *Driver) open(op *core.DiskOp) error {

@@ -137,13 +137,13 @@ func isFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// onFile does an operation on an open file.
-func (s *FS) onFile(op *core.DiskOp, n *node, path string) (err error) {
+// onFile does an operation on an open file. With losesFUA, a synchronous write is as volatile as any other.
+func (s *FS) onFile(op *core.DiskOp, n *node, path string, losesFUA bool) (err error) {
 	switch op.Kind {
 	case core.DiskRead:
 		op.N, err = s.read(n, path, op.Buf, op.Offset)
 	case core.DiskWrite:
-		if op.N, err = s.write(n, path, op.Buf, op.Offset); err == nil && op.Sync {
+		if op.N, err = s.write(n, path, op.Buf, op.Offset); err == nil && op.Sync && !losesFUA {
 			err = s.sync(n, path, func() { n.file.syncRange(op.Offset, op.Offset+int64(op.N)) })
 		}
 	case core.DiskSync:

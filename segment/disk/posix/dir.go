@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
+	"github.com/pulsemq/pulsemq/segment/disk/drive"
 )
 
 // New files and directories are accessible only to the broker's user and group.
@@ -29,6 +30,10 @@ type DirOptions struct {
 	Lock bool
 	// Direct makes a Driver bypass the page cache where the file system can do it.
 	Direct bool
+	// TrustFUA is the setting storage.trust-fua.
+	TrustFUA bool
+	// Cache lets tests choose the drive's cache. If it is unknown, the kernel is asked.
+	Cache drive.Cache
 }
 
 // Dir is an open data directory. It is safe for concurrent use.
@@ -42,6 +47,10 @@ type Dir struct {
 	direct    bool
 	directErr error // why direct I/O is off although it was requested
 	pool      filePool
+
+	options DirOptions
+	device  uint64    // of the directory itself
+	rules   syncRules // for files on that device
 
 	reclaimer reclaimer
 
@@ -64,8 +73,11 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
-	f := &Dir{dir: dir, root: root, direct: options.Direct}
-	if f.resolver, err = newResolver(root); err != nil {
+	f := &Dir{dir: dir, root: root, direct: options.Direct, options: options}
+	if err = f.inspectDrive(); err == nil {
+		f.resolver, err = newResolver(root)
+	}
+	if err != nil {
 		_ = root.Close()
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
@@ -85,6 +97,23 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 		f.direct = f.directErr == nil
 	}
 	return f, nil
+}
+
+// inspectDrive sets the directory's device and sync rules.
+func (f *Dir) inspectDrive() error {
+	self, err := f.root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer self.Close()
+	file := File{path: ".", fd: int(self.Fd())}
+	var stat unix.Stat_t
+	if err := file.stat(&stat); err != nil {
+		return err
+	}
+	f.device = uint64(stat.Dev)
+	f.rules = findSyncRules(file.fd, f.device, &f.options)
+	return nil
 }
 
 // DirectErr returns the reason files use the page cache although a Driver should bypass it, or nil.
@@ -136,6 +165,9 @@ func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 	if err != nil {
 		_ = file.close()
 		return nil, err
+	}
+	if file.rules = f.rules; uint64(stat.Dev) != f.device { // another drive is mounted inside the directory
+		file.rules = findSyncRules(fd, uint64(stat.Dev), &f.options)
 	}
 	if direct {
 		// Set after opening: a create with O_DIRECT that the file system refuses
@@ -240,5 +272,8 @@ func (f *Dir) syncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	return f.resolver.syncDir(path)
+	if err := f.resolver.syncDir(path); err != nil {
+		return err
+	}
+	return f.flushMetadata(path)
 }

@@ -85,7 +85,7 @@ func TestOnlyADrainOfDirectWritesSkipsTheFile(t *testing.T) {
 		defer file.Close()
 		for _, drain := range []bool{false, true} {
 			op := &core.DiskOp{Kind: core.DiskSync, File: 1, Drain: drain}
-			want := drain && dir.direct && file.SyncsWrites()
+			want := drain && dir.direct && file.rules.native
 			if dir.Execute(op, file); op.Err != nil || (file.SyncFD(op) != file.FD()) != want {
 				t.Errorf("direct %v, drain %v: error %v, want skipping to be %v", direct, drain, op.Err, want)
 			}

@@ -30,9 +30,6 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 		} else {
 			file, err = f.open(op.Path, flag, f.direct)
 		}
-		if err == nil {
-			file.syncsWrites = syncsWrites(file)
-		}
 		if err == nil && f.direct && op.Length > 0 {
 			uncache(file, op.Length) // io_uring hands a write over cached pages to a worker thread
 		}
@@ -50,7 +47,7 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 		}
 		fallthrough
 	case core.DiskSync:
-		err = syncData(&File{dir: file.dir, path: file.path, fd: file.SyncFD(op), owner: file.owner})
+		err = file.sync(op)
 	case core.DiskAllocate:
 		err = allocate(file, op.Offset, op.Length)
 	case core.DiskTruncate:

@@ -22,28 +22,13 @@ type File struct {
 	fd    int      // -1 once it is closed
 	owner *os.File // owns fd if os.Root opened it; nil if the File owns fd
 
-	syncsWrites bool
+	rules syncRules
 }
 
 var _ core.File = (*File)(nil)
 
 // FD returns the descriptor, or -1 if the file is closed.
 func (f *File) FD() int { return f.fd }
-
-// SyncsWrites reports whether RWF_DSYNC makes a write to a driver's file durable. If not, the write
-// needs an fsync.
-func (f *File) SyncsWrites() bool { return f.syncsWrites }
-
-// SyncFD returns the descriptor on which a DiskSync calls fdatasync.
-//
-// On ext4 and XFS, an fdatasync of an unchanged file flushes the disk's cache, and doesn't commit the
-// file system's journal. That is enough to drain direct writes, so a drain uses the lock file.
-func (f *File) SyncFD(op *core.DiskOp) int {
-	if op.Drain && f.syncsWrites && f.dir.direct && f.dir.lock != nil {
-		return f.dir.writeFD
-	}
-	return f.fd
-}
 
 // ReadAt fills p. It returns io.EOF if the file ends first.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
@@ -66,9 +51,6 @@ func (f *File) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := write(unix.Pwrite, f.fd, p, offset)
 	return n, translateError(f.wrapError("write", err))
 }
-
-// Sync is fdatasync.
-func (f *File) Sync() error { return translateError(syncData(f)) }
 
 // Size is the file's length.
 func (f *File) Size() (int64, error) {
@@ -116,7 +98,7 @@ func (f *File) close() error {
 		err = nil // the descriptor is closed, and written data is unaffected
 	}
 	err = f.wrapError("close", err)
-	f.fd, f.owner, f.path, f.syncsWrites = -1, nil, "", false
+	f.fd, f.owner, f.path = -1, nil, ""
 	f.dir.pool.put(f)
 	return err
 }

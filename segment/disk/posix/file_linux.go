@@ -43,30 +43,6 @@ func checkAlignment(stat *unix.Statx_t) error {
 	return nil
 }
 
-// syncData is fdatasync. It flushes the data and the metadata needed to read it, such as the size,
-// but not the timestamps.
-func syncData(file *File) error {
-	return file.wrapError("fdatasync", retryInterrupted(func() error {
-		return unix.Fdatasync(file.fd)
-	}))
-}
-
-// syncsWrites reports whether a file is on ext4 or XFS, and the kernel has RWF_DSYNC. Other file
-// systems are not trusted with it: FUSE, for example, passes the flag to a server that may ignore it.
-func syncsWrites(file *File) bool {
-	var stat unix.Statfs_t
-	if unix.Fstatfs(file.fd, &stat) != nil || stat.Type != unix.EXT4_SUPER_MAGIC && stat.Type != unix.XFS_SUPER_MAGIC {
-		return false
-	}
-	_, err := pwriteSync(file.fd, nil, 0)
-	return err == nil
-}
-
-// pwriteSync is pwrite with RWF_DSYNC.
-func pwriteSync(fd int, buf []byte, offset int64) (int, error) {
-	return unix.Pwritev2(fd, [][]byte{buf}, offset, unix.RWF_DSYNC)
-}
-
 // onlyDescriptor reports whether nobody else has a file open. Only then does the kernel grant a lease.
 func onlyDescriptor(file *File) bool {
 	_, err := unix.FcntlInt(uintptr(file.fd), unix.F_SETLEASE, unix.F_WRLCK)

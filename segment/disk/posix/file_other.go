@@ -26,8 +26,8 @@ func disableReadahead(*File) {}
 // that.
 func syncData(file *File) error { return file.owner.Sync() }
 
-// syncsWrites returns false: there is no RWF_DSYNC here.
-func syncsWrites(*File) bool { return false }
+// findSyncRules returns no special rules: there is no RWF_DSYNC here, and syncData ends with a flush.
+func findSyncRules(int, uint64, *DirOptions) syncRules { return syncRules{} }
 
 // pwriteSync is never called here.
 func pwriteSync(int, []byte, int64) (int, error) { return 0, unix.ENOSYS }

@@ -9,11 +9,16 @@ import (
 
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/segment/disk/disktest"
+	"github.com/pulsemq/pulsemq/segment/disk/drive"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 	"github.com/pulsemq/pulsemq/segment/disk/uring"
 )
 
 func open(direct bool) func(testing.TB) disktest.Disk {
+	return openWith(posix.DirOptions{Lock: true, Direct: direct})
+}
+
+func openWith(options posix.DirOptions) func(testing.TB) disktest.Disk {
 	return func(t testing.TB) disktest.Disk {
 		if err := uring.Probe(); err != nil {
 			t.Skipf("this kernel refuses it: %v", err)
@@ -23,8 +28,7 @@ func open(direct bool) func(testing.TB) disktest.Disk {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir, err := posix.OpenDir(t.TempDir(),
-			posix.DirOptions{Lock: true, Direct: direct})
+		dir, err := posix.OpenDir(t.TempDir(), options)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,3 +62,7 @@ func TestConformanceOfOlderSetups(t *testing.T) {
 }
 
 func TestConformanceBuffered(t *testing.T) { disktest.Run(t, open(false)) }
+
+func TestConformanceWithExtraFlushes(t *testing.T) {
+	disktest.Run(t, openWith(posix.DirOptions{Lock: true, Direct: true, Cache: drive.WriteBackFUA}))
+}

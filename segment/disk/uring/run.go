@@ -35,6 +35,9 @@ func (d *Driver) start(number int32) {
 		for at != slotNone && d.slots[at].linkable() {
 			entry := d.prepare(at)
 			c.running++
+			if d.slots[at].syncsAgain() {
+				break
+			}
 			for coalesced := d.slots[at].coalesced; coalesced > 0; coalesced-- {
 				at = d.slots[at].next // waits until the entry completes
 			}
@@ -153,6 +156,8 @@ func (d *Driver) complete(at int32, result int32) {
 			s.state = slotRetry
 			s.tries = 0
 		}
+	case s.syncsAgain():
+		s.state, s.synced = slotRetry, true
 	default:
 		s.state = slotSucceeded
 	}

@@ -38,7 +38,12 @@ type bench struct {
 	file core.FileID
 }
 
+// newBench returns a bench that sends the kernel the same requests on every kind of drive.
 func newBench(t testing.TB) *bench {
+	return newBenchWith(t, posix.DirOptions{Direct: true, TrustFUA: true})
+}
+
+func newBenchWith(t testing.TB, options posix.DirOptions) *bench {
 	if err := Probe(); err != nil {
 		t.Skipf("this kernel refuses it: %v", err)
 	}
@@ -48,7 +53,7 @@ func newBench(t testing.TB) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := posix.OpenDir(t.TempDir(), posix.DirOptions{Direct: true})
+	dir, err := posix.OpenDir(t.TempDir(), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,14 +30,18 @@ type slot struct {
 	chain     int32       // index of its chain
 	state     slotState
 	split     bool  // was made a no-op because its run was submitted only in part
+	synced    bool  // the first of its two fsyncs has succeeded
 	coalesced int32 // later writes in the chain that share its entry
 	done      int   // bytes read or written so far
 	tries     int32 // times that it was started
 }
 
-// needsFsync reports whether the operation is a synchronous write on a file system that isn't trusted
-// with RWF_DSYNC. Such a write is a run of its own, and is started again as an fsync.
+// needsFsync reports whether the operation is a synchronous write on a file system or drive that isn't
+// trusted with RWF_DSYNC. Such a write is a run of its own, and is started again as an fsync.
 func (s *slot) needsFsync() bool { return s.op.Sync && !s.file.SyncsWrites() }
+
+// syncsAgain reports whether the operation's next fsync is the first of two. That fsync ends its run.
+func (s *slot) syncsAgain() bool { return !s.synced && s.file.SyncsTwice(s.op) }
 
 // kind returns what the operation has to do next.
 func (s *slot) kind() core.DiskOpKind {

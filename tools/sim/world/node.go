@@ -93,6 +93,7 @@ func (d disks) Driver(core.Waker) (core.DiskDriver, error) {
 	driver := d.node.Files.Driver(mem.DriverOptions{
 		Clock: w.Clock, Reorder: w.Plan.reorder, Seed: w.Random.Uint64(), LatencyMin: 5e3,
 		LatencyMax: w.Plan.DiskLatencyMax, Device: d.node.Device,
+		IgnoresFUA: true, TrustFUA: d.node.Config.Storage.TrustFUA,
 	})
 	d.node.drivers = append(d.node.drivers, driver)
 	return driver, nil

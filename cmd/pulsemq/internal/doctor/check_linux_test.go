@@ -134,7 +134,9 @@ func TestAdvice(t *testing.T) {
 			"125 MB/s"},
 
 		{"server", nil, "write-cache", OK, "write-through"},
-		{"server", onPartition, "write-cache", OK, "write-back with FUA"},
+		{"server", onPartition, "write-cache", OK, "write-back with FUA; commits flush the cache"},
+		{"server", func(h *host) { onPartition(h); h.config.Storage.TrustFUA = true }, "write-cache", OK,
+			"commits rely on FUA"},
 		{"server", func(h *host) {
 			onPartition(h)
 			withFile("sys/devices/pci0/block/sda/queue/fua", "0\n")(h)

@@ -1,9 +1,6 @@
 package doctor
 
-import (
-	"io/fs"
-	"path"
-)
+import "github.com/pulsemq/pulsemq/segment/disk/drive"
 
 // checkWriteCache reports how the drives make a write durable. It never warns: most cloud volumes have
 // a write-back cache, and the fsync check shows whether that is slow.
@@ -21,26 +18,20 @@ func (h *host) checkWriteCache() Check {
 
 // describeCache describes the write cache of the block device with the given major:minor number.
 func (h *host) describeCache(device string) (text string, known bool) {
-	queue := h.queueDir(device)
-	switch cache, fua := h.read(queue+"/write_cache"), h.read(queue+"/fua"); {
-	case cache == "write through":
+	cache := drive.Inspect(h.root, device)
+	commits := "; commits flush the cache (storage.trust-fua is off)"
+	if !cache.NeedsFlush(h.config.Storage.TrustFUA) {
+		commits = "; commits rely on FUA (storage.trust-fua is on)"
+	}
+	switch cache {
+	case drive.WriteThrough:
 		return "write-through, so commits need neither a flush nor FUA", true
-	case cache != "write back":
-		return "unknown", false
-	case fua == "1":
-		return "write-back with FUA, so a commit can bypass the cache", true
-	case fua == "0":
+	case drive.WriteBack:
 		return "write-back without FUA, so each fsync flushes the whole cache", true
+	case drive.WriteBackFUA:
+		return "write-back with FUA" + commits, true
+	case drive.WriteBackUnreported:
+		return "write-back, and the kernel doesn't report FUA" + commits, true
 	}
-	return "write-back, and the kernel doesn't report FUA", true
-}
-
-// queueDir returns the sysfs directory of a block device's queue. A partition uses its drive's queue.
-func (h *host) queueDir(device string) string {
-	const devices = "sys/dev/block"
-	dir := path.Join(devices, device)
-	if target, err := fs.ReadLink(h.root, dir); err == nil && h.read(dir+"/partition") != "" {
-		dir = path.Dir(path.Join(devices, target))
-	}
-	return dir + "/queue"
+	return "unknown", false
 }
