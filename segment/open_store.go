@@ -29,7 +29,9 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	})
 	s.clock.start()
 	s.saltState = dir.Salt()
-	dir.UnshareJournal(shard)
+	if err := dir.AllocateJournal(shard); err != nil {
+		return nil, err
+	}
 	position := dir.Journal(shard)
 	position.Parallel = s.options.Parallel
 	found, err := replay.Read(position, s.options.CacheBytes, s.log)

@@ -30,12 +30,12 @@ func (d *Dir) disableCopyOnWrite(name string) {
 	}
 }
 
-// UnshareJournal gives a shard's journal files their own blocks before anything is written to them.
-// Failures are logged, and the journal is then used as it is.
-func (d *Dir) UnshareJournal(shard core.ShardID) {
+// AllocateJournal gives a shard's journal files their own blocks before anything is written to them. If the
+// file system can't overwrite them in place, that is logged, and the journal is used as it is.
+func (d *Dir) AllocateJournal(shard core.ShardID) error {
 	owner, ok := d.journalFS.(blockOwner)
 	if !ok {
-		return
+		return nil
 	}
 	d.mu.Lock()
 	listed := d.journals[shard]
@@ -47,7 +47,11 @@ func (d *Dir) UnshareJournal(shard core.ShardID) {
 		if errors.Is(err, core.ErrDiskCopyOnWrite) {
 			err = d.replaceJournal(owner, name)
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // replay reports missing files
+		if err == nil {
+			if err := d.fillHoles(name); err != nil {
+				return holesError(name, err)
+			}
+		} else if !errors.Is(err, fs.ErrNotExist) { // replay reports missing files
 			lastErr = fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -55,6 +59,7 @@ func (d *Dir) UnshareJournal(shard core.ShardID) {
 		d.log.Warn("on this file system, overwriting the journal requires free space; the broker will exit if the disk fills up",
 			"shard", int(shard), "error", lastErr)
 	}
+	return nil
 }
 
 // replaceJournal replaces a journal file with a copy that is overwritten in place.
@@ -90,15 +95,8 @@ func (d *Dir) copyJournal(owner blockOwner, old core.File, temp string, size int
 	if err := owner.OwnBlocks(temp); err != nil {
 		return err
 	}
-	b := core.HeapSlabs{}.Get(ZeroBytes).Bytes
-	for at := int64(0); at < size; at += int64(len(b)) {
-		part := b[:min(int64(len(b)), size-at)]
-		if _, err := old.ReadAt(part, at); err != nil {
-			return err
-		}
-		if _, err := f.WriteAt(part, at); err != nil {
-			return err
-		}
+	if err := copyRange(f, old, 0, size, make([]byte, ZeroBytes)); err != nil {
+		return err
 	}
 	return f.Sync()
 }
