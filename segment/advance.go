@@ -25,6 +25,7 @@ func (s *logLists) advance(l *Log) {
 			s.kick(l) // frames held back by the term's first frame can now be written
 		}
 		r.pop()
+		s.markLater(l)
 		moved = true
 	}
 	for r.written < r.count {

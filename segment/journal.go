@@ -255,12 +255,12 @@ func (j *journal) needsSync() bool {
 	return false
 }
 
-// buildGroup fills the next group from three sources: the journal file being recycled, the queued
-// checkpoints, and each log's new frames (those after Log.placed). It returns nil if there is
-// nothing to write or no room for it.
+// buildGroup fills the next group from four sources: the journal file being recycled, the queued
+// checkpoints, each log's new frames (those after Log.placed), and the marks that are due. It returns nil
+// if there is nothing to write or no room for it.
 func (j *journal) buildGroup() *journalGroup {
 	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
-		len(j.logs.checkpoints) == 0 {
+		len(j.logs.checkpoints) == 0 && !j.marksOverdue() {
 		return nil
 	}
 	whole := j.groupBytesMax()
@@ -306,6 +306,7 @@ func (j *journal) buildGroup() *journalGroup {
 		limit = 0
 	}
 	left := j.addLogs(g, limit, reserve)
+	j.addDueMarks(g, limit)
 	g.limit = ordinary
 	if g.used == format.GroupHeaderBytes {
 		j.spareGroups = append(j.spareGroups, g)
@@ -445,7 +446,7 @@ func (j *journal) recordUsage(l *Log, last core.Index, bytes int64) {
 	t.bytes += bytes
 }
 
-// addRecord adds a frame that is never replicated: a generation record or a checkpoint.
+// addRecord adds a frame that is never replicated: a generation record, a checkpoint or a write mark.
 func (j *journal) addRecord(g *journalGroup, l *Log, kind format.FrameKind, index core.Index,
 	payload []byte) {
 	h := format.FrameHeader{

@@ -107,6 +107,7 @@ func (g *journalGroup) notifyCheckpoints() {
 		if l.replica.unsyncedCheckpoints--; l.replica.unsyncedCheckpoints == 0 {
 			l.opening = 0
 			g.journal.logs.kick(l)
+			g.journal.logs.markLater(l)
 		}
 		if w.done != nil {
 			w.done()

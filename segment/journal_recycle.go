@@ -144,6 +144,9 @@ func (j *journal) addRecycled(g *journalGroup) {
 		c := t.log.checkpoint()
 		k.scratch = format.AppendCheckpoint(k.scratch, &c)
 		j.recordUsage(t.log, 0, 0)
+		if c.Durable > c.Sealed.Index { // the checkpoint has no offset for these frames
+			j.logs.markLater(t.log)
+		}
 		k.emitted++
 		if len(k.scratch) == checkpointEntriesMax*format.CheckpointEntryBytes {
 			flush()

@@ -106,7 +106,7 @@ type logJournal struct {
 }
 
 // logListed records which of the store's lists contain a log. It belongs to logLists.
-type logListed struct{ placing, unsynced, kicked, failed, active, soon bool }
+type logListed struct{ placing, unsynced, kicked, failed, active, soon, unmarked bool }
 
 // trim is a change of the log start offset that has not taken effect yet.
 type trim struct {

@@ -32,6 +32,7 @@ type logLists struct {
 	writeback   writeback
 	checkpoints []checkpointWrite // not yet in a group
 	closed      []closedFrame
+	unmarked    core.Queue[unmarkedLog] // oldest first
 }
 
 // requestSyncAll requests that all of the log's frames become durable, including those not yet

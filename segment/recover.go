@@ -374,6 +374,9 @@ func (r *recovery) scanSegments() error {
 	r.recordDurable(p.Checkpoint.Sealed.Index, p.Checkpoint.Sealed.NextOffset,
 		p.Checkpoint.Generation)
 	r.durable = max(r.durable, p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation))
+	if m := p.Mark; m.Durable > 0 {
+		r.recordDurable(m.Durable, m.Next, m.Generation)
+	}
 	bytes := len(p.Frames) * logFrameCost
 	if r.state != nil {
 		bytes += len(r.state.Owner)

@@ -107,6 +107,9 @@ func (r *recovery) finish() error {
 		s.SetTerm(l, l.term)
 	}
 	s.journal.restoreUsage(l, r.journal)
+	if r.durableNextIndex < l.index {
+		s.logs.markLater(l)
+	}
 	if l.chunks.len() > 0 || len(l.segments) > 0 {
 		s.logs.activate(l)
 	}

@@ -85,13 +85,13 @@ func (s *Store) fillFinalGroup(g *journalGroup) {
 		// recovery under a new term.
 		g.flags = format.GroupClean
 	}
+	limit := int(min(s.journal.current.bytes-s.journal.position, s.journal.groupBytesMax()))
 	var entries []byte
 	for _, l := range s.logs.active {
 		if l.state != logServing || l.index == 0 {
 			continue
 		}
-		if g.used+format.FrameHeaderBytes+len(entries)+format.CheckpointEntryBytes > int(s.journal.current.bytes-s.journal.position) ||
-			g.used+format.FrameHeaderBytes+len(entries)+format.CheckpointEntryBytes > int(s.journal.groupBytesMax()) {
+		if g.used+format.FrameHeaderBytes+len(entries)+format.CheckpointEntryBytes > limit {
 			break
 		}
 		c := l.checkpoint()
@@ -101,6 +101,7 @@ func (s *Store) fillFinalGroup(g *journalGroup) {
 	if len(entries) > 0 {
 		s.journal.addRecord(g, nil, format.FrameCheckpoint, 0, entries)
 	}
+	s.journal.addMarks(g, limit, 0)
 }
 
 // stopLog makes all of a log's data durable and reports whether that is done.

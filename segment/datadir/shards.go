@@ -168,6 +168,14 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 				return err
 			}
 		}
+		if m := p.Mark; m.Durable > 0 {
+			mark := format.WriteMark{Partition: id, Durable: m.Durable, Next: m.Next, Generation: m.Generation}
+			b := make([]byte, format.FrameHeaderBytes)
+			mark.Put(b)
+			if err := to.add(b); err != nil {
+				return err
+			}
+		}
 		for i := range p.Frames {
 			raw, err := source.Raw(&p.Frames[i])
 			if err != nil {

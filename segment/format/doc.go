@@ -21,6 +21,9 @@
 // find the next write after corrupt data and is not misled by record bytes that look like frames.
 // Long writes may contain additional marks.
 //
+// The journal has write marks too, without a seal. They record the durable point after a log's last
+// write. Releases before 0.6 ignore them.
+//
 // Index and state files consist of a file header with the segment's IDs and salt, a body, and one
 // checksum over both. See index_file.go and state_file.go for the bodies.
 //

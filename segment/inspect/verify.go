@@ -539,6 +539,9 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 		}); err != nil {
 			v.report.corruptf(name, "%v", err)
 		}
+	case h.Kind == format.FrameWriteMark:
+		j := v.journalState(h.Partition)
+		j.durable = max(j.durable, h.Index)
 	case h.Kind == format.FrameGeneration:
 		v.journalState(h.Partition).recordGeneration(h.Generation, h.Index)
 	case format.FrameIndexed(h.Kind):

@@ -41,12 +41,20 @@ type Generation struct {
 	Term       core.Term
 }
 
+// Mark records that a log was durable up to an index, in a generation. The zero value records nothing.
+type Mark struct {
+	Durable    core.Index
+	Next       core.Offset // the offset after that index
+	Generation core.Generation
+}
+
 // Partition is the state of one partition according to a shard's journal.
 type Partition struct {
 	Frames        []Frame // in the order of the journal
 	Generations   []Generation
 	Checkpoint    format.Checkpoint // the newest values over all entries
 	HasCheckpoint bool              // a checkpoint was found
+	Mark          Mark              // the newest write mark
 	Records       []uint32          // files with its records or checkpoint entries
 	Unknown       error             // a frame of a kind that this build does not know
 	Journaled     bool              // the journal itself mentions the partition
@@ -508,6 +516,11 @@ func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at i
 	case h.Kind == format.FrameGeneration:
 		if err == nil {
 			p.Generations = append(p.Generations, Generation{h.Generation, h.Index, h.Term})
+			p.recordFile(g.file.Listed.Number)
+		}
+	case h.Kind == format.FrameWriteMark:
+		if err == nil {
+			p.Mark = Mark{h.Index, h.BaseOffset, h.Generation}
 			p.recordFile(g.file.Listed.Number)
 		}
 	case format.FrameIndexed(h.Kind):
