@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -31,16 +32,46 @@ func lackGuest(s *env) error {
 
 // virtualMachine runs the broker in QEMU, with its default thread layout. The drive's image is on
 // the forgetful disk, which plays the drive's write cache. On an ordinary disk, the host's page
-// cache would keep the writes that the guest never flushed.
+// cache would keep the writes that the guest never flushed. QEMU's drive claims to support FUA (force
+// unit access) but ignores it, so only flushes make its writes durable.
 type virtualMachine struct {
 	*env
 	*process.Process // QEMU
 
 	disk    *forgetfulDisk
 	address string
-	// volatile is whether the drive loses its cache in the next crash. Otherwise it has power loss
-	// protection, and only the guest's memory is lost.
+}
+
+// crashPlan describes one round.
+type crashPlan struct {
+	driver string // for storage.disk
+	// volatile is whether the drive loses its cache. Otherwise it has power loss protection, and only the
+	// guest's memory is lost.
 	volatile bool
+	// loneBytes is the size of a last message that is sent after the load has stopped, or 0 for a crash
+	// under load. Under load, the flushes of other writes can hide a missing one.
+	loneBytes int
+}
+
+// planCrash combines both drivers with a small message, a large one that bypasses the journal, and the
+// full load.
+func planCrash(round int) crashPlan {
+	plans := []crashPlan{{volatile: true, loneBytes: 100}, {volatile: true, loneBytes: 300_000},
+		{volatile: true}, {volatile: true}, {volatile: false}}
+	plan := plans[round/2%len(plans)]
+	plan.driver = []string{"uring", "posix"}[round%2]
+	return plan
+}
+
+func (p crashPlan) String() string {
+	cache, moment := "protected", "under load"
+	if p.volatile {
+		cache = "volatile"
+	}
+	if p.loneBytes > 0 {
+		moment = fmt.Sprintf("after a lone message of %d bytes", p.loneBytes)
+	}
+	return fmt.Sprintf("%s, %s cache, %s", p.driver, cache, moment)
 }
 
 func runMachineCrash(ctx context.Context, s *env) (err error) {
@@ -60,7 +91,7 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 	if out, err := exec.Command("mkfs.ext4", "-q", m.image(), "2G").CombinedOutput(); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
-	if err := m.boot(); err != nil {
+	if err := m.boot(planCrash(0).driver); err != nil {
 		return err
 	}
 	// Check this first, because a broker under load may let its unpinned threads use every CPU.
@@ -95,19 +126,25 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 	return nil
 }
 
-// round kills the machine under load, boots it and verifies every message.
+// round loads the machine, kills it, boots it and verifies every message.
 func (m *virtualMachine) round(ctx context.Context, w *workload, number int) error {
 	stop := w.start(ctx, rand.New(rand.NewPCG(m.seed, uint64(number)+1)))
 	defer stop()
 	if err := w.awaitAcks(ctx, 1000+m.random.IntN(3000)); err != nil {
 		return err
 	}
-	cache := m.cache()
+	plan := planCrash(number)
+	if plan.loneBytes > 0 {
+		stop()
+		if err := sendLoneMessage(ctx, w, plan.loneBytes); err != nil {
+			return err
+		}
+	}
 	w.crashed()
-	if err := m.crash(); err != nil {
+	if err := m.crash(plan); err != nil {
 		return err
 	}
-	if err := m.boot(); err != nil {
+	if err := m.boot(planCrash(number + 1).driver); err != nil {
 		return err
 	}
 	if !strings.Contains(m.Logged(), "recovered after an end that was not clean") {
@@ -116,30 +153,34 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	stop()
 	records, err := w.verify(ctx)
 	if err != nil {
-		return fmt.Errorf("with a %s cache: %w", cache, err)
+		return fmt.Errorf("%v: %w", plan, err)
 	}
 	sent, acked := w.counts()
-	m.say("round %d: %s cache; %d sent, %d acknowledged, %d read back, %d failed", number, cache,
+	m.say("round %d: %v; %d sent, %d acknowledged, %d read back, %d failed", number, plan,
 		sent, acked, records, w.rejections())
 	return nil
 }
 
 func (m *virtualMachine) image() string { return filepath.Join(m.disk.mount, "nvme.img") }
 
-func (m *virtualMachine) cache() string {
-	if m.volatile {
-		return "volatile"
+// sendLoneMessage sends one message to a sync topic, and records its ack.
+func sendLoneMessage(ctx context.Context, w *workload, bytes int) error {
+	l := w.ledgers["large"][0]
+	s := l.next(w.writers.Add(1))
+	result, err := w.producer.Send(ctx,
+		&pulsemq.Message{Topic: l.topic, Partition: pulsemq.PartitionNumber(l.partition), Value: s.value(bytes)})
+	if err == nil {
+		l.ack(s, result.Offset, "")
 	}
-	return "protected"
+	return err
 }
 
-// crash kills QEMU, and switches to the other kind of cache for the next boot.
-func (m *virtualMachine) crash() error {
+// crash kills QEMU, and cuts the drive's power.
+func (m *virtualMachine) crash(plan crashPlan) error {
 	if err := m.Kill(); err != nil {
 		return err
 	}
-	m.volatile = !m.volatile
-	if m.volatile {
+	if !plan.volatile {
 		return m.disk.ask("sync")
 	}
 	if err := m.disk.cut(m.random); err != nil {
@@ -149,17 +190,17 @@ func (m *virtualMachine) crash() error {
 }
 
 // boot returns when the broker serves.
-func (m *virtualMachine) boot() error {
+func (m *virtualMachine) boot(driver string) error {
 	_, port, _ := net.SplitHostPort(m.address)
 	arguments := process.Set("storage.data-dir=/data/pulsemq", "network.host=0.0.0.0", "network.port="+port,
-		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk=uring",
+		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk="+driver,
 		"storage.journal-size=16MiB", "storage.journal-file-size=4MiB", "storage.flush-bytes=64KiB",
 		"storage.min-free=16MiB", "storage.retention-interval=1s", "storage.compaction-interval=1s")
 	qemu, err := process.Launch("qemu-system-x86_64", filepath.Join(m.dir, "machine.log"),
 		"-machine", "accel="+m.accel, "-cpu", "max", "-smp", "8", "-m", "2G",
 		"-nodefaults", "-no-reboot", "-display", "none", "-serial", "file:/dev/stderr",
 		"-kernel", filepath.Join(m.guest, "vmlinuz"), "-initrd", filepath.Join(m.guest, "initramfs"),
-		"-append", "console=ttyS0 quiet panic=-1 cache="+m.cache()+" -- "+strings.Join(arguments, " "),
+		"-append", "console=ttyS0 quiet panic=-1 -- "+strings.Join(arguments, " "),
 		"-drive", "if=none,id=drive,format=raw,cache=writeback,file="+m.image(),
 		"-device", "nvme,drive=drive,serial=1",
 		"-nic", "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:"+m.address+"-:"+port)
