@@ -8,6 +8,8 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +21,9 @@ var machineCrash = scenario{
 	name: "machine", what: "a virtual machine with 8 CPUs and ext4 on an NVMe drive is killed under load",
 	lack: lackGuest, run: runMachineCrash,
 }
+
+// guestCPUs gives the broker four shards and three reactors.
+const guestCPUs = 8
 
 // bootWait bounds a boot and the broker's recovery, without hardware virtualization.
 const bootWait = 5 * time.Minute
@@ -91,7 +96,7 @@ func runMachineCrash(ctx context.Context, s *env) (err error) {
 	if out, err := exec.Command("mkfs.ext4", "-q", m.image(), "2G").CombinedOutput(); err != nil {
 		return fmt.Errorf("mkfs.ext4: %w: %s", err, out)
 	}
-	if err := m.boot(planCrash(0).driver); err != nil {
+	if err := m.boot(planCrash(0).driver, guestCPUs); err != nil {
 		return err
 	}
 	// Check this first, because a broker under load may let its unpinned threads use every CPU.
@@ -144,7 +149,8 @@ func (m *virtualMachine) round(ctx context.Context, w *workload, number int) err
 	if err := m.crash(plan); err != nil {
 		return err
 	}
-	if err := m.boot(planCrash(number + 1).driver); err != nil {
+	// Only the first boot checks the thread layout. Later ones are much faster if they fit on the host.
+	if err := m.boot(planCrash(number+1).driver, min(guestCPUs, max(runtime.NumCPU(), 2))); err != nil {
 		return err
 	}
 	if !strings.Contains(m.Logged(), "recovered after an end that was not clean") {
@@ -190,14 +196,14 @@ func (m *virtualMachine) crash(plan crashPlan) error {
 }
 
 // boot returns when the broker serves.
-func (m *virtualMachine) boot(driver string) error {
+func (m *virtualMachine) boot(driver string, cpus int) error {
 	_, port, _ := net.SplitHostPort(m.address)
 	arguments := process.Set("storage.data-dir=/data/pulsemq", "network.host=0.0.0.0", "network.port="+port,
-		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk="+driver,
+		"network.advertised-host=127.0.0.1", "security.login=none", "storage.disk="+driver, "broker.shards=4",
 		"storage.journal-size=16MiB", "storage.journal-file-size=4MiB", "storage.flush-bytes=64KiB",
 		"storage.min-free=16MiB", "storage.retention-interval=1s", "storage.compaction-interval=1s")
 	qemu, err := process.Launch("qemu-system-x86_64", filepath.Join(m.dir, "machine.log"),
-		"-machine", "accel="+m.accel, "-cpu", "max", "-smp", "8", "-m", "2G",
+		"-machine", "accel="+m.accel, "-cpu", "max", "-smp", strconv.Itoa(cpus), "-m", "2G",
 		"-nodefaults", "-no-reboot", "-display", "none", "-serial", "file:/dev/stderr",
 		"-kernel", filepath.Join(m.guest, "vmlinuz"), "-initrd", filepath.Join(m.guest, "initramfs"),
 		"-append", "console=ttyS0 quiet panic=-1 -- "+strings.Join(arguments, " "),
