@@ -19,6 +19,8 @@ type RemoteConfig struct {
 	FetchRate   Size   // per second
 	// VerifyInterval is the time in which every object is downloaded and checked. It may be unlimited.
 	VerifyInterval time.Duration
+	// SweepInterval is how often a leader deletes its partition's expired objects.
+	SweepInterval time.Duration
 	// Topics holds the defaults of the topic settings.
 	Topics TopicRemoteConfig
 }
@@ -88,6 +90,9 @@ var remoteKeys = []Key{
 	{"remote.verify-interval", "90d", Domain{Kind: KindDuration, Min: int64(7 * Day), Max: int64(tenYears), Unlimited: true},
 		"How often each object in the bucket is downloaded to check its contents. Leaders check a share of their objects every week. With `unlimited`, only `pulsectl remote verify` does so.",
 		func(c *Config) any { return &c.Remote.VerifyInterval }},
+	{"remote.sweep-interval", "1h", Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(time.Hour)},
+		"How often each partition deletes its expired objects from the bucket. Lower it to test retention. A deleted topic's objects are always kept for an hour.",
+		func(c *Config) any { return &c.Remote.SweepInterval }},
 	{"remote.storage.enable", "false", Domain{Kind: KindBool},
 		"Upload topics to remote.url. Default for the topic setting remote.storage.enable. Needs feature level 7.",
 		func(c *Config) any { return &c.Remote.Topics.Enabled }},

@@ -208,7 +208,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		PatternsMatchDead:     c.Topics.PatternsMatchDead,
 		Remote: port.RemoteOptions{MemoryBytes: max(int64(c.Remote.Memory)/int64(c.Broker.Shards),
 			int64(core.RemoteMemoryPerShardMin)), VerifyInterval: c.Remote.VerifyInterval,
-			AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},
+			SweepInterval: c.Remote.SweepInterval, AdoptCopy: n.options.AdoptCopy, MayBeImage: n.options.MayBeImage},
 		DirectoryID: n.dataDir.DirectoryID, StartLevel: n.level,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),

@@ -101,6 +101,7 @@ func (s *session) stepSweep() {
 	urgent := s.verified.requested || flushes || q.wantAudit && s.Manifest.Verified == s.manifest.draft.Verified
 	full := urgent || q.wantFull || s.unverified() || s.due(q.fullAt)
 	dueAt := max(q.startedAt, s.Shard.RemoteStatus().ActiveSince) + int64(o.SweepInterval)
+	dueAt = max(dueAt, s.Shard.RemoteStatus().UncontestedAt) // the interval may be too short to notice a clone
 	if !urgent && (!full && logStart < q.oldest || !s.due(dueAt)) {
 		return
 	}
