@@ -71,9 +71,10 @@ func (q *queueGroup) lacksLevels() bool {
 	return q.addingLevels || len(q.levels) < q.config().Priorities
 }
 
-// addLevels writes ops for the topic's priority levels that the group does not have yet.
+// addLevels writes ops for the topic's priority levels that the group does not have yet. A passive group
+// imports them instead, because they must begin where they do in the other cluster.
 func (q *queueGroup) addLevels() {
-	if q.addingLevels || q.importing {
+	if q.addingLevels || q.passive() {
 		return
 	}
 	q.addingLevels = true
