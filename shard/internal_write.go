@@ -35,7 +35,7 @@ type internalWrite struct {
 func (m *Machine) appendInternal(r *mail.Message) {
 	if p := m.addressee(r, kindData); p != nil {
 		if err := p.storeInternal(r); err != nil {
-			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code, Body: []byte(err.Text)})
+			m.RespondToRPC(r.From, r.RequestID, mail.Message{Code: err.Code, Owner: int64(err.Limit), Body: []byte(err.Text)})
 		}
 	}
 }
@@ -65,6 +65,10 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	}
 	if p.Topic.Config.Mirror { // the sender retries until the topic is promoted
 		return port.MirrorTopic(p.Topic)
+	}
+	if r.Kind == mail.MessageRequeue && r.Owner >= 0 && r.Owner != int64(p.Replica.LogEndOffset()) {
+		m.RespondToRPC(r.From, r.RequestID, mail.Message{})
+		return nil
 	}
 	if err := p.appender.admit(batch, b); err != nil {
 		return err

@@ -140,7 +140,7 @@ func (m *Machine) partTypes() []partType {
 			Turn: port.Turn{
 				port.BeforeReads: m.queues.RefreshSettings,
 				port.Reads:       func() { m.queues.Leasable.Serve(m.MayReadMore) },
-				port.Sends:       m.queues.RunDeadLetterWriters,
+				port.Sends:       m.queues.RunSenders,
 				port.Appends:     m.queues.Flush,
 			},
 			Busy: m.queues.Busy, Idle: m.queues.Idle,

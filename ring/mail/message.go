@@ -32,7 +32,8 @@ const (
 	MessageFindGroup MessageKind = 4
 	// MessageAppendInternal asks a partition to store a Batch of dead-lettered or scheduled
 	// messages. In the response, Records is the number of leading records that are durable. An archive
-	// also returns the offset after the batch in Owner, unless the batch is a duplicate.
+	// also returns the offset after the batch in Owner, unless the batch is a duplicate. After an error,
+	// Owner has the error's limit.
 	MessageAppendInternal MessageKind = 5
 	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
@@ -110,7 +111,8 @@ const (
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182
-	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself.
+	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself. It
+	// stores no records unless Owner is -1 or the end of the log.
 	MessageRequeue MessageKind = 0x8183
 )
 

@@ -34,7 +34,7 @@ func (c *archiveCall) send(request mail.Message, next func(*mail.Message)) {
 func (c *archiveCall) Expire() {
 	m := c.archiver.partition.shard
 	if c.rpc.Cancel(); m.Now >= c.deadline {
-		c.fail(proto.CodePartitionUnavailable, "their archive does not respond; try again")
+		c.fail(proto.CodePartitionUnavailable, 0, "their archive does not respond; try again")
 		return
 	}
 	m.Wheel.Arm(&c.timer, c, c.deadline)
@@ -51,14 +51,16 @@ func (c *archiveCall) OnResponse(response *mail.Message) {
 	case proto.CodeOverloaded:
 		m.Wheel.Arm(&c.timer, c, m.Now+int64(archivePause))
 	default:
-		c.fail(response.Code, cmp.Or(string(response.Body), "their archive is unavailable"))
+		c.fail(response.Code, response.Owner, cmp.Or(string(response.Body), "their archive is unavailable"))
 	}
 }
 
-func (c *archiveCall) fail(code proto.Code, text string) {
+func (c *archiveCall) fail(code proto.Code, limit int64, text string) {
 	p := c.archiver.partition
 	c.cancel()
-	c.archiver.finish(code.Errorf("dead jobs in partition %d of topic %s: %s", p.Number, p.Topic.Name, text))
+	err := code.Errorf("dead jobs in partition %d of topic %s: %s", p.Number, p.Topic.Name, text)
+	err.Limit = uint64(limit)
+	c.archiver.finish(err)
 }
 
 func (c *archiveCall) cancel() {

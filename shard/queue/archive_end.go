@@ -3,6 +3,7 @@ package queue
 import (
 	"math"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
@@ -16,6 +17,9 @@ type archiveEnd struct {
 	jobs    window.Range // original offsets
 	requeue bool
 	result  *proto.SettledResult
+
+	keys    *keyCheck          // nil until jobs are requeued to a compacted topic
+	skipped window.ArchiveSpan // a summary of the jobs that keys has kept dead
 
 	span window.ArchiveSpan // the stored span that is being read
 	kept window.ArchiveSpan // the part of span that has been read
@@ -56,7 +60,7 @@ func (st *settlement) endArchived() {
 func (t *archiveEnd) nextSpan() {
 	span, found := t.queue.spans().From(t.span.To).Find(t.jobs.Base, t.jobs.Next)
 	if !found {
-		t.finish(nil)
+		t.finish(t.skippedError())
 		return
 	}
 	t.span, t.kept = span, window.ArchiveSpan{From: span.From, To: span.From}
@@ -70,14 +74,26 @@ func (t *archiveEnd) nextSpan() {
 func (t *archiveEnd) nextPage() {
 	page := &archivePage{group: t.queue.name, from: t.kept.To, to: t.span.To}
 	if t.requeue {
-		page.requeue = t.jobs
+		page.requeue, page.hashes = t.jobs, t.partition.Topic.Config.Cleanup.Compacts()
 	}
-	t.read(page, func() { t.endPage(page) })
+	t.read(page, func() {
+		if page.hashes && page.batch != nil {
+			t.checkKeys(page)
+		} else {
+			t.endPage(page, page.batch, -1)
+		}
+	})
 }
 
-// endPage removes a page's jobs from the span. Requeued jobs are stored in the topic first, so that a
-// crash loses none.
-func (t *archiveEnd) endPage(page *archivePage) {
+// selects reports whether a job is in the task's range.
+func (t *archiveEnd) selects(job *archivedJob) bool {
+	return t.jobs.Base <= job.Offset && job.Offset < t.jobs.Next
+}
+
+// endPage removes a page's jobs from the span. The batch of requeued jobs is stored in the topic first, so
+// that a crash loses none. It must get the offset at, unless that is -1.
+func (t *archiveEnd) endPage(page *archivePage, batch proto.Batch, at int64) {
+	kept, skipped := t.kept, t.skipped
 	parts, ended := t.split(page)
 	rest := t.span
 	rest.From, rest.Jobs = t.kept.From, t.span.Jobs-ended.Jobs-parts.Jobs()
@@ -102,19 +118,65 @@ func (t *archiveEnd) endPage(page *archivePage) {
 	case rest == t.span:
 		next()
 	case !t.hasRoom(t.queue, (len(parts)-1)*window.ArchiveSpanBytes):
-	case page.batch == nil:
+	case batch == nil:
 		t.replace(parts, ended, next)
-	default:
-		t.call.send(mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID,
-			Batch: t.number(page.batch)}, func(*mail.Message) { t.replace(parts, ended, next) })
+	case t.continues(p.checkRequeueRoom(len(batch))):
+		t.call.send(mail.Message{Kind: mail.MessageRequeue, To: p.shard.Address(), Partition: p.ID, Owner: at,
+			Batch: t.number(batch)}, func(response *mail.Message) {
+			if response.Records == 0 { // other messages came first
+				t.kept, t.skipped = kept, skipped
+				t.keys.schedule()
+				return
+			}
+			if at >= 0 {
+				t.keys.stored(batch)
+			}
+			t.replace(parts, ended, next)
+		})
 	}
+}
+
+// checkRequeueRoom returns an error if a batch would bring an unfinished job close to being deleted by
+// retention.bytes. It leaves a quarter of that size for producers. A topic that rejects producers has its own check.
+func (p *Partition) checkRequeueRoom(bytes int) *proto.Error {
+	c := &p.Topic.Config
+	if c.RetentionBytes == core.SizeUnlimited || c.Cleanup == core.CleanupCompact || c.RejectsProducers() {
+		return nil
+	}
+	group, oldest := "", p.Replica.LogEndOffset()
+	for _, q := range p.list {
+		for _, v := range q.levels {
+			if start := max(core.Offset(v.window.Start()), p.Replica.LogStartOffset()); start < oldest {
+				group, oldest = q.name, start
+			}
+		}
+	}
+	if group == "" || p.Replica.TotalBytesFrom(oldest)+int64(bytes) <= int64(c.RetentionBytes)/4*3 {
+		return nil
+	}
+	err := proto.CodeStorageFull.Errorf("the requeue has stopped, because retention.bytes (%v) could delete unfinished jobs in partition %d of topic %s; the remaining jobs are still dead: requeue them when the workers of group %s have caught up, or raise retention.bytes",
+		c.RetentionBytes, p.Number, p.Topic.Name, core.Quote(group))
+	err.Limit = uint64(c.RetentionBytes)
+	return err
+}
+
+// skippedError reports the jobs that were not requeued because of their keys. It returns nil if there are none.
+func (t *archiveEnd) skippedError() *proto.Error {
+	if t.skipped.Jobs == 0 {
+		return nil
+	}
+	return proto.CodeInvalidRequest.Errorf("skipped %d of the dead jobs in partition %d of the compacted topic %s, starting at offset %d, because each would replace a newer value or an unfinished job with its key: discard them, or try again when that job has finished",
+		t.skipped.Jobs, t.partition.Number, t.partition.Topic.Name, t.skipped.Base)
 }
 
 // split moves t.kept through a page. It returns the parts that are left before the jobs that end, and a
 // summary of those jobs.
 func (t *archiveEnd) split(page *archivePage) (parts window.ArchiveSpans, ended window.ArchiveSpan) {
 	for _, job := range page.jobs {
-		if job.Offset < t.jobs.Base || job.Offset >= t.jobs.Next {
+		if job.superseded {
+			t.skipped.Add(job.Offset)
+		}
+		if job.superseded || !t.selects(&job) {
 			t.kept.Add(job.Offset)
 			continue
 		}

@@ -84,10 +84,12 @@ func (q *queueGroup) archivedBlockers() (list []proto.QueueBlocker) {
 	if len(q.spans()) == 0 {
 		return nil
 	}
-	oldest := slices.MinFunc(q.spans(), func(a, b window.ArchiveSpan) int { return cmp.Compare(a.Base, b.Base) }).Base
+	oldest := slices.MinFunc(q.spans(), func(a, b window.ArchiveSpan) int { return cmp.Compare(a.Base, b.Base) })
 	ranges := slices.SortedFunc(slices.Values(q.listed.shown), byBaseOffset)
-	if len(ranges) == 0 || oldest < ranges[0].BaseOffset {
-		ranges = slices.Insert(ranges, 0, proto.QueuePlace{BaseOffset: oldest, NextOffset: oldest + 1, Reason: "archived"})
+	// Once a span has been read, the list is better: after a partial requeue, Base is only a lower bound.
+	unread := q.listsMore() || oldest.From >= q.listed.next
+	if len(ranges) == 0 || unread && oldest.Base < ranges[0].BaseOffset {
+		ranges = slices.Insert(ranges, 0, proto.QueuePlace{BaseOffset: oldest.Base, NextOffset: oldest.Base + 1, Reason: "archived"})
 	}
 	for _, r := range ranges {
 		for offset := r.BaseOffset; offset < r.NextOffset && len(list) < queueBlockersMax; offset++ {

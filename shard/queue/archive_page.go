@@ -15,6 +15,9 @@ import (
 type archivedJob struct {
 	deadletter.Provenance
 	at int64 // its offset in the archive
+
+	key, value uint64 // hashes; 0 if the field is null, or the page has no hashes
+	superseded bool   // it must not be requeued; see keyCheck
 }
 
 // archivePage is a group's jobs in the archive offsets [from, to).
@@ -23,6 +26,7 @@ type archivePage struct {
 	from, to int64        // decode lowers to if the page is full
 	requeue  window.Range // the original offsets of the jobs to put in batch, as new messages
 	export   bool         // batch gets all of the jobs, unchanged
+	hashes   bool         // the jobs in batch get the hashes of their keys and values
 
 	jobs  []archivedJob
 	batch proto.Batch // nil if it would be empty
@@ -91,6 +95,7 @@ func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder
 		if r.Offset < p.from || job.Group != p.group {
 			continue
 		}
+		found := archivedJob{Provenance: job, at: r.Offset}
 		if p.export || p.requeue.Base <= job.Offset && job.Offset < p.requeue.Next {
 			message := *r
 			if !p.export {
@@ -103,8 +108,11 @@ func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder
 			if err := builder.Append(&message); err != nil {
 				return err
 			}
+			if p.hashes {
+				found.key, found.value = fieldHash(r.Key), fieldHash(r.Value)
+			}
 		}
-		p.jobs = append(p.jobs, archivedJob{job, r.Offset})
+		p.jobs = append(p.jobs, found)
 	}
 	return records.Err()
 }

@@ -17,6 +17,7 @@ import (
 //
 //	archive_move.go    moves jobs from a window to the archive
 //	archive_end.go     requeues and discards archived jobs
+//	archive_keys.go    keeps a requeue from replacing newer values in a compacted topic
 //	archive_list.go    lists and finds them
 //	archive_copy.go    copies them to and from other clusters
 //	archive_page.go    decodes them
@@ -63,6 +64,8 @@ type archiver struct {
 	warnAt    int64 // monotonic
 	appended  int64 // Partition.AppendedBytes when logAdvanced last checked
 	turn      int   // selects the group whose background work is next
+
+	onCorrupt func() // if it is set, a corrupt page continues the task there instead of failing it
 
 	producer core.ProducerID
 	sequence uint32
@@ -250,6 +253,11 @@ func (a *archiver) continues(err *proto.Error) bool {
 
 // finish ends the running task.
 func (a *archiver) finish(err *proto.Error) {
+	resume := a.onCorrupt
+	if a.onCorrupt = nil; resume != nil && err != nil && err.Code == proto.CodeCorruptRecord {
+		resume()
+		return
+	}
 	m, done := a.partition.shard, a.tasks[0].done
 	a.tasks, a.running = slices.Delete(a.tasks, 0, 1), false
 	m.archivers--

@@ -28,6 +28,8 @@ type Shard struct {
 	jobs      int // unfinished jobs in all windows
 	archivers int // those that are running a task
 
+	keyChecks []*keyCheck // those that continue in the next RunSenders; at most one for each archiver
+
 	Counts      progress.QueueCounts
 	DeadLetters DeadLetters
 }
@@ -36,6 +38,12 @@ type Shard struct {
 type DeadLetters struct {
 	DeadLettersStored  uint64 `metric:"pulsemq_dead_letters_total Messages stored in dead-letter topics."`
 	DeadLetterFailures uint64 `metric:"pulsemq_dead_letter_failures_total Failed attempts to write to a dead-letter topic. The broker retries them."`
+}
+
+// RunSenders runs the work that sends messages to partitions.
+func (m *Shard) RunSenders() {
+	m.runKeyChecks()
+	m.RunDeadLetterWriters()
 }
 
 // Busy reports whether there is work for the next turn.
