@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/producer"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // partitionState is everything that a partition derives from its log.
@@ -222,6 +223,19 @@ func (s *partitionState) PointState() []byte {
 		}
 	}
 	return b
+}
+
+// ArchivedRange returns the part of the archive that the committed state refers to. See remote.Host.
+func (s *partitionState) ArchivedRange() (from, to int64) {
+	from = int64(segment.NoHold)
+	if log := existing[*progress.Log](s.machine.replicas.byID[s.ID].applied); log != nil {
+		for w := range log.Table.AllWindows {
+			if n := len(w.Spans); n > 0 {
+				from, to = min(from, w.Spans[0].From), max(to, w.Spans[n-1].To)
+			}
+		}
+	}
+	return from, to
 }
 
 // editedForPoint returns a state with copies of the editable parts, as every port.PointEditor has left

@@ -207,6 +207,7 @@ func (m *Machine) partTypes() []partType {
 		wanted:   func(s *partitionState) bool { return s.kind != kindData || s.Topic.Config.Remote.Enabled },
 		point:    pointOmitted,
 		handlers: handlers{mail.RequestRemote: describeRemote},
+		messages: []mail.MessageKind{mail.MessageFlushArchive},
 		service:  port.Service{Turn: port.Turn{port.LateAppends: m.remote.Run}, Busy: m.remote.Busy},
 	}}
 }

@@ -116,6 +116,10 @@ const (
 	MessageRequeue MessageKind = 0x8183
 )
 
+// MessageFlushArchive asks a partition of a core.ArchiveTopic for a restore point with its records below the
+// offset in Body, a u64. The response is OVERLOADED until there is one. It needs core.LevelRecovery.
+const MessageFlushArchive MessageKind = 0x46
+
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (

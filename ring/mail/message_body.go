@@ -36,6 +36,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	COUNT_GROUPS         request u64 | partition u64 | body
 //	READ_ARCHIVE         as COUNT_GROUPS
 //	TRIM_ARCHIVE         as COUNT_GROUPS
+//	FLUSH_ARCHIVE        as COUNT_GROUPS
 //	0x70 to 0x73         as COUNT_GROUPS (transactions)
 //	FIND_PRODUCERS       request u64 | body
 //	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
@@ -76,7 +77,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
-		MessageStageOffset, MessageReadArchive, MessageTrimArchive:
+		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
@@ -108,7 +109,7 @@ func (k MessageKind) Routable() bool {
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
-		k == MessageReadArchive || k == MessageTrimArchive || k.aboutTransactions()
+		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -145,7 +146,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
-		MessageStageOffset, MessageReadArchive, MessageTrimArchive:
+		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive:
 		m.Partition = core.PartitionID(r.u64())
 		m.Body = r.rest
 	case MessageAwaitMetadata:

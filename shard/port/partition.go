@@ -24,6 +24,9 @@ type Partition struct {
 	// Manifest lists the partition's objects in the bucket. It is the newest committed one, even on a
 	// serving copy, and nil if the partition has never been tiered. It is replaced, never modified.
 	Manifest *object.Manifest
+	// ArchiveHold is the first offset in the partition's archive that its restore points may need. It is 0
+	// until this leader has uploaded one.
+	ArchiveHold int64
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing

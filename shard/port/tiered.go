@@ -20,8 +20,15 @@ func (p *Partition) Tiered() bool {
 }
 
 // RemoteConfig returns the partition's settings for tiered storage. A schedule topic has those of its
-// target.
+// target, and an archive has its source's interval between restore points.
 func (p *Partition) RemoteConfig() core.TopicRemoteConfig {
+	if id, isArchive := core.ArchiveSource(p.Topic.Name); isArchive {
+		config := p.Topic.Config.Remote
+		if view := p.Shard.Ports.View(); view != nil && view.TopicByID(id) != nil {
+			config.RestorePointTime = view.TopicByID(id).Config.Remote.RestorePointTime
+		}
+		return config
+	}
 	name, scheduled := proto.ScheduledFor(p.Topic.Name)
 	if !scheduled {
 		return p.Topic.Config.Remote

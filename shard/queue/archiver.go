@@ -169,7 +169,13 @@ func (a *archiver) plan() bool {
 		a.checkAfter(time.Duration(wait))
 		return false
 	}
-	if before := a.obsoleteEnd(); before > a.trimmed {
+	before := a.obsoleteEnd()
+	held := before > max(a.trimmed, p.ArchiveHold) && p.Tiered()
+	if held { // a restore would still need those jobs
+		before = p.ArchiveHold
+		a.checkAfter(archiveCheckInterval)
+	}
+	if before > a.trimmed {
 		a.tasks = append(a.tasks, archiveTask{run: func() { a.trim(before) }, done: a.backOff})
 		return true
 	}

@@ -1,6 +1,10 @@
 package remote
 
-import "container/list"
+import (
+	"container/list"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 const (
 	// exportsMax limits the objects and restore points that a shard builds at a time, so that the
@@ -92,10 +96,11 @@ func (b *budget) releaseBuffers(bytes int64) {
 }
 
 // maySaveState reports whether the session may save a state, or queues it. The size of a state is not
-// known in advance, so the last one may exceed the limit of half the memory.
+// known in advance, so the last one may exceed the limit of half the memory. An archive's small state
+// never waits, because the saved states may be waiting for it.
 func (s *session) maySaveState() bool {
 	b := &s.shared.budget
-	return b.forState.admit(s, &s.forState, b.stateBytes < s.shared.uploadBytes()/2)
+	return core.IsArchiveTopic(s.Topic.Name) || b.forState.admit(s, &s.forState, b.stateBytes < s.shared.uploadBytes()/2)
 }
 
 func (b *budget) releaseState(bytes int64) {

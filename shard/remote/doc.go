@@ -44,6 +44,8 @@
 // A schedule topic's restore point keeps the log start of its state, because that state refers to
 // records in the log. Other restore points use the current log start.
 //
+// A restore point that refers to archived dead jobs waits until the archive's has them (archive.go).
+//
 // The manifest records since when leaders have been trying to upload a restore point, so that repeated
 // leader changes don't reset the unprotected time. It also records a fence, because a single broker's
 // log could otherwise grow past the foreign restore point in one epoch.

@@ -15,6 +15,9 @@ type Host interface {
 	// PointState returns the committed state for a restore point, without the manifest and without
 	// any open or aborted transactions.
 	PointState() []byte
+	// ArchivedRange returns the offsets in the partition's archive between which the committed state has dead
+	// jobs. Without any, it returns math.MaxInt64 and 0.
+	ArchivedRange() (from, to int64)
 	// OldestTransaction returns the ID of the transaction that holds back the stable offset, or "" if
 	// it is not known.
 	OldestTransaction() string
@@ -51,6 +54,8 @@ type Part struct {
 	flushIndex core.Index
 	verified   verification
 	lastError  error // of the last request or export, if it failed
+
+	listedEpoch uint64 // of an archive: an epoch of the metadata that lists it, or 0
 }
 
 // mode is what a leader does in the bucket.

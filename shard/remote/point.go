@@ -40,6 +40,7 @@ type storedPoint struct {
 	size     int   // 0 if it is not known
 	wall     int64 // when its state was saved, in milliseconds
 	logStart core.Offset
+	logEnd   core.Offset
 	manifest *object.Manifest // nil for the groups topic
 	rewrites int              // how many the session had started when the manifest was committed
 }
@@ -52,6 +53,8 @@ type nextPoint struct {
 	changedSince int64         // the monotonic time of the oldest change that only it includes
 	tailTooLarge bool          // an export has found that the records after the manifest don't fit
 	sealed       bool          // it is being built or uploaded, and its builder owns its memory
+
+	archiveFrom, archiveTo int64 // see Host.ArchivedRange
 }
 
 // waiting returns the restore point that waits for the manifest to catch up with its state, or nil.
@@ -95,7 +98,7 @@ func (s *session) stepPoint() {
 		s.saveState()
 	}
 	p := s.points.waiting()
-	if p == nil || s.Replica.DecidedOffset() < p.state.NextOffset || s.pointNeedsObject() ||
+	if p == nil || s.awaitsArchive(p.archiveTo) || s.Replica.DecidedOffset() < p.state.NextOffset || s.pointNeedsObject() ||
 		s.objects.uploads.Len() > 0 || !s.manifestSettled() || !s.mayExport() {
 		return
 	}
@@ -127,8 +130,10 @@ func (s *session) saveState() {
 	state.Owner = s.host.PointState()
 	q.next = &nextPoint{state: state, changedSince: s.changedSince,
 		stateBytes: int64(cap(state.Owner) + len(state.Epochs.Starts)*format.EpochStartBytes),
-		storedPoint: storedPoint{wall: s.Shard.WallMillis(),
+		storedPoint: storedPoint{wall: s.Shard.WallMillis(), logEnd: state.NextOffset,
 			name: object.PointName{Epoch: state.Term, Index: state.Index, Nonce: q.nonce}}}
+	q.next.archiveFrom, q.next.archiveTo = s.host.ArchivedRange()
+	s.ArchiveHold = min(s.ArchiveHold, q.next.archiveFrom)
 	s.shared.budget.stateBytes += q.next.stateBytes
 	q.wantedIndex, q.dueAt, s.changedSince = 0, s.Shard.Now+s.pointInterval(), never
 	if s.changedIndex > state.Index {
@@ -143,14 +148,18 @@ func (p *Part) pointInterval() int64 {
 // followLogStart adapts a waiting restore point to a log start that has moved, or starts over.
 //
 // A scheduler's state refers to records that it may have trimmed since. Its restore point therefore
-// keeps the log start of its state, as long as the trimmed records are in objects.
+// keeps the log start of its state, as long as the trimmed records are in objects. The same goes for a
+// state whose dead jobs may have moved to the archive since.
 func (s *session) followLogStart() {
 	p, start := s.points.waiting(), s.Replica.LogStartOffset()
-	switch {
-	case p == nil || start == p.state.LogStart:
-	case start > p.state.NextOffset, s.isSchedule() && (start > s.objects.next || s.rewrites.running):
+	if p == nil || start == p.state.LogStart {
+		return
+	}
+	_, archiveTo := s.host.ArchivedRange()
+	switch keepsStart := s.isSchedule() || archiveTo != p.archiveTo; {
+	case start > p.state.NextOffset, keepsStart && (start > s.objects.next || s.rewrites.running):
 		s.abandonPoint()
-	case !s.isSchedule():
+	case !keepsStart:
 		p.state.LogStart = start
 	}
 }
@@ -178,6 +187,7 @@ func (s *session) abandonPoint() {
 // pointStored is called when the next restore point is in the bucket.
 func (s *session) pointStored() {
 	q, stored := &s.points, s.points.next.storedPoint
+	s.ArchiveHold = q.next.archiveFrom
 	if previous := q.newest; previous != nil {
 		q.retire(q.spare)
 		if q.spare = &previous.name; previous.logStart < stored.logStart {

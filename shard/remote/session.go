@@ -47,11 +47,12 @@ type session struct {
 	rewrites rewrites
 	points   points
 	sweeps   sweeps
+	archive  archiveWait
 }
 
 func newSession(p *Part) *session {
 	s := &session{Part: p, cluster: p.Shard.Ports.View().ClusterID(), epoch: core.Term(p.LeaderEpoch())}
-	s.timer.expire = p.wake
+	s.timer.expire, s.archive.session = p.wake, s
 	s.resumed = p.shared.seen.resumed
 	p.takeOver()
 	s.points.nonce, s.points.dueAt = p.Shard.Ports.Nonce(), p.Shard.Now
@@ -115,6 +116,7 @@ func (s *session) end() {
 	for _, r := range s.requests {
 		r.cancel()
 	}
+	s.archive.rpc.Cancel()
 	s.abandonPoint()
 	s.endRewrite()
 	s.endSweep()
