@@ -107,7 +107,8 @@ const (
 	// MessageReadArchive asks a partition of a core.ArchiveTopic for its batches from the offset in Body, a
 	// u64. The response has them in Body, and the offset after them in Owner.
 	MessageReadArchive MessageKind = 0x44
-	// MessageTrimArchive asks such a partition to delete its records below the offset in Body.
+	// MessageTrimArchive asks such a partition to delete its records below the offset in Body. The
+	// response has the end of the log in Owner, and the remaining bytes in Time. Release 0.5 sets neither.
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182

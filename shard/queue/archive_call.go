@@ -69,9 +69,8 @@ func (c *archiveCall) cancel() {
 	c.request, c.next = mail.Message{}, nil
 }
 
-// target returns the ID of the partition's archive, or 0 if there is none yet.
-func (a *archiver) target() core.PartitionID {
-	p := a.partition
+// archiveID returns the ID of the partition's archive, or 0 if there is none yet.
+func (p *Partition) archiveID() core.PartitionID {
 	if t := p.shard.view().TopicByName(core.ArchiveTopic(p.Topic.ID)); t != nil && int(p.Number) < len(t.Partitions) {
 		return t.Partitions[p.Number].ID
 	}
@@ -80,14 +79,14 @@ func (a *archiver) target() core.PartitionID {
 
 // ask is a step that sends a request to the archive. It creates the archive if necessary.
 func (a *archiver) ask(request mail.Message, next func(*mail.Message)) {
-	if request.Partition = a.target(); request.Partition != 0 {
+	p := a.partition
+	if request.Partition = p.archiveID(); request.Partition != 0 {
 		a.call.send(request, next)
 		return
 	}
-	p := a.partition
 	a.call.send(mail.Message{Kind: mail.MessageCreateArchive, To: p.shard.LocalAddress(core.MetadataPartition),
 		Topic: p.Topic}, func(*mail.Message) {
-		if a.target() == 0 { // the change is not visible yet
+		if p.archiveID() == 0 { // the change is not visible yet
 			a.finish(errArchiveBusy)
 		} else {
 			a.ask(request, next)
@@ -103,11 +102,12 @@ func (a *archiver) number(batch proto.Batch) proto.Batch {
 	return batch
 }
 
-// trim is a task that deletes the archive's records below an offset.
-func (a *archiver) trim(before int64) {
+// trim is a step that deletes the archive's records below an offset. It calls next with the archive's end and
+// its remaining size.
+func (a *archiver) trim(before int64, next func(end, bytes int64)) {
 	a.ask(mail.Message{Kind: mail.MessageTrimArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(before))},
-		func(*mail.Message) {
+		func(response *mail.Message) {
 			a.trimmed = before
-			a.finish(nil)
+			next(response.Owner, response.Time)
 		})
 }

@@ -25,6 +25,7 @@ func (q *queueGroup) readArchived(from int64, done func(batch proto.Batch, next 
 		if err != nil { // a worker goroutine may still have the page
 			done(nil, from, err)
 		} else {
+			a.noteReader(from, page)
 			done(page.batch, page.to, nil)
 		}
 	})

@@ -196,7 +196,7 @@ func (t *archiveEnd) replace(parts window.ArchiveSpans, ended window.ArchiveSpan
 	op := window.ReplaceSpans(t.span.From, t.span.To, ended.Next, parts)
 	t.store(t.queue, []window.Op{op}, len(parts)-1, func() {
 		t.result.Settled = uint32(min(int64(t.result.Settled)+ended.Jobs, math.MaxUint32))
-		if ended.Next > 0 {
+		if t.surveyLater(); ended.Next > 0 {
 			t.queue.listed.remove(ended.Base, ended.Next)
 		}
 		next()

@@ -254,6 +254,7 @@ func (a *archiver) addSpan(q *queueGroup, span window.ArchiveSpan, ops []window.
 	spans, with := q.spans(), window.ArchiveSpans{span}
 	var ended, lost int64
 	if stale := spans.From(span.From); len(stale) > 0 { // the archive was restored to an earlier point
+		a.space.rewriteBelow = 0
 		if s := stale[0]; s.From < span.From {
 			s.To, s.Jobs = span.From, min(s.Jobs, span.From-s.From)
 			with = window.ArchiveSpans{s, span}

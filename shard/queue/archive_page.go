@@ -26,6 +26,7 @@ type archivePage struct {
 	from, to int64        // decode lowers to if the page is full
 	requeue  window.Range // the original offsets of the jobs to put in batch, as new messages
 	export   bool         // batch gets all of the jobs, unchanged
+	compress bool         // batch gets the codec that its first job is stored with
 	hashes   bool         // the jobs in batch get the hashes of their keys and values
 
 	jobs  []archivedJob
@@ -100,6 +101,9 @@ func (p *archivePage) decodeBatch(batch proto.Batch, builder *proto.BatchBuilder
 			message := *r
 			if !p.export {
 				message = requeuedMessage(r, &job)
+			}
+			if p.compress && builder.Count() == 0 {
+				builder.Reset(batch.Codec())
 			}
 			if builder.Count() > 0 && builder.BytesWith(&message) > queueGrantBytes {
 				p.to = r.Offset

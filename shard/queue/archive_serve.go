@@ -44,13 +44,14 @@ func (p *Partition) serveArchive(m *mail.Message) {
 }
 
 func (r *archiveRequest) trim(before core.Offset) {
-	if p := r.partition; p.Replica.LogStartOffset() < before && before <= p.StableOffset() {
+	p := r.partition
+	if p.Replica.LogStartOffset() < before && before <= p.StableOffset() {
 		if _, err := p.Replica.MoveLogStart(before); err != nil {
 			r.Failed(port.StorageError(err))
 			return
 		}
 	}
-	r.respond(mail.Message{})
+	r.respond(mail.Message{Owner: int64(p.StableOffset()), Time: p.Replica.TotalBytesFrom(before)})
 }
 
 // ReadDone responds with the batches.

@@ -20,6 +20,7 @@ import (
 //	archive_keys.go    keeps a requeue from replacing newer values in a compacted topic
 //	archive_list.go    lists and finds them
 //	archive_copy.go    copies them to and from other clusters
+//	archive_space.go   frees the space between the remaining jobs
 //	archive_page.go    decodes them
 //	archive_call.go    sends the requests that archive_serve.go handles
 
@@ -74,10 +75,11 @@ type archiver struct {
 	clean      window.Range
 	cleanBytes int
 
-	// spansEnd is the highest end that a stored span has had. It never comes from the archive's responses,
-	// because a deposed leader would then trim its successor's jobs.
+	// spansEnd is the highest end that a stored span has had. It comes from the archive only if a quorum has
+	// confirmed this leader since, because a deposed leader would trim its successor's jobs.
 	spansEnd int64
 	trimmed  int64
+	space    archiveSpace
 }
 
 // archive returns the partition's archiver, creating it if needed.
@@ -87,6 +89,12 @@ func (p *Partition) archive() *archiver {
 		p.archiver.call.archiver = p.archiver
 	}
 	return p.archiver
+}
+
+// HasArchive reports whether a partition's topic is known to have an archive.
+func (m *Shard) HasArchive(topic *core.Topic) bool {
+	view := m.view()
+	return view != nil && view.TopicByName(core.ArchiveTopic(topic.ID)) != nil
 }
 
 // spans returns where the group's archived jobs are.
@@ -102,7 +110,7 @@ func (q *queueGroup) forgetArchived() {
 	q.resets++
 	q.listed = archiveList{}
 	if a := q.partition.archiver; a != nil {
-		a.checkAfter(archiveCheckInterval) // to trim the archive
+		a.surveyLater()
 	}
 }
 
@@ -176,30 +184,41 @@ func (a *archiver) plan() bool {
 		a.checkAfter(archiveCheckInterval)
 	}
 	if before > a.trimmed {
-		a.tasks = append(a.tasks, archiveTask{run: func() { a.trim(before) }, done: a.backOff})
+		a.tasks = append(a.tasks, archiveTask{run: func() { a.trim(before, func(_, _ int64) { a.finish(nil) }) },
+			done: a.backOff})
 		return true
 	}
+	// Ordinary moves wait for a rewrite, so that the jobs stay in order.
+	rewriting := a.nextRewrite()
 	for range p.list {
 		a.turn++
 		q := p.list[a.turn%len(p.list)]
-		if run, done := a.workFor(q); run != nil {
+		if run, done := a.workFor(q, rewriting != nil); run != nil {
 			a.tasks = append(a.tasks, archiveTask{q, q.resets, run, done})
 			return true
 		}
 	}
-	return false
+	if q := rewriting; q != nil {
+		a.tasks = append(a.tasks, archiveTask{q, q.resets, func() { a.rewrite(q) }, a.spaceTaskDone})
+	} else if !held && a.surveyDue() {
+		a.tasks = append(a.tasks, archiveTask{run: a.survey, done: a.spaceTaskDone})
+	}
+	return len(a.tasks) > 0
 }
 
 // workFor returns a group's next background task, or nil.
-func (a *archiver) workFor(q *queueGroup) (run func(), done func(*proto.Error)) {
+func (a *archiver) workFor(q *queueGroup, onlyUrgent bool) (run func(), done func(*proto.Error)) {
 	for _, v := range q.levels {
 		if v.window.Requeueable() == 0 {
 			continue
 		}
 		a.checkAfter(archiveCheckInterval)
-		if move := v.nextMove(); move != nil {
+		if move := v.nextMove(); move != nil && (move.urgent || !onlyUrgent) {
 			return move.begin, a.backOff
 		}
+	}
+	if onlyUrgent {
+		return nil, nil
 	}
 	if !q.listsMore() {
 		return nil, nil

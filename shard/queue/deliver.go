@@ -184,6 +184,7 @@ func (p *Partition) Start() {
 			break
 		}
 	}
+	p.surveyArchive()
 	p.starter.proceed()
 }
 

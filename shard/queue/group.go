@@ -119,6 +119,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	if !p.registered {
 		p.registered, p.shard.partitions = true, append(p.shard.partitions, p)
 		p.starter.begin(p)
+		p.surveyArchive()
 	}
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)

@@ -103,7 +103,7 @@ var queues = []mutant{
 	{
 		Name:  "triage-archive",
 		Rule:  "A dead job does not hold back retention.",
-		Find:  "if move := v.nextMove(); move != nil {",
+		Find:  "if move := v.nextMove(); move != nil && (move.urgent || !onlyUrgent) {",
 		Put:   "if move := v.nextMove(); move != nil && move.urgent {",
 		Tests: []string{"TestDeadJobsFilterChangesAndSuspects"},
 	},

@@ -1,0 +1,217 @@
+package queue
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/progress"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// A trim frees only the start of an archive. After jobs have ended, a survey estimates the size of the remaining
+// ones. If they take less than half of the archive, a rewrite copies them to its end (ADR 139).
+
+const (
+	// surveyDelay lets one survey follow several requests, and lets readers find a new leader.
+	surveyDelay = 10 * time.Second
+
+	// surveyPages is how many pages a survey reads.
+	surveyPages = 16
+
+	// wastedBytesMin is the least space that is worth a rewrite.
+	wastedBytesMin = 1 << 20
+
+	// rewriteRestPerByte delays the survey after a rewrite, which limits the cost of wrong estimates to 1 MB/s.
+	rewriteRestPerByte = time.Microsecond
+
+	// readerTimeout is how long a rewrite waits for a backup or a mirror to ask for its next page.
+	readerTimeout = 30 * time.Second
+
+	// readersMax bounds the readers that are tracked. A new one replaces the one that was heard from least recently.
+	readersMax = 64
+)
+
+// archiveSpace schedules an archiver's surveys and rewrites. Its times are monotonic.
+type archiveSpace struct {
+	surveyAt     int64 // 0 if no survey is needed
+	restUntil    int64
+	rewriteBelow int64 // the spans before this offset are being rewritten
+	readers      []archiveReader
+}
+
+// archiveReader is a client that has not reached its last page. A rewrite would give it some jobs twice.
+type archiveReader struct{ next, until int64 }
+
+// noteReader records that a client has asked for the jobs at an offset, and has got a page.
+func (a *archiver) noteReader(from int64, page *archivePage) {
+	s := &a.space
+	if i := slices.IndexFunc(s.readers, func(r archiveReader) bool { return r.next == from }); i >= 0 {
+		s.readers = slices.Delete(s.readers, i, i+1)
+	}
+	if page.batch != nil {
+		s.readers = append(s.readers[max(0, len(s.readers)+1-readersMax):],
+			archiveReader{page.to, a.partition.shard.Now + int64(readerTimeout)})
+	}
+}
+
+// surveyArchive makes a new leader free the space that its predecessor has not.
+func (p *Partition) surveyArchive() {
+	if p.shard.HasArchive(p.Topic) {
+		p.archive().surveyLater()
+	}
+}
+
+// surveyLater is called when archived jobs may have ended.
+func (a *archiver) surveyLater() {
+	if a.space.surveyAt == 0 {
+		a.space.surveyAt = a.partition.shard.Now + int64(surveyDelay)
+	}
+	a.checkAfter(archiveCheckInterval)
+}
+
+func (a *archiver) surveyDue() bool {
+	s := &a.space
+	if s.surveyAt == 0 {
+		return false
+	}
+	a.checkAfter(archiveCheckInterval)
+	return s.rewriteBelow == 0 && a.partition.shard.Now >= max(s.surveyAt, s.restUntil)
+}
+
+// spaceTaskDone starts over with a later survey if a task has failed. Corrupt jobs must be discarded first.
+func (a *archiver) spaceTaskDone(err *proto.Error) {
+	s := &a.space
+	switch a.backOff(err); {
+	case err == nil:
+	case err == errArchiveBusy, err == progress.ErrLeasesEnded:
+		a.surveyLater()
+	case err.Code == proto.CodeCorruptRecord:
+		s.rewriteBelow = 0
+	default:
+		s.rewriteBelow, s.surveyAt = 0, a.partition.shard.Now+int64(archiveRetryInterval)
+	}
+}
+
+// archiveSurvey is a task that finds the obsolete records at the archive's end, and decides on a rewrite.
+type archiveSurvey struct {
+	*archiver
+	end, bytes int64 // of the archive
+	jobs       int64
+	liveBytes  int64 // the estimated size of the jobs that the pages so far stand for
+}
+
+func (a *archiver) survey() {
+	p := a.partition
+	// If entries were lost, the archive may have jobs that the spans lack until the replica is repaired.
+	if a.space.surveyAt = 0; p.archiveID() == 0 || p.CorruptUntil != 0 {
+		a.finish(nil)
+		return
+	}
+	a.trim(a.trimmed, func(end, bytes int64) { p.Confirm(0, &archiveSurvey{archiver: a, end: end, bytes: bytes}) })
+}
+
+// Failed ends the task, because the partition has lost its leadership.
+func (t *archiveSurvey) Failed(err *proto.Error) { t.continues(err) }
+
+// Committed is called when it is certain that no later leader has jobs below t.end.
+func (t *archiveSurvey) Committed() {
+	if !t.continues(nil) {
+		return
+	}
+	for _, q := range t.partition.list {
+		t.jobs += q.spans().Jobs()
+	}
+	// An archive that ends before its spans was restored to an earlier point.
+	if t.spansEnd = max(t.spansEnd, t.end); t.end < t.spansEnd || t.jobs == 0 || t.jobs >= t.end-t.trimmed {
+		t.finish(nil)
+		return
+	}
+	t.sample(0)
+}
+
+// sample reads the page that stands for the i-th part of the jobs, unless the outcome is clear.
+func (t *archiveSurvey) sample(i int64) {
+	pages := min(surveyPages, t.jobs)
+	switch page := t.pageAt((2*i + 1) * t.jobs / (2 * pages)); {
+	case t.bytes < 2*t.liveBytes+wastedBytesMin:
+		t.finish(nil)
+	case i == pages:
+		t.space.rewriteBelow, t.clean.Base = t.end, t.clean.Next // the copies must not extend an old span
+		t.finish(nil)
+	case page == nil: // a group was reset, so another survey follows
+		t.finish(nil)
+	default:
+		t.read(page, func() {
+			t.liveBytes += int64(len(page.batch)/max(1, len(page.jobs))) * t.jobs / pages
+			t.sample(i + 1)
+		})
+	}
+}
+
+// pageAt returns a page that begins near the n-th of all archived jobs, or nil if there are fewer.
+func (t *archiveSurvey) pageAt(n int64) *archivePage {
+	for _, q := range t.partition.list {
+		for _, s := range q.spans() {
+			if n < s.Jobs {
+				return &archivePage{group: q.name, from: s.From + n*(s.To-s.From)/s.Jobs, to: s.To, export: true, compress: true}
+			}
+			n -= s.Jobs
+		}
+	}
+	return nil
+}
+
+// nextRewrite returns the group whose first span is to be rewritten now, or nil.
+func (a *archiver) nextRewrite() (oldest *queueGroup) {
+	s, from := &a.space, a.space.rewriteBelow
+	for _, q := range a.partition.list {
+		if spans := q.spans(); len(spans) > 0 && spans[0].From < from {
+			oldest, from = q, spans[0].From
+		}
+	}
+	if n := len(s.readers); oldest == nil {
+		s.rewriteBelow = 0
+	} else if n > 0 && a.partition.shard.Now < s.readers[n-1].until {
+		a.checkAfter(archiveCheckInterval)
+		return nil
+	}
+	return oldest
+}
+
+// rewrite is a task that copies a group's first page of jobs to the end of the archive. One entry then shortens
+// the old span and adds the new one.
+func (a *archiver) rewrite(q *queueGroup) {
+	old := q.spans()[0]
+	page := &archivePage{group: q.name, from: old.From, to: old.To, export: true, compress: true}
+	a.read(page, func() {
+		rest, lost, ended := window.ArchiveSpans{old}, int64(0), int64(0)
+		if rest[0].From, rest[0].Jobs = page.to, old.Jobs-int64(len(page.jobs)); page.to == old.To || rest[0].Jobs <= 0 {
+			if rest, lost = nil, rest[0].Jobs; lost > 0 {
+				ended = old.Next
+			}
+		}
+		ops := []window.Op{window.ReplaceSpans(old.From, old.To, ended, rest)}
+		a.space.restUntil = max(a.space.restUntil, a.partition.shard.Now) + int64(page.bytes)*int64(rewriteRestPerByte)
+		switch q.listed = (archiveList{shown: q.listed.shown}); {
+		case page.batch == nil:
+			a.store(q, ops, 0, func() {
+				q.reportLostArchive(lost)
+				a.finish(nil)
+			})
+		case len(page.batch) > archiveBatchBytesMax:
+			a.finish(proto.CodeCorruptRecord.Errorf("the archived job at offset %d is too large to copy", page.jobs[0].Offset))
+		case a.hasRoom(q, len(rest)*window.ArchiveSpanBytes):
+			a.append(page.batch, func(span window.ArchiveSpan) {
+				for _, job := range page.jobs {
+					span.Add(min(job.Offset, math.MaxInt64-1))
+				}
+				if a.hasRoom(q, len(rest)*window.ArchiveSpanBytes) {
+					q.reportLostArchive(lost)
+					a.addSpan(q, span, ops)
+				}
+			})
+		}
+	})
+}
