@@ -51,7 +51,10 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 		p.AppendedBytes < p.room.appendedMax && p.Shard.Now < p.room.expires {
 		return nil
 	}
-	group, bytes := p.largestBacklog()
+	group, bytes := p.largestBacklog(p.Replica.TotalBytesFrom)
+	if bytes >= int64(config.RetentionBytes) { // that quick measure includes the entries for leases and retries
+		group, bytes = p.largestBacklog(p.Replica.RecordBytesFrom)
+	}
 	room := int64(config.RetentionBytes) - bytes
 	if p.room = (queueRoom{p.AppendedBytes + room, p.Shard.Now + int64(time.Second)}); room > 0 {
 		return nil
@@ -67,10 +70,10 @@ func (p *appender) checkRoom(b *port.Batch) *proto.Error {
 }
 
 // largestBacklog returns the queue group whose unfinished jobs take the most space, and their size.
-func (s *partitionState) largestBacklog() (group string, bytes int64) {
+func (s *partitionState) largestBacklog(measure func(from core.Offset) int64) (group string, bytes int64) {
 	bytesFrom := func(offset int64) int64 {
 		if from := max(core.Offset(offset), s.Replica.LogStartOffset()); from < s.Replica.LogEndOffset() {
-			return s.Log.TotalBytesFrom(from)
+			return measure(from)
 		}
 		return 0
 	}

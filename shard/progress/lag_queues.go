@@ -44,6 +44,11 @@ func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 	bytes := bytesFrom(int64(g.at))
 	if c.RejectsProducers() {
 		bytes = p.Table.UnfinishedBytes(g.group, bytesFrom)
+		if float64(bytes) >= riskFraction*float64(c.RetentionBytes) { // retries don't fill a queue
+			bytes = p.Table.UnfinishedBytes(g.group, func(offset int64) int64 {
+				return p.Replica.RecordBytesFrom(max(start, core.Offset(offset)))
+			})
+		}
 	}
 	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
 	if float64(bytes) >= riskFraction*float64(c.RetentionBytes) ||
