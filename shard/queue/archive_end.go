@@ -38,6 +38,24 @@ func (q *queueGroup) planEnd(r *proto.SettledRange, result *proto.SettledResult)
 		requeue: r.Outcome == proto.SettlementRequeue}
 }
 
+// expiresArchived reports whether archived jobs are deleted with their messages. A mirror follows its source.
+func (p *Partition) expiresArchived() bool {
+	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && !p.Topic.Config.Mirror
+}
+
+// planExpiry returns the task that discards the archived jobs that retention has passed, or nil.
+func (q *queueGroup) planExpiry() *archiveEnd {
+	p := q.partition
+	if !p.expiresArchived() {
+		return nil
+	}
+	passed := window.Range{Next: int64(p.Replica.LogStartOffset())}
+	if _, found := q.spans().Find(passed.Base, passed.Next); !found {
+		return nil
+	}
+	return &archiveEnd{archiver: p.archive(), queue: q, jobs: passed, result: new(proto.SettledResult)}
+}
+
 // endArchived runs the request's next task. A corrupt span doesn't keep it from the later ones.
 func (st *settlement) endArchived() {
 	t := st.archived[0]

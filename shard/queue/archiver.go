@@ -137,11 +137,14 @@ func (a *archiver) checkAfter(wait time.Duration) {
 // Expire is the timer's callback.
 func (a *archiver) Expire() { a.advance() }
 
-// logAdvanced checks early during a burst, which could reach retention.bytes before the timer fires.
+// logAdvanced checks early during a burst, which could reach retention.bytes before the timer fires. It
+// also looks for expired jobs, because the log start or the topic's settings may have changed.
 func (a *archiver) logAdvanced() {
 	if p := a.partition; p.AppendedBytes-a.appended > int64(p.Topic.Config.RetentionBytes)/8 && a.timer.Armed {
 		a.appended = p.AppendedBytes
 		a.advance()
+	} else if p.expiresArchived() {
+		a.checkAfter(archiveCheckInterval)
 	}
 }
 
@@ -219,6 +222,9 @@ func (a *archiver) workFor(q *queueGroup, onlyUrgent bool) (run func(), done fun
 	}
 	if onlyUrgent {
 		return nil, nil
+	}
+	if expiry := q.planExpiry(); expiry != nil {
+		return expiry.nextSpan, a.backOff
 	}
 	if !q.listsMore() {
 		return nil, nil

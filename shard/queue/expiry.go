@@ -103,16 +103,22 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 	}
 }
 
-// countRemoved counts records that left the log before they were settled.
-func (q *queueGroup) countRemoved(records uint64) {
-	if c := &q.partition.Topic.Config; c.RemovesOnlyExpired() &&
-		c.Message.Expired == core.ExpiredDrop {
-		q.count(progress.QueueCounts{Expired: records})
-	} else {
-		q.count(progress.QueueCounts{Trimmed: records})
-		q.shard().ReportLoss(port.LossOfJobs, q.name, records)
+// countRemoved counts records that left the log before they were settled, and reports those that are lost. An
+// expired job is lost only if it was dead, because it was then waiting for an operator. The two counts may overlap.
+func (q *queueGroup) countRemoved(unsettled, dead uint64) {
+	c, lost := &q.partition.Topic.Config, unsettled
+	if c.RemovesOnlyExpired() && c.Message.Expired == core.ExpiredDrop {
+		q.count(progress.QueueCounts{Expired: unsettled})
+		lost = 0
+	}
+	if c.AgesOutOnlyDroppedJobs() && c.RetentionUnfinished != core.UnfinishedDelete && !c.Mirror {
+		lost = max(lost, dead)
+	}
+	if lost > 0 {
+		q.count(progress.QueueCounts{Trimmed: lost})
+		q.shard().ReportLoss(port.LossOfJobs, q.name, lost)
 		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",
 			"group", q.name, "topic", q.partition.Topic.Name, "partition", q.partition.Number,
-			"jobs", records)
+			"jobs", lost)
 	}
 }

@@ -115,6 +115,16 @@ func (r *reader) after(n int64) int64 { return n + int64(r.uvarint(uint64(math.M
 // Requeueable returns the number of dead records that have slots.
 func (w *Window) Requeueable() int { return w.byState[Dead] }
 
+// RequeueableIn returns the number of such records in [from, next).
+func (w *Window) RequeueableIn(from, next int64) (records int64) {
+	for i, to := w.slots(from, next); i < to && records < int64(w.Requeueable()); i++ {
+		if w.isDead(i) {
+			records++
+		}
+	}
+	return records
+}
+
 // IsRequeueable reports whether TakeRequeueable would take a record.
 func (w *Window) IsRequeueable(offset int64) bool {
 	i, ok := w.lookup(offset)
