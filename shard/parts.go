@@ -137,6 +137,7 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageQueuePermits: m.permitsReserved,
 				mail.MessageQueueReport:  m.reportQueue,
 				mail.MessageIsolate:      m.isolate,
+				mail.MessageCheckFilter:  m.queues.CheckFilter,
 			},
 			Turn: port.Turn{
 				port.BeforeReads: m.queues.RefreshSettings,

@@ -121,6 +121,10 @@ const (
 // offset in Body, a u64. The response is OVERLOADED until there is one. It needs core.LevelRecovery.
 const MessageFlushArchive MessageKind = 0x46
 
+// MessageCheckFilter asks a shard whether its partitions have room for the filter in Body in Group's history of
+// filters. If not, the response is INVALID_CONFIG with a text in Body. It needs core.LevelRecovery.
+const MessageCheckFilter MessageKind = 0x47
+
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (

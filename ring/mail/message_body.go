@@ -28,6 +28,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	QUEUE_PERMITS        as SET_OFFSET
 //	START_QUEUE          as SET_OFFSET
 //	ISOLATE              as SET_OFFSET
+//	CHECK_FILTER         as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
 //	GET_STABLE_OFFSET    as SET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
@@ -59,7 +60,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -109,7 +110,8 @@ func (k MessageKind) Routable() bool {
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
-		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k.aboutTransactions()
+		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k == MessageCheckFilter ||
+		k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -132,7 +134,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			m.Body = r.rest
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageListLagging:
@@ -163,7 +165,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	switch kind {
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
-		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

@@ -22,6 +22,8 @@ func (s *Service) Receive(r *mail.Request) {
 		s.describeCluster(r, body)
 	case *proto.InitProducerRequest: // reserved IDs are available without a quorum
 		s.handle(r)
+	case *proto.AlterQueueRequest:
+		s.admitQueueChange(r, body)
 	case proto.RemoteAction: // a flush or a verification
 		s.remote.requestCheck()
 		s.shard.Reply(r, &proto.AlterRemoteResponse{})

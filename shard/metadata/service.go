@@ -44,7 +44,8 @@ type Service struct {
 	remote  remoteControl
 	quota   *mail.Quota // of the request that is being handled; nil if it has none
 
-	archiveBusyUntil int64 // when the change of an archive topic times out; 0 if there is none
+	archiveBusyUntil int64          // when the change of an archive topic times out; 0 if there is none
+	filterChecks     []*filterCheck // at most changesMax, and one for each group
 
 	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
 	// in order to reject the data directory of a cluster node.
@@ -124,6 +125,9 @@ func (s *Service) Busy() bool {
 // the log finish while the store stops.
 func (s *Service) Stop() {
 	s.remote.abandon(port.ErrShuttingDown)
+	for len(s.filterChecks) > 0 {
+		s.filterChecks[0].finish(port.ErrShuttingDown)
+	}
 	s.decider.stop()
 	s.ids.failWaiting(s.shard, port.ErrShuttingDown)
 }

@@ -1,11 +1,13 @@
 package queue
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -74,6 +76,29 @@ func (q *queueGroup) changedFilters() window.Filters {
 		list = list.DropBacklog(low)
 	}
 	return list
+}
+
+// CheckFilter handles mail.MessageCheckFilter.
+func (m *Shard) CheckFilter(r *mail.Message) {
+	m.RefreshSettings()
+	var response mail.Message
+	for _, p := range m.partitions {
+		if q := p.byName[r.Group]; q != nil && !p.Topic.Config.Mirror && q.filtersOverflow(string(r.Body)) {
+			response.Code = proto.CodeInvalidConfig
+			response.Body = fmt.Appendf(nil, "the filter was not changed, because %d filters already apply to the backlog in partition %d of topic %s, which is the limit: let the workers catch up, or add filter.backlog=drop to skip the waiting jobs that no longer match",
+				window.FiltersMax, p.Number, p.Topic.Name)
+			break
+		}
+	}
+	m.RespondToRPC(r.From, r.RequestID, response)
+}
+
+func (q *queueGroup) filtersOverflow(text string) bool {
+	low, unscanned := int64(math.MaxInt64), int64(math.MaxInt64)
+	for _, v := range q.levels {
+		low, unscanned = min(low, v.window.Low()), min(unscanned, v.window.High())
+	}
+	return q.filters.list.Overflows(text, low, unscanned, q.high(), int64(q.partition.Replica.LogEndOffset()))
 }
 
 // hasRun reports whether the group has workers, or has reached any job since it started or was reset.

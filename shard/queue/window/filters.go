@@ -25,15 +25,8 @@ type Filters []Filter
 
 // Change returns the history with a new current filter. The group has finished the records below low and
 // scanned none from high on, and the log ends at end.
-func (list Filters) Change(text string, low, high, end int64) (changed Filters) {
-	current := Filter{text, high, math.MaxInt64}
-	for _, f := range list {
-		if f.Until = min(f.Until, end); f.Text == text && f.Until >= high { // it has applied without a gap
-			current.From = min(current.From, f.From)
-		} else {
-			changed = append(changed, f)
-		}
-	}
+func (list Filters) Change(text string, low, high, end int64) Filters {
+	changed, current := list.replace(text, high, end)
 	if len(changed) == FiltersMax {
 		if changed[0].Until > low { // running other messages is better than dropping jobs
 			changed[1] = Filter{From: changed[1].Until, Until: changed[1].Until}
@@ -41,6 +34,26 @@ func (list Filters) Change(text string, low, high, end int64) (changed Filters) 
 		changed = changed[1:]
 	}
 	return append(changed, current)
+}
+
+// Overflows reports whether Change would have to make a job of every record in a part of the backlog, which
+// begins at unscanned.
+func (list Filters) Overflows(text string, low, unscanned, high, end int64) bool {
+	earlier, _ := list.replace(text, high, end)
+	return len(earlier) == FiltersMax && earlier[0].Until > low && earlier[1].Until > unscanned
+}
+
+// replace returns the earlier filters and the current one after a change, however many there are.
+func (list Filters) replace(text string, high, end int64) (earlier Filters, current Filter) {
+	current = Filter{text, high, math.MaxInt64}
+	for _, f := range list {
+		if f.Until = min(f.Until, end); f.Text == text && f.Until >= high { // it has applied without a gap
+			current.From = min(current.From, f.From)
+		} else {
+			earlier = append(earlier, f)
+		}
+	}
+	return earlier, current
 }
 
 // DropBacklog returns the history in which the earlier filters select nothing from low on.

@@ -1,0 +1,93 @@
+package metadata
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// filterCheckTimeout keeps a node that is down from blocking changes of filters.
+const filterCheckTimeout = time.Second
+
+// filterCheck asks every shard whether a queue group's partitions can store another filter (ADR 140).
+type filterCheck struct {
+	service     *Service
+	group       string
+	requests    []mail.Request // the one that is being checked, and the group's later ones
+	rpcs        []port.RPC
+	outstanding int
+	timer       port.Timer
+}
+
+// admitQueueChange admits a group's requests in order, after a check if they change its filter.
+func (s *Service) admitQueueChange(r *mail.Request, body *proto.AlterQueueRequest) {
+	i := slices.IndexFunc(s.filterChecks, func(c *filterCheck) bool { return c.group == body.Group })
+	switch filter := s.filterToCheck(body); {
+	case i < 0 && filter == "":
+		s.decider.admit(*r)
+	case i >= 0 && len(s.filterChecks[i].requests) < changesMax:
+		s.filterChecks[i].requests = append(s.filterChecks[i].requests, *r)
+	case i >= 0, len(s.filterChecks) == changesMax, !s.shard.CanSendRPC():
+		s.shard.Reject(r, errOverloaded)
+	default:
+		shards := s.shard.Addresses(s.state.View())
+		c := &filterCheck{service: s, group: body.Group, requests: []mail.Request{*r},
+			rpcs: make([]port.RPC, len(shards)), outstanding: len(shards)}
+		s.filterChecks = append(s.filterChecks, c)
+		s.shard.Wheel.Arm(&c.timer, c, s.shard.Now+int64(filterCheckTimeout))
+		for i, to := range shards {
+			s.shard.SendRPC(&c.rpcs[i], c, &mail.Message{Kind: mail.MessageCheckFilter, To: to, Group: c.group, Body: []byte(filter)})
+		}
+	}
+}
+
+// filterToCheck returns the filter with which a valid request replaces another one and keeps its backlog, or "".
+// A group without a filter needs no check, because its whole backlog consists of jobs.
+func (s *Service) filterToCheck(body *proto.AlterQueueRequest) string {
+	before := s.state.View().QueueGroup(body.Group)
+	if before == nil || before.Config.Filter == "" || s.state.FeatureLevel() < core.LevelRecovery {
+		return ""
+	}
+	given := map[string]string{}
+	for _, setting := range body.Set {
+		given[setting.Key] = setting.Value
+	}
+	after, _ := core.ParseQueueGroup(body.Group, given) // planning the change reports the errors
+	if after.Config.Filter == before.Config.Filter || after.Config.FilterBacklog == core.FilterBacklogDrop {
+		return ""
+	}
+	return after.Config.Filter
+}
+
+// OnResponse handles a shard's verdict.
+func (c *filterCheck) OnResponse(response *mail.Message) {
+	if c.outstanding--; response.Code == proto.CodeInvalidConfig {
+		c.finish(response.Code.Errorf("group %s: %s", core.Quote(c.group), response.Body))
+	} else if c.outstanding == 0 {
+		c.finish(nil)
+	}
+}
+
+// Expire admits the request without the missing verdicts.
+func (c *filterCheck) Expire() { c.finish(nil) }
+
+func (c *filterCheck) finish(err *proto.Error) {
+	s := c.service
+	s.shard.Wheel.Disarm(&c.timer)
+	for i := range c.rpcs {
+		c.rpcs[i].Cancel()
+	}
+	s.filterChecks = slices.DeleteFunc(s.filterChecks, func(other *filterCheck) bool { return other == c })
+	if err != nil {
+		s.shard.Reject(&c.requests[0], err)
+	} else {
+		s.decider.admit(c.requests[0])
+	}
+	for i := 1; i < len(c.requests); i++ {
+		s.Receive(&c.requests[i])
+	}
+}
