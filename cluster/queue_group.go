@@ -110,12 +110,12 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 		return queueConfigError(c.Group, errs)
 	case len(after.Overrides) == 0:
 		m.queueGroups = m.queueGroups.without(c.Group)
-	case !known && m.queueGroups.size >= core.QueueGroupsConfiguredMax:
-		err := proto.CodeGroupFull.Errorf("the limit of %d queue groups with their own settings has been reached: unset the settings of unused groups",
-			m.queueGroups.size)
-		err.Limit = core.QueueGroupsConfiguredMax
-		return err
 	default:
+		if change != nil {
+			if err := m.queueGroupFits(before, after); err != nil {
+				return err
+			}
+		}
 		m.queueGroups = m.queueGroups.with(c.Group, after)
 	}
 	m.deadLetterMoved(oldTarget, target)
@@ -123,6 +123,40 @@ func (m *Metadata) queueAlter(c *QueueAlter, change *Change) *proto.Error {
 		m.tierGroupDeadLetterTopic(target, change)
 	}
 	return nil
+}
+
+// pausedGroupsMax is the extra room for groups whose only setting is a pause. The names of all groups with
+// settings must fit in one response.
+const pausedGroupsMax = 2_000
+
+// queueGroupFits checks the limits on groups with settings. A pause has extra room, so that the settings of
+// deleted groups can't prevent it. before is nil if the group has no settings yet.
+func (m *Metadata) queueGroupFits(before, after *core.QueueGroup) *proto.Error {
+	onlyPaused := func(g *core.QueueGroup) bool {
+		return m.featureLevel >= core.LevelRecovery && g.Config.Paused && len(g.Overrides) == 1
+	}
+	if m.queueGroups.size < core.QueueGroupsConfiguredMax || before != nil && (!onlyPaused(before) || onlyPaused(after)) {
+		return nil
+	}
+	configured := 0
+	m.queueGroups.all(func(_ string, g *core.QueueGroup) bool {
+		if !onlyPaused(g) {
+			configured++
+		}
+		return true
+	})
+	var err *proto.Error
+	switch {
+	case !onlyPaused(after) && configured >= core.QueueGroupsConfiguredMax:
+		err = proto.CodeGroupFull.Errorf("the limit of %d queue groups with their own settings has been reached: unset the settings of unused groups",
+			configured)
+		err.Limit = core.QueueGroupsConfiguredMax
+	case before == nil && m.queueGroups.size >= core.QueueGroupsConfiguredMax+pausedGroupsMax:
+		err = proto.CodeGroupFull.Errorf("the limit of %d queue groups that are paused or have their own settings has been reached: resume unused groups, including deleted ones",
+			m.queueGroups.size)
+		err.Limit = uint64(m.queueGroups.size)
+	}
+	return err
 }
 
 // appendQueueGroups appends the queue group settings to a snapshot.
