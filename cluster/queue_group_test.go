@@ -46,3 +46,31 @@ func TestQueueGroupSettings(t *testing.T) {
 		t.Errorf("restored are %+v and %+v", v.QueueGroup("0"), v.QueueGroup("g"))
 	}
 }
+
+func TestAPauseWorksAtTheLimitOfGroupsWithSettings(t *testing.T) {
+	m := NewMetadata(Options{})
+	alter := func(group, key, value string, fits bool) {
+		t.Helper()
+		if _, err := m.Apply(&QueueAlter{group, []Setting{{key, value}}}); fits != (err == nil) ||
+			err != nil && err.Code != proto.CodeGroupFull {
+			t.Fatalf("group %q, %s=%s: got %v, want it to fit: %v", group, key, value, err, fits)
+		}
+	}
+	m.Apply(&FeatureFinalize{core.LevelOperations})
+	for i := range core.QueueGroupsConfiguredMax {
+		alter(fmt.Sprint(i), "filter", "key=a", true)
+	}
+	alter("g", "paused", "true", false) // release 0.5 would reject it
+	m.Apply(&FeatureFinalize{core.LevelRecovery})
+	alter("g", "paused", "true", true)
+	alter("g", "filter", "key=a", false)
+	alter("0", "paused", "true", true)
+	for i := range 2000 {
+		alter(fmt.Sprint("paused", i), "paused", "true", i < 1999)
+	}
+	restored := NewMetadata(Options{})
+	if err := restored.Restore(m.AppendSnapshot(nil)); err != nil || !restored.View().QueueGroup("g").Config.Paused {
+		t.Fatalf("a snapshot has lost the pause; the error is %v", err)
+	}
+	alter("g", "paused", "false", true)
+}

@@ -98,3 +98,36 @@ func TestManyFilterChangesDropNoJob(t *testing.T) {
 		t.Errorf("got %v, want 100 a and 50 b", got)
 	}
 }
+
+func TestAFilterIsRejectedIfTheBacklogHasTooMany(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	log := strings.Repeat("ax", 3000)
+	produce(n, id, proto.CodecNone, log)
+	for i := range 50 {
+		err := n.Admin(&proto.AlterQueueRequest{Group: "g",
+			Set: []proto.TopicConfig{{Key: "filter", Value: fmt.Sprint("key=b or key=", i)}}}).Err
+		if (err != nil) != (i >= 31) || err != nil && err.Code != proto.CodeInvalidConfig {
+			t.Errorf("change %d: got %v, want the first 31 to succeed", i, err)
+		}
+		produce(n, id, proto.CodecNone, "b")
+		log += "b"
+	}
+	shardtest.PowerLoss(n)
+	if got := runAll(w, log); got['a'] != 3000 || got['b'] != 50 || got['x'] != 0 {
+		t.Errorf("got %v, want 3000 a and 50 b", got)
+	}
+	alter(n, "filter=key=c")
+}
+
+func TestDroppingTheBacklogMakesRoomForAFilter(t *testing.T) {
+	n, id, w := idleQueue(t, "key=a")
+	log := strings.Repeat("a", 3000) + "xb"
+	produce(n, id, proto.CodecNone, log)
+	for i := range 31 {
+		alter(n, fmt.Sprint("filter=key=", i))
+	}
+	alter(n, "filter=key=b", "filter.backlog=drop")
+	if got := runAll(w, log); len(got) != 1 || got['b'] != 1 {
+		t.Errorf("got %v, want only b", got)
+	}
+}

@@ -101,3 +101,23 @@ func TestAQueueWithoutAGroupRejectsProducersToo(t *testing.T) {
 		t.Errorf("stored %d jobs, want about 1 MiB", stored)
 	}
 }
+
+func TestRetriesDoNotFillTheQueue(t *testing.T) {
+	const jobs = 50
+	n, id := shardtest.NewQueue(t, jobs, "retention.bytes", "1MiB", "retention.unfinished", "reject-producers",
+		"queue.max.deliveries", "unlimited", "queue.backoff.ms", "0s")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	for n.Owner(id).Parts(id).Replica.TotalBytes() < 3<<20 {
+		nacks := ackEach(w.Credit(jobs))
+		for i := range nacks {
+			nacks[i].Outcome, nacks[i].Reason = proto.SettlementNack, strings.Repeat("x", 900+i)
+		}
+		w.MustSettle(nacks...)
+		w.Wait(100 * time.Millisecond)
+	}
+	w.Disconnect()
+	if g, stored := queueMetrics(n, id), fillQueue(n, id); stored < 18 || stored > 22 || g.AtRisk != 0 {
+		t.Errorf("stored %d more jobs with %d partitions at risk, want about 1 MiB and none", stored, g.AtRisk)
+	}
+}

@@ -89,3 +89,21 @@ func TestVerifyDeletesNothingUntilAnOriginalCouldHaveObjected(t *testing.T) {
 	b.verify()
 	b.wantStored(false, before...)
 }
+
+func TestAShortSweepIntervalWaitsOnlyOnANodeThatMayBeAnImage(t *testing.T) {
+	for _, mayBeImage := range []bool{false, true} {
+		b := uploaded(t)
+		b.options = func(o *port.Options) {
+			small(&o.Remote)
+			o.Remote.SweepInterval, o.Remote.MayBeImage = time.Second, mayBeImage
+		}
+		b.restart()
+		before := b.dataKeys()
+		b.trim(70)
+		b.flush()
+		b.wait(10 * time.Second)
+		b.wantStored(mayBeImage, before...)
+		b.wait(20 * time.Minute)
+		b.wantStored(false, before...)
+	}
+}

@@ -1,0 +1,189 @@
+package queue_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func offsetsIn(base, next int64) (offsets []int64) {
+	for o := base; o < next; o++ {
+		offsets = append(offsets, o)
+	}
+	return offsets
+}
+
+func tryRequeue(w *shardtest.Worker, base, next int64) proto.SettledResult {
+	w.N.T.Helper()
+	results, err := w.TrySettle(shardtest.Outcome(proto.SettlementRequeue, 0, base, next))
+	if err != nil {
+		w.N.T.Fatal(err)
+	}
+	return results[0]
+}
+
+func TestARequeueStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
+	for _, policy := range []string{"keep", "reject-producers"} {
+		const jobs = 80
+		n, id := shardtest.NewQueue(t, 0, "retention.ms", "10s", "retention.unfinished", policy)
+		shardtest.ProduceN(n, id, jobs, 1, 50_000)
+		w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+		passSlowly(n, 2*time.Minute)
+		alterTopic(n, "retention.bytes", "1MiB")
+		for done := int64(0); done < jobs; {
+			r := tryRequeue(w, 0, jobs)
+			next := done + int64(r.Settled)
+			if passSlowly(n, 2*time.Minute); n.Alerts[port.LossOfJobs] > 0 {
+				t.Fatalf("%s: retention has deleted %d jobs", policy, n.Alerts[port.LossOfJobs])
+			}
+			if next < jobs && (r.Settled < 10 || r.Error.Code != proto.CodeStorageFull || r.Error.Limit != 1<<20) {
+				t.Fatalf("%s: got %+v, want at least 10 jobs and then a full queue", policy, r)
+			}
+			failJobs(n, id, jobs+done, jobs+next)
+			if d := w.Describe(); d.Ready != 0 || int64(d.Dead) != jobs-next || next < jobs && d.Blockers[0].Offset != next {
+				t.Fatalf("%s: got %+v, want the jobs from %d on to be dead", policy, d, next)
+			}
+			done = next
+		}
+	}
+}
+
+// valuesRequest produces one message for each KEY=VALUE. A key without a value is a tombstone.
+func valuesRequest(n *shardtest.Node, id core.PartitionID, values string) mail.Request {
+	var b proto.BatchBuilder
+	b.Reset(proto.CodecZstd)
+	for pair := range strings.FieldsSeq(values) {
+		key, value, hasValue := strings.Cut(pair, "=")
+		r := proto.Record{Timestamp: n.Clock.Wall / 1e6, Key: []byte(key)}
+		if hasValue {
+			r.Value = []byte(value)
+		}
+		if err := b.Append(&r); err != nil {
+			n.T.Fatal(err)
+		}
+	}
+	batch, err := b.Build()
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	return n.ProduceBatch(id, batch)
+}
+
+// archivedValues returns a compacted topic whose messages are all dead jobs in the archive.
+func archivedValues(t *testing.T, values string) (*shardtest.Node, core.PartitionID, *shardtest.Worker) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m", "cleanup.policy", "compact,delete")
+	jobs := int64(len(strings.Fields(values)))
+	n.One(valuesRequest(n, id, values))
+	w := failJobs(n, id, 0, jobs, offsetsIn(0, jobs)...)
+	passSlowly(n, 3*time.Minute)
+	wantLogStart(n, id, "past the retention", core.Offset(jobs))
+	return n, id, w
+}
+
+// valuesFrom returns the messages from an offset on, in the form that valuesRequest takes.
+func valuesFrom(n *shardtest.Node, id core.PartitionID, from core.Offset) string {
+	var values []string
+	batches := n.One(n.FetchRequest(id, from)).Batches
+	for _, r := range shardtest.RecordsIn(n.T, batches) {
+		values = append(values, fmt.Sprintf("%s=%s", r.Key, r.Value))
+	}
+	n.ReturnBatches(id, batches)
+	return strings.Join(values, " ")
+}
+
+func TestARequeueDoesNotReplaceANewerValue(t *testing.T) {
+	n, id, w := archivedValues(t, "a=1 b=1 c=1 d=1 d=2")
+	n.One(valuesRequest(n, id, "a=2"))
+	shardtest.ProduceN(n, id, 10, 1, 100_000)
+	n.One(valuesRequest(n, id, "c"))
+	failJobs(n, id, 5, 17)
+	r := tryRequeue(w, 0, 5)
+	if got := valuesFrom(n, id, 17); got != "b=1 d=1 d=2" || r.Settled != 3 || r.Error.Code != proto.CodeInvalidRequest ||
+		!strings.Contains(r.Error.Text, "skipped 2 ") {
+		t.Errorf("requeued %q with the result %+v, want a and c to be skipped", got, r)
+	}
+	wantDead(w, 0, 2)
+}
+
+func TestARequeueDoesNotReplaceAJobThatWasRequeuedBefore(t *testing.T) {
+	n, id, w := archivedValues(t, "a=1 a=2 a=2")
+	endDead(w, proto.SettlementRequeue, 1, 2, 1)
+	if r := tryRequeue(w, 0, 3); r.Settled != 0 {
+		t.Fatalf("got %+v, want the waiting job to keep the others dead", r)
+	}
+	failJobs(n, id, 3, 4)
+	tryRequeue(w, 0, 3)
+	wantDead(w, 0)
+}
+
+func TestARequeueNoticesAValueThatArrivesInAnyTurn(t *testing.T) {
+	outcomes := map[uint32]bool{}
+	for arrival := range 8 {
+		n, id, w := archivedValues(t, "a=1 b=1")
+		r := w.Request(mail.RequestSettle)
+		r.Body = &mail.Settle{Group: w.Group, Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementRequeue, 0, 0, 2)}}
+		n.Send(&r)
+		var settled uint32
+		for turn := 0; turn <= arrival || settled == 0; turn++ {
+			if turn == 100 {
+				t.Fatal("a producer that writes in every turn has blocked the requeue")
+			}
+			values := "other=1"
+			if turn == arrival {
+				values = "a=2"
+			}
+			n.Send(new(valuesRequest(n, id, values)))
+			n.Turn()
+			for _, response := range n.Responses() {
+				if body, ok := response.Body.(*proto.SettleResponse); ok {
+					settled = body.Ranges[0].Settled
+				}
+			}
+		}
+		w.RunUntilIdle()
+		outcomes[settled] = true
+		if got := valuesFrom(n, id, 2); strings.Index(got, "a=1") > strings.Index(got, "a=2") || !strings.Contains(got, "b=1") {
+			t.Fatalf("turn %d: the log has %q, want b, and a=2 as the last value of a", arrival, got)
+		}
+	}
+	if len(outcomes) != 2 {
+		t.Errorf("the numbers of requeued jobs are %v, want the value to arrive both before and after the requeue", outcomes)
+	}
+}
+
+func TestArchivedJobsExpireIfTheTopicDeletesUnfinishedJobs(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
+	shardtest.ProduceN(n, id, 16, 1, 50_000)
+	w := failJobs(n, id, 0, 16, 0, 1, 2)
+	passSlowly(n, time.Minute)
+	trim := func(before core.Offset) {
+		n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: before})
+		passSlowly(n, time.Minute)
+	}
+	trim(1)
+	wantDead(w, 0, 1, 2)
+	alterTopic(n, "retention.unfinished", "delete")
+	passSlowly(n, time.Minute)
+	wantDead(w, 1, 2)
+	trim(16)
+	wantDead(w)
+	wantLogStart(n, archiveOf(n).Partitions[0].ID, "the archive", 3)
+}
+
+func TestDeadJobsThatATopicTTLDeletesAreReported(t *testing.T) {
+	for policy, want := range map[string]uint64{"keep": 2, "delete": 0} {
+		n, id := shardtest.NewQueue(t, 10, "message.ttl.ms", "1m", "retention.unfinished", policy)
+		w := failJobs(n, id, 0, 5, 1, 3)
+		passSlowly(n, 5*time.Minute)
+		if wantDead(w); n.Alerts[port.LossOfJobs] != want || queueMetrics(n, id).Expired != 5 {
+			t.Errorf("%s: got %v and %+v, want %d lost jobs and 5 expired ones", policy, n.Alerts, queueMetrics(n, id), want)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package queue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func alterTopic(n *shardtest.Node, key, value string) {
+	n.T.Helper()
+	if err := n.Admin(&proto.AlterTopicRequest{Name: "jobs", Set: []proto.TopicConfig{{Key: key, Value: value}}}).Err; err != nil {
+		n.T.Fatal(err)
+	}
+}
+
+func TestAMirroredGroupImportsItsPriorityLevelsAfterAWorkerHasLeft(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 10, "queue.priorities", "2")
+	alterTopic(n, proto.TopicConfigMirror, "true")
+	w := n.Worker(id, 1)
+	w.Lease(10)
+	w.Disconnect()
+	n.MustCommittedOffset(id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 2, Offset: 10})
+	w.Wait(time.Second)
+	if err := n.One(mail.Request{Kind: mail.RequestCopyJobs, Partition: id, LeaderEpoch: -1,
+		Body: &proto.ImportJobsRequest{Group: "g", OwnerEpoch: 2, Layout: proto.JobLayout{Levels: []int64{0, 0}}}}).Err; err != nil {
+		t.Fatal(err)
+	}
+}
