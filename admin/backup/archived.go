@@ -5,14 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
@@ -29,55 +30,112 @@ func (a *Archived) file(dir, topicID string) string {
 	return filepath.Join(dir, topicID, fmt.Sprintf("archived-%d.batches", a.Run))
 }
 
-// backUpArchived writes new files, which take effect once the manifest refers to them.
-func (j *Job) backUpArchived(ctx context.Context, m *Manifest, groups map[pulsemq.TopicID][]Group) (map[pulsemq.TopicID]Archived, error) {
-	all := map[pulsemq.TopicID]Archived{}
+// archiveCopy writes a new file of a topic's archived jobs, which takes effect once the manifest refers to it.
+type archiveCopy struct {
+	Archived
+	job    *Job
+	topic  string
+	path   string
+	groups map[uint32][]*groupArchive // by partition
+}
+
+// groupArchive is the progress in one group's archive in one partition.
+type groupArchive struct {
+	name   string
+	state  *jobstate.State
+	next   int64          // the jobs below this position in the archive have been copied
+	copied map[int64]bool // by offset
+}
+
+// backUpArchived copies the archived jobs, except those that the groups' states still have as dead.
+func (j *Job) backUpArchived(ctx context.Context, m *Manifest, groups map[pulsemq.TopicID][]Group) (map[pulsemq.TopicID]*archiveCopy, error) {
+	all := map[pulsemq.TopicID]*archiveCopy{}
 	topics, err := j.describe(ctx)
 	for _, d := range topics {
-		if !hasStates(groups[d.ID]) {
-			continue
-		}
-		a := Archived{Run: 1, Jobs: map[uint32]int64{}}
+		a := &archiveCopy{Archived: Archived{Run: 1, Jobs: map[uint32]int64{}}, job: j, topic: d.Name,
+			groups: map[uint32][]*groupArchive{}}
 		if before := m.topic(d.Name); before != nil {
 			a.Run += before.Archived.Run
 		}
-		if err := j.copyArchived(ctx, &a, &d, groups[d.ID]); err != nil {
+		a.path, all[d.ID] = a.file(j.Dir, d.ID.String()), a
+		if err := j.unlessDeleted(ctx, d.Name, d.ID, a.begin(ctx, groups[d.ID])); err != nil {
 			return nil, fmt.Errorf("dead jobs of topic %s: %w", d.Name, err)
 		}
-		all[d.ID] = a
 	}
 	return all, err
 }
 
-func (j *Job) copyArchived(ctx context.Context, a *Archived, d *pulsemq.TopicDescription, groups []Group) error {
-	name := a.file(j.Dir, d.ID.String())
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
-		return err
-	}
-	w, err := newWriter(name, &a.File)
-	if err != nil {
-		return err
-	}
-	for _, g := range groups {
-		for number, s := range g.states {
-			add := func(job jobstate.ArchivedJob, r *proto.Record) error {
-				if s.IsDead(job.Offset) {
-					return nil
-				}
-				record := pulsemq.Record{Offset: w.Next, Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value}
-				for _, h := range r.Headers {
-					record.Headers = append(record.Headers, pulsemq.Header{Key: string(h.Key), Value: h.Value})
-				}
-				w.Next++
-				a.Jobs[number]++
-				return w.add(&record, true)
+func (a *archiveCopy) begin(ctx context.Context, groups []Group) error {
+	for _, group := range groups {
+		for number, s := range group.states {
+			g := &groupArchive{name: group.Name, state: s, copied: map[int64]bool{}}
+			if a.groups[number] = append(a.groups[number], g); s.Archived == 0 {
+				continue
 			}
-			if err == nil {
-				_, _, err = jobstate.Native(j.Client.Admin(), d.Name, number, j.Timeout).ReadArchive(ctx, g.Name, 0, add)
+			if err := a.add(ctx, number, g, func(offset int64) bool { return !s.IsDead(offset) }); err != nil {
+				return err
 			}
 		}
 	}
-	return errors.Join(err, w.close())
+	return nil
+}
+
+// addLate adds the jobs that were archived during the run, and whose messages were deleted before they could
+// be copied. Those messages no longer count as missed.
+func (a *archiveCopy) addLate(ctx context.Context, number uint32, c *partitionCopy) error {
+	saved := map[int64]bool{}
+	for _, g := range a.groups[number] {
+		if len(c.lost) == 0 || c.lost[len(c.lost)-1].Next <= g.state.Start() {
+			continue
+		}
+		if err := a.add(ctx, number, g, c.lost.contain); err != nil {
+			return fmt.Errorf("dead jobs of group %q: %w", g.name, err)
+		}
+		for offset := range g.copied {
+			if offset >= c.from && c.lost.contain(offset) {
+				saved[offset] = true
+			}
+		}
+	}
+	c.missed -= int64(len(saved))
+	return nil
+}
+
+// add appends the wanted jobs that the file doesn't have yet.
+func (a *archiveCopy) add(ctx context.Context, number uint32, g *groupArchive, wanted func(offset int64) bool) error {
+	var w *writer
+	skipped := int64(math.MaxInt64)
+	p := jobstate.Native(a.job.Client.Admin(), a.topic, number, a.job.Timeout)
+	next, _, err := p.ReadArchive(ctx, g.name, g.next, func(job jobstate.ArchivedJob, r *proto.Record) (err error) {
+		if g.copied[job.Offset] || !wanted(job.Offset) {
+			skipped = min(skipped, job.Page)
+			return nil
+		}
+		if w == nil {
+			if w, err = a.open(); err != nil {
+				return err
+			}
+		}
+		record := pulsemq.Record{Offset: w.Next, Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key, Value: r.Value}
+		for _, h := range r.Headers {
+			record.Headers = append(record.Headers, pulsemq.Header{Key: string(h.Key), Value: h.Value})
+		}
+		w.Next++
+		a.Jobs[number]++
+		g.copied[job.Offset] = true
+		return w.add(&record, true)
+	})
+	if g.next = min(next, skipped); w != nil {
+		err = errors.Join(err, w.close())
+	}
+	return err
+}
+
+func (a *archiveCopy) open() (*writer, error) {
+	if err := os.MkdirAll(filepath.Dir(a.path), 0o700); err != nil {
+		return nil, err
+	}
+	return newWriter(a.path, &a.File)
 }
 
 // reserveOffsets makes a new topic's partitions begin after the offsets of their archived jobs.
@@ -104,7 +162,7 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 	w, next := new(jobstate.ArchiveWriter), map[uint32]int64{}
 	add := func(r *proto.Record) error {
 		job, err := deadletter.ParseProvenance(r.Headers)
-		if err != nil {
+		if err != nil || !slices.ContainsFunc(t.Groups, func(g Group) bool { return g.Name == job.Group }) {
 			return err
 		}
 		if job.Group != w.Group || job.Partition != w.Number {
@@ -122,13 +180,7 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 		next[job.Partition]++
 		return w.Add(ctx, r)
 	}
-	var records proto.RecordIterator
-	if err := readBatches(t.Archived.file(j.Dir, t.ID), &t.Archived.File, func(b proto.Batch) (err error) {
-		for err = records.Reset(b, core.DecompressedBytesMax); err == nil && records.Next(); {
-			err = add(records.Record())
-		}
-		return cmp.Or(err, records.Err())
-	}); err != nil {
+	if err := readRecords(t.Archived.file(j.Dir, t.ID), &t.Archived.File, add); err != nil {
 		return err
 	}
 	return w.Flush(ctx)

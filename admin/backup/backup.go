@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -33,6 +32,8 @@ type Job struct {
 
 	gaveUpOn []string // the topics whose leaders the backup no longer waits for
 	skipped  []skippedTopic
+	seen     map[string]bool            // the topics that existed during the run; true once they are copied
+	deleted  map[pulsemq.TopicID]string // the names of the topics that were deleted during the run
 }
 
 // within runs one step with the job's timeout.
@@ -44,7 +45,7 @@ func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, e
 
 // Backup adds missing records to the directory, up to the current end of each partition. On error, it
 // returns the topics that were completed.
-func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
+func (j *Job) Backup(ctx context.Context) ([]Summary, error) {
 	if slices.Contains(j.Topics, core.TransactionsTopic) {
 		return nil, fmt.Errorf("topic %s is internal and cannot be restored; leave it out of the backup",
 			core.TransactionsTopic)
@@ -62,82 +63,99 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		m = &Manifest{Format: 1}
 		err = m.write(j.Dir)
 	}
+	j.seen, j.deleted = map[string]bool{}, map[pulsemq.TopicID]string{}
+	if err == nil {
+		err = m.moveReplaced(j.Dir)
+	}
 	if err == nil {
 		err = j.skipUnavailable(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
+	s, err := j.readSnapshot(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	return j.copyTopics(ctx, m, s)
+}
+
+// snapshot is the cluster's state that a run reads before it copies messages.
+type snapshot struct {
+	began       time.Time
+	groups      map[pulsemq.TopicID][]Group
+	archives    map[pulsemq.TopicID]*archiveCopy
+	deadLetters map[pulsemq.TopicID]map[uint32][]DeadLetters
+	scheduled   map[pulsemq.TopicID]Scheduled
+	queues      map[string]map[string]string
+	topics      []pulsemq.TopicDescription
+	leftOut     map[string][]Ranges
+	outdated    bool // the backup keeps an earlier copy of a skipped topic
+}
+
+func (j *Job) readSnapshot(ctx context.Context, m *Manifest) (s *snapshot, err error) {
 	// Read committed offsets before end offsets, so a restored group may reread records but misses
 	// none.
-	began := time.Now().UTC()
-	groups, err := j.groupsByTopic(ctx)
-	if err != nil {
+	s = &snapshot{began: time.Now().UTC()}
+	if s.groups, err = j.groupsByTopic(ctx); err != nil {
 		return nil, err
 	}
 	// For the same reason, read dead jobs, the states of dead letters and scheduled messages before end offsets.
-	archived, err := j.backUpArchived(ctx, m, groups)
-	if err != nil {
+	if s.archives, err = j.backUpArchived(ctx, m, s.groups); err != nil {
 		return nil, err
 	}
-	deadLetters, err := j.deadLettersByTopic(ctx)
-	if err != nil {
+	if s.deadLetters, err = j.deadLettersByTopic(ctx); err != nil {
 		return nil, err
 	}
-	var scheduled map[pulsemq.TopicID]Scheduled
-	queues, err := j.queueSettings(ctx)
-	if err == nil {
-		scheduled, err = j.backUpScheduled(ctx, m)
+	if s.queues, err = j.queueSettings(ctx); err == nil {
+		s.scheduled, err = j.backUpScheduled(ctx, m)
 	}
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
 		return nil, err
 	}
-	topics, leftOut, err := j.cutTopics(ctx)
-	if err != nil {
-		return nil, err
+	if s.topics, s.leftOut, err = j.cutTopics(ctx); err == nil {
+		err = m.checkCluster(j.Client.ClusterID(), s.topics)
 	}
-	outdated := j.leavesOutdated(m)
-	if outdated {
-		if topics, err = j.skipTransactional(ctx, m, topics); err != nil {
-			return nil, err
-		}
+	if s.outdated = j.leavesOutdated(m); s.outdated && err == nil {
+		s.topics, err = j.skipTransactional(ctx, m, s.topics)
 	}
+	return s, err
+}
+
+func (j *Job) copyTopics(ctx context.Context, m *Manifest, s *snapshot) (done []Summary, _ error) {
 	// A transaction can span topics, so they take effect together unless the cluster has never had one.
 	together := j.mayHaveTransactions(ctx)
 	var copies []*Topic
 	var summaries []Summary
-	for _, d := range topics {
-		t := &Topic{Name: d.Name, ID: d.ID.String()}
-		if previous := m.topic(d.Name); previous != nil {
-			*t = *previous
+	for _, d := range s.topics {
+		t, summary, err := j.copyTopic(ctx, m, s, &d)
+		deleted, checkErr := j.isDeleted(ctx, d.Name, d.ID)
+		if deleted {
+			continue
 		}
-		if t.Time, t.Scheduled = began, scheduled[d.ID]; !outdated { // a group's output may be in a skipped topic
-			t.Groups, t.Archived = groups[d.ID], archived[d.ID]
-		}
-		earlier := t.Partitions
-		s, err := j.backUpTopic(ctx, t, m.progress(t), &d, leftOut[d.Name])
-		if err != nil {
+		if err = cmp.Or(err, checkErr); err != nil {
 			return done, fmt.Errorf("topic %s: %w", d.Name, err)
 		}
-		for i := range t.Partitions {
-			if t.Partitions[i].DeadLetters = nil; !outdated {
-				t.Partitions[i].DeadLetters = deadLetters[d.ID][uint32(i)]
-			} else if i < len(earlier) { // a replayed job may be in a skipped topic
-				t.Partitions[i].DeadLetters = earlier[i].DeadLetters
-			}
-		}
-		if summaries = append(summaries, s); together {
+		j.seen[d.Name] = true
+		if summaries = append(summaries, summary); together {
 			copies = append(copies, t)
-			err = m.saveProgress(j.Dir, t, s.Missed)
-		} else if err = m.commit(j.Dir, queues, t); err == nil {
+			err = m.saveProgress(j.Dir, t, summary.Missed)
+		} else if err = m.commit(j.Dir, s.queues, t); err == nil {
 			done = summaries
 		}
 		if err != nil {
 			return done, err
 		}
 	}
-	if err := m.commit(j.Dir, queues, copies...); err != nil {
+	j.dropDeletedTargets(m, s.queues, copies)
+	if err := m.commit(j.Dir, s.queues, copies...); err != nil {
 		return done, err
+	}
+	j.removeUnused(m)
+	if len(j.Topics) > 0 { // the caller has asked for exactly these
+		for _, name := range j.Deleted() {
+			j.skipped = append(j.skipped, skippedTopic{name, pulsemq.ErrUnknownTopic.Errorf("it was deleted during the backup")})
+		}
 	}
 	return summaries, j.skippedError()
 }
@@ -156,16 +174,16 @@ func (j *Job) topicNames(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	return slices.DeleteFunc(names, func(name string) bool {
-		return slices.ContainsFunc(j.skipped, func(t skippedTopic) bool { return t.name == name })
-	}), nil
+	return slices.DeleteFunc(names, j.isSkipped), nil
 }
 
 func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, err error) {
 	names, err := j.topicNames(ctx)
 	for _, name := range names {
 		d, err := j.describeTopic(ctx, name)
-		if err != nil {
+		if j.seen[name] = false; errors.Is(err, pulsemq.ErrUnknownTopic) {
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		topics = append(topics, d)
@@ -215,7 +233,7 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 		offsets, err := j.groupOffsets(ctx, g.Group, topics, len(j.Topics)+len(j.skipped) == 0)
 		committed := map[pulsemq.TopicID]map[uint32]int64{}
 		for _, o := range offsets {
-			if err = cmp.Or(err, o.Err); o.Committed < 0 {
+			if err = cmp.Or(err, j.unlessDeleted(ctx, o.Topic, o.TopicID, o.Err)); o.Committed < 0 {
 				continue
 			}
 			if committed[o.TopicID] == nil {
@@ -226,103 +244,31 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 			}
 			committed[o.TopicID][o.Partition] = o.Committed
 			if list := byTopic[o.TopicID]; err == nil && g.Kind == pulsemq.GroupQueue && o.Topic != "" {
-				err = j.readJobs(ctx, &list[len(list)-1], o.Topic, o.Partition)
+				err = j.unlessDeleted(ctx, o.Topic, o.TopicID, j.readJobs(ctx, &list[len(list)-1], o.Topic, o.Partition))
 			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("group %q: %w", g.Group, err)
 		}
 	}
+	if err == nil {
+		err = j.dropDeletedGroups(ctx, byTopic)
+	}
 	return byTopic, err
 }
 
-func (j *Job) backUpTopic(ctx context.Context, t *Topic, from Progress, d *pulsemq.TopicDescription,
-	leftOut []Ranges) (Summary, error) {
-	if t.ID != d.ID.String() {
-		return Summary{}, errors.New("the directory holds a backup of a different topic with this name; use a new directory")
+// dropDeletedGroups removes the groups that were deleted while they were read, because their state is incomplete.
+func (j *Job) dropDeletedGroups(ctx context.Context, byTopic map[pulsemq.TopicID][]Group) error {
+	listed, err := within(ctx, j, j.listGroups)
+	isQueue := map[string]bool{}
+	for _, g := range listed {
+		isQueue[g.Group] = g.Kind == pulsemq.GroupQueue
 	}
-	t.Settings = map[string]string{}
-	for _, c := range d.Config {
-		if c.Source == pulsemq.ConfigSourceTopic {
-			t.Settings[c.Key] = c.Value
-		}
+	for id, groups := range byTopic {
+		byTopic[id] = slices.DeleteFunc(groups, func(g Group) bool {
+			queue, exists := isQueue[g.Name]
+			return !exists || queue != g.Queue
+		})
 	}
-	dir := filepath.Join(j.Dir, t.ID)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return Summary{}, err
-	}
-	before, missed := t.summary().Records, from.Missed
-	t.Partitions = slices.Clone(from.Partitions)
-	for i, p := range d.Partitions {
-		if i == len(t.Partitions) {
-			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
-		}
-		t.Partitions[i].LeftOut, t.Partitions[i].LeftOutRecords = leftOut[i], 0
-		w, err := newWriter(t.file(j.Dir, i), &t.Partitions[i])
-		if err != nil {
-			return Summary{}, err
-		}
-		n, err := j.copyPartition(ctx, w, d.Name, &p)
-		if err = errors.Join(err, w.close()); err != nil {
-			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
-		}
-		missed += n
-		w.Next = p.HighWatermark
-	}
-	s := t.summary()
-	s.Copied, s.Missed = s.Records-before, missed
-	return s, syncDir(dir)
-}
-
-// copyPartition copies a partition and returns the number of offsets that were no longer readable.
-func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
-	p *pulsemq.PartitionDescription) (missed int64, err error) {
-	switch {
-	case p.Err != nil, w.Next == p.HighWatermark:
-		return 0, p.Err
-	case w.Next > p.HighWatermark:
-		return 0, fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory",
-			p.HighWatermark,
-			w.Next)
-	}
-	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReuse(),
-		pulsemq.ConsumerSkipCorrupt(j.SkipCorrupt),
-		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
-	if err != nil {
-		return 0, err
-	}
-	defer consumer.Close()
-	from := max(w.Next, p.LogStartOffset)
-	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
-		return nil, consumer.AssignPartition(ctx, topic, p.Number, pulsemq.StartOffset(from))
-	})
-	priorities := priorityCheck{read: func(offset int64) ([]byte, error) {
-		return j.readBatches(ctx, &cut{topic: topic, number: p.Number}, offset)
-	}}
-	if err == nil {
-		priorities.batches, err = priorities.read(from)
-		w.noteCodec(priorities.batches)
-	}
-	for missed = from - w.Next; err == nil; {
-		var records []pulsemq.Record
-		records, err = within(ctx, j, consumer.Poll)
-		if gap, is := errors.AsType[*pulsemq.PartitionError](err); is && !gap.Stopped &&
-			gap.Next > gap.Base {
-			missed, err = missed+gap.Next-gap.Base, nil
-		}
-		for i := 0; i < len(records) && err == nil; i++ {
-			if records[i].Offset >= p.HighWatermark {
-				return missed, nil
-			}
-			j.Copied.Add(1)
-			var inert bool
-			if inert, err = priorities.inert(&records[i]); err == nil {
-				err = w.add(&records[i], inert)
-			}
-		}
-	}
-	if errors.Is(err, pulsemq.ErrEndOfLog) {
-		err = nil
-	}
-	return missed, err
+	return err
 }

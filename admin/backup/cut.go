@@ -27,6 +27,7 @@ import (
 // cut is where a backup ends in a partition.
 type cut struct {
 	topic              string
+	id                 pulsemq.TopicID
 	number             uint32
 	stable, floor, end int64
 	// laterFrom has the first offset of each watched producer's transactions that were still undecided
@@ -60,7 +61,7 @@ func (j *Job) cutTopics(ctx context.Context) ([]pulsemq.TopicDescription, map[st
 	if err != nil {
 		return nil, nil, err
 	}
-	read := func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }
+	read := j.cutReader(ctx)
 	included, err := includedEpochs(newCuts(first, floors, floors), read)
 	if err != nil {
 		return nil, nil, err
@@ -92,7 +93,7 @@ func newCuts(first, floors, ends []pulsemq.TopicDescription) (cuts []cut) {
 	for i, d := range ends {
 		for n, p := range d.Partitions {
 			if p.Err == nil {
-				cuts = append(cuts, cut{topic: d.Name, number: p.Number, end: p.HighWatermark,
+				cuts = append(cuts, cut{topic: d.Name, id: d.ID, number: p.Number, end: p.HighWatermark,
 					stable: max(p.LogStartOffset, highWatermark(&first[i], n)),
 					floor:  max(p.LogStartOffset, highWatermark(&floors[i], n))})
 			}
@@ -110,15 +111,15 @@ func highWatermark(d *pulsemq.TopicDescription, number int) int64 {
 }
 
 // describeDecided describes topics again, and then waits for the transactions that were open. A partition
-// keeps the error that it had before.
+// keeps the error that it had before, and a deleted topic has no partitions.
 func (j *Job) describeDecided(ctx context.Context, before []pulsemq.TopicDescription) (topics []pulsemq.TopicDescription, _ error) {
 	for _, old := range before {
 		d, err := j.describeTopic(ctx, old.Name)
-		if err != nil {
+		if errors.Is(err, pulsemq.ErrUnknownTopic) || err == nil && d.ID != old.ID {
+			d, j.deleted[old.ID] = pulsemq.TopicDescription{}, old.Name
+			d.Name, d.ID = old.Name, old.ID
+		} else if err != nil {
 			return nil, err
-		}
-		if d.ID != old.ID {
-			return nil, fmt.Errorf("topic %s was recreated during the backup", d.Name)
 		}
 		for i, p := range old.Partitions[:min(len(old.Partitions), len(d.Partitions))] {
 			if p.Err != nil {
@@ -128,14 +129,28 @@ func (j *Job) describeDecided(ctx context.Context, before []pulsemq.TopicDescrip
 		topics = append(topics, d)
 	}
 	for _, d := range topics {
-		describe := func() (pulsemq.TopicDescription, error) { return j.describeTopic(ctx, d.Name) }
+		describe := func() (pulsemq.TopicDescription, error) {
+			now, err := j.describeTopic(ctx, d.Name)
+			if err == nil && now.ID != d.ID {
+				err = pulsemq.ErrUnknownTopic
+			}
+			return now, err
+		}
 		for i := range d.Partitions {
-			if err := awaitTransactions(&d.Partitions[i], j.Timeout, describe); err != nil {
+			if err := j.unlessDeleted(ctx, d.Name, d.ID, awaitTransactions(&d.Partitions[i], j.Timeout, describe)); err != nil {
 				return nil, fmt.Errorf("topic %s: partition %d: %w", d.Name, i, err)
 			}
 		}
 	}
 	return topics, nil
+}
+
+// cutReader returns a function like readBatches that finds no batches in a deleted topic.
+func (j *Job) cutReader(ctx context.Context) func(*cut, int64) ([]byte, error) {
+	return func(c *cut, offset int64) ([]byte, error) {
+		batches, err := j.readBatches(ctx, c, offset)
+		return batches, j.unlessDeleted(ctx, c.topic, c.id, err)
+	}
 }
 
 // readBatches returns some of a partition's batches from an offset on, or none if the rest is unreadable.

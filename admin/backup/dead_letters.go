@@ -18,7 +18,8 @@ func (j *Job) deadLettersByTopic(ctx context.Context) (map[pulsemq.TopicID]map[u
 	for _, d := range topics {
 		all[d.ID] = map[uint32][]DeadLetters{}
 		for _, p := range d.Partitions {
-			if all[d.ID][p.Number], err = j.readDeadLetters(ctx, d.Name, p.Number); err != nil {
+			all[d.ID][p.Number], err = j.readDeadLetters(ctx, d.Name, p.Number)
+			if err = j.unlessDeleted(ctx, d.Name, d.ID, err); err != nil {
 				return nil, err
 			}
 		}

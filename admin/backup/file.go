@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -10,6 +11,7 @@ import (
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
@@ -158,4 +160,15 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 		return fmt.Errorf("%s is corrupt: its checksum does not match the manifest", name)
 	}
 	return nil
+}
+
+// readRecords is like readBatches, for each record.
+func readRecords(name string, p *Partition, each func(*proto.Record) error) error {
+	var records proto.RecordIterator
+	return readBatches(name, p, func(b proto.Batch) (err error) {
+		for err = records.Reset(b, core.DecompressedBytesMax); err == nil && records.Next(); {
+			err = each(records.Record())
+		}
+		return cmp.Or(err, records.Err())
+	})
 }

@@ -17,9 +17,7 @@ import (
 func (j *Job) readJobs(ctx context.Context, g *Group, topic string, number uint32) error {
 	s, err := jobstate.Native(j.Client.Admin(), topic, number, j.Timeout).Export(ctx, g.Name)
 	if s != nil {
-		if g.Jobs[number] = s.Encode(); s.Archived > 0 {
-			g.states[number] = s
-		}
+		g.Jobs[number], g.states[number] = s.Encode(), s
 	}
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		return nil
@@ -76,7 +74,7 @@ func (j *Job) prepareImport(ctx context.Context, t *Topic) error {
 	case err != nil:
 		return err
 	case !can:
-		t.warning = "finished jobs may run again and dead jobs are not kept, because the cluster is below feature level 10"
+		t.warn("finished jobs may run again and dead jobs are not kept, because the cluster is below feature level 10")
 		t.Archived = Archived{}
 		for i := range t.Groups {
 			t.Groups[i].states = nil
@@ -113,7 +111,7 @@ func (j *Job) restoreJobs(ctx context.Context, t *Topic, g Group) error {
 			err = p.Import(ctx, g.Name, stored, want)
 		}
 		if errors.Is(err, pulsemq.ErrGroupFull) {
-			t.warning = fmt.Sprintf("some finished jobs may run again: %v", err)
+			t.warn("some finished jobs may run again: %v", err)
 		} else if err != nil {
 			return fmt.Errorf("group %q: %w", g.Name, err)
 		}

@@ -6,6 +6,8 @@
 //	<topic id>/<partition>.batches   concatenated record batches (docs/protocol/record-batch.md)
 //	<topic id>/scheduled-<n>.batches scheduled messages in the same format, rewritten by each backup
 //	<topic id>/archived-<n>.batches  archived dead jobs, likewise
+//	<topic id>/<partition>.tombstones tombstones that the broker removed before they could be copied
+//	replaced/<topic id>/             a backup of one topic that was deleted and then created again
 //
 // Each batch holds consecutive records with their original offsets. Files are append-only and are
 // valid up to the length recorded in the manifest. The manifest is replaced atomically, so an
@@ -21,6 +23,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/jobstate"
@@ -37,6 +40,8 @@ const manifestName = "backup.json"
 type Manifest struct {
 	Format int      `json:"format"`
 	Topics []*Topic `json:"topics"`
+	// Cluster is the ID of the cluster whose recreated topics may replace their earlier copies.
+	Cluster string `json:"cluster,omitempty"`
 	// Queues holds the explicitly configured settings of each queue group.
 	Queues map[string]map[string]string `json:"queues,omitempty"`
 	// Unfinished has the topics that a failed run has copied, by ID. The next run continues from there,
@@ -61,7 +66,13 @@ type Topic struct {
 	Scheduled  Scheduled         `json:"scheduled,omitzero"`
 	Archived   Archived          `json:"archived,omitzero"`
 
-	warning string // for the Summary of a restore
+	warnings []string // for the Summary
+}
+
+func (t *Topic) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(t.warnings, text) {
+		t.warnings = append(t.warnings, text)
+	}
 }
 
 // Partition describes a file.
@@ -83,6 +94,9 @@ type Partition struct {
 	// Records, but are restored only after the next run has added the rest.
 	LeftOut        Ranges `json:"left_out,omitempty"`
 	LeftOutRecords int64  `json:"left_out_records,omitempty"`
+
+	// Tombstones describes the file of missed tombstones, if there is one.
+	Tombstones *Partition `json:"tombstones,omitempty"`
 }
 
 // DeadLetters is a range of replayed or discarded messages.
@@ -101,7 +115,7 @@ type Group struct {
 	// and restores Committed.
 	Jobs map[uint32][]byte `json:"jobs,omitempty"`
 
-	states map[uint32]*jobstate.State // Jobs, decoded; a backup keeps only those with archived jobs
+	states map[uint32]*jobstate.State // Jobs, decoded
 }
 
 // Summary is the result of backing up or restoring one topic.
@@ -116,12 +130,12 @@ type Summary struct {
 	Schedules int   `json:"schedules,omitempty"`
 	Archived  int64 `json:"archived_jobs,omitempty"` // dead jobs that are no longer in the log
 
-	Warning string `json:"warning,omitempty"` // what a restore had to leave out
+	Warning string `json:"warning,omitempty"` // what was left out or changed
 }
 
 func (t *Topic) summary() Summary {
 	s := Summary{Topic: t.Name, Groups: len(t.Groups), Scheduled: t.Scheduled.File.Records,
-		Schedules: len(t.Scheduled.Schedules), Archived: t.Archived.File.Records, Warning: t.warning}
+		Schedules: len(t.Scheduled.Schedules), Archived: t.Archived.File.Records, Warning: strings.Join(t.warnings, "; ")}
 	for _, p := range t.Partitions {
 		s.Records += p.Records - p.LeftOutRecords
 	}
@@ -185,11 +199,17 @@ func (m *Manifest) saveProgress(dir string, t *Topic, missed int64) error {
 
 // commit makes the queue settings and new copies of topics take effect together.
 func (m *Manifest) commit(dir string, queues map[string]map[string]string, copies ...*Topic) error {
-	m.Queues = queues
 	var replaced []string
+	setAside := false
 	for _, t := range copies {
 		delete(m.Unfinished, t.ID)
-		if previous := m.topic(t.Name); previous != nil {
+		if previous := m.topic(t.Name); previous != nil && previous.ID != t.ID {
+			if err := m.setAside(dir, previous); err != nil {
+				return err
+			}
+			delete(m.Unfinished, previous.ID)
+			*previous, setAside = *t, true
+		} else if previous != nil {
 			replaced = append(replaced, previous.Scheduled.file(dir, t.ID))
 			if previous.Archived.Run != t.Archived.Run {
 				replaced = append(replaced, previous.Archived.file(dir, t.ID))
@@ -199,11 +219,15 @@ func (m *Manifest) commit(dir string, queues map[string]map[string]string, copie
 			m.Topics = append(m.Topics, t)
 		}
 	}
+	m.Queues = queues
 	if err := m.write(dir); err != nil {
 		return err
 	}
 	for _, name := range replaced {
 		_ = os.Remove(name) // the file may not exist
+	}
+	if setAside {
+		return m.moveReplaced(dir)
 	}
 	return nil
 }

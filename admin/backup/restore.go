@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -18,8 +18,11 @@ import (
 
 const (
 	deadLetterKey = "dead.letter.topic"
-	tieredKey     = "remote.storage.enable"
+	sizeKey       = "max.message.bytes"
 	pollTime      = 20 * time.Millisecond
+
+	// scheduledHeadersBytes is room for the headers that a producer adds to a scheduled message.
+	scheduledHeadersBytes = 1024
 )
 
 // Verify checks all backup files of the job's topics. It needs no client.
@@ -28,7 +31,10 @@ func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, t := range m.Topics {
+	topics := slices.Clone(m.Topics)
+	m.plan()
+	for _, t := range topics {
+		m.warnOfMissingTargets(t)
 		done = append(done, t.summary())
 	}
 	return done, nil
@@ -58,6 +64,9 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 		}
 		for i := 0; i < len(t.Partitions) && err == nil; i++ {
 			err = readBatches(t.file(j.Dir, i), &t.Partitions[i], pass)
+			if file := t.Partitions[i].Tombstones; err == nil && file != nil {
+				err = readBatches(t.tombstoneFile(j.Dir, uint32(i)), file, pass)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
@@ -74,15 +83,8 @@ func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
+	m.plan()
 	topics := m.Topics
-	// A dead-letter topic must exist before another topic or a group refers to it.
-	rank := map[string]int{}
-	for _, settings := range m.Queues {
-		rank[settings[deadLetterKey]] = -1
-	}
-	slices.SortStableFunc(topics, func(a, b *Topic) int {
-		return cmp.Or(strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey]), rank[a.Name]-rank[b.Name])
-	})
 	exists, err := j.checkRoom(ctx, topics)
 	var queues map[string]map[string]string
 	if err == nil {
@@ -117,6 +119,7 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, 
 	for _, t := range existing {
 		there[t.Name] = true
 	}
+	before := slices.Collect(maps.Keys(there))
 	for _, t := range topics {
 		if there[t.Name] {
 			return nil, fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
@@ -126,7 +129,7 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, 
 			return nil, fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
 				t.Name, dead)
 		}
-		if err := j.checkTiering(ctx, t); err != nil {
+		if err := j.checkSettings(ctx, t, before); err != nil {
 			return nil, err
 		}
 		for _, g := range t.Groups {
@@ -135,36 +138,52 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) (map[string]bool, 
 			}) {
 				return nil, fmt.Errorf("group %q has active consumers; stop them first", g.Name)
 			}
+			if g.Queue && slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
+				return l.Group == g.Name && l.Kind != pulsemq.GroupQueue
+			}) {
+				return nil, fmt.Errorf("group %q is a queue group in the backup, but a consumer group in the cluster; delete it first", g.Name)
+			}
 		}
 	}
 	return there, nil
 }
 
-// checkTiering returns an error if a tiered topic can't be created, because the cluster has no bucket
+// checkSettings returns an error if the cluster would reject a topic, for example because it has no bucket
 // or is at too low a feature level.
-func (j *Job) checkTiering(ctx context.Context, t *Topic) error {
-	value, ok := t.Settings[tieredKey]
-	if !ok {
-		return nil
+func (j *Job) checkSettings(ctx context.Context, t *Topic, existing []string) error {
+	settings := t.restoredSettings()
+	if !slices.Contains(existing, settings[deadLetterKey]) {
+		delete(settings, deadLetterKey)
 	}
 	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
 		return j.Client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.Name,
-			Partitions: uint32(len(t.Partitions)), Config: map[string]string{tieredKey: value},
-			ValidateOnly: true})
+			Partitions: uint32(len(t.Partitions)), Config: settings, ValidateOnly: true})
 	})
 	return err
+}
+
+// restoredSettings returns a copy of the topic's settings. A restore assigns new offsets, so the topic is no
+// longer a mirror of its source.
+func (t *Topic) restoredSettings() map[string]string {
+	settings := map[string]string{}
+	maps.Copy(settings, t.Settings)
+	maps.DeleteFunc(settings, func(key, _ string) bool { return core.IsMirrorSetting(key) })
+	return settings
 }
 
 // loadingSettings returns the topic settings to use during a restore, so that records keep their
 // timestamps and none is rejected or dropped.
 func (t *Topic) loadingSettings() map[string]string {
-	largest := batchBytes
+	largest := max(batchBytes, min(t.Scheduled.File.UncompressedBytesMax+scheduledHeadersBytes, core.BatchBytesMax))
 	for _, p := range t.Partitions {
 		largest = max(largest, p.restoredBytesMax())
+		if p.Tombstones != nil {
+			largest = max(largest, p.Tombstones.UncompressedBytesMax)
+		}
 	}
 	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
 		"retention.ms": "unlimited", "retention.bytes": "unlimited",
-		"max.message.bytes": strconv.Itoa(largest)}
+		cleanupKey: "delete", "message.timestamp.ahead.max.ms": "unlimited", sizeKey: strconv.Itoa(largest)}
 	// Brokers below feature level 3 reject the next two.
 	if t.hasAttributes() {
 		settings["dedup.window.ms"] = "0"
@@ -179,15 +198,18 @@ func (t *Topic) loadingSettings() map[string]string {
 }
 
 func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
-	settings, final := map[string]string{}, pulsemq.TopicChange{Set: map[string]string{}}
-	maps.Copy(settings, t.Settings)
-	// A restore assigns new offsets, so the topic is no longer a mirror of its source.
-	maps.DeleteFunc(settings, func(key, _ string) bool { return core.IsMirrorSetting(key) })
+	settings := t.restoredSettings()
+	// Scheduled messages may also be older than the limits, so those take effect last.
+	final, limits := pulsemq.TopicChange{Set: map[string]string{}}, pulsemq.TopicChange{Set: map[string]string{}}
 	for key, value := range t.loadingSettings() {
+		change := &final
+		if t.Scheduled.Run > 0 && (key == sizeKey || key == cleanupKey) {
+			change = &limits
+		}
 		if own, has := t.Settings[key]; has {
-			final.Set[key] = own
+			change.Set[key] = own
 		} else {
-			final.Unset = append(final.Unset, key)
+			change.Unset = append(change.Unset, key)
 		}
 		settings[key] = value
 	}
@@ -196,7 +218,7 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 			pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
 				Config: settings})
 	})
-	if err == nil && hasStates(t.Groups) {
+	if err == nil && (hasStates(t.Groups) || t.Archived.Run > 0) {
 		err = j.prepareImport(ctx, t)
 	}
 	for i := 0; i < len(t.Partitions) && err == nil; i++ {
@@ -224,7 +246,13 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	if err != nil || t.Scheduled.Run == 0 {
 		return err
 	}
-	return j.restoreScheduled(ctx, t) // last, because due messages are appended immediately
+	if err := j.restoreScheduled(ctx, t); err != nil { // late, because due messages are appended immediately
+		return err
+	}
+	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().AlterTopic(ctx, t.Name, limits)
+	})
+	return err
 }
 
 // restorePartition restores a partition and translates committed offsets. Restored offsets have no gaps.
@@ -232,34 +260,31 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 	next := t.Archived.Jobs[number]
 	moved := renumbering{{to: next}}
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
-	err := readBatches(t.file(j.Dir, int(number)), &t.Partitions[number],
-		func(b proto.Batch) error {
-			if t.Partitions[number].LeftOut.contain(b.BaseOffset()) {
-				return nil
-			}
-			count := int64(b.Count())
-			moved.add(b.BaseOffset(), next, count)
-			states.add(b.BaseOffset(), next, count)
-			b.SetBaseOffset(0)
-			recoded, err := t.Partitions[number].recode(b)
-			if err != nil {
-				return err
-			}
-			if len(recoded) > core.BatchBytesMax {
-				recoded = b
-			}
-			base, err := j.appendBatch(ctx, t.Name, number, recoded)
-			if errors.Is(err, pulsemq.ErrBatchTooLarge) && len(b) < len(recoded) { // for this broker's memory
-				base, err = j.appendBatch(ctx, t.Name, number, b)
-			}
-			if err == nil && base != next {
-				err = fmt.Errorf("partition %d received other messages during the restore; stop its producers",
-					number)
-			}
-			next += count
-			j.Copied.Add(count)
+	tombstones, err := j.missedTombstones(t, number)
+	if err != nil {
+		return err
+	}
+	insertTombstones := func(before int64) (err error) {
+		for ; err == nil && len(tombstones) > 0 && tombstones[0].BaseOffset() < before; tombstones = tombstones[1:] {
+			gap := tombstones[0].BaseOffset()
+			next, err = j.restoreBatch(ctx, t, number, tombstones[0], next)
+			moved = append(moved, movedRange{Range{gap, gap}, next})
+		}
+		return err
+	}
+	err = readBatches(t.file(j.Dir, int(number)), &t.Partitions[number], func(b proto.Batch) error {
+		err := insertTombstones(b.BaseOffset())
+		if err != nil || t.Partitions[number].LeftOut.contain(b.BaseOffset()) {
 			return err
-		})
+		}
+		moved.add(b.BaseOffset(), next, int64(b.Count()))
+		states.add(b.BaseOffset(), next, int64(b.Count()))
+		next, err = j.restoreBatch(ctx, t, number, b, next)
+		return err
+	})
+	if err == nil {
+		err = insertTombstones(math.MaxInt64)
+	}
 	for _, g := range t.Groups {
 		if offset, has := g.Committed[number]; has {
 			g.Committed[number] = moved.translate(offset)
@@ -272,6 +297,27 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 		return err
 	}
 	return j.restoreDeadLetters(ctx, t.Name, number, &states)
+}
+
+// restoreBatch stores a batch at an offset, and returns the offset after it.
+func (j *Job) restoreBatch(ctx context.Context, t *Topic, number uint32, b proto.Batch, offset int64) (int64, error) {
+	b.SetBaseOffset(0)
+	recoded, err := t.Partitions[number].recode(b)
+	if err != nil {
+		return 0, err
+	}
+	if len(recoded) > core.BatchBytesMax {
+		recoded = b
+	}
+	base, err := j.appendBatch(ctx, t.Name, number, recoded)
+	if errors.Is(err, pulsemq.ErrBatchTooLarge) && len(b) < len(recoded) { // for this broker's memory
+		base, err = j.appendBatch(ctx, t.Name, number, b)
+	}
+	if err == nil && base != offset {
+		err = fmt.Errorf("partition %d received other messages during the restore; stop its producers", number)
+	}
+	j.Copied.Add(int64(b.Count()))
+	return offset + int64(b.Count()), err
 }
 
 // appendBatch retries until a batch is stored. If that stores it twice, the returned offset reveals it.

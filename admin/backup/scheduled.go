@@ -92,7 +92,7 @@ func (j *Job) backUpScheduled(ctx context.Context, m *Manifest) (map[pulsemq.Top
 			err = j.copyScheduled(ctx, &s, &d, page)
 			all[d.ID] = s
 		}
-		if err != nil {
+		if err = j.unlessDeleted(ctx, d.Name, d.ID, err); err != nil {
 			return nil, fmt.Errorf("scheduled messages of topic %s: %w", d.Name, err)
 		}
 	}

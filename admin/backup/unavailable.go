@@ -21,10 +21,13 @@ func (j *Job) skipUnavailable(ctx context.Context) error {
 			describe = j.describeNow
 		}
 		d, err := describe(ctx, name)
-		if err != nil {
+		if j.seen[name] = false; errors.Is(err, pulsemq.ErrUnknownTopic) && len(j.Topics) == 0 {
+			continue
+		} else if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool { return p.Err != nil }); i >= 0 {
+		if i := slices.IndexFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool { return p.Err != nil }); i >= 0 &&
+			j.unlessDeleted(ctx, name, d.ID, d.Partitions[i].Err) != nil {
 			j.skipped = append(j.skipped, skippedTopic{name, fmt.Errorf("partition %d: %w", i, d.Partitions[i].Err)})
 		}
 	}
@@ -41,16 +44,16 @@ var errSharesTransactions = errors.New("its new transactions may also have messa
 // skipTransactional also skips the topics that have new transactions, and returns the others.
 func (j *Job) skipTransactional(ctx context.Context, m *Manifest, topics []pulsemq.TopicDescription) (
 	kept []pulsemq.TopicDescription, _ error) {
-	read := func(c *cut, offset int64) ([]byte, error) { return j.readBatches(ctx, c, offset) }
+	read := j.cutReader(ctx)
 	for _, d := range topics {
 		_, found := m.Unfinished[d.ID.String()] // the broker may no longer have those records to check
 		for i := 0; i < len(d.Partitions) && !found; i++ {
 			p := &d.Partitions[i]
 			from := p.LogStartOffset
-			if t := m.topic(d.Name); t != nil && i < len(t.Partitions) {
+			if t := m.topic(d.Name); t != nil && t.ID == d.ID.String() && i < len(t.Partitions) {
 				from, found = max(from, t.Partitions[i].Next), len(t.Partitions[i].LeftOut) > 0
 			}
-			c := cut{topic: d.Name, number: p.Number}
+			c := cut{topic: d.Name, id: d.ID, number: p.Number}
 			if err := c.eachTransactional(from, p.HighWatermark, read, func(proto.Batch) { found = true }); err != nil {
 				return nil, err
 			}
@@ -67,6 +70,10 @@ func (j *Job) skipTransactional(ctx context.Context, m *Manifest, topics []pulse
 type skippedTopic struct {
 	name  string
 	cause error
+}
+
+func (j *Job) isSkipped(name string) bool {
+	return slices.ContainsFunc(j.skipped, func(t skippedTopic) bool { return t.name == name })
 }
 
 // skippedError names the skipped topics. It is nil if there are none.

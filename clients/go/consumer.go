@@ -260,7 +260,8 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 			left = again
 			continue
 		}
-		if ctx.Err() != nil || !Retriable(err) && !staleMetadata(err) {
+		deleted := k.config.stopAtEnd && len(results) == 0 && errors.Is(err, ErrUnknownTopic) // it has no end to wait for
+		if ctx.Err() != nil || deleted || !Retriable(err) && !staleMetadata(err) {
 			return nil, wrapTopic(topic, err)
 		}
 		if len(again) > 0 && len(missing) == 0 {

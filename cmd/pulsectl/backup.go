@@ -115,6 +115,11 @@ func (s *session) copyTopics(ctx context.Context, job *backup.Job,
 	stop := s.progress(func() string { return counted(job.Copied.Load(), "message") })
 	done, err := run(ctx)
 	stop()
+	if err == nil {
+		for _, name := range job.Deleted() {
+			fmt.Fprintf(s.err, "skipped topic %s, which was deleted during the backup\n", printable(name))
+		}
+	}
 	return s.printCopied(done, err)
 }
 

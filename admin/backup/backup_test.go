@@ -1,0 +1,282 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// Each backup sees the deletion one request later than the previous one.
+func TestBackupSurvivesADeletionAtAnyStep(t *testing.T) {
+	for _, change := range []string{"delete", "recreate", "group"} {
+		t.Run(change, func(t *testing.T) {
+			s, d := startBroker(t), startBroker(t)
+			s.create("users")
+			s.produce("users", "a=1")
+			for step, changed := 0, true; changed; step++ {
+				s.create("temp")
+				s.produce("temp", "old=1")
+				s.schedule("temp", nil)
+				s.addQueueGroup("temp", "workers")
+				must(t, s.AlterQueue(s.ctx, "workers", pulsemq.QueueChange{Set: map[string]string{"max.rate": "9"}}))
+				dir, writes := t.TempDir(), 0
+				j := s.job(dir)
+				j.Timeout = time.Hour // a deletion must not cost a timeout
+				_, err := s.backUpWhile(j, func() {
+					if writes++; writes != step+1 {
+						return
+					}
+					if change == "group" {
+						must(t, s.DeleteGroup(s.ctx, "workers"))
+						must(t, s.AlterQueue(s.ctx, "workers", pulsemq.QueueChange{Unset: []string{"max.rate"}}))
+					} else if must(t, s.delete("temp")); change == "recreate" {
+						s.create("temp")
+						s.produce("temp", "new=1", "new=2")
+					}
+				})
+				if err != nil {
+					t.Fatalf("step %d: the backup failed: %v", step, err)
+				}
+				done, err := d.job(dir).Restore(d.ctx)
+				if err != nil {
+					t.Fatalf("step %d: the restore failed: %v", step, err)
+				}
+				d.wantMessages("users", "a=1")
+				for _, topic := range done {
+					if got := d.messages(topic.Topic); topic.Topic == "temp" && got != "old=1" &&
+						(got != "new=1 new=2" || topic.Groups > 0 || topic.Scheduled > 0) {
+						t.Fatalf("step %d: got %q and %+v, want exactly one of the two topics", step, got, topic)
+					}
+					must(t, d.delete(topic.Topic))
+				}
+				must(t, d.AlterQueue(d.ctx, "workers", pulsemq.QueueChange{Unset: []string{"max.rate"}}))
+				if changed = writes > step; change != "delete" {
+					must(t, s.delete("temp"))
+				}
+			}
+		})
+	}
+}
+
+// afterFirstMessage returns a function for backUpWhile that makes a change once the job has copied a message.
+func afterFirstMessage(t *testing.T, j *Job, change func()) func() {
+	changed := false
+	t.Cleanup(func() {
+		if !changed {
+			t.Error("want a change during the backup")
+		}
+	})
+	return func() {
+		if !changed && j.Copied.Load() > 0 {
+			changed = true
+			change()
+		}
+	}
+}
+
+func TestBackupReportsANamedTopicThatIsDeleted(t *testing.T) {
+	s := startBroker(t)
+	s.create("failed")
+	s.create("events", "dead.letter.topic=failed")
+	s.create("users")
+	for _, topic := range []string{"events", "failed", "users"} {
+		s.produce(topic, "a=1")
+	}
+	j := s.job(t.TempDir(), "events", "failed", "users")
+	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() {
+		s.alter("events", "dead.letter.topic=")
+		must(t, s.delete("failed"))
+	}))
+	if !errors.Is(err, pulsemq.ErrUnknownTopic) {
+		t.Errorf("got %v, want an error for the deleted topic", err)
+	}
+	restored(t, j.Dir).wantMessages("users", "a=1")
+}
+
+func TestBackupKeepsBothCopiesOfARecreatedTopic(t *testing.T) {
+	s, dir := startBroker(t), t.TempDir()
+	s.create("orders")
+	s.produce("orders", "old=1", "old=2")
+	s.schedule("orders", nil)
+	s.backUp(dir)
+	must(t, s.delete("orders"))
+	s.create("orders")
+	s.produce("orders", "new=1")
+	done := s.backUp(dir)
+	earlier, _ := filepath.Glob(filepath.Join(dir, "replaced", "*"))
+	if len(earlier) != 1 || !strings.Contains(done[0].Warning, earlier[0]) {
+		t.Fatalf("got %v and %+v, want a warning that names the earlier copy", earlier, done)
+	}
+	s.backUp(dir)
+	restored(t, dir).wantMessages("orders", "new=1")
+	restored(t, earlier[0]).wantMessages("orders", "old=1 old=2")
+}
+
+func TestBackupHasJobsThatAreArchivedWhileItRuns(t *testing.T) {
+	s := startBroker(t, "storage.retention-interval=100ms")
+	reject := func(jobs int) {
+		worker, err := s.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueOnDemand())
+		must(t, err)
+		for range jobs {
+			job, err := worker.Poll(s.ctx)
+			must(t, err)
+			must(t, job.Reject("invalid").Wait(s.ctx))
+		}
+		must(t, worker.Close(s.ctx))
+	}
+	archive := func(end int64) {
+		s.alter("jobs", "retention.ms=1s")
+		processtest.Eventually(t, func() bool {
+			d, err := s.DescribeTopic(s.ctx, "jobs")
+			must(t, err)
+			return d.Partitions[0].LogStartOffset == end
+		})
+		s.alter("jobs", "retention.ms=1d")
+	}
+	s.create("events")
+	s.create("jobs")
+	s.produce("jobs", "=archived")
+	reject(1)
+	archive(1)
+	s.produce("jobs", "=copied")
+	j := s.job(t.TempDir())
+	s.backUp(j.Dir)
+	s.produce("jobs", "=dead", "=waiting")
+	reject(2)
+	s.produce("events", "a=1")
+	done, err := s.backUpWhile(j, afterFirstMessage(t, j, func() {
+		reject(1)
+		archive(4)
+	}))
+	if must(t, err); done[1].Missed != 0 {
+		t.Errorf("got %+v, want no missed offsets", done[1])
+	}
+	d := restored(t, j.Dir)
+	if n, err := d.RequeueDead(d.ctx, "workers", "jobs", 0, 0, math.MaxInt64); n != 4 || err != nil {
+		t.Fatalf("requeued %d jobs (%v), want 4", n, err)
+	}
+	d.wantMessages("jobs", "=copied =archived =dead =waiting")
+}
+
+func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
+	s, dir := startBroker(t, "storage.compaction-interval=1s"), t.TempDir()
+	compact := func(want string) {
+		s.alter("users", "max.compaction.lag.ms=1s", "delete.retention.ms=1s")
+		processtest.Eventually(t, func() bool { return s.messages("users") == want })
+		s.alter("users", "max.compaction.lag.ms=1d", "delete.retention.ms=1d")
+	}
+	s.create("users", "cleanup.policy=compact")
+	s.produce("users", "a=1", "b=1", "c=1", "d=1")
+	s.backUp(dir)
+	s.produce("users", "a=", "b=", "e=1")
+	compact("c=1 d=1 e=1")
+	s.backUp(dir)
+	s.produce("users", "a=2", "c=", "f=1")
+	compact("d=1 e=1 a=2 f=1")
+	must(t, s.SeekGroup(s.ctx, "before", "users", map[uint32]int64{0: 8}, false))
+	must(t, s.SeekGroup(s.ctx, "after", "users", map[uint32]int64{0: 9}, false))
+	s.backUp(dir)
+	d := restored(t, dir)
+	d.wantMessages("users", "a=1 b=1 c=1 d=1 a= b= e=1 a=2 c= f=1")
+	for group, want := range map[string]int64{"before": 8, "after": 9} {
+		if offsets, err := d.GroupOffsets(d.ctx, group); err != nil || offsets[0].Committed != want {
+			t.Errorf("group %s has %+v (%v), want offset %d", group, offsets, err, want)
+		}
+	}
+}
+
+func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
+	s := startBroker(t, "storage.compaction-interval=1s")
+	s.create("events")
+	s.produce("events", "a=1")
+	s.create("users", "cleanup.policy=compact", "max.compaction.lag.ms=1s")
+	s.produce("users", "a=1", "b=1")
+	j := s.job(t.TempDir())
+	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() {
+		s.produce("users", "a=2")
+		processtest.Eventually(t, func() bool { return s.messages("users") == "b=1 a=2" })
+	}))
+	must(t, err)
+	restored(t, j.Dir).wantMessages("users", "b=1 a=2")
+}
+
+func TestRestorePassesIfItsDryRunDoes(t *testing.T) {
+	for name, history := range map[string]func(s *broker, dir string){
+		"chain of dead-letter topics": func(s *broker, _ string) {
+			s.create("jobs.parked")
+			s.create("jobs.dead", "dead.letter.topic=jobs.parked")
+			s.alter("jobs", "dead.letter.topic=jobs.dead")
+		},
+		"long chain": func(s *broker, _ string) {
+			for i, last := 0, "jobs"; i < 10; i++ {
+				next := fmt.Sprint("dead", i)
+				s.create(next)
+				s.alter(last, "dead.letter.topic="+next)
+				last = next
+			}
+		},
+		"loop across runs": func(s *broker, dir string) {
+			s.create("other", "dead.letter.topic=jobs")
+			s.backUp(dir)
+			s.alter("other", "dead.letter.topic=")
+			s.alter("jobs", "dead.letter.topic=other")
+			s.backUp(dir, "jobs")
+			restored(s.t, dir)
+		},
+		"former dead-letter topic is compacted": func(s *broker, dir string) {
+			s.create("old", "dead.letter.topic=jobs")
+			s.backUp(dir)
+			must(s.t, s.delete("old"))
+			s.alter("jobs", "cleanup.policy=compact")
+		},
+		"reused group name": func(s *broker, dir string) {
+			s.create("early")
+			must(s.t, s.SeekGroup(s.ctx, "app", "early", map[uint32]int64{0: 0}, false))
+			s.backUp(dir)
+			must(s.t, errors.Join(s.delete("early"), s.DeleteGroup(s.ctx, "app")))
+			s.addQueueGroup("jobs", "app")
+		},
+		"messages without keys from before compaction": func(s *broker, _ string) {
+			s.create("table")
+			s.produce("table", "=1")
+			s.alter("table", "cleanup.policy=compact")
+		},
+		"scheduled message from before a size limit": func(s *broker, _ string) {
+			s.schedule("jobs", make([]byte, 500_000))
+			s.alter("jobs", "max.message.bytes=10000")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, dir := startBroker(t), t.TempDir()
+			s.create("jobs")
+			s.produce("jobs", "a=1")
+			history(s, dir)
+			s.backUp(dir)
+			d := restored(t, dir)
+			d.wantMessages("jobs", "a=1")
+			want, sourceErr := s.DescribeTopic(s.ctx, "jobs")
+			got, err := d.DescribeTopic(d.ctx, "jobs")
+			if must(t, errors.Join(sourceErr, err)); fmt.Sprint(got.Config) != fmt.Sprint(want.Config) {
+				t.Errorf("got the settings %v, want %v", got.Config, want.Config)
+			}
+		})
+	}
+}
+
+func TestDryRunNamesTheDeadLetterTopicThatARestoreNeeds(t *testing.T) {
+	s, dir := startBroker(t), t.TempDir()
+	s.create("failed")
+	s.create("jobs", "dead.letter.topic=failed")
+	s.backUp(dir, "jobs")
+	done, err := s.job(dir).Verify(s.ctx)
+	if must(t, err); !strings.Contains(done[0].Warning, "dead-letter topic failed") {
+		t.Errorf("got %+v, want a warning", done)
+	}
+}

@@ -1,0 +1,194 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// copyTopic writes a topic's new messages, and returns its new entry for the manifest.
+func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsemq.TopicDescription) (*Topic, Summary, error) {
+	var earlier Topic
+	t := &Topic{Name: d.Name, ID: d.ID.String(), Time: s.began, Scheduled: s.scheduled[d.ID], Settings: map[string]string{}}
+	if previous := m.topic(d.Name); previous != nil && previous.ID == t.ID {
+		earlier = *previous
+	} else if previous != nil {
+		t.warn("it was deleted and created again, so its earlier backup has moved to %s", filepath.Join(j.Dir, replacedDir, previous.ID))
+	}
+	for _, c := range d.Config {
+		if c.Source == pulsemq.ConfigSourceTopic {
+			t.Settings[c.Key] = c.Value
+		}
+	}
+	dir := filepath.Join(j.Dir, t.ID)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, Summary{}, err
+	}
+	t.Partitions = earlier.Partitions
+	from, archive := m.progress(t), s.archives[d.ID]
+	t.Partitions = slices.Clone(from.Partitions)
+	missed := from.Missed
+	for i, p := range d.Partitions {
+		if i == len(t.Partitions) {
+			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
+		}
+		file := &t.Partitions[i]
+		file.LeftOut, file.LeftOutRecords = s.leftOut[d.Name][i], 0
+		if file.DeadLetters = nil; !s.outdated {
+			file.DeadLetters = s.deadLetters[d.ID][p.Number]
+		} else if i < len(earlier.Partitions) { // a replayed job may be in a skipped topic
+			file.DeadLetters = earlier.Partitions[i].DeadLetters
+		}
+		resumed := file.Records > 0
+		c, err := j.copyPartition(ctx, t, &p, compacts(cleanupSettings(d)))
+		if err == nil && c.lastGap > 0 && mayMissTombstones(d, &earlier, resumed, s.began) {
+			err = j.addMissedTombstones(ctx, t, p.Number, c.lastGap)
+		}
+		if err == nil && archive != nil && !s.outdated {
+			err = archive.addLate(ctx, p.Number, c)
+		}
+		if err != nil {
+			return nil, Summary{}, fmt.Errorf("partition %d: %w", i, err)
+		}
+		missed += c.missed
+	}
+	if t.Groups = s.groups[d.ID]; s.outdated { // a group's output may be in a skipped topic
+		t.Groups, t.Archived = earlier.Groups, earlier.Archived
+	} else if archive != nil && archive.File.Records > 0 {
+		t.Archived = archive.Archived
+	}
+	summary := t.summary()
+	summary.Copied, summary.Missed = summary.Records-earlier.summary().Records, missed
+	return t, summary, syncDir(dir)
+}
+
+// partitionCopy is one run's copy of the offsets [from, to) of a partition.
+type partitionCopy struct {
+	*writer
+	from, to int64
+	lost     Ranges // the offsets that were no longer readable
+	missed   int64  // counts the lost offsets from the offset from on
+	lastGap  int64  // the last offset that has no record but comes after one, or 0
+	hasGap   bool   // in the offsets that were copied last
+}
+
+// lose notes that the offsets [base, next) can't be read.
+func (c *partitionCopy) lose(base, next int64) {
+	if next = min(next, c.to); base < next {
+		c.lost = append(c.lost, Range{base, next})
+		c.missed += next - max(base, c.from)
+	}
+}
+
+// skipTo notes that there are no more records below an offset.
+func (c *partitionCopy) skipTo(offset int64) {
+	if offset > c.Next && (c.Records > 0 || c.builder.Count() > 0) {
+		c.lastGap = offset - 1
+	}
+	c.Next, c.hasGap = offset, c.hasGap || offset > c.Next
+}
+
+// copyPartition appends a partition's new records to its file.
+func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionDescription, compacted bool) (*partitionCopy, error) {
+	w, err := newWriter(t.file(j.Dir, int(p.Number)), &t.Partitions[p.Number])
+	if err != nil {
+		return nil, err
+	}
+	c := &partitionCopy{writer: w, from: w.Next, to: p.HighWatermark}
+	switch {
+	case p.Err != nil:
+		err = p.Err
+	case c.from > c.to:
+		err = fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory", c.to, c.from)
+	default:
+		if w.Records == 0 {
+			c.lose(0, c.from)
+		}
+		if c.lose(c.from, p.LogStartOffset); c.from < c.to {
+			err = j.copyRecords(ctx, c, t.Name, p.Number, max(c.from, p.LogStartOffset))
+		}
+		if c.skipTo(c.to); err == nil && compacted {
+			err = j.copyNewerValues(ctx, c, t.Name, p.Number)
+		}
+	}
+	return c, errors.Join(err, w.close())
+}
+
+// copyNewerValues extends the copy of a compacted partition. Compaction may have removed a key's value in favor of
+// one after the planned end, and the backup would then lack that key. New transactions are left out.
+func (j *Job) copyNewerValues(ctx context.Context, c *partitionCopy, topic string, number uint32) error {
+	for pass := 0; c.hasGap && pass < keyPassesMax; pass++ {
+		d, err := j.describeTopic(ctx, topic)
+		more := cut{topic: topic, id: d.ID, number: number, floor: c.to, end: highWatermark(&d, int(number)), leftOut: c.LeftOut}
+		if err != nil || more.end <= c.to {
+			return err
+		}
+		if err := more.leaveOutLater(nil, j.cutReader(ctx)); err != nil {
+			return err
+		}
+		c.to, c.LeftOut, c.hasGap = more.end, more.leftOut, false
+		if err := j.copyRecords(ctx, c, topic, number, more.floor); err != nil {
+			return err
+		}
+		c.skipTo(c.to)
+	}
+	return nil
+}
+
+func (j *Job) copyRecords(ctx context.Context, c *partitionCopy, topic string, number uint32, from int64) (err error) {
+	priorities := priorityCheck{read: func(offset int64) ([]byte, error) {
+		return j.readBatches(ctx, &cut{topic: topic, number: number}, offset)
+	}}
+	if priorities.batches, err = priorities.read(from); err != nil {
+		return err
+	}
+	c.noteCodec(priorities.batches)
+	return j.consume(ctx, partitionName{topic, number}, from, j.SkipCorrupt, c.lose, func(r *pulsemq.Record) error {
+		if r.Offset >= c.to {
+			return pulsemq.ErrEndOfLog
+		}
+		j.Copied.Add(1)
+		c.skipTo(r.Offset)
+		c.Next++
+		inert, err := priorities.inert(r)
+		if err != nil {
+			return err
+		}
+		return c.add(r, inert)
+	})
+}
+
+// consume reads a partition from an offset to its current end, or until visit returns pulsemq.ErrEndOfLog. It
+// calls lose for the offsets that are no longer readable.
+func (j *Job) consume(ctx context.Context, p partitionName, from int64, skipCorrupt bool,
+	lose func(base, next int64), visit func(*pulsemq.Record) error) error {
+	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReuse(),
+		pulsemq.ConsumerSkipCorrupt(skipCorrupt), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
+		return nil, consumer.AssignPartition(ctx, p.topic, p.number, pulsemq.StartOffset(from))
+	})
+	for err == nil {
+		var records []pulsemq.Record
+		records, err = within(ctx, j, consumer.Poll)
+		if gap, is := errors.AsType[*pulsemq.PartitionError](err); is && !gap.Stopped && gap.Next > gap.Base {
+			lose(gap.Base, gap.Next)
+			err = nil
+		}
+		for i := 0; i < len(records) && err == nil; i++ {
+			err = visit(&records[i])
+		}
+	}
+	if errors.Is(err, pulsemq.ErrEndOfLog) {
+		return nil
+	}
+	return err
+}
