@@ -61,6 +61,7 @@ const (
 	CommandEndTransaction       Command = 91
 	CommandDescribeTransactions Command = 92
 	CommandAbortTransaction     Command = 93
+	CommandDeleteOffsets        Command = 94
 	CommandError                Command = 127
 )
 
@@ -123,6 +124,7 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandEndTransaction, Name: "END_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeTransactions, Name: "DESCRIBE_TRANSACTIONS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAbortTransaction, Name: "ABORT_TRANSACTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDeleteOffsets, Name: "DELETE_OFFSETS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 }
 
@@ -242,6 +244,8 @@ func commandName(c Command) string {
 		return "DESCRIBE_TRANSACTIONS"
 	case CommandAbortTransaction:
 		return "ABORT_TRANSACTION"
+	case CommandDeleteOffsets:
+		return "DELETE_OFFSETS"
 	case CommandError:
 		return "ERROR"
 	}
@@ -361,6 +365,8 @@ func NewRequest(c Command) Message {
 		return new(DescribeTransactionsRequest)
 	case CommandAbortTransaction:
 		return new(AbortTransactionRequest)
+	case CommandDeleteOffsets:
+		return new(DeleteOffsetsRequest)
 	}
 	return nil
 }
@@ -476,6 +482,8 @@ func NewResponse(c Command) Message {
 		return new(DescribeTransactionsResponse)
 	case CommandAbortTransaction:
 		return new(AbortTransactionResponse)
+	case CommandDeleteOffsets:
+		return new(DeleteOffsetsResponse)
 	case CommandError:
 		return new(Error)
 	}

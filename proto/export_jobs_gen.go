@@ -7,6 +7,40 @@ import (
 	"strconv"
 )
 
+// ArchiveView is the level of detail for a page of the archive.
+type ArchiveView uint8
+
+const (
+	// Return `archived`.
+	ArchiveViewMessages ArchiveView = 0
+	// Return `entries`.
+	ArchiveViewEntries ArchiveView = 1
+	// Return `spans`, for which the broker reads nothing from disk.
+	ArchiveViewSpans ArchiveView = 2
+)
+
+// Valid reports whether the value is defined.
+func (v ArchiveView) Valid() bool {
+	switch v {
+	case ArchiveViewMessages, ArchiveViewEntries, ArchiveViewSpans:
+		return true
+	}
+	return false
+}
+
+// String returns the value's name, or its number if it is unknown.
+func (v ArchiveView) String() string {
+	switch v {
+	case ArchiveViewMessages:
+		return "messages"
+	case ArchiveViewEntries:
+		return "entries"
+	case ArchiveViewSpans:
+		return "spans"
+	}
+	return strconv.Itoa(int(v))
+}
+
 // JobRangeState is the state of a job that is copied to another cluster.
 type JobRangeState uint8
 
@@ -56,6 +90,8 @@ type ExportJobsRequest struct {
 	// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive. (Tag 0;
 	// omitted if 0.)
 	Archive bool
+	// What to return of the archive. A broker before 0.6 always returns `archived`. (Tag 1; omitted if 0.)
+	View ArchiveView
 }
 
 // size is the number of bytes that append writes.
@@ -66,6 +102,10 @@ func (m *ExportJobsRequest) size() int {
 	if m.Archive {
 		tags++
 		n += sizeTag(0, 1)
+	}
+	if m.View != 0 {
+		tags++
+		n += sizeTag(1, 1)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -82,10 +122,17 @@ func (m *ExportJobsRequest) append(b []byte) []byte {
 	if m.Archive {
 		tags++
 	}
+	if m.View != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Archive {
 		b = appendTag(b, 0, 1)
 		b = appendBool(b, m.Archive)
+	}
+	if m.View != 0 {
+		b = appendTag(b, 1, 1)
+		b = append(b, byte(m.View))
 	}
 	return b
 }
@@ -98,11 +145,14 @@ func (m *ExportJobsRequest) decode(r *reader) {
 	m.Level = r.u8("export_jobs_request.level")
 	m.FromOffset = int64(r.u64("export_jobs_request.from_offset"))
 	m.Archive = false
+	m.View = 0
 	tags := r.tags("export_jobs_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Archive = r.bool("export_jobs_request.archive")
+		case 1:
+			m.View = ArchiveView(r.u8("export_jobs_request.view"))
 		default:
 			tags.skip(r)
 		}
@@ -149,6 +199,12 @@ type ExportJobsResponse struct {
 	// A record batch of archived jobs, with the headers of dead letters. The last page has none. (Tag 1; omitted if
 	// empty.)
 	Archived []byte
+	// The archived jobs without their messages, in the order of their positions. The last page has none. (Tag 2;
+	// omitted if empty.)
+	Entries []ArchiveEntry
+	// The parts of the archive that have the group's jobs, in order. The last page has none. (Tag 3; omitted if
+	// empty.)
+	Spans []ArchiveRange
 }
 
 // size is the number of bytes that append writes.
@@ -167,6 +223,24 @@ func (m *ExportJobsResponse) size() int {
 	if len(m.Archived) > 0 {
 		tags++
 		n += sizeTag(1, sizeBytes(len(m.Archived)))
+	}
+	if len(m.Entries) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Entries)))
+		for i := range m.Entries {
+			body += m.Entries[i].size()
+		}
+		n += sizeTag(2, body)
+	}
+	if len(m.Spans) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Spans)))
+		for i := range m.Spans {
+			body += m.Spans[i].size()
+		}
+		n += sizeTag(3, body)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -190,6 +264,12 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 	if len(m.Archived) > 0 {
 		tags++
 	}
+	if len(m.Entries) > 0 {
+		tags++
+	}
+	if len(m.Spans) > 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.ArchivedJobs != 0 {
 		b = appendTag(b, 0, 8)
@@ -198,6 +278,30 @@ func (m *ExportJobsResponse) append(b []byte) []byte {
 	if len(m.Archived) > 0 {
 		b = appendTag(b, 1, sizeBytes(len(m.Archived)))
 		b = appendBytes(b, m.Archived)
+	}
+	if len(m.Entries) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Entries)))
+		for i := range m.Entries {
+			body += m.Entries[i].size()
+		}
+		b = appendTag(b, 2, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Entries)))
+		for i := range m.Entries {
+			b = m.Entries[i].append(b)
+		}
+	}
+	if len(m.Spans) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Spans)))
+		for i := range m.Spans {
+			body += m.Spans[i].size()
+		}
+		b = appendTag(b, 3, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Spans)))
+		for i := range m.Spans {
+			b = m.Spans[i].append(b)
+		}
 	}
 	return b
 }
@@ -218,6 +322,8 @@ func (m *ExportJobsResponse) decode(r *reader) {
 	m.More = r.bool("export_jobs_response.more")
 	m.ArchivedJobs = 0
 	m.Archived = nil
+	m.Entries = m.Entries[:0]
+	m.Spans = m.Spans[:0]
 	tags := r.tags("export_jobs_response")
 	for tags.next(r) {
 		switch tags.tag {
@@ -225,6 +331,22 @@ func (m *ExportJobsResponse) decode(r *reader) {
 			m.ArchivedJobs = int64(r.u64("export_jobs_response.archived_jobs"))
 		case 1:
 			m.Archived = r.bytes("export_jobs_response.archived")
+		case 2:
+			m.Entries = grow(m.Entries, r.count("export_jobs_response.entries", 17))
+			for i := range m.Entries {
+				m.Entries[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		case 3:
+			m.Spans = grow(m.Spans, r.count("export_jobs_response.spans", 17))
+			for i := range m.Spans {
+				m.Spans[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
 		default:
 			tags.skip(r)
 		}
@@ -248,4 +370,61 @@ func (m *ExportJobsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("EXPORT_JOBS response")
+}
+
+// ArchiveEntry is an archived job.
+type ArchiveEntry struct {
+	// Its position in the archive.
+	Position int64
+	// Its offset in the topic.
+	Offset int64
+}
+
+// size is the number of bytes that append writes.
+func (m *ArchiveEntry) size() int {
+	n := 17 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ArchiveEntry) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Position))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Offset))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ArchiveEntry) decode(r *reader) {
+	m.Position = int64(r.u64("archive_entry.position"))
+	m.Offset = int64(r.u64("archive_entry.offset"))
+	r.skipTags("archive_entry")
+}
+
+// ArchiveRange is a range of positions in the archive. A job that is outside all ranges has ended, or has moved
+// to a higher position.
+type ArchiveRange struct {
+	// The first position.
+	BasePosition int64
+	// The position after the last.
+	NextPosition int64
+}
+
+// size is the number of bytes that append writes.
+func (m *ArchiveRange) size() int {
+	n := 17 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ArchiveRange) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.BasePosition))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.NextPosition))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ArchiveRange) decode(r *reader) {
+	m.BasePosition = int64(r.u64("archive_range.base_position"))
+	m.NextPosition = int64(r.u64("archive_range.next_position"))
+	r.skipTags("archive_range")
 }

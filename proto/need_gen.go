@@ -46,6 +46,7 @@ var needs = [128]Need{
 	CommandAlterQueue:           {Listed: true, Group: RightManage},
 	CommandFenceGroup:           {Listed: true, Group: RightManage},
 	CommandDeleteGroup:          {Listed: true, Group: RightManage},
+	CommandDeleteOffsets:        {Listed: true, Topic: RightSee, Group: RightManage},
 	CommandInitTransaction:      {Listed: true},
 	CommandEndTransaction:       {Listed: true},
 	CommandDescribeTransactions: {Listed: true},

@@ -39,6 +39,8 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 	case p == nil:
 	case r.Kind == mail.MessageShareGroup:
 		p.coordinator().ShareGroup(r)
+	case r.Kind == mail.MessageFindSubscriber:
+		p.coordinator().FindSubscriber(r)
 	case r.Kind == mail.MessageCountGroups:
 		m.groups.CountGroups(p.coordinator(), r)
 	case p.coordinator().ByName[r.Group] == nil:

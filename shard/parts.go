@@ -194,9 +194,10 @@ func (m *Machine) partTypes() []partType {
 		service: port.Service{
 			Requests: requests{mail.RequestShareGroup: m.groups.ForwardShareGroup},
 			Messages: messages{
-				mail.MessageFindGroup:   m.handleGroupMessage,
-				mail.MessageShareGroup:  m.handleGroupMessage,
-				mail.MessageCountGroups: m.handleGroupMessage,
+				mail.MessageFindGroup:      m.handleGroupMessage,
+				mail.MessageShareGroup:     m.handleGroupMessage,
+				mail.MessageCountGroups:    m.handleGroupMessage,
+				mail.MessageFindSubscriber: m.handleGroupMessage,
 			},
 			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,
 		},

@@ -137,7 +137,7 @@ var Table = []*Alert{down, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s is falling behind",
 	Meaning: "the group has consumers and is not paused or blocked, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
-	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle.",
+	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle. A topic that the group no longer reads also counts; see `pulsectl group leave --help`.",
 	Next:    "Add consumers, or find out what is slowing them down. `pulsectl group lag %s` shows the lag by partition.",
 	when: []condition{
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
@@ -395,12 +395,10 @@ var Table = []*Alert{down, {
 }, {
 	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
 	Summary: "Queue group %s is keeping old messages on disk",
-	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
+	Meaning: "the group has no workers on a topic, so its unfinished jobs there are being kept past retention.ms",
 	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
 	Next:    "Start its workers. If the jobs are no longer needed, run `pulsectl queue purge %s` to see what would be dropped.",
-	when: []condition{
-		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
-		{highest, "pulsemq_group_size", 1, "==", 0}},
+	when:    []condition{{lowest, "pulsemq_group_queue_abandoned_partitions", 1, ">", 0}},
 }, {
 	Name: "QueueWithoutGroup", Severity: Watch, Scope: Topic, Page: "concepts/queue-is-a-log.md",
 	Summary: "Queue %s has jobs but no queue group",

@@ -240,6 +240,18 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	return err
 }
 
+// DeleteGroupOffsets makes a group leave one topic. It deletes the group's offsets there, and the states of a
+// queue group's jobs, including dead jobs. It returns [ErrGroupNotEmpty] if a member subscribes to the topic,
+// and [ErrUnknownCommand] from a broker before 0.6.
+func (a *Admin) DeleteGroupOffsets(ctx context.Context, group, topic string) error {
+	d, err := a.DescribeTopic(ctx, topic)
+	if err == nil {
+		_, err = askCoordinator[proto.DeleteOffsetsResponse](ctx, a.client, group,
+			&proto.DeleteOffsetsRequest{Group: group, TopicID: d.ID})
+	}
+	return err
+}
+
 // GroupOffsets returns a group's progress in every partition that it has ever owned or committed
 // to, sorted by topic and partition. The group may have an offset in any partition, so the call waits
 // for elections, and fails with the name of a partition that stays unavailable.

@@ -25,7 +25,7 @@ work on queue groups. See pulsectl queue for more.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newGroupList(s), newGroupDescribe(s), newGroupMembers(s), newGroupLag(s),
-		newGroupSeek(s), newGroupDelete(s))
+		newGroupSeek(s), newGroupLeave(s), newGroupDelete(s))
 	return cmd
 }
 

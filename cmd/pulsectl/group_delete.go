@@ -17,7 +17,7 @@ func newGroupDelete(s *session) *cobra.Command {
 		Short: "Delete a group and its committed offsets",
 		Long: `Deletes a group and its committed offsets. The group must have no active consumers. A
 consumer that joins it later starts from scratch, so it may process every retained message
-again.
+again. To delete only the offsets in one topic, use pulsectl group leave.
 
 ` + changeHelp,
 		Example:           "  pulsectl group delete billing --dry-run\n  pulsectl group delete billing",
@@ -25,7 +25,7 @@ again.
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if c.dryRun || s.asks(&c) {
-				held, err := s.groupHeld(cmd.Context(), args[0])
+				held, err := s.groupHeld(cmd.Context(), args[0], "")
 				if err != nil {
 					return err
 				}
@@ -70,6 +70,8 @@ type heldGroup struct {
 	Partitions int    `json:"partitions"` // with committed offsets
 	Deleted    bool   `json:"deleted"`
 	operate.ResetEffect
+
+	lag int64
 }
 
 func (g *heldGroup) rerunText() (text string) {
@@ -83,24 +85,25 @@ func (g *heldGroup) rerunText() (text string) {
 		counted(g.Rerun, "finished job"))
 }
 
-func (s *session) groupHeld(ctx context.Context, name string) (held heldGroup, err error) {
+// groupHeld describes a group's state in one topic, or in all if topic is empty.
+func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldGroup, err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
 		d, err := a.DescribeGroup(ctx, name)
 		if err != nil {
 			return err
 		}
-		offsets, err := a.GroupOffsets(ctx, name)
+		offsets, err := a.GroupOffsetsIn(ctx, name, topic)
 		if err != nil {
 			return err
 		}
 		held = heldGroup{Group: name, Members: len(d.Members)}
 		for _, o := range offsets {
-			if o.Committed >= 0 {
+			if held.lag += o.Lag(); o.Committed >= 0 {
 				held.Partitions++
 			}
 		}
 		if d.Kind == pulsemq.GroupQueue {
-			held.ResetEffect, err = operate.DeleteEffect(ctx, a, name)
+			held.ResetEffect, err = operate.DeleteEffectIn(ctx, a, name, topic)
 		}
 		return err
 	})

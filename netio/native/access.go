@@ -38,8 +38,8 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		return
 	}
 	s.conn.BeginAccessChange()
-	s.trackChange(id, &change{"users or grants were changed",
-		[]any{"changes", accessChanges(m.Changes)}})
+	s.trackChange(id, &change{message: "users or grants were changed",
+		attrs: []any{"changes", accessChanges(m.Changes)}})
 }
 
 // locksOut reports whether a change would leave nobody who can manage users. This check only guards

@@ -17,6 +17,7 @@ import (
 type change struct {
 	message string
 	attrs   []any
+	routine bool // a mirror makes it continually, so a success is logged only at the debug level
 }
 
 // topicChange describes an admin command for the log, or returns nil if it changes nothing.
@@ -24,27 +25,27 @@ func (s *session) topicChange(m proto.Message) *change {
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
 		if !m.ValidateOnly {
-			return &change{"a topic was created", topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
+			return &change{message: "a topic was created", attrs: topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
 		}
 	case *proto.AlterTopicRequest:
 		if !m.ValidateOnly {
-			return &change{"a topic was altered",
-				topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
+			return &change{message: "a topic was altered",
+				attrs: topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 		}
 	case *proto.AlterQueueRequest:
 		if !m.ValidateOnly {
-			return &change{"a queue group's settings were changed",
-				appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
+			return &change{message: "a queue group's settings were changed",
+				attrs: appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
 		}
 	case *proto.AlterClusterRequest:
 		if !m.ValidateOnly {
-			return &change{"the cluster was altered", []any{"action", m.Action.String(),
+			return &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
 				"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
 				"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
 				"feature_level", m.Level}}
 		}
 	case *proto.DeleteTopicRequest:
-		return &change{"a topic was deleted", []any{"topic", s.topicText(m.Name, m.TopicID)}}
+		return &change{message: "a topic was deleted", attrs: []any{"topic", s.topicText(m.Name, m.TopicID)}}
 	}
 	return nil
 }
@@ -114,7 +115,11 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 }
 
 func (s *session) logDone(c *change) {
-	s.log(slog.LevelInfo, c.message, c.attrs)
+	level := slog.LevelInfo
+	if c.routine {
+		level = slog.LevelDebug
+	}
+	s.log(level, c.message, c.attrs)
 	s.audit(c, core.AuditOK)
 }
 

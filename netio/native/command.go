@@ -65,7 +65,7 @@ func (s *session) handle(p []byte) {
 		s.fetchOffsets(h.RequestID, p)
 	case proto.CommandJoinGroup, proto.CommandHeartbeat, proto.CommandLeaveGroup,
 		proto.CommandFenceGroup, proto.CommandListGroups,
-		proto.CommandDescribeGroup, proto.CommandDeleteGroup:
+		proto.CommandDescribeGroup, proto.CommandDeleteGroup, proto.CommandDeleteOffsets:
 		s.groupCommand(h.RequestID, h.Command, p)
 	case proto.CommandInitTransaction, proto.CommandEndTransaction, proto.CommandDescribeTransactions,
 		proto.CommandAbortTransaction:

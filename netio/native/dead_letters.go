@@ -42,8 +42,8 @@ func (s *session) markDeadLetters(id uint64, p []byte) {
 	}
 	if s.sendDeadLetters(id, topics, m.TopicID, m.Partition, &mail.CommittedOffset{Message: m, Transaction: transaction}) &&
 		transaction == nil {
-		s.trackChange(id, &change{"dead letters were marked as discarded or replayed",
-			[]any{"topic", topic.Name, "partition", m.Partition}})
+		s.trackChange(id, &change{message: "dead letters were marked as discarded or replayed",
+			attrs: []any{"topic", topic.Name, "partition", m.Partition}})
 	}
 }
 

@@ -66,6 +66,8 @@ func groupOf(m proto.Message) (name string, creates bool) {
 		return m.Group, false
 	case *proto.DescribeGroupRequest:
 		return m.Group, false
+	case *proto.DeleteOffsetsRequest:
+		return m.Group, false
 	case *proto.DeleteGroupRequest:
 		return m.Group, false
 	}
@@ -96,11 +98,16 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		s.leaves++
 	}
 	if m, ok := m.(*proto.FenceGroupRequest); ok {
-		s.trackChange(id, &change{"a group was fenced so that its offsets can be reset",
-			[]any{"group", m.Group}})
+		s.trackChange(id, &change{message: "a group was fenced so that its offsets can be reset",
+			attrs: []any{"group", m.Group}})
+	}
+	if m, ok := m.(*proto.DeleteOffsetsRequest); ok {
+		if topic := command.View.TopicByID(m.TopicID); topic != nil {
+			s.trackChange(id, &change{message: "a group's offsets were deleted", attrs: []any{"group", m.Group, "topic", topic.Name}})
+		}
 	}
 	if m, ok := m.(*proto.DeleteGroupRequest); ok {
-		s.trackChange(id, &change{"a group was deleted", []any{"group", m.Group}})
+		s.trackChange(id, &change{message: "a group was deleted", attrs: []any{"group", m.Group}})
 	}
 }
 

@@ -57,6 +57,7 @@ var worstCases = []proto.Message{
 	&proto.AlterQueueRequest{Group: "g"},
 	&proto.FenceGroupRequest{Group: "g"},
 	&proto.DeleteGroupRequest{Group: "g"},
+	&proto.DeleteOffsetsRequest{Group: "g"},
 	&proto.InitTransactionRequest{Name: "n"},
 	&proto.EndTransactionRequest{},
 	&proto.DescribeTransactionsRequest{},

@@ -68,7 +68,7 @@ func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 			return &proto.AcknowledgeAlertResponse{}, nil, err
 		}
 		return &proto.AcknowledgeAlertResponse{Cleared: true},
-			&change{"an alert was acknowledged", []any{"alert", r.Alert, "subject", r.Subject}}, nil
+			&change{message: "an alert was acknowledged", attrs: []any{"alert", r.Alert, "subject", r.Subject}}, nil
 	}
 	response, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
 	return response, nil, err
@@ -80,8 +80,8 @@ func closeConnection(o Operator, r *proto.CloseConnectionRequest) (proto.Message
 		return &proto.CloseConnectionResponse{}, nil, err
 	}
 	// Truncate the client's name, so that a long one cannot crowd out who closed the connection.
-	return &proto.CloseConnectionResponse{Closed: true}, &change{"a connection was closed",
-		[]any{"connection", r.Connection, "closed_remote", closed.Remote,
+	return &proto.CloseConnectionResponse{Closed: true}, &change{message: "a connection was closed",
+		attrs: []any{"connection", r.Connection, "closed_remote", closed.Remote,
 			"closed_user", closed.Principal, "closed_client",
 			fmt.Sprintf("%.64s", closed.Name)}}, nil
 }

@@ -40,6 +40,8 @@ func needOf(command proto.Command) proto.Need {
 		need.Topic = access.DeleteRecords
 	case proto.CommandDeleteGroup:
 		need.Group = access.Delete
+	case proto.CommandDeleteOffsets:
+		need.Group, need.Topic = access.Delete, access.ResetOffsets
 	case proto.CommandAlterQueue:
 		need.Group = access.AlterConfigs
 	}
@@ -151,6 +153,12 @@ func (s *session) allowAlterTopic(m *proto.AlterTopicRequest) *proto.Error {
 func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error {
 	topics, e := s.groupScope(m.Command(), group)
 	if e == nil && m.Command() == proto.CommandDeleteGroup {
+		return s.conn.AllowGroupDeletion(group)
+	}
+	if m, ok := m.(*proto.DeleteOffsetsRequest); ok && e == nil {
+		if e := topics.allow("", m.TopicID); e != nil {
+			return e
+		}
 		return s.conn.AllowGroupDeletion(group)
 	}
 	join, ok := m.(*proto.JoinGroupRequest)

@@ -54,7 +54,7 @@ func (s *session) alterRemote(id uint64, p []byte) {
 		return
 	}
 	if resume {
-		parts.change = &change{"a topic was told to resume its uploads", []any{"topic", m.Topic}}
+		parts.change = &change{message: "a topic was told to resume its uploads", attrs: []any{"topic", m.Topic}}
 	}
 	parts.start(id)
 }
@@ -68,7 +68,7 @@ func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) {
 		s.reject(id, netio.ErrOverloaded)
 		return
 	}
-	s.trackChange(id, &change{"the cluster's uploads were resumed", []any{"cluster", "remote"}})
+	s.trackChange(id, &change{message: "the cluster's uploads were resumed", attrs: []any{"cluster", "remote"}})
 }
 
 // remoteParts sends one shard request for each selected partition that this node leads.

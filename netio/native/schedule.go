@@ -68,8 +68,8 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	}
 	if m, ok := m.(*proto.AlterScheduleRequest); ok {
 		m.Schedule.Creator = s.conn.Creator()
-		done = &change{"a recurring schedule was changed",
-			[]any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
+		done = &change{message: "a recurring schedule was changed",
+			attrs: []any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
 	}
 	request := mail.Request{Kind: mail.RequestSchedule, Version: s.in.header.Version, ID: id,
 		Partition: partition.ID, LeaderEpoch: -1, Wait: s.timeout(timeoutMs),

@@ -90,6 +90,6 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 		s.reject(id, netio.ErrOverloaded)
 		return
 	}
-	s.trackChange(id, &change{"records were deleted",
-		[]any{"topic", topic.Name, "partition", m.Partition, "before_offset", m.BeforeOffset}})
+	s.trackChange(id, &change{message: "records were deleted", routine: topic.Config.Mirror,
+		attrs: []any{"topic", topic.Name, "partition", m.Partition, "before_offset", m.BeforeOffset}})
 }

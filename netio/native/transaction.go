@@ -63,7 +63,7 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 		return
 	}
 	if command.Op == mail.TransactionAbort {
-		s.trackChange(id, &change{"a transaction was aborted", []any{"transaction", command.ID}})
+		s.trackChange(id, &change{message: "a transaction was aborted", attrs: []any{"transaction", command.ID}})
 	}
 }
 

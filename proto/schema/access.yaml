@@ -46,6 +46,7 @@ access:
   - {command: ALTER_QUEUE, group: manage, doc: 'If the request names a dead.letter.topic, it also needs `produce` on that topic, and `consume` or `manage` on all topics.'}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
+  - {command: DELETE_OFFSETS, group: manage, topic: see}
   - {command: INIT_TRANSACTION, login: true, doc: 'It needs `produce` or `consume` on at least one topic. Only the caller can use the ID. Topics and groups need their usual permissions.'}
   - {command: END_TRANSACTION, login: true}
   - {command: DESCRIBE_TRANSACTIONS, login: true, doc: 'Shows only the transactional IDs that the caller may `see`.'}

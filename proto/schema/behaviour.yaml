@@ -5,7 +5,7 @@ any_request: [INTERNAL, UNKNOWN_COMMAND, UNSUPPORTED_VERSION, MALFORMED_REQUEST,
 connection: [FRAME_TOO_LARGE, HANDSHAKE_REQUIRED, WINDOW_EXCEEDED, TOO_MANY_CONNECTIONS, CONNECTION_IDLE, SLOW_CONSUMER, LOGIN_ENDED]
 brokers:
   - {broker: the partition's leader, commands: [PRODUCE, FETCH, SUBSCRIBE, LIST_OFFSETS, DELETE_RECORDS, DESCRIBE_DEAD_LETTERS, MARK_DEAD_LETTERS, FETCH_OFFSETS, COMMIT_OFFSET, LEASE, SETTLE, DESCRIBE_QUEUE, FIND_JOB, MIRROR, EXPORT_JOBS, IMPORT_JOBS, EXPORT_SCHEDULED, IMPORT_SCHEDULED]}
-  - {broker: 'the group''s [coordinator](#the-coordinator)', commands: [JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP, DESCRIBE_GROUP, DELETE_GROUP]}
+  - {broker: 'the group''s [coordinator](#the-coordinator)', commands: [JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP, DESCRIBE_GROUP, DELETE_GROUP, DELETE_OFFSETS]}
   - {broker: 'the transaction''s [coordinator](#names)', commands: [INIT_TRANSACTION, END_TRANSACTION, DESCRIBE_TRANSACTIONS, ABORT_TRANSACTION]}
   - {broker: every coordinator (merge the responses), commands: [LIST_GROUPS]}
   - {broker: any broker (partitions that it does not lead get NOT_LEADER), commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}

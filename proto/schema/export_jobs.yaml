@@ -17,6 +17,7 @@ request:
     - {name: from_offset, type: i64, doc: 'The previous page''s next_offset, or 0.'}
   tagged:
     - {tag: 0, name: archive, type: bool, doc: 'Return `archived` instead of `ranges`. from_offset and next_offset are then positions in the archive.'}
+    - {tag: 1, name: view, type: archive_view, doc: 'What to return of the archive. A broker before 0.6 always returns `archived`.'}
 response:
   doc: One page of jobs.
   fields:
@@ -29,7 +30,27 @@ response:
   tagged:
     - {tag: 0, name: archived_jobs, type: i64, doc: 'Number of dead jobs that have moved to the archive. `ranges` omits them.'}
     - {tag: 1, name: archived, type: bytes, doc: 'A record batch of archived jobs, with the headers of dead letters. The last page has none.'}
+    - {tag: 2, name: entries, type: '[]archive_entry', doc: 'The archived jobs without their messages, in the order of their positions. The last page has none.'}
+    - {tag: 3, name: spans, type: '[]archive_range', doc: 'The parts of the archive that have the group''s jobs, in order. The last page has none.'}
+structs:
+  - name: archive_entry
+    doc: An archived job.
+    fields:
+      - {name: position, type: i64, doc: 'Its position in the archive.'}
+      - {name: offset, type: i64, doc: 'Its offset in the topic.'}
+  - name: archive_range
+    doc: A range of positions in the archive. A job that is outside all ranges has ended, or has moved to a higher position.
+    fields:
+      - {name: base_position, type: i64, doc: 'The first position.'}
+      - {name: next_position, type: i64, doc: 'The position after the last.'}
 enums:
+  - name: archive_view
+    type: u8
+    doc: The level of detail for a page of the archive.
+    values:
+      - {name: messages, value: 0, doc: 'Return `archived`.'}
+      - {name: entries, value: 1, doc: 'Return `entries`.'}
+      - {name: spans, value: 2, doc: 'Return `spans`, for which the broker reads nothing from disk.'}
   - name: job_range_state
     type: u8
     doc: The state of a job that is copied to another cluster.

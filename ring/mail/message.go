@@ -96,6 +96,17 @@ const (
 // first record, under the epoch Owner. It needs core.LevelJobs.
 const MessageStartQueue MessageKind = 0x42
 
+// MessageFindSubscriber asks Group's coordinator whether a member subscribes to the topic whose name is Body.
+// The response's Records is one of the values below. It needs core.LevelRecovery.
+const MessageFindSubscriber MessageKind = 0x4c
+
+// The responses to MessageFindSubscriber.
+const (
+	SubscriberUnknown = iota // it is not a consumer group with members whose subscriptions are known
+	SubscriberFound
+	SubscriberNone
+)
+
 // MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.

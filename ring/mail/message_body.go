@@ -28,6 +28,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	QUEUE_PERMITS        as SET_OFFSET
 //	START_QUEUE          as SET_OFFSET
 //	ISOLATE              as SET_OFFSET
+//	FIND_SUBSCRIBER      as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
 //	GET_STABLE_OFFSET    as SET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
@@ -58,7 +59,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageFindSubscriber:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -105,7 +106,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 // Routable reports whether messages of this kind may be sent to another node.
 func (k MessageKind) Routable() bool {
 	return k >= MessageResponse && k <= MessageReplicaCommand ||
-		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
+		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging || k == MessageFindSubscriber ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
 		k == MessageReadArchive || k == MessageTrimArchive || k.aboutTransactions()
@@ -131,7 +132,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			m.Body = r.rest
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
-		MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageFindSubscriber:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageListLagging:
@@ -162,7 +163,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	switch kind {
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
-		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate:
+		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageFindSubscriber:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

@@ -49,6 +49,8 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 		err = c.describe(r, body, command.View)
 	case *proto.DeleteGroupRequest:
 		err = c.delete(r, body)
+	case *proto.DeleteOffsetsRequest:
+		err = c.deleteOffsets(r, body, command.View)
 	default:
 		err = proto.CodeUnknownCommand.Errorf("a coordinator has no command of type %T",
 			command.Message)

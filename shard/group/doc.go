@@ -6,7 +6,7 @@
 //	coordinator.go  the groups of one partition; coordinator_log.go stores what changed in a turn
 //	group.go        one group: its members, and which partitions each of them has
 //	subscription.go what members read; names.go and packed.go keep each topic name once
-//	deletion.go     deletes a group and its offsets on all shards
+//	deletion.go     deletes a group and its offsets on all shards; leave_topic.go, those in one topic
 //	kafka.go        Kafka requests; classic.go implements client-side assignment
 //
 // A Group does no I/O and reads no clock. Its coordinator passes in the time, stores its record

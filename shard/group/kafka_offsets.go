@@ -195,6 +195,7 @@ type offsetsCall struct {
 	view    core.View // for OffsetsFetchAll
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
+	native  bool  // the request is a DELETE_OFFSETS
 
 	usedTopics  mail.TopicFilter     // for OffsetsFetchAll
 	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
@@ -301,6 +302,10 @@ func (c *offsetsCall) advance() {
 		return
 	}
 	m.Wheel.Disarm(&c.timer)
+	if c.native {
+		c.confirmDeletion()
+		return
+	}
 	m.Reply(&c.request, b)
 }
 

@@ -60,20 +60,26 @@ func (m *Shard) mayCheck() bool { return m.checking < claimChecksMax && m.CanSen
 func (m *Shard) CheckClaims() {
 	for m.claims.Len() > 0 && m.mayCheck() {
 		c := m.claims.Pop()
-		var groupsTopic *core.Topic
-		if view := m.Ports.View(); view != nil {
-			groupsTopic = view.TopicByName(core.GroupsTopic)
-		}
-		if groupsTopic == nil {
-			continue // no groups topic, so no coordinator to ask
+		coordinator, found := m.coordinatorOf(c.group)
+		if !found {
+			continue
 		}
 		check := claimChecks.Get(m.Shard)
 		check.shard, check.claim = m, c
 		m.checking++
 		m.SendRPC(&check.RPC, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group, Body: c.topics.Body(),
-			Partition: groupsTopic.Partitions[proto.PartitionForKey([]byte(c.group),
-				uint32(len(groupsTopic.Partitions)))].ID})
+			Partition: coordinator})
 	}
+}
+
+// coordinatorOf returns the partition of a group's coordinator, or false if there is no groups topic.
+func (m *Shard) coordinatorOf(group string) (core.PartitionID, bool) {
+	if view := m.Ports.View(); view != nil {
+		if t := view.TopicByName(core.GroupsTopic); t != nil {
+			return t.Partitions[proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))].ID, true
+		}
+	}
+	return 0, false
 }
 
 // OnResponse handles the coordinator's response. If the group does not exist, it deletes the group's

@@ -149,7 +149,9 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 	}
 	l.behind = l.behind[:0]
 	all := table.Walk(limit, func(group string, s *offsetstate.State) { // order does not affect sums
-		scanned++
+		if scanned++; s.Deleted() {
+			return
+		}
 		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start
 		if at >= p.RecordsEnd() {
 			at = max(at, p.StableOffset()) // the gap before the stable offset has no messages

@@ -52,6 +52,9 @@ func (l *lagPass) addRetention(p *Log, g *lagging, age time.Duration) {
 	}
 	if c.KeepsUnfinished() && age > c.RetentionTime {
 		l.queueSum(g.group).Retaining++
+		if !c.Mirror && (p.Queues == nil || !p.Queues.HasWorkers(g.group)) {
+			l.queueSum(g.group).Abandoned++
+		}
 	}
 }
 

@@ -92,6 +92,8 @@ type QueueGroups interface {
 	Resume(group string)
 	// GroupStats returns a group's metrics, or false if it is not a queue group.
 	GroupStats(group string) (QueueStats, bool)
+	// HasWorkers reports whether a worker of the group leases from the partition.
+	HasWorkers(group string) bool
 }
 
 // checkRoom returns an error if the table cannot grow by the given number of bytes for a group.
@@ -139,6 +141,7 @@ func (cs *Log) Register() {
 	if !cs.registered {
 		cs.registered = true
 		cs.shard.logs = append(cs.shard.logs, cs)
+		cs.shard.expiry.start(cs.shard)
 	}
 }
 

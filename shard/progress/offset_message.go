@@ -124,7 +124,7 @@ func (cs *Log) unchanged(known *offsetstate.State, e *offsetstate.Entry) bool {
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata && !cs.hasStagedOffset(e.Group) &&
 		cs.Durable() && !cs.hasNewerOwner(e.Group, known.Owner) &&
-		(e.Offset < 0 ||
+		(*known == offsetstate.None || known.Deleted() || e.Offset >= 0 &&
 			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)
 }
 

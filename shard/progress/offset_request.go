@@ -171,7 +171,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 
 // AppendCommitted appends a group's committed offset, if the partition knows the group.
 func (cs *Log) AppendCommitted(to []mail.CommittedOffsetState, group string) []mail.CommittedOffsetState {
-	if s, _ := cs.Table.Get(group); s != offsetstate.None {
+	if s, _ := cs.Table.Get(group); s != offsetstate.None && !s.Deleted() {
 		return append(to, cs.state(group))
 	}
 	return to

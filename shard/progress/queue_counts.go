@@ -48,6 +48,7 @@ type QueueStats struct {
 	BreakerOpen      int   `group:"pulsemq_group_queue_breaker_open_partitions Partitions that deliver nothing because the queue group's circuit breaker is open."`
 	Limited          int   `group:"pulsemq_group_queue_limited_partitions Partitions that are held back by the queue group's in-flight limit or rate limit."`
 	Retaining        int   `group:"pulsemq_group_queue_retaining_partitions Partitions that keep messages past retention.ms because a queue group has not finished them."`
+	Abandoned        int   `group:"pulsemq_group_queue_abandoned_partitions Partitions that keep messages past retention.ms for a queue group that has no worker on them. Mirrors are not counted."`
 	AtRisk           int   `group:"pulsemq_group_queue_at_risk_partitions Partitions in which a queue group's unfinished jobs have reached 75% of a retention limit that will delete them."`
 }
 
@@ -67,5 +68,6 @@ func (g *QueueStats) add(o *QueueStats) {
 	g.BreakerOpen += o.BreakerOpen
 	g.Limited += o.Limited
 	g.Retaining += o.Retaining
+	g.Abandoned += o.Abandoned
 	g.AtRisk += o.AtRisk
 }

@@ -17,6 +17,8 @@ type Shard struct {
 	claims   core.Queue[claim] // to be checked
 	checking int
 
+	expiry expiry
+
 	Lag    lagPass
 	Counts CommitCounts
 }

@@ -9,7 +9,7 @@ import (
 
 // readArchived calls done with a batch of the group's archived jobs for a backup or a mirror, and with the
 // value of from for the next call. The batch is nil at the end.
-func (q *queueGroup) readArchived(from int64, done func(batch proto.Batch, next int64, err *proto.Error)) {
+func (q *queueGroup) readArchived(from int64, done func(batch proto.Batch, jobs []archivedJob, next int64, err *proto.Error)) {
 	a, page := q.partition.archive(), &archivePage{to: from}
 	var step func()
 	step = func() {
@@ -23,9 +23,9 @@ func (q *queueGroup) readArchived(from int64, done func(batch proto.Batch, next 
 	}
 	a.add(q, step, func(err *proto.Error) {
 		if err != nil { // a worker goroutine may still have the page
-			done(nil, from, err)
+			done(nil, nil, from, err)
 		} else {
-			done(page.batch, page.to, nil)
+			done(page.batch, page.jobs, page.to, nil)
 		}
 	})
 }

@@ -21,6 +21,12 @@ func (p *Partition) GroupStats(name string) (progress.QueueStats, bool) {
 	return q.stats(), true
 }
 
+// HasWorkers reports whether a worker of the group leases from the partition.
+func (p *Partition) HasWorkers(name string) bool {
+	q := p.byName[name]
+	return q != nil && len(q.consumers) > 0
+}
+
 // stats returns the group's statistics in the partition.
 func (q *queueGroup) stats() progress.QueueStats {
 	g := progress.QueueStats{QueueCounts: q.counts, Windows: 1, DeadNow: q.spans().Jobs()}

@@ -20,10 +20,13 @@ const (
 func (p *Partition) copyJobs(r *mail.Request) {
 	switch m := r.Body.(type) {
 	case *proto.ExportJobsRequest:
-		if page := p.exportJobs(m); m.Archive && page.ArchivedJobs > 0 {
-			p.byName[m.Group].exportArchived(r, m.FromOffset, page)
-		} else {
+		if page := p.exportJobs(m); !m.Archive || page.ArchivedJobs == 0 {
 			p.shard.Reply(r, page)
+		} else if m.View == proto.ArchiveViewSpans {
+			p.byName[m.Group].exportSpans(m.FromOffset, page)
+			p.shard.Reply(r, page)
+		} else {
+			p.byName[m.Group].exportArchived(r, m, page)
 		}
 	case *proto.ImportJobsRequest:
 		if err := p.importJobs(r, m); err != nil {
@@ -60,11 +63,25 @@ func (p *Partition) exportJobs(m *proto.ExportJobsRequest) *proto.ExportJobsResp
 	return page
 }
 
-func (q *queueGroup) exportArchived(r *mail.Request, from int64, page *proto.ExportJobsResponse) {
+func (q *queueGroup) exportSpans(from int64, page *proto.ExportJobsResponse) {
+	spans := q.spans().From(from)
+	for _, s := range spans[:min(len(spans), exportBytesMax/exportRangeBytes)] {
+		page.Spans = append(page.Spans, proto.ArchiveRange{BasePosition: s.From, NextPosition: s.To})
+		page.NextOffset, page.More = s.To, true
+	}
+}
+
+func (q *queueGroup) exportArchived(r *mail.Request, m *proto.ExportJobsRequest, page *proto.ExportJobsResponse) {
 	waiting := new(port.RequestTimeout)
 	q.shard().StartTimeout(waiting, r)
-	q.readArchived(from, func(batch proto.Batch, next int64, err *proto.Error) {
+	q.readArchived(m.FromOffset, func(batch proto.Batch, jobs []archivedJob, next int64, err *proto.Error) {
 		page.Archived, page.NextOffset, page.More, page.ArchivedJobs = batch, next, batch != nil, q.spans().Jobs()
+		if m.View == proto.ArchiveViewEntries {
+			page.Archived = nil
+			for _, job := range jobs {
+				page.Entries = append(page.Entries, proto.ArchiveEntry{Position: job.at, Offset: job.Offset})
+			}
+		}
 		respond(waiting, page, err)
 	})
 }

@@ -67,7 +67,7 @@ var DeadLetterProducer = deadLetterProducer
 var NewDeadLetterWriter = newDeadLetterWriter
 
 func (x *queueGroup) ReadArchived(from int64, done func(proto.Batch, int64, *proto.Error)) {
-	x.readArchived(from, done)
+	x.readArchived(from, func(b proto.Batch, _ []archivedJob, next int64, err *proto.Error) { done(b, next, err) })
 }
 
 func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {

@@ -63,6 +63,7 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 		&proto.AlterQueueRequest{Group: name},
 		&proto.FenceGroupRequest{Group: name},
 		&proto.DeleteGroupRequest{Group: name},
+		&proto.DeleteOffsetsRequest{Group: name, TopicID: id},
 	} {
 		all[m.Command()] = m
 	}

@@ -19,6 +19,9 @@ type State struct {
 	Metadata  string
 }
 
+// Deleted reports whether the offset has been deleted. The state then only fences earlier owners.
+func (s *State) Deleted() bool { return s.Offset < 0 && s.Time != 0 }
+
 // Covers reports whether the owner's commit e would have no effect, because an identical commit or
 // a later offset is already stored.
 func (s *State) Covers(e *Entry) bool {
@@ -73,11 +76,12 @@ type Table struct {
 // groupEntry is a group's entry in a table.
 type groupEntry struct {
 	State
-	group      string
-	index      int              // index in list
-	levels     []*window.Window // a started queue group's windows, by priority
-	startEpoch int64            // owner epoch of the member that started the group
-	intents    []*Entry         // in log order
+	group       string
+	index       int              // index in list
+	levels      []*window.Window // a started queue group's windows, by priority
+	startEpoch  int64            // owner epoch of the member that started the group
+	intents     []*Entry         // in log order
+	unreadSince int64            // see NoteUnread; not stored
 }
 
 // entryBytes is a group's size in a snapshot, excluding its name and metadata.
@@ -120,6 +124,24 @@ func (t *Table) Walk(limit int, each func(group string, s *State)) (all bool) {
 	}
 	t.walked = 0
 	return true
+}
+
+// At returns the group at an index below Groups. Removing a group changes the order.
+func (t *Table) At(index int) (string, State) { return t.list[index].group, t.list[index].State }
+
+// NoteUnread records whether a group has stopped reading the partition. It returns for how long that has been
+// so without a change to the group's state.
+func (t *Table) NoteUnread(group string, unread bool, now int64) int64 {
+	switch s := t.byGroup[group]; {
+	case s == nil:
+	case !unread:
+		s.unreadSince = 0
+	case s.unreadSince == 0:
+		s.unreadSince = now
+	default:
+		return now - s.unreadSince
+	}
+	return 0
 }
 
 func (t *Table) names() []string {
@@ -171,7 +193,9 @@ func (t *Table) Apply(e *Entry) Outcome {
 		if known && e.Epoch == now.Owner {
 			return Done
 		}
-		after.Owner = e.Epoch
+		if after.Owner = e.Epoch; now.Deleted() {
+			after.Time = 0
+		}
 	case Commit:
 		if now.Superseded(e) {
 			return Stale
@@ -222,7 +246,7 @@ func (t *Table) put(group string, after State) {
 	}
 	if s := t.byGroup[group]; s != nil {
 		t.bytes += len(after.Metadata) - len(s.Metadata)
-		s.State = after
+		s.State, s.unreadSince = after, 0
 		return
 	}
 	t.bytes += stateBytes(group, &after)

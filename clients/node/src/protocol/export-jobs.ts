@@ -2,6 +2,16 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readJobLayout, readJobRange, type JobLayout, type JobRange, writeJobLayout, writeJobRange } from './shared.js';
 
+/** The level of detail for a page of the archive. Unknown values are preserved as numbers. */
+export const ArchiveView = {
+  /** Return `archived`. */
+  messages: 0,
+  /** Return `entries`. */
+  entries: 1,
+  /** Return `spans`, for which the broker reads nothing from disk. */
+  spans: 2,
+} as const;
+
 /** The state of a job that is copied to another cluster. Unknown values are preserved as numbers. */
 export const JobRangeState = {
   /** It will run, now or after its retry delay. */
@@ -29,6 +39,8 @@ export interface ExportJobsRequest {
    * archive.
    */
   archive?: boolean;
+  /** What to return of the archive. A broker before 0.6 always returns `archived`. */
+  view?: number;
 }
 
 export function readExportJobsRequest(r: Reader): ExportJobsRequest {
@@ -43,6 +55,9 @@ export function readExportJobsRequest(r: Reader): ExportJobsRequest {
     switch (tag) {
       case 0:
         m.archive = r.bool('export_jobs_request.archive');
+        return true;
+      case 1:
+        m.view = r.u8('export_jobs_request.view');
         return true;
       default:
         return false;
@@ -62,6 +77,12 @@ export function writeExportJobsRequest(w: Writer, m: ExportJobsRequest): void {
   if (archive === true) {
     tags.add(0, (t) => {
       t.bool(archive);
+    });
+  }
+  const view = m.view;
+  if (view !== undefined && view !== 0) {
+    tags.add(1, (t) => {
+      t.u8(view);
     });
   }
   w.tags(tags);
@@ -89,6 +110,13 @@ export interface ExportJobsResponse {
   archivedJobs?: bigint;
   /** A record batch of archived jobs, with the headers of dead letters. The last page has none. */
   archived?: Uint8Array;
+  /**
+   * The archived jobs without their messages, in the order of their positions. The last page has
+   * none.
+   */
+  entries?: ArchiveEntry[];
+  /** The parts of the archive that have the group's jobs, in order. The last page has none. */
+  spans?: ArchiveRange[];
 }
 
 export function readExportJobsResponse(r: Reader): ExportJobsResponse {
@@ -107,6 +135,12 @@ export function readExportJobsResponse(r: Reader): ExportJobsResponse {
         return true;
       case 1:
         m.archived = r.bytes('export_jobs_response.archived');
+        return true;
+      case 2:
+        m.entries = r.list('export_jobs_response.entries', 17, () => readArchiveEntry(r));
+        return true;
+      case 3:
+        m.spans = r.list('export_jobs_response.spans', 17, () => readArchiveRange(r));
         return true;
       default:
         return false;
@@ -137,5 +171,70 @@ export function writeExportJobsResponse(w: Writer, m: ExportJobsResponse): void 
       t.bytes(archived);
     });
   }
+  const entries = m.entries;
+  if (entries !== undefined && entries.length > 0) {
+    tags.add(2, (t) => {
+      t.list(entries, (x) => {
+    writeArchiveEntry(t, x);
+  });
+    });
+  }
+  const spans = m.spans;
+  if (spans !== undefined && spans.length > 0) {
+    tags.add(3, (t) => {
+      t.list(spans, (x) => {
+    writeArchiveRange(t, x);
+  });
+    });
+  }
   w.tags(tags);
+}
+
+/** An archived job. */
+export interface ArchiveEntry {
+  /** Its position in the archive. */
+  position: bigint;
+  /** Its offset in the topic. */
+  offset: bigint;
+}
+
+export function readArchiveEntry(r: Reader): ArchiveEntry {
+  const m: ArchiveEntry = {
+    position: r.i64('archive_entry.position'),
+    offset: r.i64('archive_entry.offset'),
+  };
+  r.skipTags('archive_entry');
+  return m;
+}
+
+export function writeArchiveEntry(w: Writer, m: ArchiveEntry): void {
+  w.i64(m.position);
+  w.i64(m.offset);
+  w.noTags();
+}
+
+/**
+ * A range of positions in the archive. A job that is outside all ranges has ended, or has moved
+ * to a higher position.
+ */
+export interface ArchiveRange {
+  /** The first position. */
+  basePosition: bigint;
+  /** The position after the last. */
+  nextPosition: bigint;
+}
+
+export function readArchiveRange(r: Reader): ArchiveRange {
+  const m: ArchiveRange = {
+    basePosition: r.i64('archive_range.base_position'),
+    nextPosition: r.i64('archive_range.next_position'),
+  };
+  r.skipTags('archive_range');
+  return m;
+}
+
+export function writeArchiveRange(w: Writer, m: ArchiveRange): void {
+  w.i64(m.basePosition);
+  w.i64(m.nextPosition);
+  w.noTags();
 }

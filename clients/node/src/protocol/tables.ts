@@ -14,6 +14,7 @@ import { readCommitOffsetRequest, readCommitOffsetResponse, writeCommitOffsetReq
 import { readCreateTopicRequest, readCreateTopicResponse, writeCreateTopicRequest, writeCreateTopicResponse } from './create-topic.js';
 import { readCreditPush, readCreditRequest, writeCreditPush, writeCreditRequest } from './credit.js';
 import { readDeleteGroupRequest, readDeleteGroupResponse, writeDeleteGroupRequest, writeDeleteGroupResponse } from './delete-group.js';
+import { readDeleteOffsetsRequest, readDeleteOffsetsResponse, writeDeleteOffsetsRequest, writeDeleteOffsetsResponse } from './delete-offsets.js';
 import { readDeleteRecordsRequest, readDeleteRecordsResponse, writeDeleteRecordsRequest, writeDeleteRecordsResponse } from './delete-records.js';
 import { readDeleteTopicRequest, readDeleteTopicResponse, writeDeleteTopicRequest, writeDeleteTopicResponse } from './delete-topic.js';
 import { readDeliverPush, writeDeliverPush } from './deliver.js';
@@ -117,6 +118,7 @@ export const commands = {
   END_TRANSACTION: { number: 91, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_TRANSACTIONS: { number: 92, versionMin: 1, versionMax: 1, served: true },
   ABORT_TRANSACTION: { number: 93, versionMin: 1, versionMax: 1, served: true },
+  DELETE_OFFSETS: { number: 94, versionMin: 1, versionMax: 1, served: true },
   ERROR: { number: 127, versionMin: 1, versionMax: 1, served: true },
 } as const;
 
@@ -397,6 +399,8 @@ export const messages = {
   describe_transactions_response: { read: readDescribeTransactionsResponse, write: writeDescribeTransactionsResponse },
   abort_transaction_request: { read: readAbortTransactionRequest, write: writeAbortTransactionRequest },
   abort_transaction_response: { read: readAbortTransactionResponse, write: writeAbortTransactionResponse },
+  delete_offsets_request: { read: readDeleteOffsetsRequest, write: writeDeleteOffsetsRequest },
+  delete_offsets_response: { read: readDeleteOffsetsResponse, write: writeDeleteOffsetsResponse },
   error_response: { read: readFailure, write: writeFailure },
 } as const;
 
@@ -456,4 +460,5 @@ export const calls = {
   endTransaction: { command: 91, version: 1, write: writeEndTransactionRequest, read: readEndTransactionResponse },
   describeTransactions: { command: 92, version: 1, write: writeDescribeTransactionsRequest, read: readDescribeTransactionsResponse },
   abortTransaction: { command: 93, version: 1, write: writeAbortTransactionRequest, read: readAbortTransactionResponse },
+  deleteOffsets: { command: 94, version: 1, write: writeDeleteOffsetsRequest, read: readDeleteOffsetsResponse },
 } as const;

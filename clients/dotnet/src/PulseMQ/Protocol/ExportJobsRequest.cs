@@ -28,6 +28,11 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
     /// </summary>
     public bool Archive { get; set; }
 
+    /// <summary>
+    /// What to return of the archive. A broker before 0.6 always returns `archived`.
+    /// </summary>
+    public ArchiveView View { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 84;
 
@@ -55,6 +60,9 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
                 case 0:
                     m.Archive = r.Bool("export_jobs_request.archive");
                     break;
+                case 1:
+                    m.View = (ArchiveView)r.U8("export_jobs_request.view");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -75,6 +83,10 @@ public sealed record ExportJobsRequest : IMessage<ExportJobsRequest>
         if (Archive)
         {
             tags.Add(0, t => t.Bool(Archive));
+        }
+        if (View != 0)
+        {
+            tags.Add(1, t => t.U8((byte)View));
         }
         w.Tags(tags);
     }

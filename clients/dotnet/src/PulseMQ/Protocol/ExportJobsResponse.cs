@@ -43,6 +43,17 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
     /// </summary>
     public ReadOnlyMemory<byte> Archived { get; set; }
 
+    /// <summary>
+    /// The archived jobs without their messages, in the order of their positions. The last page
+    /// has none.
+    /// </summary>
+    public IReadOnlyList<ArchiveEntry> Entries { get; set; } = [];
+
+    /// <summary>
+    /// The parts of the archive that have the group's jobs, in order. The last page has none.
+    /// </summary>
+    public IReadOnlyList<ArchiveRange> Spans { get; set; } = [];
+
     /// <inheritdoc/>
     public static byte Command => 84;
 
@@ -74,6 +85,12 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
                 case 1:
                     m.Archived = r.Bytes("export_jobs_response.archived");
                     break;
+                case 2:
+                    m.Entries = r.List("export_jobs_response.entries", 17, () => ArchiveEntry.Read(r));
+                    break;
+                case 3:
+                    m.Spans = r.List("export_jobs_response.spans", 17, () => ArchiveRange.Read(r));
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -99,6 +116,14 @@ public sealed record ExportJobsResponse : IMessage<ExportJobsResponse>
         if (Archived.Length > 0)
         {
             tags.Add(1, t => t.Bytes(Archived));
+        }
+        if (Entries.Count > 0)
+        {
+            tags.Add(2, t => t.List(Entries, x => x.Write(t)));
+        }
+        if (Spans.Count > 0)
+        {
+            tags.Add(3, t => t.List(Spans, x => x.Write(t)));
         }
         w.Tags(tags);
     }

@@ -377,6 +377,7 @@ public static class Tables
         new("END_TRANSACTION", 91, 1, 1, true),
         new("DESCRIBE_TRANSACTIONS", 92, 1, 1, true),
         new("ABORT_TRANSACTION", 93, 1, 1, true),
+        new("DELETE_OFFSETS", 94, 1, 1, true),
         new("ERROR", 127, 1, 1, true),
     ];
 
@@ -512,6 +513,8 @@ public static class Tables
         "describe_transactions_response" => Reader.Recode<DescribeTransactionsResponse>(payload),
         "abort_transaction_request" => Reader.Recode<AbortTransactionRequest>(payload),
         "abort_transaction_response" => Reader.Recode<AbortTransactionResponse>(payload),
+        "delete_offsets_request" => Reader.Recode<DeleteOffsetsRequest>(payload),
+        "delete_offsets_response" => Reader.Recode<DeleteOffsetsResponse>(payload),
         "error_response" => Reader.Recode<Failure>(payload),
         _ => throw new ArgumentException($"no message {message}", nameof(message)),
     };

@@ -4,11 +4,26 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import JobLayout, JobRange
-from pulsemq._wire import Data, Message, Reader, TagWriter, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sIBq")
-_L1 = Struct(">Qq")
-_L2 = Struct(">q")
+_L1 = Struct(">B")
+_L2 = Struct(">Qq")
+_L3 = Struct(">q")
+_L4 = Struct(">qq")
+
+
+class ArchiveView:
+    """The level of detail for a page of the archive. Unknown values are preserved as numbers.
+
+    MESSAGES: Return `archived`.
+    ENTRIES: Return `entries`.
+    SPANS: Return `spans`, for which the broker reads nothing from disk.
+    """
+
+    MESSAGES = 0
+    ENTRIES = 1
+    SPANS = 2
 
 
 class JobRangeState:
@@ -35,6 +50,7 @@ class ExportJobsRequest(Message):
     from_offset: The previous page's next_offset, or 0.
     archive: Return `archived` instead of `ranges`. from_offset and next_offset are then
         positions in the archive.
+    view: What to return of the archive. A broker before 0.6 always returns `archived`.
     """
 
     __slots__ = (
@@ -44,6 +60,7 @@ class ExportJobsRequest(Message):
         "level",
         "from_offset",
         "archive",
+        "view",
     )
     COMMAND = 84
     VERSION = 1
@@ -57,6 +74,7 @@ class ExportJobsRequest(Message):
         level: int,
         from_offset: int,
         archive: bool = False,
+        view: int = 0,
     ) -> None:
         self.group = group
         self.topic_id = topic_id
@@ -64,15 +82,19 @@ class ExportJobsRequest(Message):
         self.level = level
         self.from_offset = from_offset
         self.archive = archive
+        self.view = view
 
     @classmethod
     def read(cls, r: Reader) -> ExportJobsRequest:
         group = r.text("export_jobs_request.group")
         topic_id, partition, level, from_offset = r.unpack(_L0, "export_jobs_request.topic_id")
         archive: bool = False
+        view: int = 0
         for tag in r.tags("export_jobs_request"):
             if tag == 0:
                 archive = r.bool("export_jobs_request.archive")
+            elif tag == 1:
+                view = r.one(_L1, "export_jobs_request.view")
             else:
                 r.skip_value()
         return cls(
@@ -82,6 +104,7 @@ class ExportJobsRequest(Message):
             level,
             from_offset,
             archive,
+            view,
         )
 
     def write(self, b: bytearray) -> None:
@@ -97,6 +120,10 @@ class ExportJobsRequest(Message):
             value = bytearray()
             value.append(self.archive)
             tags.add(0, value)
+        if self.view:
+            value = bytearray()
+            value += _L1.pack(self.view)
+            tags.add(1, value)
         tags.end(b)
 
 
@@ -117,6 +144,10 @@ class ExportJobsResponse(Message):
         them.
     archived: A record batch of archived jobs, with the headers of dead letters. The
         last page has none.
+    entries: The archived jobs without their messages, in the order of their positions.
+        The last page has none.
+    spans: The parts of the archive that have the group's jobs, in order. The last page
+        has none.
     """
 
     __slots__ = (
@@ -128,6 +159,8 @@ class ExportJobsResponse(Message):
         "more",
         "archived_jobs",
         "archived",
+        "entries",
+        "spans",
     )
     COMMAND = 84
     VERSION = 1
@@ -143,6 +176,8 @@ class ExportJobsResponse(Message):
         more: bool,
         archived_jobs: int = 0,
         archived: Data = b"",
+        entries: list[ArchiveEntry] | None = None,
+        spans: list[ArchiveRange] | None = None,
     ) -> None:
         self.identity = identity
         self.owner_epoch = owner_epoch
@@ -152,21 +187,29 @@ class ExportJobsResponse(Message):
         self.more = more
         self.archived_jobs = archived_jobs
         self.archived = archived
+        self.entries = entries
+        self.spans = spans
 
     @classmethod
     def read(cls, r: Reader) -> ExportJobsResponse:
-        identity, owner_epoch = r.unpack(_L1, "export_jobs_response.identity")
+        identity, owner_epoch = r.unpack(_L2, "export_jobs_response.identity")
         layout = JobLayout.read(r)
         ranges = [JobRange.read(r) for _ in range(r.count("export_jobs_response.ranges", 31))]
-        next_offset = r.one(_L2, "export_jobs_response.next_offset")
+        next_offset = r.one(_L3, "export_jobs_response.next_offset")
         more = r.bool("export_jobs_response.more")
         archived_jobs: int = 0
         archived: Data = b""
+        entries: list[ArchiveEntry] | None = None
+        spans: list[ArchiveRange] | None = None
         for tag in r.tags("export_jobs_response"):
             if tag == 0:
-                archived_jobs = r.one(_L2, "export_jobs_response.archived_jobs")
+                archived_jobs = r.one(_L3, "export_jobs_response.archived_jobs")
             elif tag == 1:
                 archived = r.bytes("export_jobs_response.archived")
+            elif tag == 2:
+                entries = [ArchiveEntry.read(r) for _ in range(r.count("export_jobs_response.entries", 17))]
+            elif tag == 3:
+                spans = [ArchiveRange.read(r) for _ in range(r.count("export_jobs_response.spans", 17))]
             else:
                 r.skip_value()
         return cls(
@@ -178,23 +221,100 @@ class ExportJobsResponse(Message):
             more,
             archived_jobs,
             archived,
+            entries,
+            spans,
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L1.pack(self.identity, self.owner_epoch)
+        b += _L2.pack(self.identity, self.owner_epoch)
         self.layout.write(b)
         put_uvarint(b, len(self.ranges))
         for a_ranges in self.ranges:
             a_ranges.write(b)
-        b += _L2.pack(self.next_offset)
+        b += _L3.pack(self.next_offset)
         b.append(self.more)
         tags = TagWriter()
         if self.archived_jobs:
             value = bytearray()
-            value += _L2.pack(self.archived_jobs)
+            value += _L3.pack(self.archived_jobs)
             tags.add(0, value)
         if self.archived:
             value = bytearray()
             put_bytes(value, self.archived)
             tags.add(1, value)
+        if self.entries:
+            value = bytearray()
+            put_uvarint(value, len(self.entries))
+            for a_entries in self.entries:
+                a_entries.write(value)
+            tags.add(2, value)
+        if self.spans:
+            value = bytearray()
+            put_uvarint(value, len(self.spans))
+            for a_spans in self.spans:
+                a_spans.write(value)
+            tags.add(3, value)
         tags.end(b)
+
+
+class ArchiveEntry(Structure):
+    """An archived job.
+
+    position: Its position in the archive.
+    offset: Its offset in the topic.
+    """
+
+    __slots__ = (
+        "position",
+        "offset",
+    )
+
+    def __init__(
+        self,
+        position: int,
+        offset: int,
+    ) -> None:
+        self.position = position
+        self.offset = offset
+
+    @classmethod
+    def read(cls, r: Reader) -> ArchiveEntry:
+        position, offset = r.unpack(_L4, "archive_entry.position")
+        r.skip_tags("archive_entry")
+        return cls(position, offset)
+
+    def write(self, b: bytearray) -> None:
+        b += _L4.pack(self.position, self.offset)
+        b.append(0)
+
+
+class ArchiveRange(Structure):
+    """A range of positions in the archive. A job that is outside all ranges has ended, or has
+    moved to a higher position.
+
+    base_position: The first position.
+    next_position: The position after the last.
+    """
+
+    __slots__ = (
+        "base_position",
+        "next_position",
+    )
+
+    def __init__(
+        self,
+        base_position: int,
+        next_position: int,
+    ) -> None:
+        self.base_position = base_position
+        self.next_position = next_position
+
+    @classmethod
+    def read(cls, r: Reader) -> ArchiveRange:
+        base_position, next_position = r.unpack(_L4, "archive_range.base_position")
+        r.skip_tags("archive_range")
+        return cls(base_position, next_position)
+
+    def write(self, b: bytearray) -> None:
+        b += _L4.pack(self.base_position, self.next_position)
+        b.append(0)

@@ -16,6 +16,7 @@ from pulsemq._protocol.commit_offset import CommitOffsetRequest, CommitOffsetRes
 from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
 from pulsemq._protocol.credit import CreditPush, CreditRequest
 from pulsemq._protocol.delete_group import DeleteGroupRequest, DeleteGroupResponse
+from pulsemq._protocol.delete_offsets import DeleteOffsetsRequest, DeleteOffsetsResponse
 from pulsemq._protocol.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
 from pulsemq._protocol.delete_topic import DeleteTopicRequest, DeleteTopicResponse
 from pulsemq._protocol.deliver import DeliverPush
@@ -122,6 +123,7 @@ class Command:
     END_TRANSACTION = 91
     DESCRIBE_TRANSACTIONS = 92
     ABORT_TRANSACTION = 93
+    DELETE_OFFSETS = 94
     ERROR = 127
 
 
@@ -423,6 +425,7 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (91, 1, 1),
     (92, 1, 1),
     (93, 1, 1),
+    (94, 1, 1),
     (127, 1, 1),
 )
 
@@ -540,5 +543,7 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_transactions_response": DescribeTransactionsResponse,
     "abort_transaction_request": AbortTransactionRequest,
     "abort_transaction_response": AbortTransactionResponse,
+    "delete_offsets_request": DeleteOffsetsRequest,
+    "delete_offsets_response": DeleteOffsetsResponse,
     "error_response": Failure,
 }

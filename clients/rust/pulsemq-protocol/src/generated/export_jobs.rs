@@ -6,6 +6,19 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
+/// The level of detail for a page of the archive. Unknown values are preserved.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ArchiveView(pub u8);
+
+impl ArchiveView {
+    /// Return `archived`.
+    pub const MESSAGES: Self = Self(0);
+    /// Return `entries`.
+    pub const ENTRIES: Self = Self(1);
+    /// Return `spans`, for which the broker reads nothing from disk.
+    pub const SPANS: Self = Self(2);
+}
+
 /// The state of a job that is copied to another cluster. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct JobRangeState(pub u8);
@@ -35,6 +48,8 @@ pub struct ExportJobsRequest {
     /// Return `archived` instead of `ranges`. from_offset and next_offset are then positions in
     /// the archive.
     pub archive: bool,
+    /// What to return of the archive. A broker before 0.6 always returns `archived`.
+    pub view: ArchiveView,
 }
 
 impl Structure for ExportJobsRequest {
@@ -50,6 +65,7 @@ impl Structure for ExportJobsRequest {
         r.tags("export_jobs_request", |tag, r| {
             match tag {
                 0 => m.archive = r.bool("export_jobs_request.archive")?,
+                1 => m.view = ArchiveView(r.u8("export_jobs_request.view")?),
                 _ => r.skip(),
             }
             Ok(())
@@ -66,6 +82,9 @@ impl Structure for ExportJobsRequest {
         let mut tags = Tags::default();
         if self.archive {
             tags.add(0, |b| b.put_number(u8::from(self.archive)));
+        }
+        if self.view != ArchiveView::default() {
+            tags.add(1, |b| b.put_number(self.view.0));
         }
         b.put_tags(&tags);
     }
@@ -102,6 +121,11 @@ pub struct ExportJobsResponse {
     pub archived_jobs: i64,
     /// A record batch of archived jobs, with the headers of dead letters. The last page has none.
     pub archived: Bytes,
+    /// The archived jobs without their messages, in the order of their positions. The last page
+    /// has none.
+    pub entries: Vec<ArchiveEntry>,
+    /// The parts of the archive that have the group's jobs, in order. The last page has none.
+    pub spans: Vec<ArchiveRange>,
 }
 
 impl Structure for ExportJobsResponse {
@@ -119,6 +143,8 @@ impl Structure for ExportJobsResponse {
             match tag {
                 0 => m.archived_jobs = r.i64("export_jobs_response.archived_jobs")?,
                 1 => m.archived = r.bytes("export_jobs_response.archived")?,
+                2 => m.entries = r.list("export_jobs_response.entries", 17, ArchiveEntry::read)?,
+                3 => m.spans = r.list("export_jobs_response.spans", 17, ArchiveRange::read)?,
                 _ => r.skip(),
             }
             Ok(())
@@ -140,6 +166,12 @@ impl Structure for ExportJobsResponse {
         if !self.archived.is_empty() {
             tags.add(1, |b| b.put_sized(&self.archived));
         }
+        if !self.entries.is_empty() {
+            tags.add(2, |b| b.put_list(&self.entries, |b, x| x.write(b)));
+        }
+        if !self.spans.is_empty() {
+            tags.add(3, |b| b.put_list(&self.spans, |b, x| x.write(b)));
+        }
         b.put_tags(&tags);
     }
 }
@@ -148,4 +180,57 @@ impl Message for ExportJobsResponse {
     const COMMAND: u8 = 84;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// An archived job.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ArchiveEntry {
+    /// Its position in the archive.
+    pub position: i64,
+    /// Its offset in the topic.
+    pub offset: i64,
+}
+
+impl Structure for ArchiveEntry {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            position: r.i64("archive_entry.position")?,
+            offset: r.i64("archive_entry.offset")?,
+        };
+        r.skip_tags("archive_entry")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.position);
+        b.put_number(self.offset);
+        b.put_no_tags();
+    }
+}
+
+/// A range of positions in the archive. A job that is outside all ranges has ended, or has moved
+/// to a higher position.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ArchiveRange {
+    /// The first position.
+    pub base_position: i64,
+    /// The position after the last.
+    pub next_position: i64,
+}
+
+impl Structure for ArchiveRange {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            base_position: r.i64("archive_range.base_position")?,
+            next_position: r.i64("archive_range.next_position")?,
+        };
+        r.skip_tags("archive_range")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.base_position);
+        b.put_number(self.next_position);
+        b.put_no_tags();
+    }
 }

@@ -76,6 +76,7 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "END_TRANSACTION", number: 91, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_TRANSACTIONS", number: 92, version_min: 1, version_max: 1, served: true },
     Command { name: "ABORT_TRANSACTION", number: 93, version_min: 1, version_max: 1, served: true },
+    Command { name: "DELETE_OFFSETS", number: 94, version_min: 1, version_max: 1, served: true },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
@@ -420,6 +421,8 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "describe_transactions_response" => recode_as::<DescribeTransactionsResponse>(payload),
         "abort_transaction_request" => recode_as::<AbortTransactionRequest>(payload),
         "abort_transaction_response" => recode_as::<AbortTransactionResponse>(payload),
+        "delete_offsets_request" => recode_as::<DeleteOffsetsRequest>(payload),
+        "delete_offsets_response" => recode_as::<DeleteOffsetsResponse>(payload),
         "error_response" => recode_as::<Failure>(payload),
         _ => return None,
     })

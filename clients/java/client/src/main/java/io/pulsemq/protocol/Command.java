@@ -60,6 +60,7 @@ public enum Command {
   END_TRANSACTION(91, 1, 1, true),
   DESCRIBE_TRANSACTIONS(92, 1, 1, true),
   ABORT_TRANSACTION(93, 1, 1, true),
+  DELETE_OFFSETS(94, 1, 1, true),
   ERROR(127, 1, 1, true);
 
   /** The command number, without the response bit. */

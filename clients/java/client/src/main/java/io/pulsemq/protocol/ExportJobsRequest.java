@@ -16,6 +16,7 @@ import java.util.UUID;
  * @param fromOffset The previous page's next_offset, or 0.
  * @param archive Return `archived` instead of `ranges`. from_offset and next_offset are then
  *     positions in the archive.
+ * @param view What to return of the archive. A broker before 0.6 always returns `archived`.
  */
 public record ExportJobsRequest(
     String group,
@@ -23,7 +24,8 @@ public record ExportJobsRequest(
     long partition,
     int level,
     long fromOffset,
-    boolean archive) {
+    boolean archive,
+    int view) {
   /** Omits the tagged fields. */
   public ExportJobsRequest(
       String group,
@@ -31,12 +33,28 @@ public record ExportJobsRequest(
       long partition,
       int level,
       long fromOffset) {
-    this(group, topicId, partition, level, fromOffset, false);
+    this(group, topicId, partition, level, fromOffset, false, 0);
+  }
+
+  /** Omits the tagged fields after {@code archive}. */
+  public ExportJobsRequest(
+      String group,
+      UUID topicId,
+      long partition,
+      int level,
+      long fromOffset,
+      boolean archive) {
+    this(group, topicId, partition, level, fromOffset, archive, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public ExportJobsRequest withArchive(boolean archive) {
-    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive);
+    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive, view);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsRequest withView(int view) {
+    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive, view);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -47,13 +65,15 @@ public record ExportJobsRequest(
     int level = r.u8("export_jobs_request.level");
     long fromOffset = r.i64("export_jobs_request.from_offset");
     boolean archive = false;
+    int view = 0;
     for (Reader.TaggedFields tags = r.tags("export_jobs_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> archive = r.bool("export_jobs_request.archive");
+        case 1 -> view = r.u8("export_jobs_request.view");
         default -> tags.skip();
       }
     }
-    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive);
+    return new ExportJobsRequest(group, topicId, partition, level, fromOffset, archive, view);
   }
 
   /** Writes the structure. */
@@ -66,6 +86,9 @@ public record ExportJobsRequest(
     Tags tags = new Tags();
     if (archive) {
       tags.add(0, t -> t.bool(archive));
+    }
+    if (view != 0) {
+      tags.add(1, t -> t.u8(view));
     }
     w.tags(tags);
   }

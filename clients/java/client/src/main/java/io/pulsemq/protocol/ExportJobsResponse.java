@@ -24,6 +24,10 @@ import java.util.List;
  *     them.
  * @param archived A record batch of archived jobs, with the headers of dead letters. The
  *     last page has none.
+ * @param entries The archived jobs without their messages, in the order of their positions.
+ *     The last page has none.
+ * @param spans The parts of the archive that have the group's jobs, in order. The last page
+ *     has none.
  */
 public record ExportJobsResponse(
     long identity,
@@ -33,7 +37,9 @@ public record ExportJobsResponse(
     long nextOffset,
     boolean more,
     long archivedJobs,
-    ByteBuffer archived) {
+    ByteBuffer archived,
+    List<ArchiveEntry> entries,
+    List<ArchiveRange> spans) {
   /** Omits the tagged fields. */
   public ExportJobsResponse(
       long identity,
@@ -42,7 +48,7 @@ public record ExportJobsResponse(
       List<JobRange> ranges,
       long nextOffset,
       boolean more) {
-    this(identity, ownerEpoch, layout, ranges, nextOffset, more, 0, ByteBuffer.allocate(0));
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, 0, ByteBuffer.allocate(0), List.of(), List.of());
   }
 
   /** Omits the tagged fields after {@code archivedJobs}. */
@@ -54,17 +60,54 @@ public record ExportJobsResponse(
       long nextOffset,
       boolean more,
       long archivedJobs) {
-    this(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, ByteBuffer.allocate(0));
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, ByteBuffer.allocate(0), List.of(), List.of());
+  }
+
+  /** Omits the tagged fields after {@code archived}. */
+  public ExportJobsResponse(
+      long identity,
+      long ownerEpoch,
+      JobLayout layout,
+      List<JobRange> ranges,
+      long nextOffset,
+      boolean more,
+      long archivedJobs,
+      ByteBuffer archived) {
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, List.of(), List.of());
+  }
+
+  /** Omits the tagged fields after {@code entries}. */
+  public ExportJobsResponse(
+      long identity,
+      long ownerEpoch,
+      JobLayout layout,
+      List<JobRange> ranges,
+      long nextOffset,
+      boolean more,
+      long archivedJobs,
+      ByteBuffer archived,
+      List<ArchiveEntry> entries) {
+    this(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, List.of());
   }
 
   /** Returns a copy with this tagged field set. */
   public ExportJobsResponse withArchivedJobs(long archivedJobs) {
-    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, spans);
   }
 
   /** Returns a copy with this tagged field set. */
   public ExportJobsResponse withArchived(ByteBuffer archived) {
-    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, spans);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsResponse withEntries(List<ArchiveEntry> entries) {
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, spans);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public ExportJobsResponse withSpans(List<ArchiveRange> spans) {
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, spans);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -77,14 +120,18 @@ public record ExportJobsResponse(
     boolean more = r.bool("export_jobs_response.more");
     long archivedJobs = 0;
     ByteBuffer archived = ByteBuffer.allocate(0);
+    List<ArchiveEntry> entries = List.of();
+    List<ArchiveRange> spans = List.of();
     for (Reader.TaggedFields tags = r.tags("export_jobs_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> archivedJobs = r.i64("export_jobs_response.archived_jobs");
         case 1 -> archived = r.bytes("export_jobs_response.archived");
+        case 2 -> entries = r.list("export_jobs_response.entries", 17, () -> ArchiveEntry.read(r));
+        case 3 -> spans = r.list("export_jobs_response.spans", 17, () -> ArchiveRange.read(r));
         default -> tags.skip();
       }
     }
-    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived);
+    return new ExportJobsResponse(identity, ownerEpoch, layout, ranges, nextOffset, more, archivedJobs, archived, entries, spans);
   }
 
   /** Writes the structure. */
@@ -101,6 +148,12 @@ public record ExportJobsResponse(
     }
     if (archived.hasRemaining()) {
       tags.add(1, t -> t.bytes(archived));
+    }
+    if (!entries.isEmpty()) {
+      tags.add(2, t -> t.list(entries, x -> x.write(t)));
+    }
+    if (!spans.isEmpty()) {
+      tags.add(3, t -> t.list(spans, x -> x.write(t)));
     }
     w.tags(tags);
   }

@@ -134,5 +134,7 @@ public final class Messages {
           Map.entry("describe_transactions_response", new Codec<>(DescribeTransactionsResponse::read, DescribeTransactionsResponse::write)),
           Map.entry("abort_transaction_request", new Codec<>(AbortTransactionRequest::read, AbortTransactionRequest::write)),
           Map.entry("abort_transaction_response", new Codec<>(AbortTransactionResponse::read, AbortTransactionResponse::write)),
+          Map.entry("delete_offsets_request", new Codec<>(DeleteOffsetsRequest::read, DeleteOffsetsRequest::write)),
+          Map.entry("delete_offsets_response", new Codec<>(DeleteOffsetsResponse::read, DeleteOffsetsResponse::write)),
           Map.entry("error_response", new Codec<>(Failure::read, Failure::write)));
 }

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newGroupLeave(s *session) *cobra.Command {
+	var c change
+	var topic string
+	cmd := &cobra.Command{
+		Use:   "leave GROUP --topic TOPIC",
+		Short: "Delete a group's offsets in a topic that it no longer reads",
+		Long: `Deletes a group's committed offsets in one topic, which then no longer counts toward the
+group's lag. A queue group also gives up its unfinished and dead jobs in that topic, so
+retention no longer waits for them.
+
+The group can keep consuming its other topics, but no consumer may subscribe to this one.
+A consumer that subscribes later may process every retained message again.`,
+		Example:           "  pulsectl group leave billing --topic orders\n  pulsectl group leave billing --topic orders --execute",
+		Args:              oneArgument("GROUP"),
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if topic == "" {
+				return usagef("--topic is required")
+			}
+			return s.leaveTopic(cmd.Context(), args[0], topic, c.execute)
+		},
+	}
+	cmd.Flags().StringVar(&topic, "topic", "", "the `TOPIC` to leave")
+	c.flags(cmd)
+	return cmd
+}
+
+func (s *session) leaveTopic(ctx context.Context, group, topic string, execute bool) error {
+	held, err := s.groupHeld(ctx, group, topic)
+	if err != nil {
+		return err
+	}
+	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		if execute {
+			return a.DeleteGroupOffsets(ctx, group, topic)
+		}
+		_, err := a.DescribeTopic(ctx, topic)
+		return err
+	})
+	switch {
+	case errors.Is(err, pulsemq.ErrUnknownCommand):
+		return fmt.Errorf("leaving a topic needs brokers of release 0.6 or later: %w", err)
+	case err != nil:
+		return err
+	case s.output == outputJSON:
+		return printJSON(s, struct {
+			Group      string `json:"group"`
+			Topic      string `json:"topic"`
+			Partitions int    `json:"partitions"`
+			Lag        int64  `json:"lag"`
+			Executed   bool   `json:"executed"`
+			operate.ResetEffect
+		}{group, topic, held.Partitions, held.lag, execute, held.ResetEffect})
+	case execute:
+		_, err = fmt.Fprintf(s.out, "Group %s has left topic %s.\n", printable(group), printable(topic))
+	default:
+		_, err = fmt.Fprintf(s.out, "Group %s has offsets in %s of topic %s, and a lag of %s.\n%sNothing was changed. Add --execute to leave the topic.\n",
+			printable(group), counted(held.Partitions, "partition"), printable(topic), counted(held.lag, "message"), held.rerunText())
+	}
+	return err
+}
