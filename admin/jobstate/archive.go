@@ -3,6 +3,8 @@ package jobstate
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -20,32 +22,82 @@ const (
 type ArchivedJob struct {
 	Offset int64 // in its topic
 	Page   int64 // a position in the archive from which ReadArchive finds it
+	exact  bool  // Page is the job's own position
 }
 
 // ReadArchive calls visit for a group's archived jobs from a position on. It returns the position at which to
 // continue later, and the number of jobs in the whole archive at the end.
 func (p Partition) ReadArchive(ctx context.Context, group string, from int64,
 	visit func(ArchivedJob, *proto.Record) error) (next, jobs int64, _ error) {
-	var records proto.RecordIterator
+	return p.eachPage(ctx, group, from, proto.ArchiveViewMessages, func(at int64, page *proto.ExportJobsResponse) error {
+		return eachJob(at, page.Archived, visit)
+	})
+}
+
+// ListArchive is like ReadArchive, but transfers no messages unless the broker is older than 0.6.
+func (p Partition) ListArchive(ctx context.Context, group string, from int64, visit func(ArchivedJob)) (next, jobs int64, _ error) {
+	return p.eachPage(ctx, group, from, proto.ArchiveViewEntries, func(at int64, page *proto.ExportJobsResponse) error {
+		for _, e := range page.Entries {
+			visit(ArchivedJob{Offset: e.Offset, Page: e.Position, exact: true})
+		}
+		return eachJob(at, page.Archived, func(job ArchivedJob, _ *proto.Record) error {
+			visit(job)
+			return nil
+		})
+	})
+}
+
+// Remaining returns the jobs from ListArchive that are still at their positions. It returns errors.ErrUnsupported
+// if a broker is older than 0.6.
+func (p Partition) Remaining(ctx context.Context, group string, jobs []ArchivedJob) (kept []ArchivedJob, err error) {
+	if slices.ContainsFunc(jobs, func(job ArchivedJob) bool { return !job.exact }) {
+		return nil, errors.ErrUnsupported
+	}
+	_, _, err = p.eachPage(ctx, group, 0, proto.ArchiveViewSpans, func(_ int64, page *proto.ExportJobsResponse) error {
+		if len(page.Spans) == 0 {
+			return errors.ErrUnsupported
+		}
+		for _, s := range page.Spans {
+			for ; len(jobs) > 0 && jobs[0].Page < s.NextPosition; jobs = jobs[1:] {
+				if jobs[0].Page >= s.BasePosition {
+					kept = append(kept, jobs[0])
+				}
+			}
+		}
+		return nil
+	})
+	return kept, err
+}
+
+func (p Partition) eachPage(ctx context.Context, group string, from int64, view proto.ArchiveView,
+	visit func(at int64, page *proto.ExportJobsResponse) error) (next, jobs int64, _ error) {
 	for {
 		var page proto.ExportJobsResponse
 		err := p.Call(ctx, func(id pulsemq.TopicID) proto.Message {
-			return &proto.ExportJobsRequest{Group: group, TopicID: id, Partition: p.Number, FromOffset: from, Archive: true}
+			return &proto.ExportJobsRequest{Group: group, TopicID: id, Partition: p.Number, FromOffset: from, Archive: true, View: view}
 		}, &page)
 		if err != nil || !page.More {
 			return from, page.ArchivedJobs, err
 		}
-		for err = records.Reset(page.Archived, core.DecompressedBytesMax); err == nil && records.Next(); {
-			var job deadletter.Provenance
-			if job, err = deadletter.ParseProvenance(records.Record().Headers); err == nil {
-				err = visit(ArchivedJob{job.Offset, from}, records.Record())
-			}
-		}
-		if err = cmp.Or(err, records.Err()); err != nil {
+		if err := visit(from, &page); err != nil {
 			return 0, 0, err
 		}
 		from = page.NextOffset
 	}
+}
+
+func eachJob(page int64, batch proto.Batch, visit func(ArchivedJob, *proto.Record) error) (err error) {
+	if len(batch) == 0 {
+		return nil
+	}
+	var records proto.RecordIterator
+	for err = records.Reset(batch, core.DecompressedBytesMax); err == nil && records.Next(); {
+		var job deadletter.Provenance
+		if job, err = deadletter.ParseProvenance(records.Record().Headers); err == nil {
+			err = visit(ArchivedJob{Offset: job.Offset, Page: page}, records.Record())
+		}
+	}
+	return cmp.Or(err, records.Err())
 }
 
 // ArchiveWriter adds jobs to a group's archive. It fails with pulsemq.ErrStaleEpoch if another process changes

@@ -25,23 +25,31 @@ type archive struct {
 // archives is what the mirror last read of a group's archives in a partition.
 type archives struct{ source, destination archive }
 
-// update reads the new jobs, or all of them if some have been removed. The group has the state s.
+// update adds the new jobs and removes those that have ended. The group has the state s.
 func (a *archive) update(ctx context.Context, p jobstate.Partition, group string, s *jobstate.State) error {
-	for list := *a; ; list = (archive{}) {
-		if list.origin != originOf(s) {
-			list = archive{origin: originOf(s)}
-		}
-		list.jobs = slices.Clip(list.jobs)
-		next, count, err := p.ReadArchive(ctx, group, list.next, func(job jobstate.ArchivedJob, _ *proto.Record) error {
-			list.jobs = append(list.jobs, job)
-			return nil
-		})
+	list := archive{a.origin, slices.Clip(a.jobs), a.next}
+	if list.origin != originOf(s) {
+		list = archive{origin: originOf(s)}
+	}
+	// The last step is always to read the end of the archive, because jobs may move there.
+	for pruned := false; ; pruned = true {
+		next, count, err := p.ListArchive(ctx, group, list.next, func(job jobstate.ArchivedJob) { list.jobs = append(list.jobs, job) })
 		if err != nil {
 			return err
 		}
-		if count == int64(len(list.jobs)) || list.next == 0 {
+		switch listed := int64(len(list.jobs)); {
+		case listed == count, list.next == 0, pruned && listed > count:
 			*a = archive{list.origin, list.jobs, next}
 			return nil
+		case listed < count: // the archive has lost jobs, or has been restored
+			list = archive{origin: list.origin}
+			continue
+		}
+		list.next = next
+		if list.jobs, err = p.Remaining(ctx, group, list.jobs); errors.Is(err, errors.ErrUnsupported) {
+			list = archive{origin: list.origin}
+		} else if err != nil {
+			return err
 		}
 	}
 }

@@ -265,7 +265,8 @@ func (m *Mirror) copyGroup(ctx context.Context, c *checkpoint, g *sourceGroup, c
 	for _, o := range offsets {
 		key := partitionKey{o.Topic, int32(o.Partition)}
 		next := c.merge(&o, commits[key], previous[key].offset)
-		if next == (commit{o.Committed, o.Metadata}) {
+		renew := !g.queue && len(before.Members) == 0 && o.Committed == commits[key].offset && m.renewal.isDue(&o)
+		if next == (commit{o.Committed, o.Metadata}) && !renew {
 			if o.Committed > commits[key].offset {
 				ahead++
 			}

@@ -64,7 +64,8 @@ func (r *stateReader) readJobs(ctx context.Context) {
 			p := r.runningPartition(key)
 			if p == nil {
 				delete(g.commits, key)
-			} else if s := p.jobs[g.name]; s != nil && committed.offset == p.watermark && s.Committed() == p.watermark {
+			} else if s := p.jobs[g.name]; s != nil && committed.offset == p.watermark && s.Committed() == p.watermark &&
+				s.Start() >= p.skippedTo { // otherwise, the destination needs its dead jobs from the archive
 				g.jobs[key] = s // the group is idle
 			} else {
 				tasks = append(tasks, task{g, p})

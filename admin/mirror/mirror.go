@@ -63,6 +63,7 @@ type Mirror struct {
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
+	renewal     renewal
 	// heldRounds counts the rounds since safe offsets were last written. hasProvisional is set while some of
 	// the destination's offsets may not be safe.
 	heldRounds     int
@@ -139,6 +140,7 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 		m.checkGroups, m.namePartitions, m.standby.checked = true, false, false
 		m.cannotStore.Store(false)
 	}
+	m.planRenewal(ctx)
 	m.heldRounds++
 	if c := m.pending; c != nil && m.reached(c) {
 		m.writeOffsets(ctx, c)
@@ -158,10 +160,15 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	updateErr := m.updateTopics(ctx, all)
 	updated := report("cannot update the topics; retrying", updateErr)
 	listed := updated || errors.As(updateErr, &topicError{})
+	m.dropOutdated()
+	started := m.startPartitions(ctx)
 	complete := listed && report("cannot copy the state of the queues; retrying", m.readStates(ctx, c)) && updated
-	if m.pending != nil && m.outdated(m.pending) {
-		m.pending = nil
+	m.mu.Lock()
+	for _, p := range started {
+		p.jobsChecked = true
 	}
+	m.mu.Unlock()
+	m.dropOutdated()
 	m.assign(ctx)
 	var err error
 	c.watermarks, err = m.readWatermarks(ctx)
@@ -186,6 +193,29 @@ func (m *Mirror) round(ctx context.Context, all bool) {
 	m.roundErr = failure
 	m.mu.Unlock()
 	m.storeFindings(ctx, all)
+}
+
+func (m *Mirror) dropOutdated() {
+	if m.pending != nil && m.outdated(m.pending) {
+		m.pending = nil
+	}
+}
+
+// startPartitions begins to copy the new partitions and measures their lag, because reading their queues' states
+// can take long. It returns those partitions.
+func (m *Mirror) startPartitions(ctx context.Context) (started []*partition) {
+	m.mu.Lock()
+	for p := range m.running {
+		if !p.jobsChecked {
+			started = append(started, p)
+		}
+	}
+	m.mu.Unlock()
+	if len(started) > 0 && m.source.isPulseMQ.Load() {
+		m.assign(ctx)
+		_, _ = m.readWatermarks(ctx) // the round reads them again, and reports a failure
+	}
+	return started
 }
 
 var errStopped = errors.New("a topic has stopped; fix it, or leave it out with --exclude-topic")

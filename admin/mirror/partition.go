@@ -51,9 +51,11 @@ type partition struct {
 	jobs        map[string]*jobs // by group
 	deadLetters []pulsemq.DeadLetterRange
 
-	archives  map[string]*archives // by group
-	hasJobs   bool
-	jobsStart int64 // if hasJobs is set, the destination needs the messages from here on
+	archives    map[string]*archives // by group
+	skippedTo   int64                // the end of the last offsets that the source deleted before they were copied
+	jobsChecked bool                 // a round has looked for queue groups, so hasJobs is known
+	hasJobs     bool
+	jobsStart   int64 // if hasJobs is set, the destination needs the messages from here on
 }
 
 // permanent marks an error that a retry cannot fix.
@@ -95,7 +97,9 @@ func (m *Mirror) position(ctx context.Context, p *partition) error {
 	m.mu.Lock()
 	overtaken := sourceStart > next && (next > 0 || p.seen)
 	p.start, p.next, p.tail, p.positioned, p.seen = start, next, t, true, true
-	p.blank = start == next
+	if p.blank = start == next; sourceStart > next {
+		p.skippedTo = sourceStart
+	}
 	m.mu.Unlock()
 	if sourceStart <= next {
 		return nil
@@ -182,6 +186,9 @@ func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartit
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !p.jobsChecked {
+		return 0
+	}
 	if p.hasJobs {
 		return min(fetched.LogStartOffset, p.next, p.jobsStart)
 	}

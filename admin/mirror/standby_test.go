@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -476,4 +478,70 @@ func TestScheduledMessagesAreCopiedOnlyOnRequest(t *testing.T) {
 			t.Errorf("%+v: got the messages %v, and want a warning only if there are none", c, got)
 		}
 	}
+}
+
+func TestStandbyDoesNotLogTheTrimsThatItCopies(t *testing.T) {
+	node := processtest.Start(t)
+	source, destination := startFixture(t), connect(t, node)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "a", "b")
+	_, err := source.admin.DeleteRecords(source.ctx, "jobs", 0, 1)
+	must(t, err)
+	runMirror(source, destination, Options{})
+	destination.awaitBounds("jobs", "1-2")
+	destination.force()
+	_, err = destination.admin.DeleteRecords(source.ctx, "jobs", 0, 2)
+	must(t, err)
+	if node.Stop(); strings.Count(node.Logged(), "records were deleted") != 1 {
+		t.Errorf("want only the trim after the promotion in the log:\n%s", node.Logged())
+	}
+}
+
+func TestMirrorCopiesMessagesWhileItReadsTheQueues(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "dead", "done")
+	source.send(delayed("later", time.Hour))
+	m := newMirror(source, destination, Options{})
+	m.mode = modeRun
+	// The round warns about the delayed message while it reads the queues.
+	warned := false
+	m.options.Log = slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if strings.Contains(a.Value.String(), "--scheduled") {
+			warned = true
+			if _, totals := m.Status(); totals.WatermarksAt.IsZero() {
+				t.Error("want the lag to be known")
+			} else {
+				destination.awaitBounds("jobs", "0-2")
+			}
+		}
+		return a
+	}}))
+	ctx, stop := context.WithCancel(source.ctx)
+	defer m.goroutines.Wait()
+	defer stop()
+	if m.round(ctx, true); !warned {
+		t.Error("want a warning about the delayed message")
+	}
+}
+
+func TestStandbyStaysSafeWhileTopicsAndGroupsComeAndGo(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "retry", "done", "ready")
+	m := runMirror(source, destination, Options{Scheduled: true})
+	for i := range 20 {
+		name := fmt.Sprint("temp", i)
+		source.create(name, 1)
+		source.produce(name, 0, "a")
+		_, err := source.admin.CreateQueue(source.ctx, pulsemq.QueueSpec{Name: name, Group: name})
+		must(t, err)
+		m.awaitRounds(i % 3)
+		_, err = source.admin.DeleteTopic(source.ctx, name)
+		must(t, errors.Join(err, source.admin.DeleteGroup(source.ctx, name)))
+	}
+	source.work(2, byName)
+	m.awaitCheckpoint()
+	destination.force()
+	destination.wantRun("ready/1")
 }
