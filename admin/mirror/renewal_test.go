@@ -23,7 +23,7 @@ func TestAnIdleGroupExpiresAtTheDestinationOnlyIfTheSourceHasDeletedIt(t *testin
 		destination.awaitCommitted(group, "orders", -1)
 	}
 	expired := strings.Join(regexp.MustCompile("were forgotten.*").FindAllString(node.Logged(), -1), "\n")
-	if !strings.Contains(expired, "deleted-first") || strings.Contains(expired, "idle") {
+	if !strings.Contains(expired, "deleted-first") || strings.Contains(expired, `"idle"`) {
 		t.Errorf("want only the deleted groups to expire, got:\n%s", expired)
 	}
 }

@@ -90,14 +90,16 @@ func TestAQueueGroupLeavesATopicWhileItWorksOnAnother(t *testing.T) {
 		}
 		return partitions
 	}
+	shardtest.ProduceN(n, id, 1, 5, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	shardtest.ProduceN(n, id, 1, 5, 10)
 	abandoned() // notes when the jobs arrived
 	n.Clock.Advance(3 * time.Second)
 	n.RunUntilIdle()
 	expect(t, "abandoned partitions with a worker", abandoned(), 0)
 	w.Disconnect()
+	n.RunUntilIdle()
+	n.Responses()
 	expect(t, "abandoned partitions", abandoned(), 1)
 
 	leave := func(topic *core.Topic) *proto.Error {
