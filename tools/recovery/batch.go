@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -34,7 +35,7 @@ func runBatch(ctx context.Context, o *options, histories []history) []*applicati
 	for i, h := range histories {
 		b.applications = append(b.applications, newApplication(h, i))
 	}
-	if f := try(func() { b.run(routeNamed(histories[0].route)) }); f != nil {
+	if f := try(func() { b.run(routeNamed(histories[0].route)) }); f != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		named := slices.IndexFunc(b.applications, func(a *application) bool { return strings.Contains(f.text, a.name) })
 		for i, a := range b.applications {
 			if a.failure == nil && (named < 0 || named == i) {

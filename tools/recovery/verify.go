@@ -138,6 +138,10 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 	}
 	a.awaitVisible()
 	for _, r := range a.read(a.name) {
+		if a.addedTombstone(&r) {
+			delete(found, "key "+string(r.Key))
+			continue
+		}
 		m := a.identify(r.Key, r.Value, r.Headers)
 		if a.compacts {
 			found["key "+m.key] = []string{m.tableValue()}
@@ -163,6 +167,11 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 			fail("partial transaction", "only a part of the transaction of %s was recovered", messages[0].name())
 		}
 	}
+}
+
+// addedTombstone reports whether a restore has written a record in place of a tombstone that the backup missed.
+func (a *application) addedTombstone(r *pulsemq.Record) bool {
+	return a.compacts && r.Value == nil && len(r.Headers) == 0
 }
 
 // checkAttributes compares everything that identify doesn't. A copy has no TTL, and may have a new timestamp.

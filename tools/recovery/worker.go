@@ -39,8 +39,11 @@ func (a *application) serve(g *group, expectsMore func() bool, handle func(*puls
 		ctx, cancel := context.WithTimeout(a.ctx, wait)
 		delivery, err := worker.Poll(ctx)
 		if cancel(); !errors.Is(err, context.DeadlineExceeded) {
-			check(err)
-			handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
+			if check(err); a.addedTombstone(&delivery.Record) {
+				delivery.Ack()
+			} else {
+				handle(delivery, a.job(g, a.identify(delivery.Key, delivery.Value, delivery.Headers)))
+			}
 			wait, idleReports, last = waitMin, 0, time.Now()
 			continue
 		}
@@ -82,7 +85,7 @@ func (a *application) runJobs(g *group, choose func(*message) outcome) (ran bool
 		a.settle(g, j, delivery, choose(j.message))
 	})
 	if j := g.due(); j != nil {
-		fail("lost job", "%s is ready, but was not delivered", g.jobName(j.message))
+		fail("lost job", "%s is ready, but was not delivered: %+v", g.jobName(j.message), a.describeQueue(g))
 	}
 	for _, j := range g.jobs {
 		j.replace(unscanned, absent)
