@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -98,7 +99,16 @@ func (a *application) checkDiskUse() {
 		}
 	}
 	topics := []string{a.name, core.ArchiveTopic(core.TopicID(a.describe().ID))}
+	tiered := slices.ContainsFunc(a.describe().Config, func(c pulsemq.ConfigEntry) bool {
+		return c.Key == "remote.storage.enable" && c.Value == "true"
+	})
+	var flushed time.Time
 	a.await("disk use", func() error {
+		// A tiered archive shrinks only after a restore point. The flushes stand in for remote.restore.point.ms.
+		if tiered && time.Since(flushed) > time.Second {
+			flushed = time.Now()
+			must(a.admin.FlushRemote(a.ctx, a.name))
+		}
 		var reported, files, reserved int64
 		for _, topic := range topics {
 			d, _ := a.lookUp(topic)

@@ -38,7 +38,8 @@ type application struct {
 	groupNames       []string // including those of deleted groups
 
 	doing     string   // the current step, for a failure's text
-	effective []string // the actions that had something to act on
+	played    []string // the actions that have started
+	effective []string // those that had something to act on
 	failure   *failure
 	verified  bool
 }
@@ -135,6 +136,7 @@ func (a *application) addGroup() {
 func (a *application) play(phase int, done func()) {
 	for _, s := range a.phases[phase] {
 		a.doing = fmt.Sprintf("step %s:%d", s.action, s.seed)
+		a.played = append(a.played, s.action)
 		if actionNamed(s.action).run(a, random(s.seed)) {
 			a.effective = append(a.effective, s.action)
 		}

@@ -41,13 +41,21 @@ func possiblePairs() pairs {
 	return all
 }
 
+// sureParts returns the parts that run whatever the timing. A kill may cut off the last phase.
+func (h history) sureParts() []string {
+	if h.route == "restart" {
+		h.phases[2] = nil
+	}
+	return h.parts()
+}
+
 // coveringHistories returns a fixed, short list of histories that has every pair on every route.
 func coveringHistories() (chosen []history) {
 	const choices = 300
 	for route := range routes {
 		var added []pairs // what each choice would add
 		for i := range choices {
-			added = append(added, pairsOf(generate(i*len(routes)+route).parts()))
+			added = append(added, pairsOf(generate(i*len(routes)+route).sureParts()))
 		}
 		for {
 			best := 0
@@ -84,7 +92,7 @@ func printCoverage(results []*application) {
 			}
 			if histories++; a.verified {
 				passed++
-				maps.Copy(covered, pairsOf(a.parts()))
+				maps.Copy(covered, pairsOf(slices.Concat(a.features, a.played)))
 				maps.Copy(effective, pairsOf(slices.Concat(a.features, a.effective)))
 			}
 		}

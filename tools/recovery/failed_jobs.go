@@ -46,7 +46,7 @@ func (a *application) requeue(r *rand.Rand) (found bool) {
 		if found = true; a.nearLimit() {
 			a.expire()
 		}
-		if a.requeueRange(g, partition, jobs[0].offset, jobs[len(jobs)-1].offset+1) == len(jobs) {
+		if n, _ := a.requeueRange(g, partition, jobs[0].offset, jobs[len(jobs)-1].offset+1); n == len(jobs) {
 			for _, j := range jobs {
 				j.replace(dead, ready)
 			}
@@ -59,16 +59,16 @@ func (a *application) requeue(r *rand.Rand) (found bool) {
 }
 
 // requeueRange returns the number of requeued jobs. The broker may refuse those that would displace other messages.
-func (a *application) requeueRange(g *group, partition uint32, base, next int64) int {
+func (a *application) requeueRange(g *group, partition uint32, base, next int64) (requeued int, full bool) {
 	n, err := a.admin.RequeueDead(a.ctx, g.name, a.name, partition, base, next)
-	refused := a.nearLimit() && errors.Is(err, pulsemq.ErrStorageFull) || a.compacts && errors.Is(err, pulsemq.ErrInvalidRequest)
-	if !refused {
+	full = a.nearLimit() && errors.Is(err, pulsemq.ErrStorageFull)
+	if superseded := a.compacts && errors.Is(err, pulsemq.ErrInvalidRequest); !full && !superseded {
 		check(err)
 	}
 	if a.nearLimit() {
 		time.Sleep(2 * backgroundInterval) // the worker is slower than retention
 	}
-	return n
+	return n, full
 }
 
 // discard drops some of a group's failed jobs.

@@ -161,7 +161,7 @@ func (g *group) refilter(filter string, drop bool) {
 			j.allow(ready)
 		case !selected && drop && j.waits():
 			j.add(absent)
-		case !selected && drop && j.allows(ready):
+		case !selected && (drop || g.filter.allows(absent)) && j.allows(ready): // it may be recovered as the first filter
 			j.allow(absent)
 		}
 	}

@@ -64,7 +64,7 @@ func TestFixedSeedsCoverEveryPairOnEveryRoute(t *testing.T) {
 		missing := possiblePairs()
 		for _, h := range histories {
 			if h.route == r.name {
-				covered := pairsOf(h.parts())
+				covered := pairsOf(h.sureParts())
 				maps.DeleteFunc(missing, func(pair [2]string, _ bool) bool { return covered[pair] })
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -21,20 +22,18 @@ func (a *application) verify(keepsOffsets bool) {
 	for _, g := range a.groups {
 		a.drainWaiting(found, g)
 	}
-	// The disk is measured while only the oldest dead jobs are left, because old data is the hardest to free.
 	for _, g := range a.groups {
 		for _, letter := range a.deadLetters(g) {
 			found.add(g.jobName(letter.job.message), deadLettered)
 		}
-		a.drainDead(found, g, !a.deletesUnfinished)
 	}
 	var diskUse *failure
 	if a.deletes && slices.Contains(a.effective, "burst") {
+		// The disk is measured while only the oldest dead jobs are left, because they can hold back newer data.
+		a.drainDead(found, !a.deletesUnfinished)
 		diskUse = try(a.checkDiskUse)
 	}
-	for _, g := range a.groups {
-		a.drainDead(found, g, false)
-	}
+	a.drainDead(found, false)
 	if f := cmp.Or(a.facts.compare(found), diskUse); f != nil {
 		panic(f)
 	}
@@ -219,24 +218,42 @@ func (a *application) drainWaiting(found observed, g *group) {
 	})
 }
 
-// drainDead requeues and acks a group's dead jobs for as long as the broker accepts any.
-func (a *application) drainDead(found observed, g *group, keepOldest bool) {
-	for {
-		requeued := 0
-		for _, p := range a.describeQueue(g) {
-			if keepOldest && p.Dead > 1 {
-				requeued += a.requeueRange(g, p.Partition, p.LowOffset+1, math.MaxInt64)
-			} else if !keepOldest && p.Dead > 0 {
-				requeued += a.requeueRange(g, p.Partition, 0, math.MaxInt64)
+// drainDead requeues and acks the dead jobs, except those that a compacted topic refuses. A requeue stops when
+// the topic is full, and continues once all groups have caught up.
+func (a *application) drainDead(found observed, keepOldest bool) {
+	for last, more := time.Now(), true; more; {
+		more = false
+		for _, g := range a.groups {
+			requeued := 0
+			for _, p := range a.describeQueue(g) {
+				if p.Dead == 0 {
+					continue
+				}
+				base := int64(0)
+				if keepOldest {
+					base = p.LowOffset + 1
+				}
+				n, full := a.requeueRange(g, p.Partition, base, math.MaxInt64)
+				requeued, more = requeued+n, more || full || n > 0
 			}
+			if requeued == 0 {
+				continue
+			}
+			for _, other := range a.groups {
+				// On a compacted topic, one requeued job can replace another.
+				expectsMore := func() bool { return other == g && requeued > 0 && !a.compacts }
+				a.drain(found, other, expectsMore, func(*pulsemq.QueueMessage, *job) string {
+					if other != g {
+						return ready
+					}
+					requeued--
+					return dead
+				})
+			}
+			last = time.Now()
 		}
-		if requeued == 0 {
-			return
+		if time.Since(last) > patience {
+			fail("stuck requeue", "the topic has no room for dead jobs, although no job is waiting")
 		}
-		// On a compacted topic, one requeued job can replace another.
-		a.drain(found, g, func() bool { return requeued > 0 && !a.compacts }, func(*pulsemq.QueueMessage, *job) string {
-			requeued--
-			return dead
-		})
 	}
 }

@@ -152,7 +152,8 @@ func (a *application) finish(r *rand.Rand) bool { return a.finishAll(pick(r, ack
 
 func (a *application) finishAll(o outcome) (ran bool) {
 	for _, g := range a.groups {
-		if slices.ContainsFunc(g.jobs, func(j *job) bool { return j.waits() || j.may(unscanned) }) {
+		// Jobs that were requeued for other groups take room until this group has skipped them.
+		if a.nearLimit() || slices.ContainsFunc(g.jobs, func(j *job) bool { return j.waits() || j.may(unscanned) }) {
 			a.retryNow(g)
 			ran = a.runJobs(g, always(o)) || ran
 		}
