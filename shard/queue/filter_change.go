@@ -20,6 +20,7 @@ type filterHistory struct {
 	written    window.Filters // the window's list once the ops in flight are stored
 	applied    string         // the setting that the selector was made for
 	unfiltered bool           // the group was last seen without a filter or a history
+	keeps      bool           // the group was last seen with filter.backlog=keep
 }
 
 // loadFilters is called when the group's windows are new to it.
@@ -39,7 +40,10 @@ func (q *queueGroup) syncFilters() {
 		p.shard.levelEnabled(core.LevelOperations)
 	if stores {
 		list = q.changedFilters()
-		h.unfiltered, drops = len(list) == 0, len(list) > 1 && q.settings.FilterBacklog == core.FilterBacklogDrop
+		// The setting stays after a drop. Dropping again would skip the dead jobs that were requeued since.
+		requested := h.keeps || len(h.list) == 0 || h.list[len(h.list)-1].Text != q.settings.Filter
+		h.keeps = q.settings.FilterBacklog != core.FilterBacklogDrop
+		h.unfiltered, drops = len(list) == 0, len(list) > 1 && requested && !h.keeps
 	}
 	if h.applied != q.settings.Filter || !slices.Equal(list, h.list) {
 		h.list = list

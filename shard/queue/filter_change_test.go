@@ -69,6 +69,24 @@ func TestOperatorDropsTheOldFiltersBacklog(t *testing.T) {
 	}
 }
 
+func TestAnEarlierDropSkipsNoRequeuedJob(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		n, id, w := idleQueue(t, "key=a")
+		produce(n, id, proto.CodecNone, "aa")
+		failJobs(n, id, 0, 2, 0)
+		alter(n, "filter=key=b", "filter.backlog=drop")
+		endDead(w, proto.SettlementRequeue, 0, 1, 1)
+		if restart {
+			shardtest.PowerLoss(n)
+		} else {
+			alter(n, "queue.max.deliveries=9")
+		}
+		if got := runAll(w, "aa"); got['a'] != 1 {
+			t.Errorf("restart %t: got %v, want the requeued job", restart, got)
+		}
+	}
+}
+
 func TestFirstFilterKeepsTheBacklogOfAGroupThatHasRun(t *testing.T) {
 	for finished, want := range []int{0, 2999} {
 		n, id, w := idleQueue(t, "")
