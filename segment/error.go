@@ -43,6 +43,8 @@ type CorruptError struct {
 	Start core.Offset
 	Next  core.Offset // half open: [Start, Next)
 	Cause error
+	// DiskError is set if the disk returned an error instead of wrong data. A later read may succeed.
+	DiskError bool
 }
 
 func (e *CorruptError) Error() string {

@@ -163,7 +163,8 @@ func (d *diskRead) indexLoaded(err error) {
 		// reader can skip ahead.
 		d.reads.log.Error("a segment's index could not be built", "file", d.segment.path, "error",
 			err)
-		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err})
+		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err,
+			DiskError: errors.Is(err, format.ErrUnreadable)})
 		return
 	}
 	if err != nil {
@@ -306,7 +307,7 @@ func (d *diskRead) fail() {
 	}
 	d.reads.log.Error("a read failed", "file", d.segment.path, "position", d.start, "error", d.err)
 	d.finish(&CorruptError{Start: d.read.Next, Next: d.offsetAfter(d.start + int64(d.length)),
-		Cause: d.err})
+		Cause: d.err, DiskError: true})
 }
 
 // collectFrames collects the requested batches from the buffer's frames. It returns true if the

@@ -45,6 +45,7 @@ func (s *consumer) reserve(v *level, span window.Span) *grant {
 
 // ReadDone leases the records that the store has read.
 func (g *grant) ReadDone(r *segment.Read) {
+	g.consumer.queue.retries.observe(r)
 	s, q, p := g.consumer, g.consumer.queue, g.consumer.queue.partition
 	switch {
 	case p.Retired || g.level.removed || s.Ended:
@@ -304,6 +305,10 @@ func (g *grant) drop() {
 func (g *grant) Failed(err *proto.Error) {
 	s, q := g.consumer, g.consumer.queue
 	if d := err.Damage; err.Code == proto.CodeCorruptRecord && d != nil {
+		if q.retriesRead(&g.Read) {
+			g.drop()
+			return
+		}
 		for from := max(g.span.Base, d.BaseOffset); ; {
 			base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(g.span.Next, d.NextOffset))
 			if base >= end {
