@@ -12,7 +12,7 @@ import { calls, commands } from '../protocol/tables.js';
 import { optional } from '../waiting.js';
 import { Malformed, Reader, Writer } from '../wire.js';
 
-const clientVersion = '0.5.0';
+const clientVersion = '0.6.0';
 const magic = 0x504d5131;
 const headerBytes = 14;
 const answerBit = 0x80;
