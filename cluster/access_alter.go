@@ -52,6 +52,10 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 	if err := m.Allowed(c); err != nil {
 		return nil, false, err
 	}
+	// Only stored ACLs imply changes, so the feature level allows those too.
+	if c.Changes, err = m.access.Expand(&c.Alteration); err != nil {
+		return nil, false, err
+	}
 	if n := len(c.changes()); n > accessAlterBytesMax {
 		return nil, false, proto.CodeInvalidRequest.Errorf(
 			"the changes total %d bytes, but the limit is %d: split them into several requests", n,

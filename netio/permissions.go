@@ -262,15 +262,23 @@ func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right
 		on = "the cluster"
 	}
 	denied := c.Permissions().Denies(resource, name, permission)
+	needed := permission
 	if permission = access.GrantFor(resource, permission); denied {
 		if on += ": an ACL denies it"; permission == proto.RightConsume {
 			on += ", on this topic or on one whose failed jobs it can receive"
 		}
 		return c.denial(access.Object(resource, name), permission, on)
 	}
+	// An ACL can give a part of a grantable permission, so name the part that is missing.
+	switch {
+	case needed == access.DescribeConfigs:
+		on += "; reading settings needs that grant or a DescribeConfigs ACL, which Read and Describe don't include"
+	case needed == proto.RightOperate && c.May(resource, name, access.DescribeCluster):
+		on += "; a Describe ACL is not enough for monitoring: run pulsectl grant operate"
+	}
 	// Clients look up a topic before they use it, so both producers and consumers are denied the
 	// "see" permission first. Name the permissions that they really need.
-	if resource == proto.ResourceTopic && permission == proto.RightSee {
+	if resource == proto.ResourceTopic && permission == proto.RightSee && needed != access.DescribeConfigs {
 		on += "; sending messages needs produce and reading them needs consume, and both include see"
 	}
 	if resource == proto.ResourceTransaction && permission == proto.RightSee {

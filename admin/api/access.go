@@ -71,7 +71,7 @@ type PrincipalPath struct {
 // PrincipalChange is a set of changes to a principal. They are applied atomically.
 type PrincipalChange struct {
 	Grant    []string `json:"grant,omitempty" maxItems:"400" doc:"Roles (role:viewer) and permissions (produce on topic:orders.*) to grant."`
-	Revoke   []string `json:"revoke,omitempty" maxItems:"400" doc:"Roles and permissions to revoke."`
+	Revoke   []string `json:"revoke,omitempty" maxItems:"400" doc:"Roles and permissions to revoke. The equivalent ACLs are deleted too."`
 	Disabled *bool    `json:"disabled,omitempty"`
 }
 
@@ -103,14 +103,9 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	}
 	reported := Access{Caller: d.Caller, Complete: d.Complete, Principals: []Principal{}}
 	for _, p := range d.Principals {
-		if p.Name == access.Default { // see GET /quotas
-			continue
+		if p.Name != access.Default { // see GET /quotas
+			reported.Principals = append(reported.Principals, describePrincipal(&p))
 		}
-		one := Principal{Name: p.Name, Disabled: p.Disabled, Roles: p.Roles}
-		for _, g := range p.Grants {
-			one.Grants = append(one.Grants, grantOf(&g))
-		}
-		reported.Principals = append(reported.Principals, one)
 	}
 	policy, err := access.NewPolicy(d.Principals)
 	if err != nil {
@@ -128,24 +123,28 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	return reported, nil
 }
 
+func describePrincipal(e *access.Entry) Principal {
+	p := Principal{Name: e.Name, Disabled: e.Disabled, Roles: e.Roles}
+	for _, g := range e.Grants {
+		p.Grants = append(p.Grants, grantOf(&g))
+	}
+	return p
+}
+
 func grantOf(g *access.Grant) Grant {
 	return Grant{g.Right.String(), g.Resource.String(), g.Name, g.Prefix, access.GrantText(g)}
 }
 
 // findPrincipal serves as the dry run of a change: it fails if the caller lacks permission.
 func findPrincipal(ctx context.Context, c *caller, name string) (Principal, error) {
-	reported, err := getAccess(ctx, c, nil)
-	if err == nil && !reported.Complete {
-		err = pulsemq.ErrNotAllowed.Errorf(
-			"%s does not have the secure permission on the cluster", reported.Caller)
-	}
-	if err != nil {
+	policy, err := wholePolicy(ctx, c)
+	switch {
+	case err != nil:
 		return Principal{}, err
-	}
-	for _, p := range reported.Principals {
-		if p.Name == name {
-			return p, nil
-		}
+	case policy.HasOnlyACLs(name):
+		return Principal{Name: name}, nil
+	case policy.Entry(name) != nil && name != access.Default:
+		return describePrincipal(policy.Entry(name)), nil
 	}
 	return Principal{}, problemf(http.StatusNotFound, "principal %.100q does not exist", name)
 }
@@ -176,7 +175,7 @@ func createRole(ctx context.Context, c *caller, in *struct{ Body NewRole }) (Pri
 func alterPrincipal(ctx context.Context, c *caller, in *struct {
 	PrincipalPath
 	Body PrincipalChange
-}) (*struct{}, error) {
+}) (*accessChanged, error) {
 	revoked, revokeErr := grantChanges(in.Body.Revoke, proto.AccessOpRevoke, proto.AccessOpUnassign)
 	granted, grantErr := grantChanges(in.Body.Grant, proto.AccessOpGrant, proto.AccessOpAssign)
 	if err := cmp.Or(revokeErr, grantErr); err != nil {
@@ -194,7 +193,7 @@ func alterPrincipal(ctx context.Context, c *caller, in *struct {
 	for i := range changes {
 		changes[i].Principal = in.Principal
 	}
-	return nil, c.Admin().AlterAccess(ctx, changes...)
+	return alterAccess(ctx, c, changes)
 }
 
 func grantChanges(texts []string, withPermission, ofRole proto.AccessOp) ([]pulsemq.AccessChange, error) {

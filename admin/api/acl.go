@@ -14,7 +14,7 @@ import (
 // ACLChange is a set of changes to ACLs. They are applied atomically, deletions first.
 type ACLChange struct {
 	Create []operate.ACL `json:"create,omitempty" maxItems:"500" doc:"ACLs to store. Those that exist already are ignored."`
-	Delete []operate.ACL `json:"delete,omitempty" maxItems:"500" doc:"ACLs to delete. Each must match a stored ACL exactly."`
+	Delete []operate.ACL `json:"delete,omitempty" maxItems:"500" doc:"ACLs to delete. Each must match a stored ACL exactly. The equivalent grant is revoked too."`
 }
 
 func (a *API) aclRoutes() {
@@ -35,10 +35,10 @@ func listACLs(ctx context.Context, c *caller, in *struct {
 	return listOf(items), err
 }
 
-func alterACLs(ctx context.Context, c *caller, in *struct{ Body ACLChange }) (_ *struct{}, err error) {
-	var stored []pulsemq.ACL
+func alterACLs(ctx context.Context, c *caller, in *struct{ Body ACLChange }) (_ *accessChanged, err error) {
+	policy := access.Empty
 	if len(in.Body.Delete) > 0 {
-		if stored, err = c.Admin().ACLs(ctx); err != nil {
+		if policy, err = wholePolicy(ctx, c); err != nil {
 			return nil, err
 		}
 	}
@@ -51,7 +51,7 @@ func alterACLs(ctx context.Context, c *caller, in *struct{ Body ACLChange }) (_ 
 		op := proto.AccessOpAddACL
 		if i < len(in.Body.Delete) {
 			op = proto.AccessOpRemoveACL
-			if !slices.Contains(stored, acl) { // success would suggest that the access is gone
+			if !policy.HasACL(acl) { // success would suggest that the access is gone
 				return nil, problemf(http.StatusNotFound, "the ACL %.400q does not exist", access.ACLText(&acl))
 			}
 		} else if err := operate.CheckACLMatches(acl); err != nil {
@@ -62,5 +62,5 @@ func alterACLs(ctx context.Context, c *caller, in *struct{ Body ACLChange }) (_ 
 	if len(changes) == 0 {
 		return nil, operate.Inputf("nothing to change: set create or delete")
 	}
-	return nil, c.Admin().AlterAccess(ctx, changes...)
+	return alterAccess(ctx, c, policy.RevokingGrants(changes))
 }

@@ -25,3 +25,27 @@ func TestACLsAreManagedOverHTTP(t *testing.T) {
 	ops.expect(`PATCH /acls {"delete":[`+deny+`]}`, "204")
 	shop.expect(send, "200")
 }
+
+func TestRemovingAccessCoversGrantsAndACLs(t *testing.T) {
+	t.Parallel()
+	const (
+		allow = `{"principal":"User:shop","effect":"allow","operation":"write","resource":"topic","name":"t"}`
+		send  = `POST /topics/t/messages {"messages":[{}]}`
+	)
+	ops := withLogins(t).as("ops", secret)
+	ops.expect(`POST /topics {"name":"t"}`, "201")
+	ops.expect(`PATCH /acls {"create":[`+allow+`]}`, "204")
+	shop := ops.as("shop", decode[Secret](ops, `POST /users/shop/rotate {"execute":true}`).Secret)
+
+	for _, removal := range []string{`PATCH /principals/user:shop {"revoke":["produce on topic:t"]}`,
+		`PATCH /acls {"delete":[` + allow + `]}`} {
+		ops.expect(`PATCH /acls {"create":[`+allow+`]}`, "204")
+		ops.expect(`PATCH /principals/user:shop {"grant":["produce on topic:t","produce on topic:*"]}`, "204")
+		if r := ops.try(removal); r.Code != 204 || r.Header.Get("Still-Allowed-By") != "grant produce on topic:* to user:shop" {
+			t.Errorf("%s: got %v with %v, want only the wider grant", removal, r, r.Header)
+		}
+		shop.expect(send, "200")
+		ops.expect(`PATCH /principals/user:shop {"revoke":["produce on topic:*"]}`, "204")
+		shop.expect(send, "403")
+	}
+}

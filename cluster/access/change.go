@@ -37,6 +37,7 @@ type Alteration struct {
 	Changes []proto.AccessChange
 
 	MetadataEpoch uint64 // the epoch that the client has seen; not stored
+	Exact         bool   // the changes imply no others (see Expand); not stored
 }
 
 // Level returns the feature level that is needed to store the alteration.
@@ -83,8 +84,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	if n := len(a.Changes); n == 0 || n > ChangesMax {
 		return nil, invalid("the request has %d changes, but must have 1 to %d", n, ChangesMax)
 	}
-	d := draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool)}
-	d.entries = slices.Clone(p.entries)
+	d := p.newDraft(a)
 	if p == Empty {
 		d.key = a.Key
 	}
@@ -122,6 +122,12 @@ type draft struct {
 	alteration *Alteration
 	copied     map[*Entry]bool
 	wanted     map[ACL]bool // the ACLs to add (true) and to remove (false)
+}
+
+func (p *Policy) newDraft(a *Alteration) *draft {
+	d := &draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool), wanted: make(map[ACL]bool)}
+	d.entries = slices.Clone(p.entries)
+	return d
 }
 
 // MustBeCreated reports whether a principal is a user or a role, which must be created before use.

@@ -197,7 +197,7 @@ func (f *accessFile) plan(p *access.Policy, prune bool) []proto.AccessChange {
 		return prune && !acl.Deny && p.Entry(name) != nil && f.entries[name] == nil && !access.BuiltIn(name)
 	})
 	narrowing, widening := f.planACLs(remaining, prune)
-	return slices.Concat(narrowing, planAccess(p, f.entries, prune), widening)
+	return p.KeepingACLs(slices.Concat(narrowing, planAccess(p, f.entries, prune), widening))
 }
 
 // planAccess lists the changes needed to reach the desired state. Roles are created before they are

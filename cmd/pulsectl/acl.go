@@ -18,7 +18,7 @@ import (
 func newACL(s *session) *cobra.Command {
 	return parentCommand("acl", "Manage Kafka-style ACLs, including deny rules", newACLList(s),
 		newACLChange(s, "create", proto.AccessOpAddACL, "Create an ACL"),
-		newACLChange(s, "delete", proto.AccessOpRemoveACL, "Delete the ACL that matches exactly"))
+		newACLChange(s, "delete", proto.AccessOpRemoveACL, "Delete the ACL that matches exactly, and the equivalent grant"))
 }
 
 func (s *session) storedACLs(ctx context.Context) (acls []access.ACL, err error) {
@@ -76,17 +76,21 @@ func newACLChange(s *session, verb string, op proto.AccessOp, short string) *cob
 			if err != nil {
 				return usagef("%v", err)
 			}
+			changes := []proto.AccessChange{{Op: op, ACL: &acl}}
 			if op == proto.AccessOpRemoveACL {
-				stored, err := s.storedACLs(cmd.Context())
+				p, err := s.wholePolicy(cmd.Context())
 				if err != nil {
 					return err
 				}
-				if !slices.Contains(stored, acl) { // success would suggest that the access is gone
+				if !p.HasACL(acl) { // success would suggest that the access is gone
 					return fmt.Errorf("the ACL %q does not exist; to see the ACLs, run pulsectl access acl list",
 						access.ACLText(&acl))
 				}
+				changes = p.RevokingGrants(changes)
 			}
-			err = s.alterAccess(cmd.Context(), proto.AccessChange{Op: op, ACL: &acl})
+			if err = s.alterAccess(cmd.Context(), changes...); err == nil {
+				s.warnIfStillAllowed(cmd.Context(), changes[:1])
+			}
 			if err == nil && op == proto.AccessOpAddACL && acl.Deny && acl.Resource == proto.ACLResourceTopic {
 				s.warnBeyondDeny(cmd.Context(), &acl)
 			}

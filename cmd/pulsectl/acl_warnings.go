@@ -64,3 +64,21 @@ func (s *session) warnIfDenied(ctx context.Context, a *pulsemq.Admin, changes []
 		}
 	}
 }
+
+// warnIfStillAllowed lists the grants and ACLs that still give the access that changes have removed.
+func (s *session) warnIfStillAllowed(ctx context.Context, changes []proto.AccessChange) {
+	if !slices.ContainsFunc(changes, access.RemovesAccess) {
+		return
+	}
+	p, err := s.wholePolicy(ctx)
+	if err != nil {
+		fmt.Fprintf(s.err, "warning: the change was made, but the search for other rules that give the same access failed: %v\n", err)
+		return
+	}
+	for _, c := range changes {
+		principal, _ := access.ChangedPrincipal(&c)
+		for _, rule := range p.StillAllowing(c) {
+			fmt.Fprintf(s.err, "warning: %s still has access through another rule: %s\n", principal, rule)
+		}
+	}
+}

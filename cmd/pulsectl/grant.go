@@ -32,6 +32,12 @@ func newGrant(s *session) *cobra.Command {
 func newRevoke(s *session) *cobra.Command {
 	cmd := newGrantChange(s, "from", proto.AccessOpRevoke, proto.AccessOpUnassign,
 		"Revoke permissions or a role from a principal")
+	cmd.Long = cmd.Short + `.
+
+Revoking a permission also deletes the equivalent ACL. If another grant or ACL still gives
+the permission, a warning names it.
+
+` + permissionsHelp
 	cmd.Example = "  pulsectl revoke produce 'orders.*' --from shop"
 	return cmd
 }
@@ -63,7 +69,10 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 				changes = append(changes,
 					proto.AccessChange{Op: ofGrant, Principal: principal, Grant: g})
 			}
-			return s.alterAccess(cmd.Context(), changes...)
+			if err = s.alterAccess(cmd.Context(), changes...); err == nil {
+				s.warnIfStillAllowed(cmd.Context(), changes)
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&principal, whom, "", "the `principal` whose permissions change")

@@ -44,7 +44,7 @@ components:
           maxItems: 500
           type: array
         delete:
-          description: ACLs to delete. Each must match a stored ACL exactly.
+          description: ACLs to delete. Each must match a stored ACL exactly. The equivalent grant is revoked too.
           items:
             $ref: "#/components/schemas/ACL"
           maxItems: 500
@@ -2334,7 +2334,7 @@ components:
           maxItems: 400
           type: array
         revoke:
-          description: Roles and permissions to revoke.
+          description: Roles and permissions to revoke. The equivalent ACLs are deleted too.
           items:
             type: string
           maxItems: 400
@@ -3930,6 +3930,11 @@ paths:
       responses:
         "204":
           description: No Content
+          headers:
+            Still-Allowed-By:
+              schema:
+                description: Up to five other grants and ACLs that still give the removed access, separated by semicolons.
+                type: string
         default:
           content:
             application/problem+json:
@@ -5353,6 +5358,11 @@ paths:
       responses:
         "204":
           description: No Content
+          headers:
+            Still-Allowed-By:
+              schema:
+                description: Up to five other grants and ACLs that still give the removed access, separated by semicolons.
+                type: string
         default:
           content:
             application/problem+json:

@@ -92,7 +92,7 @@ func (s *session) applyEdit(edit *accessEdit, done func(failed map[string]*proto
 func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Error)) {
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
-		Changes: changes}
+		Changes: changes, Exact: true} // a filter has already selected both grants and ACLs
 	rand.Read(a.Key[:])
 	if !s.mayApply(changes) { // lost by an earlier step
 		next(errClusterNotAllowed)

@@ -21,43 +21,9 @@ type operationSet int32
 
 func (s operationSet) has(o kmsg.ACLOperation) bool { return o >= 0 && o < 31 && s&(1<<o) != 0 }
 
-// aclMapping maps a permission to its Kafka operations.
-type aclMapping struct {
-	permission proto.Right
-	operations operationSet
-}
-
-const (
-	operationsDescribe operationSet = 1<<kmsg.ACLOperationDescribe | 1<<kmsg.ACLOperationDescribeConfigs
-	// operationsManage are the operations of the manage permission on a topic.
-	operationsManage operationSet = 1<<kmsg.ACLOperationCreate | 1<<kmsg.ACLOperationDelete |
-		1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationAlterConfigs
-)
-
-var aclPermissions = map[proto.Resource][]aclMapping{
-	proto.ResourceTopic: {
-		{proto.RightSee, operationsDescribe},
-		{proto.RightConsume, 1 << kmsg.ACLOperationRead},
-		{proto.RightProduce, 1 << kmsg.ACLOperationWrite},
-		{proto.RightManage, operationsManage},
-	},
-	proto.ResourceGroup: {
-		{proto.RightSee, operationsDescribe},
-		{proto.RightJoin, 1 << kmsg.ACLOperationRead},
-		{proto.RightManage, 1 << kmsg.ACLOperationDelete},
-	},
-	// Kafka has no operation for aborting another client's transaction. ALTER stands for it.
-	proto.ResourceTransaction: {
-		{proto.RightSee, 1 << kmsg.ACLOperationDescribe},
-		{proto.RightProduce, 1 << kmsg.ACLOperationWrite},
-		{proto.RightManage, 1 << kmsg.ACLOperationAlter},
-	},
-	proto.ResourceCluster: {
-		{proto.RightOperate, operationsDescribe},
-		{proto.RightManage, 1 << kmsg.ACLOperationAlter},
-		{proto.RightSecure, 1 << kmsg.ACLOperationAlter},
-	},
-}
+// operationsManage are the operations of the manage permission on a topic.
+const operationsManage operationSet = 1<<kmsg.ACLOperationCreate | 1<<kmsg.ACLOperationDelete |
+	1<<kmsg.ACLOperationAlter | 1<<kmsg.ACLOperationAlterConfigs
 
 // aclTarget is a principal and the resources that its ACLs or grants apply to.
 type aclTarget struct {
@@ -109,21 +75,15 @@ func targetOf(a *access.ACL) (aclTarget, *proto.Error) {
 		t.name, t.prefix = "", true
 	}
 	if problem := access.GrantProblem(t.change(proto.AccessOpGrant,
-		aclPermissions[t.resource][0].permission).Grant); problem != "" {
+		permissionsOf(t.resource, kmsg.ACLOperationDescribe)[0]).Grant); problem != "" {
 		return t, invalidACL("%s", problem)
 	}
 	return t, nil
 }
 
-// permissionsOf returns the permissions that a Kafka operation stands for. The result for ALL omits
-// the "see" permission, because the other permissions imply it.
-func permissionsOf(resource proto.Resource, operation kmsg.ACLOperation) (permissions []proto.Right) {
-	for _, r := range aclPermissions[resource] {
-		if r.operations.has(operation) || operation == kmsg.ACLOperationAll && r.permission != proto.RightSee {
-			permissions = append(permissions, r.permission)
-		}
-	}
-	return permissions
+// permissionsOf returns the permissions that a Kafka operation stands for.
+func permissionsOf(resource proto.Resource, operation kmsg.ACLOperation) []proto.Right {
+	return access.EquivalentPermissions(resource, proto.ACLOperation(operation))
 }
 
 // permissionsFor returns the permissions to grant for an operation. The requested argument holds

@@ -247,3 +247,24 @@ func BenchmarkACLs(b *testing.B) {
 		}
 	}
 }
+
+func TestADeniedDescribeConfigsNamesItsOperation(t *testing.T) {
+	b := newACLBench(t, accesstest.ACLs("allow User:admin read on topic:orders"))
+	got := ask(b, &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}}, &kmsg.DescribeConfigsResponse{}).Resources[0]
+	if text := textOf(got.ErrorMessage); !strings.Contains(text, "DescribeConfigs ACL") {
+		t.Errorf("got %q, want the missing ACL", text)
+	}
+}
+
+func TestDeletingAllKeepsAStoredACLForOneOperation(t *testing.T) {
+	b := newACLBench(t, accesstest.ACLs("allow User:a read on group:g"), access.Entry{Name: "user:a", Grants: []access.Grant{
+		{Right: proto.RightJoin, Resource: proto.ResourceGroup, Name: "g"},
+		{Right: proto.RightManage, Resource: proto.ResourceGroup, Name: "g"}}})
+	m := deleteAll(new("User:a"))
+	m.Filters[0].Operation = kmsg.ACLOperationAll
+	ask(b, m, &kmsg.DeleteACLsResponse{})
+	if changes, err := b.view.policy.Expand(b.seen[0].Body.(*access.Alteration)); len(changes) != 2 {
+		t.Errorf("got %d changes and %v, want only the two revocations", len(changes), err)
+	}
+}

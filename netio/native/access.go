@@ -23,7 +23,12 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
 		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch}
 	rand.Read(a.Key[:])
-	if s.locksOut(a) {
+	// The shard expands the changes again, because this node's policy may be out of date.
+	expected := *a
+	if changes, e := r.Policy().Expand(a); e == nil {
+		expected.Changes = changes
+	}
+	if s.locksOut(&expected) {
 		s.reject(id, proto.CodeInvalidRequest.Errorf(
 			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
 			netio.SocketName))
@@ -39,7 +44,7 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	}
 	s.conn.BeginAccessChange()
 	s.trackChange(id, &change{"users or grants were changed",
-		[]any{"changes", accessChanges(m.Changes)}})
+		[]any{"changes", accessChanges(expected.Changes)}})
 }
 
 // locksOut reports whether a change would leave nobody who can manage users. This check only guards
