@@ -41,6 +41,10 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			show(s.configsOf(requested.ResourceType, requested.ResourceName))
 			continue
 		}
+		if e := s.checkOldMirror(requested.ConfigNames); e != nil {
+			show(nil, e)
+			continue
+		}
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
 		p.shareGroup(access.DescribeConfigs, group, func(_ *mail.Response, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {

@@ -14,6 +14,10 @@ func (s *session) describeDeadLetters(id uint64, p []byte) {
 		s.reject(id, proto.AsError(err))
 		return
 	}
+	if e := s.checkOldBackup(m.TopicID); e != nil {
+		s.reject(id, e)
+		return
+	}
 	s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.CommittedOffset{Message: m})
 }
 

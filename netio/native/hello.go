@@ -41,8 +41,8 @@ func (s *session) hello(id uint64, p []byte) {
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.clientName = m.ClientName
 		s.conn.DetectProxy()
-		s.predatesTransactions = len(m.Commands) > 0 && !slices.ContainsFunc(m.Commands,
-			func(c proto.CommandRange) bool { return c.Command == proto.CommandInitTransaction })
+		s.predatesTransactions = predates(&m, proto.CommandInitTransaction)
+		s.predatesArchives = predates(&m, proto.CommandExportJobs)
 		s.state = stateOpen
 		r.Stats.Handshakes++
 	}
@@ -69,6 +69,12 @@ func (s *session) hello(id uint64, p []byte) {
 		WindowBytes:    uint64(s.window.granted),
 		WindowRequests: uint32(settings.WindowRequests),
 	}))
+}
+
+// predates reports whether a client has listed its commands, and lacks the given one.
+func predates(m *proto.HelloRequest, command proto.Command) bool {
+	return len(m.Commands) > 0 &&
+		!slices.ContainsFunc(m.Commands, func(c proto.CommandRange) bool { return c.Command == command })
 }
 
 // endHello rejects a HELLO. It closes the connection if the HELLO is the connection's first or is

@@ -43,7 +43,9 @@ type session struct {
 	clientName string // as reported in HELLO
 	// predatesTransactions is set if the client listed its commands in HELLO, and INIT_TRANSACTION is not one.
 	predatesTransactions bool
-	opened               int64 // Reactor.Uptime
+	// predatesArchives is the same for EXPORT_JOBS.
+	predatesArchives bool
+	opened           int64 // Reactor.Uptime
 
 	in       parser
 	inFlight pendingTable
