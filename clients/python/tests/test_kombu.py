@@ -372,9 +372,14 @@ def kill_and_await_disconnect(broker: Broker, connection: Any) -> None:
 
 @pytest.mark.parametrize(
     "settings",
-    [{}, {"task_publish_retry": False, "broker_transport_options": {"delivery_timeout": WAIT}}],
+    [
+        {},
+        {"task_publish_retry_policy": {"max_retries": 10}},
+        {"task_publish_retry_policy": {"max_retries": None}},
+        {"task_publish_retry": False, "broker_transport_options": {"delivery_timeout": WAIT}},
+    ],
 )
-def test_a_publish_waits_for_a_restart_by_default_or_with_a_delivery_timeout(
+def test_a_publish_waits_for_a_restart_with_enough_retries_or_a_delivery_timeout(
     broker: Broker, settings: dict[str, Any]
 ) -> None:
     with Celery(broker=f"mq://{broker.address}", set_as_current=False) as app:

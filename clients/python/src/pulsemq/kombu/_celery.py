@@ -16,7 +16,7 @@ from pulsemq._tasks import log
 
 DRIVER_TYPE = "pulsemq"
 
-Retries = Literal["default", "custom", "off"]
+Retries = Literal["enough", "few", "off"]
 
 _observers: set[Callable[..., None]] = set()
 
@@ -24,6 +24,7 @@ _observers: set[Callable[..., None]] = set()
 def publish_retries() -> Retries:
     """Return the retry settings of the task that the calling thread is sending, if there is one.
 
+    "few" means fewer retries than Celery's default, so the caller wants to fail sooner.
     Neither Kombu nor a signal passes on retry=False, so this reads the arguments of Celery's call.
     """
     frame = inspect.currentframe()
@@ -33,13 +34,14 @@ def publish_retries() -> Retries:
     ):
         frame = frame.f_back
     if not frame:
-        return "default"
+        return "enough"
     call = frame.f_locals
     default = sys.modules["celery.app.defaults"].DEFAULTS["task_publish_retry_policy"]
     configured, given = call.get("default_policy") or default, call.get("retry_policy") or {}
-    if not call.get("retry", True) or {**configured, **given}.get("max_retries") == 0:
+    limit = {**configured, **given}.get("max_retries")  # None retries forever
+    if not call.get("retry", True) or limit == 0:
         return "off"
-    return "custom" if given or configured != default else "default"
+    return "few" if limit is not None and limit < default["max_retries"] else "enough"
 
 
 def extend_worker() -> None:

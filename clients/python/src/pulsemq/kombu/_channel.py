@@ -113,8 +113,8 @@ class Channel(StdChannel):  # type: ignore[misc]
     ) -> T:
         """Wait for work, also through an outage, unless a task's retry settings say otherwise."""
         connection = self._open(consuming=consuming)
-        retries = "default" if connection.settings.delivery_timeout_given else publish_retries()
-        if retries != "default":
+        retries = "enough" if connection.settings.delivery_timeout_given else publish_retries()
+        if retries != "enough":
             work = partial(_unless_unreachable, work)
         if retries == "off":  # a retry after this timeout could store the task twice
             timeout = timeout or connection.settings.connect_timeout
