@@ -32,6 +32,9 @@ jobs:
       - uses: actions/setup-go@v5
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains
+      - if: matrix.target == 'release release-check'
+        uses: actions/setup-node@v4
+        with: {node-version: 24, check-latest: true} # release-check runs npm stage
       - if: matrix.conda
         uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages

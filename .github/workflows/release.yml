@@ -43,6 +43,8 @@ jobs:
         with: {go-version: 1.26.x, check-latest: true}
       - run: make vulncheck MODULES=.
       - uses: ./.github/actions/toolchains
+      - uses: actions/setup-node@v4
+        with: {node-version: 24, check-latest: true} # release-check runs npm stage
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo apt-get -qq update && sudo apt-get -qq install --no-install-recommends mmdebstrap debian-archive-keyring doxygen
       - run: sudo --preserve-env env "PATH=$PATH" make release release-check
@@ -86,7 +88,7 @@ jobs:
 
       - if: matrix.part == 'node'
         uses: actions/setup-node@v4
-        with: {node-version: 24} # its npm supports trusted publishing
+        with: {node-version: 24, check-latest: true} # its npm supports staged and trusted publishing
       - if: matrix.part == 'node'
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
@@ -112,8 +114,9 @@ jobs:
           NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
         run: deploy/publish dotnet
 
+  # The site doesn't wait for the uploads, so one registry's failure can't hold it back.
   site:
-    needs: publish
+    needs: [ci, build]
     runs-on: ubuntu-24.04
     environment: github-pages
     permissions:

@@ -108,12 +108,40 @@ func (f *fixture) publish(part string, packages int) {
 	}
 }
 
-func TestNode(t *testing.T) {
+// Like npm, the mock lets a token stage a version, but not publish it.
+func TestNodeIsStagedWithAToken(t *testing.T) {
 	f := newFixture(t)
 	t.Setenv("npm_config_registry", f.url)
 	t.Setenv("NPM_TOKEN", "secret")
-	f.HandleFunc("PUT /pulsemq", func(w http.ResponseWriter, r *http.Request) {
+	f.HandleFunc("GET /-/stage", func(w http.ResponseWriter, r *http.Request) {
+		if len(f.stored) == 0 {
+			http.NotFound(w, r)
+		} else {
+			fmt.Fprintf(w, `{"total": 1, "items": [{"packageName": "pulsemq", "version": %q}]}`, core.Release)
+		}
+	})
+	f.HandleFunc("POST /-/stage/package/pulsemq", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer secret" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		w.WriteHeader(f.store("pulsemq", true))
+		fmt.Fprint(w, `{"stageId": "1"}`)
+	})
+	f.publish("node", 1)
+}
+
+func TestNodeIsPublishedByATrustedPublisher(t *testing.T) {
+	f := newFixture(t)
+	t.Setenv("npm_config_registry", f.url)
+	t.Setenv("NPM_TOKEN", "")
+	t.Setenv("GITHUB_ACTIONS", "true")
+	t.Setenv("NPM_ID_TOKEN", "identity")
+	f.HandleFunc("POST /-/npm/v1/oidc/token/exchange/package/pulsemq", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"token": "trusted"}`)
+	})
+	f.HandleFunc("PUT /pulsemq", func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "Bearer trusted" {
 			w.WriteHeader(http.StatusUnauthorized)
 		} else if status := f.store("pulsemq", true); status == http.StatusConflict {
 			http.Error(w, `{"error": "You cannot publish over the previously published versions"}`, http.StatusForbidden)
