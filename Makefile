@@ -172,13 +172,16 @@ vulncheck: ## Look for known vulnerabilities in the Go dependencies; needs the i
 generate: ## Regenerate all generated files: codecs, protocol docs, docs/CONFIG.md
 	$(call each,go generate ./...)
 
+.PHONY: cross-build
+cross-build: ## Compile the released programs for every platform of a release
+	@"$(ROOT)/deploy/cross-build"
+
 .PHONY: cross
-cross: ## Build and vet for linux amd64 and arm64, and for macOS
+cross: cross-build ## Build and vet for linux amd64 and arm64, and for macOS
 	@for target in linux/amd64 linux/arm64 darwin/arm64 darwin/amd64; do for module in $(MODULES); do \
 		echo "== $$target $$module"; \
 		(cd "$(ROOT)/$$module" && export CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/} && go build ./... && go vet ./...) || exit 1; \
 	done; done
-	@echo "== windows/amd64 pulsectl" && cd "$(ROOT)" && GOOS=windows go build -o /dev/null ./cmd/pulsectl
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for a while: make fuzz FOR=10m

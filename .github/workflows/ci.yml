@@ -32,6 +32,7 @@ jobs:
           - deploy-check
           - upgrade-check
           - install-check
+          - cross-build
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade check builds earlier releases
