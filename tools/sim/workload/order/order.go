@@ -15,7 +15,7 @@ import (
 // Run tests a queue group's settings on a topic with priorities, on one or more nodes. The
 // group first works through faults. After healing, it is paused, given a backlog followed by urgent
 // records, and resumed during an outage of its workers' dependency. Finally, a single key fails.
-// The checks are in order_audit.go.
+// The checks are in check.go.
 type Run struct {
 	*client.Cluster
 	topic *client.Topic

@@ -15,7 +15,7 @@ import (
 )
 
 // Run tests request/reply on one or more nodes. Requesters share a reply topic and a queue
-// group responds, both using the Go client's reply package. The checks are in request_audit.go.
+// group responds, both using the Go client's reply package. The checks are in check.go.
 type Run struct {
 	*requestLedger
 	replies    *client.Topic
