@@ -427,7 +427,7 @@ func TestSettingsChangeWakesAnIdleLog(t *testing.T) {
 		r.tick(10e9)
 	}
 	if o.log.listed.active {
-		t.Skip("the log is not at rest")
+		t.Fatal("the log did not become idle")
 	}
 	lo := o.log.options
 	lo.RetentionBytes = 100 << 10

@@ -127,7 +127,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 		Sequence: 1})
 	a := n.One(second)
 	if fault.Hits() == 0 {
-		t.Skip("the engine did not sync a segment for this write")
+		t.Fatal("the large batch caused no fsync of its segment, so no write failed")
 	}
 	if a.Err == nil || !errors.Is(a.Err, proto.ErrStorageError) || !a.Err.Retriable() {
 		t.Fatalf("answer %+v", a)
@@ -221,7 +221,7 @@ func TestFullDisk(t *testing.T) {
 		}
 	}
 	if fault.Hits() == 0 {
-		t.Skip("the engine did not allocate")
+		t.Fatal("no segment was allocated, so the disk was never full")
 	}
 	if !full {
 		t.Error("a full disk was never told")

@@ -201,7 +201,7 @@ func TestCommitAfterAFailedWrite(t *testing.T) {
 				n.Clock.Advance(time.Second)
 			}
 			if fault.Hits() == 0 {
-				t.Skip("the engine did not sync a segment for this write")
+				t.Fatal("the large batch caused no fsync of its segment, so no write failed")
 			}
 			failed := false
 			for _, a := range n.Responses() {

@@ -311,6 +311,7 @@ func TestLeasesAreGrantedRoundRobin(t *testing.T) {
 // Raising the topic's durability can lower the high watermark. If that happens while a delivery is
 // being read, the records above the new high watermark are not leased until later.
 func TestLeasesInFlightRespectARaisedDurability(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	n := shardtest.New(t, 1)
 	topic := n.Create("jobs", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID
@@ -329,7 +330,7 @@ func TestLeasesInFlightRespectARaisedDurability(t *testing.T) {
 	raised.Config.Durability = core.DurabilitySync
 	n.Configure(id, &raised)
 	if p.HighWatermark() != 1 {
-		t.Skipf("the engine has synced up to %d", p.HighWatermark())
+		t.Fatalf("the high watermark is %d, want it lowered to 1", p.HighWatermark())
 	}
 	g.ReadDone(&g.Read)
 	n.Turn()

@@ -12,7 +12,7 @@ import (
 func TestMutantsMatchTheSource(t *testing.T) {
 	root, err := overlay.Root(t.Context())
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	source, err := overlay.Read(root)
 	if err != nil {

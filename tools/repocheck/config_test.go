@@ -47,9 +47,6 @@ func TestProtocolListsTopicKeys(t *testing.T) {
 // group.Field of a variable or field named for the group, or is the default of a
 // topic key.
 func TestEveryKeyIsUsed(t *testing.T) {
-	if !exists("cmd/pulsemq/broker.go") {
-		t.Skip("there is no broker yet that could use the keys")
-	}
 	used := make(map[string]bool)
 	for _, name := range files(t, ".go") {
 		inCore := strings.HasPrefix(name, "core/")
