@@ -18,6 +18,9 @@ STATICCHECK := go tool -modfile="$(ROOT)/tools/lint/go.mod" staticcheck
 # Checks use the flags of the build, so that they share its compiled packages.
 AS_BUILT := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
 
+# go test, with an audit of the tests that the target skips.
+GO_TEST = "$(ROOT)/tools/test/go-test" $@
+
 # $(call each,COMMAND) runs COMMAND in every module and fails at the end if it failed in one.
 each = @failed=; for module in $(MODULES); do echo "== $@ $$module"; \
 	(cd "$(ROOT)/$$module" && $(1)) || failed="$$failed $$module"; done; \
@@ -92,7 +95,7 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) sim SEED=$(SEED) WORKLOADS=transactions,tiering,queues,kafka RUNS=200 NODES=3
 	for nodes in 1 3; do $(MAKE) sim SEED=$(SEED) WORKLOADS=any RUNS=1000 NODES=$$nodes SIMFLAGS=-memory || exit 1; done
 	$(MAKE) chaos SEED=$(SEED)
-	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
+	cd "$(ROOT)" && PULSEMQ_NETWORK_SEED=$(SEED) $(GO_TEST) -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
 
 # The values of memory.limit to test, in MiB.
@@ -101,7 +104,7 @@ LIMITS ?= 256 1024
 .PHONY: memory-limit
 memory-limit: ## Overload each use of a broker's memory tenfold, under a watchdog: make memory-limit LIMITS=256 ONLY=together
 	@cd "$(ROOT)" && $(AS_BUILT) MEMORY_LIMITS="$(LIMITS)" \
-		go test -count=1 -v -timeout 3h -run 'TestMemoryLimit//$(ONLY)' ./tools/abuse/memory
+		$(GO_TEST) -count=1 -v -timeout 3h -run 'TestMemoryLimit//$(ONLY)' ./tools/abuse/memory
 
 # Where SeaweedFS and rclone are kept between runs.
 SEAWEEDFS ?= $(ROOT)/bin/seaweedfs
@@ -111,7 +114,7 @@ remote: ## Test tiered storage against SeaweedFS and rclone, two real S3 servers
 	@[ -x "$(SEAWEEDFS)/bin/weed" ] && [ -x "$(SEAWEEDFS)/bin/rclone" ] || \
 		micromamba create -y -q -p "$(SEAWEEDFS)" -c conda-forge seaweedfs rclone >/dev/null
 	@cd "$(ROOT)" && $(AS_BUILT) PULSEMQ_WEED="$(abspath $(SEAWEEDFS))/bin/weed" \
-		PULSEMQ_RCLONE="$(abspath $(SEAWEEDFS))/bin/rclone" go test -count=1 -p 1 -parallel 4 -run '$(ONLY)' ./tools/remote ./tools/tiering
+		PULSEMQ_RCLONE="$(abspath $(SEAWEEDFS))/bin/rclone" $(GO_TEST) -count=1 -p 1 -parallel 4 -run '$(ONLY)' ./tools/remote ./tools/tiering
 
 .PHONY: sdks
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
@@ -123,7 +126,7 @@ site: ## Build the documentation site into bin/site and check its links; needs m
 
 .PHONY: tutorial-check
 tutorial-check: ## Follow the first-worker tutorial in every language
-	@cd "$(ROOT)" && $(AS_BUILT) TUTORIAL_LANGUAGES=python,java,node go test -count=1 ./examples
+	@cd "$(ROOT)" && $(AS_BUILT) TUTORIAL_LANGUAGES=python,java,node $(GO_TEST) -count=1 ./examples
 
 .PHONY: sdk-installs
 sdk-installs: ## Package each SDK, install it into an empty project and run its quick start: make sdk-installs ONLY=node
@@ -136,18 +139,18 @@ KAFKA_CLIENTS ?= $(ROOT)/bin/kafka
 .PHONY: kafka
 kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make kafka ONLY=Smoke/sarama
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 45m -run '$(ONLY)' .
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" $(GO_TEST) -count 1 -timeout 45m -run '$(ONLY)' .
 
 .PHONY: kafka-check
 kafka-check: ## Run a part of franz-go's own tests against a broker, reads from the bucket, and a migration and ACL comparison with a real Kafka
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -run 'SuiteOfFranzGo|MigrationFromKafka|OffloadedRecords|ACLDecisions' .
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" $(GO_TEST) -count 1 -run 'SuiteOfFranzGo|MigrationFromKafka|OffloadedRecords|ACLDecisions' .
 
 .PHONY: kafka-suites
 kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
 	@cd "$(ROOT)/tools/kafka" && go mod download && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" PULSEMQ_BIN="$(ROOT)/bin/pulsemq" \
-		go test -exec ./isolated -count 1 -timeout 3h -parallel 6 -run 'SuiteOf$(ONLY)' . -suites
+		$(GO_TEST) -exec ./isolated -count 1 -timeout 3h -parallel 6 -run 'SuiteOf$(ONLY)' . -suites
 
 .PHONY: vet
 vet: ## Check the formatting of the Go code and run go vet
@@ -218,7 +221,7 @@ LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/p
 .PHONY: test-arm
 test-arm: ## Run the quick tests of the lock-free packages for arm64, under qemu-user: make test-arm ONLY=./ring
 	@cd "$(ROOT)" && $(AS_BUILT) GOARCH=arm64 RAPID_SEED=1 \
-		go test -short -skip '^TestSystem|UseHugePages' -exec qemu-aarch64 $(or $(ONLY),$(LOCK_FREE))
+		$(GO_TEST) -short -skip '^TestSystem|UseHugePages' -exec qemu-aarch64 $(or $(ONLY),$(LOCK_FREE))
 
 .PHONY: mutants
 mutants: ## Remove safety rules one at a time and expect their tests to fail: make mutants ONLY=journal
@@ -273,20 +276,20 @@ console-check: ## Lint the web console and test it in Chromium
 
 .PHONY: upgrade-check
 upgrade-check: ## Upgrade a data directory from each earlier release, roll it back, and run a sample of its tests
-	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
 
 .PHONY: compatibility
 compatibility: ## Run the scripts and SDK scenarios of earlier releases against this build: make compatibility ONLY=0.3/scripts
-	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -v -timeout 1h -run 'EarlierTests/$(ONLY)' ./tools/upgrade -releases releases.txt -all
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -v -timeout 1h -run 'EarlierTests/$(ONLY)' ./tools/upgrade -releases releases.txt -all
 
 .PHONY: upgrade-cluster
 upgrade-cluster: ## Upgrade and roll back clusters under load, while nodes are killed and cut off: make upgrade-cluster SEED=7
 	@echo "make upgrade-cluster SEED=$(SEED) repeats these faults"
-	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 40m -run TestClusterUpgrade ./tools/upgrade -releases releases.txt -cluster-seed $(SEED)
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 40m -run TestClusterUpgrade ./tools/upgrade -releases releases.txt -cluster-seed $(SEED)
 
 .PHONY: install-check
 install-check: ## Install the programs and the Go SDK with go install and go get, and use them
-	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 30m ./tools/repocheck/install
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 30m ./tools/repocheck/install
 
 .PHONY: deploy-check
 deploy-check: ## Test the image, packages, systemd unit, chart and alert rules: make deploy-check ONLY=chart
@@ -315,7 +318,7 @@ release: ## Build the binaries, packages, image, chart and SDKs into bin/release
 release-check: ## Install everything in bin/release as a user would, run the quick starts, and upload to mock registries; needs root
 	@"$(ROOT)/deploy/test/release"
 	@"$(ROOT)/clients/check-installs"
-	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -exec 'unshare --net' ./tools/publish -release "$(ROOT)/bin/release"
+	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -exec 'unshare --net' ./tools/publish -release "$(ROOT)/bin/release"
 
 .PHONY: clean
 clean: ## Remove build output, but not data directories

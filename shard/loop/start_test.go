@@ -233,7 +233,7 @@ func eachDisk(t *testing.T, run func(t *testing.T, open func() (Disks, func())))
 			run(t, func() (Disks, func()) {
 				dataDir, err := disk.Open(dir, kind)
 				if err != nil {
-					t.Skip(err)
+					t.Skipf("the disk driver is unavailable: %v", err)
 				}
 				return NewDirDisks(dataDir, nil), func() {
 					if err := dataDir.Close(); err != nil {
