@@ -77,6 +77,38 @@ func TestALatePlanDoesNotOverrideAnOperator(t *testing.T) {
 	}
 }
 
+// crowdedWorkers rejects jobs while another periodic job fills the queue.
+type crowdedWorkers struct {
+	heldWorkers
+	full     bool
+	rejected int
+}
+
+func (c *crowdedWorkers) Submit(j core.Job) bool {
+	if c.full {
+		c.rejected++
+		return false
+	}
+	return c.heldWorkers.Submit(j)
+}
+
+func TestReplicasMoveAlthoughTheWorkersAreBusyWheneverPlanningIsDue(t *testing.T) {
+	w, workers := newWorld(t, 1, 3), &crowdedWorkers{full: true}
+	w.topic("t", 1, 1)
+	w.until(50, "the partition is served", w.served)
+	w.c.Workers = workers
+	w.apply(&cluster.NodeDrain{Node: 1, Drain: true})
+	for range 200 {
+		before := workers.rejected
+		w.step()
+		workers.finish()
+		workers.full = workers.rejected == before // there is room only in the step after a rejection
+	}
+	if left := w.m.Node(1).Replicas; left > 0 || workers.rejected == 0 {
+		t.Errorf("the drained node has %d replicas after %d rejected jobs, want none after at least one", left, workers.rejected)
+	}
+}
+
 func TestBalancingWaitsForReportsAndEndsAlthoughTrafficShifts(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.topic("t", 24, 2)

@@ -161,3 +161,17 @@ func TestAFollowerThatMayHaveLostEntriesIsNotInSync(t *testing.T) {
 	d.settle()
 	want("after it has caught up", true)
 }
+
+// A follower that stopped acknowledging entries that it has accepted would use up its link's credit.
+func TestASuspectKeepsAcknowledgingWhenItLearnsItsLeadersEnd(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	s.produce(2)
+	s.until("replication", s.same)
+	p := s.nodes[1].partition()
+	p.Suspect = true
+	end := p.log.Last().Index
+	p.SetCatchUpTarget(p.Promise.Epoch, end+1)
+	if _, acked := p.Ack(p.log); acked != end || p.catchUpTarget == 0 {
+		t.Errorf("the follower acknowledges index %d and has target %d, want index %d and a target", acked, p.catchUpTarget, end)
+	}
+}

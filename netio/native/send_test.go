@@ -457,6 +457,27 @@ func TestDrainWithHeartbeat(t *testing.T) {
 	}
 }
 
+// twoNodeView is the view of a cluster, in which the groups topic may exist before this node knows it.
+type twoNodeView struct{ core.View }
+
+func (twoNodeView) Brokers() []core.Broker { return []core.Broker{{ID: 1}, {ID: 2}} }
+
+func TestDrainRespondsOnceToAHeartbeatThatWaitsForTheGroupsTopic(t *testing.T) {
+	b := newBench(t, benchOptions{})
+	view := *b.view
+	view.epoch++
+	b.views.Publish(twoNodeView{&view})
+	b.reactor.Refresh()
+	s, c := b.connect()
+	b.receive(s, proto.AppendFrame(nil, 7, &proto.HeartbeatRequest{Group: "g", MemberID: "m"}))
+	if len(s.creating) != 1 {
+		t.Fatalf("the heartbeat did not wait for the topic, and got %v", frames(t, c.sent))
+	}
+	b.reactor.Drain()
+	b.run()
+	wantError(t, frames(t, c.sent), 7, proto.CodeShuttingDown)
+}
+
 // A consumer that is catching up may have credit for hours of pushes. A shutdown stops them.
 func TestDrainEndsPushes(t *testing.T) {
 	b := newBench(t, benchOptions{})

@@ -71,3 +71,17 @@ func TestADeposedCoordinatorServesNoStableFetch(t *testing.T) {
 	n.Until("the response", func() bool { return fetch() != nil })
 	shardtest.WantCode(t, fetch().Err, proto.CodeNotLeader)
 }
+
+// In a cluster, the member may have its assignment from this coordinator's successor.
+func TestHeartbeatWithANewerAssignmentIsRetriableOnlyInACluster(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Create("orders", 1)
+	n.Groups()
+	joined := n.Join("g", "a", "", "orders")
+	want := proto.CodeInvalidRequest
+	if shardtest.Clustered() {
+		want = proto.CodePartitionUnavailable
+	}
+	_, err := n.Heartbeat("g", "a", joined.MemberEpoch, joined.Assignment.Version+100)
+	shardtest.WantCode(t, err, want)
+}

@@ -7,6 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -84,6 +86,26 @@ func TestKafkaFetchOfAllOffsetsAfterALeaderChange(t *testing.T) {
 		t.Fatalf("got %+v, want one successful response", responses)
 	}
 	expect(t, "offsets", len(b.Offsets), 2)
+}
+
+// Omitting the partition would tell the client that the group has never committed there.
+func TestKafkaFetchOfAllOffsetsReportsAPartitionThatCannotBeOpened(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a test cluster starts only once it leads every partition")
+	n := newKafkaNode(t, 2)
+	shardtest.ProduceN(n.Node, n.topic.Partitions[1].ID, 1, 1, 200<<10) // creates a segment
+	n.offsets(mail.OffsetsCommit, "", -1, 7, 1)
+	n.Stop()
+	fs := n.Disks[0].Dir.FS.Crash(1, mem.CrashOptions{})
+	fs.Inject(&mem.Fault{Path: format.PartitionDir(n.topic.ID, 1) + "/*", Count: -1})
+	unopened := 0
+	n.OpenFailed = func(error) { unopened++ }
+	n.Restart(fs)
+	expect(t, "partitions that could not be opened", unopened, 1)
+
+	got := n.offsets(mail.OffsetsFetchAll, "", 0)
+	if len(got) != 2 || got[0].Offset != 7 || got[1].Number != 1 || got[1].Code == proto.CodeNone {
+		t.Errorf("got %+v, want offset 7 for partition 0 and an error for partition 1", got)
+	}
 }
 
 func TestKafkaOffsetDelete(t *testing.T) {

@@ -34,6 +34,8 @@ type Node struct {
 	// PlannedReplica, if set, is a node to which every partition is being copied at startup. The
 	// partitions are then recovered as if another replica could repair them.
 	PlannedReplica core.NodeID
+	// OpenFailed, if set, gets the error of each partition that can't be opened. Otherwise the test fails.
+	OpenFailed func(error)
 	// Alerts counts the lost data that the shards have reported.
 	Alerts map[port.Loss]uint64
 
@@ -129,7 +131,12 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 				placements[i].Target = []core.NodeID{nodeID, n.PlannedReplica}
 			}
 		}
-		m.Open(placements, func(err error) { n.T.Fatal(err) })
+		m.Open(placements, func(err error) {
+			if n.OpenFailed == nil {
+				n.T.Fatal(err)
+			}
+			n.OpenFailed(err)
+		})
 	}
 	for _, m := range n.Machines {
 		err := m.Serve(func(id core.PartitionID) bool {

@@ -40,7 +40,7 @@ type mutant struct {
 var areas = map[string][]mutant{
 	"acknowledgment": acknowledgment, "recovery": recovery, "replication": replication,
 	"cluster": cluster, "queues": queues, "transactions": transactions, "tiering": tiering,
-	"restore": restore, "mirroring": mirroring, "pressure": pressure,
+	"restore": restore, "mirroring": mirroring, "pressure": pressure, "regressions": regressions,
 }
 
 // allMutants returns the mutants of every area.

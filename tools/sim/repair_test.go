@@ -445,3 +445,32 @@ func TestPeersRestoreAJournalWriteWhoseHeaderIsBeyondRepair(t *testing.T) {
 		}
 	})
 }
+
+// After a quarantine, the metadata log no longer starts at its first entry, so it needs a state file.
+func TestANodeFetchesItsMetadataAgainIfTheStateFileIsMissing(t *testing.T) {
+	withRepairScene(t, 3, func(s *repairScene) {
+		s.produce(1)
+		n := s.replicas()[1]
+		restart := func(extension string, corrupt func(name string) error) {
+			s.Sleep(80e9) // an idle metadata log moves from the journal to a segment
+			s.stop(n)
+			names, err := fault.MetadataFiles(n.Files, ".")
+			s.must(err)
+			for _, name := range names {
+				if path.Ext(name) == extension {
+					s.must(corrupt(name))
+				}
+			}
+			n.Corrupted = true
+			s.start(n)
+			s.expectAll()
+		}
+		restart(format.LogExtension, func(name string) error {
+			return fault.Overwrite(n.Files, name, 0, bytes.Repeat([]byte{0xff}, format.FileHeaderBytes+core.DiskAlignment)...)
+		})
+		restart(format.StateExtension, func(name string) error { return n.Files.Remove(name) })
+		if got := s.count("cannot open the metadata log"); got != 2 {
+			t.Errorf("%d startups could not open the metadata log, want 2", got)
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package main
+
+// regressions undo fixes for the bugs that tools/sim/kept_test.go lists.
+var regressions = []mutant{
+	{
+		Name:  "rollback-keeps-read-frames",
+		Rule:  "A rollback never overwrites frames that a reader holds.",
+		Find:  "c.readTo > c.used || l.replica",
+		Put:   "l.replica",
+		Tests: []string{"TestRollbackKeepsTheBatchesThatAReaderHolds"},
+	},
+	{
+		Name:  "append-evicts-blocks",
+		Rule:  "An append that gets no buffer evicts enough of the cache to free a whole block.",
+		Find:  "s.evict(evictBatchBytes)\n\t\t\tif slab =",
+		Put:   "if slab =",
+		Tests: []string{"TestAppendEvictsAWholeBlockForASmallBuffer"},
+	},
+	{
+		Name:  "offsets-of-unopened-partitions",
+		Rule:  "A list of a group's offsets includes the partitions that could not be opened.",
+		Find:  "m.progress.ListOffsets(r, unknown)",
+		Put:   "m.progress.ListOffsets(r, nil)",
+		Tests: []string{"TestKafkaFetchOfAllOffsetsReportsAPartitionThatCannotBeOpened"},
+	},
+	{
+		Name:  "planning-is-resubmitted",
+		Rule:  "The controller submits a rejected planning job again in its next step.",
+		Find:  "p.submitted = c.Workers.Submit(p)",
+		Put:   "if p.submitted = c.Workers.Submit(p); !p.submitted {\nc.planning = nil\n}",
+		Tests: []string{"TestReplicasMoveAlthoughTheWorkersAreBusyWheneverPlanningIsDue"},
+	},
+	{
+		Name:  "suspect-keeps-matched-entries",
+		Rule:  "A suspect replica keeps acknowledging the entries that it has accepted.",
+		Find:  "s.catchUpTarget = end + 1",
+		Put:   "s.catchUpTarget, s.matched = end+1, 0",
+		Tests: []string{"TestASuspectKeepsAcknowledgingWhenItLearnsItsLeadersEnd"},
+	},
+	{
+		Name:  "reduced-base-keeps-entries",
+		Rule:  "A leader keeps an entry that a replaced node may have helped commit.",
+		Find:  "if p.baseReduced && (",
+		Put:   "if false && (",
+		Tests: []string{"TestUnreadableEntryIsKeptIfAReducedBaseMayHaveACopy"},
+	},
+	{
+		Name:  "lost-state-does-not-serve",
+		Rule:  "A replica that has lost state does not serve while another may be intact.",
+		Find:  "case r.awaitsWholeState():\n\t\tr.handOverLostState()",
+		Put:   "case false:\n\t\tr.handOverLostState()",
+		Tests: []string{"TestAReplicaThatHasLostStateWaitsForAnIntactOne"},
+	},
+	{
+		Name:  "drain-forgets-parked-requests",
+		Rule:  "A request that a shutdown has rejected does not resume once its topic exists.",
+		Find:  "delete(s.creating, id)",
+		Put:   "",
+		Tests: []string{"TestDrainRespondsOnceToAHeartbeatThatWaitsForTheGroupsTopic"},
+	},
+	{
+		Name:  "deposed-heartbeat-is-retriable",
+		Rule:  "A heartbeat with a successor's assignment gets a retriable error.",
+		Find:  "b.Applied > member.Version && c.shard().Options.Cluster != nil",
+		Put:   "false",
+		Tests: []string{"TestHeartbeatWithANewerAssignmentIsRetriableOnlyInACluster"},
+	},
+	{
+		Name:  "follower-reads-see-settings",
+		Rule:  "A follower's readers use the topic's current durability.",
+		Find:  "p.Topic = topic\n\t\tp.Advanced(p.Log)",
+		Put:   "",
+		Tests: []string{"TestFollowerReadsUseTheCurrentDurability"},
+	},
+	{
+		Name:  "rollback-redirects-follower-reads",
+		Rule:  "A follower that loses a write sends its readers to the leader.",
+		Find:  "m.counts.RolledBack++\n\tr.stopFollowerReads()",
+		Put:   "m.counts.RolledBack++",
+		Tests: []string{"TestAFollowerThatLosesAWriteRedirectsItsReaders"},
+	},
+	{
+		Name:  "shutdown-fails-commit-waiters",
+		Rule:  "A shutdown fails the deliveries and commits that still wait for a quorum.",
+		Find:  "m.replicas.failUncommitted()",
+		Put:   "",
+		Tests: []string{"TestShutdownFailsEverythingThatWaitsForAQuorum"},
+	},
+	{
+		Name:  "metadata-without-state-is-fetched",
+		Rule:  "A node fetches the metadata if its log has lost its state file.",
+		Find:  "errors.Is(err, segment.ErrStateMissing)",
+		Put:   "false",
+		Tests: []string{"TestANodeFetchesItsMetadataAgainIfTheStateFileIsMissing"},
+	},
+}
