@@ -8,11 +8,11 @@ import (
 // Batches pile up for a partition that is unavailable, and the table has no room for all of them. The
 // outbox therefore moves the newest entries of the longest backlog to an index, which is a record in
 // the log, and keeps one entry for that index. An index may list other indexes. When the index is next
-// in line for its partition, its entries move back to the table (ADR 91).
+// in line on its route, its entries move back to the table (ADR 91).
 
 const (
 	// An outbox may have entriesPerPartition entries for each partition of the topic, and a number of
-	// extra ones. With more than spillExtra of them, some partition has a backlog that an index
+	// extra ones. With more than spillExtra of them, some route has a backlog that an index
 	// shortens. At outboxExtra, no more messages are released until the outbox has shrunk.
 	entriesPerPartition = 2
 	spillExtra          = 1_024
@@ -32,10 +32,12 @@ func (o *outbox) spill(target *core.Topic) {
 		return
 	}
 	backlog := o.longestBacklog()
-	if len(backlog) <= entriesPerPartition {
+	if len(backlog) < 2 {
 		return
 	}
-	backlog = backlog[max(1, len(backlog)-indexEntriesMax):] // the first may be in flight
+	if len(backlog) > 2 { // the first is needed soon
+		backlog = backlog[max(1, len(backlog)-indexEntriesMax):]
+	}
 	var entries, ops state.Ops
 	index := backlog[0]
 	index.Count = 0
@@ -56,17 +58,23 @@ func (o *outbox) spill(target *core.Topic) {
 	}
 }
 
-// longestBacklog returns the committed entries of the partition that has the most.
+// longestBacklog returns the committed entries of the route that has the most, except one that is being delivered.
 func (o *outbox) longestBacklog() (backlog []state.Staged) {
-	var longest core.PartitionNumber
-	counts := map[core.PartitionNumber]int{}
+	waits := func(s state.Staged) bool {
+		d := o.busy[routeOf(s)]
+		return s.Offset < o.committedEnd && (d == nil || d.Offset != s.Offset)
+	}
+	var longest route
+	counts := map[route]int{}
 	for _, s := range o.table.Outbox {
-		if counts[s.Partition]++; counts[s.Partition] > counts[longest] {
-			longest = s.Partition
+		if r := routeOf(s); waits(s) {
+			if counts[r]++; counts[r] > counts[longest] {
+				longest = r
+			}
 		}
 	}
 	for _, s := range o.table.Outbox {
-		if s.Partition == longest && s.Offset < o.committedEnd {
+		if routeOf(s) == longest && waits(s) {
 			backlog = append(backlog, s)
 		}
 	}

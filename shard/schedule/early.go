@@ -82,7 +82,7 @@ func (r *releaser) takeEarly(now int64) {
 	default:
 		r.content.decode(e.found)
 		r.content.Timestamp = max(0, now)
-		r.stage.add(&r.content)
+		r.stage.add(&r.content, state.LaneDelayed)
 		if e.exact {
 			r.change.ops.CancelOne(e.found.Offset)
 		} else {

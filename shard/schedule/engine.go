@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/cron"
@@ -35,8 +34,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	e.recurring = recurring{writer: w, expressions: map[*state.Recurring]*cron.Expression{}}
 	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring, lister: &e.lister,
 		stage: stage{writer: w, outbox: &e.outbox}, next: state.End.Due}
-	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]*delivery{},
-		yielded: map[core.PartitionNumber]int64{}}
+	e.outbox = outbox{writer: w, busy: map[route]*delivery{}, yielded: map[route]int64{}}
 	e.lister = lister{writer: w, in: &e.intake, flusher: &e.flusher, stage: &e.releaser.stage}
 	w.step = e.run
 	w.wake()

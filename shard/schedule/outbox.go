@@ -19,15 +19,31 @@ const (
 )
 
 // outbox sends batches of due messages to their partitions once the batches are committed. It uses
-// the same path as dead-lettered messages. Each partition gets one batch at a time, in order,
-// because a partition treats any sequence number below its latest as a duplicate.
+// the same path as dead-lettered messages. Each route has one batch in flight at a time, in order,
+// because a partition treats any sequence number below a producer's latest as a duplicate.
 type outbox struct {
 	*writer
 	deliveries []*delivery
-	busy       map[core.PartitionNumber]*delivery // the deliveries by partition
-	// yielded holds the time at which a stalled partition last had to make room for others. A partition
-	// is removed when it accepts a batch.
-	yielded map[core.PartitionNumber]int64
+	busy       map[route]*delivery
+	// yielded holds the time at which a stalled route last had to make room for others. A route
+	// is removed when one of its batches is accepted.
+	yielded map[route]int64
+}
+
+// route is one lane to one partition.
+type route struct {
+	partition core.PartitionNumber
+	lane      state.Lane
+}
+
+func routeOf(s state.Staged) route { return route{s.Partition, s.Lane} }
+
+// occupies returns a bit for each lane whose later batches must wait for a batch in this lane.
+func occupies(lane state.Lane) uint8 {
+	if lane == state.LaneMixed {
+		return 1<<state.Lanes - 1
+	}
+	return 1 << lane
 }
 
 type delivery struct {
@@ -54,26 +70,27 @@ func (o *outbox) run(target *core.Topic) {
 	}
 }
 
-// start begins a delivery for each partition that has a committed batch. If there are too many such
-// partitions, the stalled ones take turns.
+// start begins a delivery for each route that has a committed batch. If there are too many such
+// routes, the stalled ones take turns.
 func (o *outbox) start() {
 	var waiting []state.Staged
-	seen := map[core.PartitionNumber]bool{}
+	occupied := map[core.PartitionNumber]uint8{}
 	for _, s := range o.table.Outbox {
-		if s.Offset < o.committedEnd && o.busy[s.Partition] == nil && !seen[s.Partition] {
-			seen[s.Partition], waiting = true, append(waiting, s)
+		if s.Offset < o.committedEnd && occupied[s.Partition]&occupies(s.Lane) == 0 && o.busy[routeOf(s)] == nil {
+			waiting = append(waiting, s)
 		}
+		occupied[s.Partition] |= occupies(s.Lane)
 	}
 	if len(o.deliveries)+len(waiting) > deliveriesMax {
 		// The older half always continues, so that even a very slow cluster makes progress.
 		for _, d := range o.deliveries[min(deliveriesMax/2, len(o.deliveries)):] {
 			if !d.done && o.Shard.Now-d.began >= stallTime {
-				d.dropped, o.yielded[d.Partition] = true, o.Shard.Now
+				d.dropped, o.yielded[routeOf(d.Staged)] = true, o.Shard.Now
 			}
 		}
 		o.remove(func(d *delivery) bool { return d.dropped })
 		slices.SortStableFunc(waiting, func(a, b state.Staged) int {
-			return cmp.Compare(o.yielded[a.Partition], o.yielded[b.Partition])
+			return cmp.Compare(o.yielded[routeOf(a)], o.yielded[routeOf(b)])
 		})
 	}
 	for _, s := range waiting[:min(len(waiting), deliveriesMax-len(o.deliveries))] {
@@ -81,20 +98,34 @@ func (o *outbox) start() {
 		if s.Index == 0 {
 			d.reader.admit = d.reserve
 		}
-		o.busy[s.Partition], o.deliveries = d, append(o.deliveries, d)
+		o.busy[routeOf(s)], o.deliveries = d, append(o.deliveries, d)
 	}
 }
 
 // stalled reports whether a partition has not been accepting its batches.
 func (o *outbox) stalled(p core.PartitionNumber) bool {
-	d := o.busy[p]
-	return o.yielded[p] != 0 || d != nil && o.Shard.Now-d.began >= stallTime
+	for lane := range state.Lanes {
+		r := route{p, lane}
+		if d := o.busy[r]; o.yielded[r] != 0 || d != nil && o.Shard.Now-d.began >= stallTime {
+			return true
+		}
+	}
+	return false
+}
+
+// busyPartitions returns how many partitions have a delivery in progress.
+func (o *outbox) busyPartitions() int {
+	partitions := map[core.PartitionNumber]bool{}
+	for _, d := range o.deliveries {
+		partitions[d.Partition] = true
+	}
+	return len(partitions)
 }
 
 func (o *outbox) remove(which func(*delivery) bool) {
 	o.deliveries = slices.DeleteFunc(o.deliveries, func(d *delivery) bool {
 		if which(d) {
-			delete(o.busy, d.Partition)
+			delete(o.busy, routeOf(d.Staged))
 			d.end()
 		}
 		return which(d)
@@ -108,7 +139,7 @@ func (o *outbox) removeDelivered() {
 	for _, d := range o.deliveries {
 		if d.done {
 			ops.Delivered(d.Offset)
-			delete(o.yielded, d.Partition)
+			delete(o.yielded, routeOf(d.Staged))
 		}
 	}
 	if len(ops) == 0 {

@@ -59,11 +59,22 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 		}
 		for ; due <= now && fired < firedMax && !to.full(); due = e.Next(due) {
 			if !denied && (s.CatchUp != proto.CatchUpNone || now-due <= missedAfter.Milliseconds()) {
-				to.add(occurrence(&s.RecurringSchedule, due))
+				to.add(occurrence(&s.RecurringSchedule, due), state.LaneRecurring)
 			}
 			fired++
 		}
 		r.change.ops.Recur(&s.RecurringSchedule, due) // committing this triggers the next step
+	}
+	return next
+}
+
+// nextAfter returns the first time after the given one at which a schedule is due, or cron.Never.
+func (r *recurring) nextAfter(millis int64) int64 {
+	next := cron.Never
+	for _, s := range r.table.Schedules {
+		if s.Message.DueMs > millis {
+			next = min(next, s.Message.DueMs)
+		}
 	}
 	return next
 }

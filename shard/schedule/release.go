@@ -28,6 +28,7 @@ type releaser struct {
 	// When the last round of delivery ran, where the log ended then, and whether the round was
 	// full.
 	lastAt     int64
+	lastMillis int64 // lastAt on the wall clock
 	lastOffset core.Offset
 	lastFull   bool // waiting would not have made it larger
 }
@@ -42,13 +43,14 @@ func (r *releaser) mayStage(target *core.Topic) bool {
 		return true
 	case r.extraEntries(target) >= outboxExtra || outbox[n-1].Offset >= r.committedEnd:
 		return false
-	case len(r.stage.outbox.busy) >= len(target.Partitions) && r.Replica.LacksRoom():
+	case r.Replica.LacksRoom() && r.stage.outbox.busyPartitions() >= len(target.Partitions):
 		return false // the destination may be full too, and other topics need the remaining room
 	}
 	pause := int64(stageWaitMin)
 	if !r.lastFull {
 		pause = min(max(pause, (r.Shard.WallMillis()-outbox[0].Due)/4), stageWaitMax)
 	}
+	pause = min(pause, r.recurring.nextAfter(r.lastMillis)-r.lastMillis) // this adds at most one round per second
 	wait := r.lastAt + pause*int64(time.Millisecond) - r.Shard.Now
 	if wait > 0 && outbox[0].Offset < r.lastOffset {
 		r.wakeIn(wait)
@@ -69,6 +71,7 @@ func (r *releaser) run(target *core.Topic) {
 	}
 	now := r.Shard.WallMillis()
 	r.stage.partitions = uint32(len(target.Partitions))
+	r.stage.useLanes = r.Shard.Ports.View().Level() >= core.LevelRecovery
 	r.stage.skipStalled()
 	nextRecurring := r.recurring.fire(&r.stage, now)
 	r.takeEarly(now)
@@ -79,6 +82,7 @@ func (r *releaser) run(target *core.Topic) {
 	r.consume()
 	if len(r.stage.batches) > 0 {
 		r.lastAt, r.lastOffset, r.lastFull = r.Shard.Now, r.Replica.LogEndOffset(), r.stage.full()
+		r.lastMillis = max(0, now)
 		r.stage.close()
 	}
 	if next := min(r.next, nextRecurring, now+recheckInterval/int64(time.Millisecond)); next > now {
@@ -118,7 +122,7 @@ func (r *releaser) take(until int64) (last state.Position) {
 				break
 			}
 			r.content.decode(m)
-			r.stage.add(&r.content)
+			r.stage.add(&r.content, state.LaneDelayed)
 			last = m.Position
 		}
 		if c != nil {

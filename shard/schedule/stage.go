@@ -18,6 +18,8 @@ const (
 	// The bits of a sequence from eraShift up hold the era, a number that rises whenever the log
 	// may have lost committed entries (see port.EraCounter). Each era has its own producer IDs.
 	eraShift = sequenceBits + producerBits
+	// recurringSeries separates the producer IDs of recurring messages from those of every era's delayed messages.
+	recurringSeries = 1 << 31
 
 	// Schedulers' IDs are within the range reserved for the broker's own producers.
 	producerFirst = core.DeadLetterProducerMin + 1<<(32+producerBits)
@@ -40,11 +42,12 @@ func IsProducer(id core.ProducerID) bool {
 // as duplicates.
 func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequence, era<<eraShift) }
 
-// stage is one round of delivery. It gathers due messages into a batch for each partition.
+// stage is one round of delivery. It gathers due messages into a batch for each route.
 type stage struct {
 	*writer
 	outbox     *outbox
 	partitions uint32 // the topic's partition count
+	useLanes   bool   // the feature level allows lanes other than state.LaneMixed
 	batches    []stagedBatch
 	bytes      int
 	cutShort   bool   // more messages were due, but the time slice ended or the next one didn't fit
@@ -91,18 +94,21 @@ func (s *stage) skipStalled() {
 	}
 }
 
-func (s *stage) add(c *content) {
+func (s *stage) add(c *content, lane state.Lane) {
+	if !s.useLanes {
+		lane = state.LaneMixed
+	}
 	if len(s.batches) == 0 {
 		s.due = proto.ScheduledTransit{FromMs: c.Timestamp, ToMs: c.Timestamp}
 	}
 	widen(&s.due, c.Timestamp)
 	number, i := core.PartitionNumber(s.partitionOf(c)), 0
-	for i < len(s.batches) && s.batches[i].Partition != number {
+	for i < len(s.batches) && routeOf(s.batches[i].Staged) != (route{number, lane}) {
 		i++
 	}
 	if i == len(s.batches) {
 		s.batches = append(s.batches,
-			stagedBatch{Staged: state.Staged{Partition: number, Due: c.Timestamp}})
+			stagedBatch{Staged: state.Staged{Partition: number, Lane: lane, Due: c.Timestamp}})
 	}
 	b := &s.batches[i]
 	if slices.ContainsFunc(c.Headers, isAttribute) {
@@ -126,8 +132,11 @@ func (s *stage) close() {
 		batch, err := b.builder.Build()
 		core.Assert(err == nil, "a staged batch has a record")
 		// A partition has only one scheduler, so other topics' schedulers may use the same IDs.
-		era := uint32(sequence >> eraShift)
-		id := int64(uint32(s.ID)+era)<<producerBits + sequence>>sequenceBits%(1<<producerBits)
+		series := uint32(s.ID) + uint32(sequence>>eraShift)
+		if b.Lane == state.LaneRecurring {
+			series += recurringSeries
+		}
+		id := int64(series)<<producerBits + sequence>>sequenceBits%(1<<producerBits)
 		batch.SetProducer(int64(producerFirst)+id, 0,
 			int32(sequence%(1<<sequenceBits)))
 		batch.MarkStored()

@@ -17,6 +17,27 @@ var pressure = []mutant{
 		Tests: []string{"TestMemoryPressure"},
 	},
 	{
+		Name:  "cron-lane",
+		Rule:  "Cron messages don't wait for deduplication memory.",
+		Find:  "due), state.LaneRecurring)",
+		Put:   "due), state.LaneDelayed)",
+		Tests: []string{"TestCronRunsOnTimeWhileDeduplicationMemoryIsFull"},
+	},
+	{
+		Name:  "cron-producer",
+		Rule:  "Delayed messages that a cron message has overtaken are not dropped as retries.",
+		Find:  "series += recurringSeries",
+		Put:   "series += 0",
+		Tests: []string{"TestCronRunsOnTimeWhileDeduplicationMemoryIsFull"},
+	},
+	{
+		Name:  "cron-ends-pause",
+		Rule:  "A backlog of delayed messages doesn't postpone a cron run.",
+		Find:  "pause = min(pause, r.recurring.nextAfter(r.lastMillis)-r.lastMillis)",
+		Put:   "",
+		Tests: []string{"TestCronRunsOnTimeWhileDeduplicationMemoryIsFull"},
+	},
+	{
 		Name:  "jobs-on-full-nodes",
 		Rule:  "A queue group can have some unfinished jobs even if the memory is full.",
 		Find:  "return max(window.SlotsMin-w.Size(), w.SpareSlots()+",

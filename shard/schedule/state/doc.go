@@ -20,4 +20,5 @@
 //	11 recur       due, next due                                     the schedule's name
 //	12 index       offset, partition, count, due, index, last due
 //	13 copy        from, below, due, offset                          the source's topic ID
+//	14 lane        as for index, then 1 (delayed) or 2 (recurring)
 package state

@@ -23,17 +23,34 @@ const (
 	opRecur
 	opStageIndex // it needs core.LevelJobs
 	opCopy       // it needs core.LevelOperations
+	opStageLane  // it needs core.LevelRecovery
 )
 
 // opNumbers is the count of numeric fields in each kind of op.
 var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
-	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6, opCopy: 4}
+	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2, opStageIndex: 6, opCopy: 4,
+	opStageLane: 7}
+
+// Lane is a series of batches that a partition receives in order. Recurring messages have their own lane,
+// so that they can overtake delayed messages that are waiting for deduplication memory (ADR 134).
+type Lane uint8
+
+const (
+	// LaneMixed is the only lane below core.LevelRecovery. Its batches stay in order with those of all lanes.
+	LaneMixed Lane = iota
+	LaneDelayed
+	LaneRecurring
+
+	// Lanes is the number of lanes.
+	Lanes
+)
 
 // Staged is a batch of due messages stored in the log, ready to send to a partition of the topic. If
-// Index is set, it stands for several consecutive batches of that partition, the first at Offset.
+// Index is set, it stands for several consecutive batches of that partition and lane, the first at Offset.
 type Staged struct {
 	Offset    core.Offset
 	Partition core.PartitionNumber
+	Lane      Lane
 	Count     int64
 	Due       int64 // of its first message
 
@@ -62,9 +79,12 @@ func (o *Ops) Released(m Mark) { o.mark(opReleased, m) }
 
 // Stage puts a batch into the outbox.
 func (o *Ops) Stage(s Staged) {
-	if s.Index == 0 {
+	switch {
+	case s.Lane != LaneMixed:
+		o.add(opStageLane, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due, int64(s.Index), s.LastDue, int64(s.Lane))
+	case s.Index == 0:
 		o.add(opStage, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due)
-	} else {
+	default:
 		o.add(opStageIndex, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due, int64(s.Index), s.LastDue)
 	}
 }
@@ -120,7 +140,7 @@ func (o *Ops) add(kind byte, text string, numbers ...int64) {
 // op is one decoded change.
 type op struct {
 	kind    byte
-	numbers [7]int64
+	numbers [8]int64
 	text    []byte
 }
 

@@ -63,10 +63,16 @@ func (t *Table) apply(x *op) error {
 		t.Sorted.add(Mark{offset(0), Position{n[1], offset(2)}})
 	case opReleased:
 		t.Released.add(Mark{offset(0), Position{n[1], offset(2)}})
-	case opStage, opStageIndex:
+	case opStage, opStageIndex, opStageLane:
 		s := Staged{Offset: offset(0), Partition: core.PartitionNumber(n[1]), Count: n[2], Due: n[3]}
-		if x.kind == opStageIndex {
+		if x.kind != opStage {
 			s.Index, s.LastDue = offset(4), n[5]
+		}
+		if x.kind == opStageLane {
+			if n[6] >= int64(Lanes) {
+				return errOp
+			}
+			s.Lane = Lane(n[6])
 		}
 		i, _ := t.searchOutbox(s.Offset)
 		t.Outbox = slices.Insert(t.Outbox, i, s)

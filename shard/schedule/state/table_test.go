@@ -83,3 +83,19 @@ func restored(t *testing.T, from *Table) *Table {
 	}
 	return &table
 }
+
+func TestLanesSurviveASnapshot(t *testing.T) {
+	want := Staged{Offset: 7, Partition: 1, Lane: LaneRecurring, Count: 2, Due: 5, Index: 9, LastDue: 6}
+	var o Ops
+	if o.Stage(want); string(o) != "\x0e\x0e\x02\x04\x0a\x12\x0c\x04\x00" {
+		t.Errorf("the stored format has changed to %x", o)
+	}
+	var table, restored Table
+	if table.Apply(o) != nil || restored.Apply(table.Snapshot(nil)) != nil || len(restored.Outbox) != 1 ||
+		restored.Outbox[0] != want {
+		t.Errorf("got %+v, want %+v", restored.Outbox, want)
+	}
+	if o.Stage(Staged{Lane: Lanes}); table.Apply(o) == nil {
+		t.Error("an unknown lane was accepted")
+	}
+}

@@ -104,12 +104,20 @@ func (l *scheduleLedger) recurs(h *client.History, catchUp proto.CatchUp, due in
 	l.recurred[catchUp] = due
 }
 
-// missing describes a missing message, or a schedule that has not fired up to until.
-func (l *scheduleLedger) missing(until int64) string {
+// missingRun describes a schedule that has not fired up to until.
+func (l *scheduleLedger) missingRun(until int64) string {
 	for catchUp, newest := range l.recurred {
 		if newest*1e6 < until {
 			return fmt.Sprintf("schedule %v stands at %d", proto.CatchUp(catchUp), newest)
 		}
+	}
+	return ""
+}
+
+// missing is like missingRun, but also describes a missing delayed message.
+func (l *scheduleLedger) missing(until int64) string {
+	if run := l.missingRun(until); run != "" {
+		return run
 	}
 	for _, m := range l.sent {
 		if !m.observed && !m.mayBeGone {

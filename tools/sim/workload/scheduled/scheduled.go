@@ -128,8 +128,15 @@ func (s *Run) Recover() {
 	s.Await(world.HealTime, s.Changed)
 }
 
-// Check needs memory only to remember IDs. As the manual says, deliveries wait for that unless deduplication is off.
+// Check requires cron schedules to run on full nodes. The delayed messages have IDs, so they must arrive once
+// there is memory for those, or once deduplication is off.
 func (s *Run) Check() {
+	if s.Plan.Pressure != nil {
+		s.faults.WithFullMemory(func() {
+			until := s.Clock.Now() + scheduleAheadMax/2
+			s.Await(world.HealTime, func() string { return s.ledger.missingRun(until) })
+		})
+	}
 	if s.Plan.Pressure == nil || s.Chance(3) {
 		s.awaitDeliveries()
 		return

@@ -1,0 +1,80 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// newNodeWithoutIDMemory returns a node with a cron schedule that runs every second, on a topic that has no
+// memory for message IDs.
+func newNodeWithoutIDMemory(t *testing.T) *node {
+	n := newNode(t, 1<<20, 1, "dedup.window.ms", "1d")
+	n.setIDMemory(1)
+	n.pass(time.Second - time.Duration(n.Clock.Wall)%time.Second)
+	n.must(n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: "tick", Cron: "* * * * * *",
+		CatchUp: proto.CatchUpAll}}))
+	return n
+}
+
+func (n *node) setIDMemory(bytes int64) {
+	o := &n.Owner(n.topic.Partitions[0].ID).Options
+	o.MemoryBytes, o.ScheduleMemoryBytes = bytes, 4<<20
+}
+
+// deliveredByLane returns the times of the cron runs, and the values of the delayed messages.
+func (n *node) deliveredByLane() (runs []int64, delayed []string) {
+	for _, r := range n.records(0) {
+		if len(r.Value) == 0 {
+			runs = append(runs, r.Timestamp)
+		} else {
+			delayed = append(delayed, string(r.Value))
+		}
+	}
+	return runs, delayed
+}
+
+func TestCronRunsOnTimeWhileDeduplicationMemoryIsFull(t *testing.T) {
+	n := newNodeWithoutIDMemory(t)
+	var want []string
+	for i := range 8 {
+		want = append(want, fmt.Sprint(i))
+		for range 2 {
+			n.schedule(record("", want[i], proto.Attributes{ID: []byte(want[i]), Delay: 800}))
+		}
+		n.pass(900 * time.Millisecond)
+		n.pass(100 * time.Millisecond)
+		if runs, delayed := n.deliveredByLane(); len(runs) != i+1 || len(delayed) > 0 {
+			t.Fatalf("got %d cron runs and the delayed messages %q, want %d runs and no message", len(runs), delayed, i+1)
+		}
+	}
+	n.crash(1, 0) // this also resets the memory limit
+	n.pass(time.Second)
+	_, delayed := n.deliveredByLane()
+	same(t, "delivered", delayed, want)
+}
+
+// levelWithoutLanes is the metadata of a cluster that can still roll back to a release without lanes.
+type levelWithoutLanes struct{ core.View }
+
+func (levelWithoutLanes) Level() core.Level { return core.LevelRecovery - 1 }
+
+func TestCronRunsStayInOrderWhenAnUpgradeIsFinalized(t *testing.T) {
+	n := newNodeWithoutIDMemory(t)
+	ports := &n.Owner(n.id).Ports
+	n.schedule(record("", "waits", proto.Attributes{ID: []byte("a"), Delay: 1}))
+	for _, ports.View = range []func() core.View{func() core.View { return levelWithoutLanes{n.View} }, ports.View} {
+		n.pass(time.Second)
+		n.pass(time.Second)
+		same(t, "delivered", n.delivered(), nil)
+	}
+	n.setIDMemory(1 << 20)
+	n.pass(500 * time.Millisecond)
+	if runs, delayed := n.deliveredByLane(); len(runs) != 4 || !slices.IsSorted(runs) || len(delayed) != 1 {
+		t.Errorf("got the cron runs %v and the delayed messages %q, want 4 runs in order and 1 message", runs, delayed)
+	}
+}
