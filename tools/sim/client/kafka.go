@@ -105,9 +105,6 @@ func (c *Cluster) FollowKafka(consumers ...*Consumer) {
 	})
 }
 
-// farBehind is a lag in records that a consumer may be unable to make up in time at its usual pace.
-const farBehind = 5000
-
 // fetchKafka sends one Fetch to the leader of the chosen consumer's partition. It lists all partitions
 // that the node leads, and sometimes the others too.
 func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns KafkaConns, bytesMin int32) {
@@ -157,8 +154,9 @@ func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns Kafk
 				behind = r
 			}
 		}
-		// A response from the bucket has only one tiny block.
-		if behind != nil && (chosen.History.Topic.Tiered || c.Calm && behind.History.End-behind.Next > farBehind) {
+		// A response from the bucket has only one tiny block. After healing, the checks have deadlines, so
+		// a consumer that is behind must not pause between its small fetches.
+		if behind != nil && (chosen.History.Topic.Tiered || c.Healed) {
 			c.fetchKafka(behind, consumers, conns, bytesMin)
 		}
 	})
