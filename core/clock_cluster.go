@@ -19,6 +19,8 @@ type ClusterClock struct {
 	// Disputed is how far the machine's clock is from the farthest peer's, in nanoseconds, while the
 	// nodes have no agreed time. It is 0 if they have one, or if the difference is within SkewMax.
 	Disputed atomic.Int64
+	// Confirmed is set once the agreed time rests on other nodes' clocks, and not only on the machine's.
+	Confirmed atomic.Bool
 }
 
 // Agree sets the agreed time, as of the moment when the monotonic clock was 0.

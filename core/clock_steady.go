@@ -26,6 +26,10 @@ type SteadyClock struct {
 	base    int64 // steady time when the monotonic clock is 0
 	begun   int64 // steady time when the process began
 	skipped int64 // downtime shown by the wall clock that does not count toward ages
+
+	wentBack       bool  // the wall clock went back during the last downtime, whose length is therefore unknown
+	confirmed      bool  // Confirm has been called
+	confirmedAhead int64 // the Ahead of the era that was confirmed
 }
 
 // ClockEra is a period during which the wall clock was not set.
@@ -78,7 +82,7 @@ func NewSteadyClock(past ClockState, r ClockReading, gapMax int64) (c SteadyCloc
 	}
 	c = SteadyClock{eras: append([]ClockEra(nil), past.Eras...),
 		base:    last.To - last.Ahead + counted - r.Monotonic,
-		skipped: past.Skipped + max(0, gap) - counted}
+		skipped: past.Skipped + max(0, gap) - counted, wentBack: gap < 0}
 	c.begun = c.At(r.Monotonic)
 	c.Read(r.Wall, r.Monotonic)
 	return c, gap, counted
@@ -98,6 +102,18 @@ func (c *SteadyClock) Read(wall, monotonic int64) bool {
 		c.merge()
 	}
 	return true
+}
+
+// Confirm is called once, when a cluster's other nodes have confirmed or corrected the latest reading. A wrong clock
+// at startup hides the downtime, which makes earlier data look too young. Confirm adds that time, up to gapMax, to
+// the ages of earlier eras (ADR 135).
+func (c *SteadyClock) Confirm(gapMax int64) {
+	c.confirmed, c.confirmedAhead = true, c.eras[len(c.eras)-1].Ahead
+	for i := range c.eras {
+		if hidden := c.confirmedAhead - c.eras[i].Ahead; hidden > 0 && hidden <= gapMax {
+			c.eras[i].Ahead += hidden
+		}
+	}
 }
 
 // merge combines the two adjacent eras that differ least. It never changes the last era.
@@ -120,9 +136,13 @@ func (c *SteadyClock) At(monotonic int64) int64 { return c.base + monotonic }
 
 // Stamp returns the timestamp for data that is stored at the given reading. ahead is the Ahead of
 // the last era on disk. After the clock is set, that era continues until the new one is on disk.
+// A confirmed time is used at once, because other nodes don't know this node's eras.
 func (c *SteadyClock) Stamp(wall, monotonic, ahead int64) int64 {
 	continued := c.At(monotonic) + ahead
 	if step := wall - continued; step >= -clockStepMax && step <= clockStepMax {
+		return wall
+	}
+	if step := wall - c.At(monotonic) - c.confirmedAhead; c.confirmed && max(step, -step) <= clockStepMax {
 		return wall
 	}
 	for i := range c.eras {
@@ -171,10 +191,27 @@ func (c *SteadyClock) Age(wall, monotonic int64) int64 {
 	return age
 }
 
+// AgeMax is like Age, but prefers the larger age if in doubt. It is for state that does more harm by expiring late
+// than early. It counts downtime that only the wall clock shows. A timestamp that is more than skewMax in the future
+// comes from another node's wrong clock, and its distance counts as its age.
+func (c *SteadyClock) AgeMax(wall, monotonic, skewMax int64) int64 {
+	steady, away := c.locate(wall)
+	now := c.At(monotonic)
+	age, byWall := now-steady, now+c.eras[len(c.eras)-1].Ahead-wall
+	switch {
+	case c.confirmed && max(age, byWall) < -skewMax:
+		return -max(age, byWall)
+	case (c.skipped > 0 || c.wentBack) && (steady <= c.begun+clockStepMax || away > 0):
+		return max(c.Age(wall, monotonic), byWall)
+	}
+	return c.Age(wall, monotonic)
+}
+
 // Clone returns a copy for use by another thread.
 func (c *SteadyClock) Clone() SteadyClock {
-	return SteadyClock{eras: append([]ClockEra(nil), c.eras...), base: c.base, begun: c.begun,
-		skipped: c.skipped}
+	clone := *c
+	clone.eras = append([]ClockEra(nil), c.eras...)
+	return clone
 }
 
 // State returns the state to save for the next process.

@@ -21,12 +21,16 @@ type clockMonitor struct {
 	saving               bool  // meta/clock is being written
 	savingFinal          bool  // the final write of a shutdown has started
 	saveAt               int64 // monotonic time of the next write
+
+	cluster   *core.ClusterClock // nil on a single broker
+	confirmed bool               // the steady clock knows that the cluster has confirmed the time
 }
 
 // start initializes the store's steady time, which is used to compute the age of data. If the wall
 // clock moved while the broker was down, that time may not count toward the age of data. In that
 // case start logs a warning.
 func (s *clockMonitor) start() {
+	s.cluster, _ = s.ports.Clock.(*core.ClusterClock)
 	var gap, counted int64
 	s.steady, gap, counted = s.dataDir.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
 	if s.shard == clockSaverShard && (gap-counted > s.options.ClockJumpNanos ||
@@ -35,6 +39,32 @@ func (s *clockMonitor) start() {
 			"gap_seconds", gap/1e9)
 	}
 	s.wall = s.stamp(s.wall, s.mono)
+}
+
+// confirm corrects the ages of stored data when the cluster first confirms the time.
+func (s *clockMonitor) confirm() {
+	if s.cluster == nil || s.confirmed || !s.cluster.Confirmed.Load() {
+		return
+	}
+	wall, mono := s.cluster.Now(), s.cluster.Monotonic()
+	s.steady.Read(wall, mono)
+	s.steady.Confirm(s.options.ClockJumpNanos)
+	s.confirmed, s.wall = true, wall
+	if eras := s.steady.State(false).Eras; len(eras) > 1 {
+		s.saveAt = 0
+	}
+}
+
+// AgeMax returns the largest plausible age of a stored timestamp. A cluster node first waits for its peers to
+// confirm the time, because its own clock may be wrong by years.
+func (s *Store) AgeMax(stamp, mono int64) int64 {
+	switch {
+	case s.clock.cluster == nil:
+		return s.steady.AgeMax(stamp, mono, 0)
+	case s.clock.confirmed:
+		return s.steady.AgeMax(stamp, mono, int64(s.clock.cluster.SkewMax))
+	}
+	return s.steady.Age(stamp, mono)
 }
 
 // observe processes a reading of both clocks. Setting the wall clock never affects ages.

@@ -90,7 +90,10 @@ func (s *Store) SteadyClock() *core.SteadyClock { return &s.steady }
 // Stamp returns the timestamp for data stored at the given clock readings. This is normally the
 // wall clock time. Just after the wall clock was changed, it is the time that the clock would have
 // shown without the change, so that the data's age can always be computed.
-func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
+func (s *Store) Stamp(wall, mono int64) int64 {
+	s.clock.confirm()
+	return s.stamp(wall, mono)
+}
 
 // Full reports whether appends are rejected because the disk is full.
 func (s *Store) Full() bool { return s.full }

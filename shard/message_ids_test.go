@@ -129,3 +129,29 @@ func memoryFor100IDs(o *port.Options) {
 		o.MemoryBytes *= 2
 	}
 }
+
+func TestIDsExpireDuringDowntimeThatRetentionDoesNotCount(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		down, wrong time.Duration // the clock is wrong only during startup
+		duplicate   bool
+	}{
+		{"an unsynchronized clock", 4 * time.Hour, 0, false},
+		{"an unsynchronized clock, within the window", 2 * time.Hour, 0, true},
+		{"a clock that was reset", 4 * time.Hour, -3650 * core.Day, false},
+		{"a clock that was reset, within the window", 2 * time.Hour, -3650 * core.Day, true},
+	} {
+		n := shardtest.New(t, 1)
+		partition, id := n.Create("t", 1, "dedup.window.ms", "3h").Partitions[0].ID, proto.Attributes{ID: []byte("a")}
+		n.ProduceAttributes(partition, id)
+		n.Stop()
+		n.Clock.Wall += int64(c.down + c.wrong)
+		shardtest.PowerLoss(n)
+		n.Clock.Wall -= int64(c.wrong)
+		n.Clock.Advance(time.Second)
+		n.RunUntilIdle()
+		if a := n.ProduceAttributes(partition, id); a.Err != nil || (a.Body != nil) != c.duplicate {
+			t.Errorf("%s: got the duplicates %+v and the error %v, want a duplicate: %v", c.name, a.Body, a.Err, c.duplicate)
+		}
+	}
+}

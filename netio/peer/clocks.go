@@ -115,6 +115,9 @@ func (c *clockMonitor) chooseTime() {
 		fallback = c.sorted[i]
 	}
 	c.clock.Agree(cmp.Or(c.confirmed, adopted, fallback))
+	if c.confirmed != 0 || adopted != 0 || fallback != own && !c.newNode {
+		c.clock.Confirmed.Store(true)
+	}
 
 	disputed := max(own-c.sorted[0], c.sorted[len(c.sorted)-1]-own)
 	if c.confirmed != 0 || adopted != 0 || time.Duration(disputed) <= c.clock.SkewMax {

@@ -129,3 +129,25 @@ func TestClockStepIsCaughtAtOnce(t *testing.T) {
 		t.Errorf("the clock is still corrected by %v", time.Duration(clock.Correction()))
 	}
 }
+
+func TestOnlyPeersConfirmTheTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		ahead int64
+		peer  link.Time
+		want  bool
+	}{
+		"a majority agrees":            {0, link.Time{Wall: trueTime}, true},
+		"a peer knows the agreed time": {0, link.Time{Wall: trueTime + month, Agreed: trueTime}, true},
+		"a peer corrects this clock":   {month, link.Time{Wall: trueTime}, true},
+		"the only peer disagrees":      {0, link.Time{Wall: trueTime + month}, false},
+	} {
+		clock := &core.ClusterClock{Machine: &testClock{c.ahead}, SkewMax: time.Minute}
+		clocks := clockMonitor{clock: clock, members: make([]core.Broker, 3), latest: trueTime, ceiling: trueTime + int64(time.Hour)}
+		if clocks.chooseTime(); clock.Confirmed.Load() {
+			t.Errorf("%s: the time is confirmed before any peer has reported", name)
+		}
+		if clocks.Reported(&link.Hello{Node: 2}, c.peer); clock.Confirmed.Load() != c.want {
+			t.Errorf("%s: confirmed is %v, want %v", name, !c.want, c.want)
+		}
+	}
+}

@@ -90,17 +90,33 @@ func (d *Dir) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock
 }
 
 // LatestTime returns the latest wall-clock time that this directory has seen. The time of this startup
-// counts only if the downtime is plausible, as in core.NewSteadyClock.
+// counts only if the downtime is plausible, as in core.NewSteadyClock. A period in which the clock had jumped
+// ahead doesn't count once the clock has returned.
 func (d *Dir) LatestTime(port core.Clock, gapMax int64) (latest int64) {
 	clock, gap, counted := d.SteadyClock(port, gapMax)
 	eras := clock.State(false).Eras
 	if gap > counted && len(eras) > 1 {
 		eras = eras[:len(eras)-1]
 	}
-	for _, era := range eras {
-		latest = max(latest, era.To)
+	for i, era := range eras {
+		if !returnedFrom(eras, i, gapMax) {
+			latest = max(latest, era.To)
+		}
 	}
 	return latest
+}
+
+// returnedFrom reports whether era i is far ahead of an earlier and a later era that agree with each other.
+func returnedFrom(eras []core.ClockEra, i int, gapMax int64) bool {
+	for _, before := range eras[:i] {
+		for _, after := range eras[i+1:] {
+			if apart := after.Ahead - before.Ahead; max(apart, -apart) <= gapMax && after.From >= before.To &&
+				eras[i].Ahead-after.Ahead > gapMax {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func ClockSynced(port core.Clock) bool {

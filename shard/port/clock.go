@@ -50,6 +50,9 @@ func (c DelayClock) Due(at int64) int64 { return (at - int64(c)) * int64(time.Mi
 // Age returns the nanoseconds since a stored Stamp.
 func (s *Shard) Age(stamp int64) int64 { return s.store.SteadyClock().Age(stamp, s.Now) }
 
+// AgeMax is like Age, but prefers the larger age if the clocks leave a doubt.
+func (s *Shard) AgeMax(stamp int64) int64 { return s.store.AgeMax(stamp, s.Now) }
+
 // uptime records when the shard stopped and started, so that the time in between can be left out.
 type uptime struct {
 	lastStamp int64 // the newest that recovery has found

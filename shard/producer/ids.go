@@ -73,9 +73,10 @@ func (d *IDs) expire(limit int) (more bool) {
 	return d.table.Evict(d.expired, limit)
 }
 
+// hasExpired errs toward forgetting an ID, because an ID that outlives its window drops a new message.
 func (d *IDs) hasExpired(time int64) bool {
 	window := int64(DedupWindow(d.partition.Topic))
-	return window == 0 || d.partition.Shard.Age(time) >= window
+	return window == 0 || d.partition.Shard.AgeMax(time) >= window
 }
 
 // ShareTable shares the committed state's table with the copy of the state that serves requests. It

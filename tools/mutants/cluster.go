@@ -3,6 +3,41 @@ package main
 // cluster holds the rules for metadata, failovers, full disks and old copies of a data directory.
 var cluster = []mutant{
 	{
+		Name:  "clock-hidden-downtime",
+		Rule:  "A node that started with a wrong clock counts its downtime once its peers confirm the time.",
+		Find:  "c.eras[i].Ahead += hidden",
+		Put:   "",
+		Tests: []string{"TestPeersRevealTheDowntimeThatAWrongClockHid"},
+	},
+	{
+		Name:  "clock-confirmed-stamp",
+		Rule:  "A node whose clock was corrected stores no more wrong timestamps.",
+		Find:  "c.confirmed && max(step, -step)",
+		Put:   "false && max(step, -step)",
+		Tests: []string{"TestPeersRevealTheDowntimeThatAWrongClockHid"},
+	},
+	{
+		Name:  "clock-ahead-twice",
+		Rule:  "A node recognizes a clock that jumps ahead for the second time.",
+		Find:  "!returnedFrom(eras, i, gapMax)",
+		Put:   "i >= 0",
+		Tests: []string{"TestCorrectedClockDoesNotRaiseTheLatestTime"},
+	},
+	{
+		Name:  "clock-future-ids",
+		Rule:  "IDs from a leader whose clock was far ahead expire.",
+		Find:  "return -max(age, byWall)",
+		Put:   "",
+		Tests: []string{"TestTimestampFromAClockThatIsFarAheadMayBeOld"},
+	},
+	{
+		Name:  "clock-old-ids",
+		Rule:  "All downtime counts toward the deduplication window.",
+		Find:  "Shard.AgeMax(time)",
+		Put:   "Shard.Age(time)",
+		Tests: []string{"TestIDsExpireDuringDowntimeThatRetentionDoesNotCount"},
+	},
+	{
 		Name:  "commit-kept-with-entries",
 		Rule:  "A member knows after a crash which changes of voters in its log were committed.",
 		Find:  "			Commit: core.Index(m.GetCommit())}\n",

@@ -112,9 +112,6 @@ func (n *Node) Start() {
 	n.busyTurns = make([]int64, shards)
 	n.reactorDue, n.kicked, n.jobDue = make([]int64, reactors), make([]bool, reactors), false
 	w.Note("start", int64(n.ID), int64(n.Life), int64(shards), int64(reactors))
-	if n.Date != 0 {
-		w.wrongStartAt, w.uncounted = w.Clock.Now(), w.Clock.Elapsed
-	}
 	life := n.Life
 	if w.Seed%3 == 0 {
 		n.Config.Producer.Overload = core.OverloadReject

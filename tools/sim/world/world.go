@@ -48,10 +48,6 @@ type World struct {
 	StalledUntil int64
 	// ClockSlack is how much the checks of a time must allow for the nodes' clocks.
 	ClockSlack int64
-	// wrongStartAt is the last true time at which a node started with a wrong date, or 0.
-	wrongStartAt int64
-	// uncounted is the most time that such a node leaves out of the ages of older data.
-	uncounted int64
 	// Losses counts the times that a disk may have lost what was written and not synced.
 	Losses int
 	// SuspectTimeout is cluster.suspect-timeout in nanoseconds. If it is 0, each startup picks one.
@@ -264,13 +260,4 @@ func (w *World) ReplaceEntropy() (restore func()) {
 		crand.Reader = system
 		entropy.Unlock()
 	}
-}
-
-// AgeSlack returns how much younger than it is a node may consider data that was sent at a true time. A node that starts
-// with a wrong date doesn't count the time since it last saved its clock (see ADR 29), which is at most the whole run.
-func (w *World) AgeSlack(sentAt int64) int64 {
-	if sentAt < w.wrongStartAt {
-		return w.uncounted
-	}
-	return 0
 }

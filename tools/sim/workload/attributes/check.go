@@ -102,7 +102,7 @@ func (a *Run) auditDropped(m, original *sentMessage, t *client.Job) {
 
 func (a *Run) auditExpiry(m *sentMessage, g *client.QueueGroup) {
 	earliest := min(m.expiresAt, m.sentAt+a.ttl) - a.ClockSlack
-	latest := min(m.expiresAt, m.ackedAt+a.ttl+a.AgeSlack(m.sentAt)) + a.ClockSlack
+	latest := min(m.expiresAt, m.ackedAt+a.ttl) + a.ClockSlack
 	t, passed := g.Job(m.offset), a.passed[m.offset]
 	switch {
 	case m.shownAt >= 0 && m.lastReader > latest:
