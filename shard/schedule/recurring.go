@@ -70,7 +70,7 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 
 // nextAfter returns the first time after the given one at which a schedule is due, or cron.Never.
 func (r *recurring) nextAfter(millis int64) int64 {
-	next := cron.Never
+	next := int64(cron.Never)
 	for _, s := range r.table.Schedules {
 		if s.Message.DueMs > millis {
 			next = min(next, s.Message.DueMs)
