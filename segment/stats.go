@@ -76,3 +76,6 @@ func (s *Stats) WriteAmplification() float64 {
 	}
 	return float64(s.JournalBytes+s.SegmentBytes) / float64(s.AppendBytes)
 }
+
+// WrittenBytes returns the bytes written to the journal and to segments. It is much cheaper than Stats.
+func (s *Store) WrittenBytes() uint64 { return s.stats.JournalBytes + s.stats.SegmentBytes }

@@ -39,29 +39,50 @@ func (n *Node) openDirs(random io.Reader) (*datadir.Dir, error) {
 	return dataDir, local.Dir.UseJournalDir(dataDir.JournalDir(), format.LayoutDir(dataDir.Layout()))
 }
 
-// journalTokenInterval is how often a running node replaces the token that ties its journal
-// directory to its data directory. After a crash, a copy of either that is older than this is
-// rejected.
-const journalTokenInterval = time.Minute
+// A running node keeps replacing the token that ties its journal directory to its data directory. After a
+// crash, a copy of either one with an earlier token is rejected.
+const (
+	// journalTokenInterval is the time between two tokens of an idle node.
+	journalTokenInterval = time.Minute
+	// journalTokenIntervalBusy applies once a shard has written to disk. A new token takes 13 fsyncs, so a
+	// much shorter interval would delay commits.
+	journalTokenIntervalBusy = 5 * time.Second
+)
 
 // renewJournalToken runs until the shards have ended.
 func (n *Node) renewJournalToken() {
 	if n.dataDir.JournalDir() == "" {
 		return
 	}
-	ticker := time.NewTicker(journalTokenInterval)
+	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
+	var age time.Duration // of the token
+	var covered uint64    // the bytes that were written before the token
 	for warned := false; ; {
 		select {
 		case <-n.finished:
 			return
 		case <-ticker.C:
-			if err := n.dataDir.RenewJournalToken(false); err != nil {
-				n.options.Log.Warn("cannot update the journal directory's token; will retry", "error", err)
-			}
-			warned = warned || n.warnAboutRollback() // by now, a new node knows its cluster's level
 		}
+		age += time.Second
+		written := n.writtenBytes()
+		if age < journalTokenIntervalBusy || age < journalTokenInterval && written == covered {
+			continue
+		}
+		age, covered = 0, written
+		if err := n.dataDir.RenewJournalToken(false); err != nil {
+			n.options.Log.Warn("cannot update the journal directory's token; will retry", "error", err)
+		}
+		warned = warned || n.warnAboutRollback() // by now, a new node knows its cluster's level
 	}
+}
+
+// writtenBytes returns the bytes that all shards have written to their journals and segments.
+func (n *Node) writtenBytes() (sum uint64) {
+	for _, l := range n.loops {
+		sum += l.writtenBytes.Load()
+	}
+	return sum
 }
 
 // warnAboutRollback logs a warning, and returns true, if the journal directory would keep the

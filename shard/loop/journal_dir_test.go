@@ -22,7 +22,7 @@ func openWithJournalDir(data, journal *mem.FS) (*datadir.Dir, error) {
 
 // startTokenTimer starts only the token timer of a new node. The returned function stops the timer
 // and returns the node's log.
-func startTokenTimer(t *testing.T, data, journal *mem.FS, level core.Level) (stop func() string) {
+func startTokenTimer(t *testing.T, data, journal *mem.FS, level core.Level, shards ...*Loop) (stop func() string) {
 	t.Helper()
 	dir, err := openWithJournalDir(data, journal)
 	if err == nil {
@@ -32,7 +32,7 @@ func startTokenTimer(t *testing.T, data, journal *mem.FS, level core.Level) (sto
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	n := &Node{dataDir: dir, finished: make(chan struct{}),
+	n := &Node{dataDir: dir, loops: shards, finished: make(chan struct{}),
 		options: Options{Disks: memDisks{data}, Log: slog.New(slog.NewTextHandler(&log, nil))}}
 	n.renewing.Go(n.renewJournalToken)
 	return func() string {
@@ -68,6 +68,46 @@ func TestTokenTimerMakesOldCopiesStale(t *testing.T) {
 			t.Errorf("with the current journal: %v", err)
 		}
 	})
+}
+
+func TestWriteMakesOldCopiesStaleWithinSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, journal, busy := mem.New(), mem.New(), &Loop{}
+		defer startTokenTimer(t, data, journal, core.LevelSafeguards, busy, &Loop{})()
+		for i, step := range []struct {
+			written uint64
+			wait    time.Duration
+			want    error
+		}{
+			{4096, 5 * time.Second, format.ErrJournalStale},
+			{4096, 4 * time.Second, nil}, // renewals are rate limited
+			{0, time.Second, format.ErrJournalStale},
+			{0, 30 * time.Second, nil}, // an idle node keeps its token
+			{4096, time.Second, format.ErrJournalStale},
+		} {
+			old := afterPowerLoss(journal)
+			busy.writtenBytes.Add(step.written)
+			time.Sleep(step.wait)
+			synctest.Wait()
+			if _, err := openWithJournalDir(afterPowerLoss(data), old); !errors.Is(err, step.want) {
+				t.Errorf("step %d: a copy from %v ago got %v, want %v", i, step.wait, err, step.want)
+			}
+		}
+	})
+}
+
+func TestShardsReportTheirWrites(t *testing.T) {
+	node, reactors := startNode(t, memDisks{mem.New()}, testConfig(1, 1), nil)
+	before := node.writtenBytes()
+	reactors[0].create("t", 1)
+	for deadline := time.Now().Add(time.Minute); node.writtenBytes() == before; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the node has created a topic, but reports no write")
+		}
+	}
+	if err := node.Stop(time.Minute); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // One operation of a renewal fails, on either drive. A power loss after that renewal, or after the

@@ -72,6 +72,8 @@ type Loop struct {
 
 	workedAt int64        // monotonic, of the last turn with work
 	turnedAt atomic.Int64 // monotonic, of the last turn, within turnedAtStep; 0 before the first
+	// writtenBytes is Store.WrittenBytes as of turnedAt.
+	writtenBytes atomic.Uint64
 
 	links    []*mail.Link // by reactor
 	nextLink int          // the reactor whose requests are taken next
@@ -139,6 +141,7 @@ func (l *Loop) turn() (worked bool, err error) {
 	m.Tick()
 	if m.Now-l.turnedAt.Load() >= turnedAtStep {
 		l.turnedAt.Store(m.Now)
+		l.writtenBytes.Store(m.Store.WrittenBytes())
 	}
 	l.handleTransferRequest()
 	for reactor, link := range l.links {
