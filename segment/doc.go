@@ -30,6 +30,7 @@
 //	  quarantine/                              unknown partitions and corrupt replicas
 //	  alerts.json                              unacknowledged alerts about lost data
 //	  ORIGIN                                   detects a copied directory; only with remote.url
+//	  NODE_ORIGIN                              the same for elections; only in a cluster
 //	  BOOTSTRAP                                the address of a node that started empty, without seeds
 //
 // # Offloading

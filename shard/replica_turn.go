@@ -20,6 +20,7 @@ func newReplicas(m *Machine) *replicas {
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s, CopyMemory: &m.Ledger.ReplicaCopies})
 	s.replicator.Limits = m.Options.Cluster.Limits
+	s.replicator.DistrustUntil(m.Options.Cluster.DistrustUntil)
 	s.usage.machine = m
 	m.DeferError = s.deferError
 	return s

@@ -40,6 +40,9 @@ type Options struct {
 	// this run of the node, so that a request's Token is never reused after a restart.
 	DirectoryID [16]byte
 	Start       uint64
+	// Distrusted is set if the stored state may be an old copy. Until Trust is called, the member takes part
+	// in an election only after it has heard from all other voters.
+	Distrusted bool
 
 	Storage Storage
 	Links   Links
@@ -75,6 +78,7 @@ type Group struct {
 	lag         lag
 	snapshotsAt map[core.NodeID]uint64 // the tick since which a member has awaited its snapshot
 	recoveries  map[core.NodeID]recovery
+	logEnds     map[core.NodeID]position // of the other voters; nil unless this member is distrusted
 
 	requests
 }
@@ -85,6 +89,9 @@ func New(o Options, stored Stored) *Group {
 	g := &Group{
 		node: o.Node, storage: o.Storage, links: o.Links, machine: o.Machine,
 		snapshotsAt: map[core.NodeID]uint64{}, recoveries: map[core.NodeID]recovery{},
+	}
+	if o.Distrusted {
+		g.logEnds = map[core.NodeID]position{}
 	}
 	g.requests.init(&o)
 	g.log.group = g

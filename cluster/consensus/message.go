@@ -101,6 +101,12 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	if err := g.check(m); err != nil {
 		return err
 	}
+	if m.GetType() == raftpb.MsgPreVote {
+		g.links.Send(from, appendPosition([]byte{messageApplied}, g.applied))
+	}
+	if g.withholdsVote(from, m) {
+		return nil
+	}
 	switch m.GetType() {
 	case raftpb.MsgReadIndex:
 		if g.members.has(m.GetFrom()) { // raft cannot respond to a node that is not a member yet
@@ -116,9 +122,6 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 		if m.GetReject() || !g.abstains() {
 			_ = g.raft.Step(m)
 		}
-	case raftpb.MsgPreVote:
-		g.links.Send(from, appendPosition([]byte{messageApplied}, g.applied))
-		fallthrough
 	default:
 		_ = g.raft.Step(m) // fails for a response from a former member
 	}

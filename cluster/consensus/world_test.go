@@ -70,7 +70,8 @@ type node struct {
 	id      core.NodeID
 	dir     [16]byte
 	start   uint64
-	down    int // steps until it starts again
+	copied  bool // it starts on a copy of its data directory
+	down    int  // steps until it starts again
 	kept    Stored
 	writes  []*Write
 	written int // when the next write is durable
@@ -133,7 +134,7 @@ func (n *node) begin() {
 	stored := n.kept
 	stored.Entries = slices.Clone(stored.Entries)
 	n.Group = New(Options{Node: n.id, DirectoryID: n.dir, Start: n.start, Storage: n, Links: n,
-		Machine: n}, stored)
+		Machine: n, Distrusted: n.copied}, stored)
 }
 
 // crash stops the node. Synced data survives, as does a random prefix of the pending writes.

@@ -67,6 +67,7 @@
 //	receive_entries.go  appends batches to a follower's logs, and acks them
 //	fence.go            promises, finding where logs diverge, fetching a new leader's missing tail
 //	restart.go          elections in which a replica may have started from a disk snapshot
+//	copied_dir.go       replicas in a data directory that is known to be a copy
 //	catch_up.go         log reads for lagging followers
 //	log_copy.go         a follower copies the whole log, like Raft's InstallSnapshot, if the leader
 //	                    no longer has the entries that it needs, or a part if its own log is corrupt

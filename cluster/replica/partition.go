@@ -30,6 +30,8 @@ type partition struct {
 	confirmAgain bool
 	// restarted is set from startup until the replica has caught up with a leader. See restart.go.
 	restarted bool
+	// distrusted is set if the replica started as a suspect only because its data directory is a copy.
+	distrusted bool
 
 	State
 	// lagsSince is the monotonic time when this replica fell behind the leader's commit index, or

@@ -63,6 +63,7 @@ type Replicator struct {
 	stalled       bool // the disk was stalled at the last check
 
 	peersFullUntil int64 // monotonic; the latest peer.fullUntil
+	distrustUntil  int64 // monotonic, or 0; see DistrustUntil
 }
 
 // Limits are the operator's settings for replication.
@@ -104,6 +105,9 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 		restarted:    o.SavedPromise.Epoch != 0,
 		savedPromise: o.SavedPromise, followers: p.followers[:0], dirty: p.dirty,
 		commitNotice: p.commitNotice, confirmState: p.confirmState}
+	if r.distrustUntil != 0 && p.restarted && !p.Suspect {
+		p.Suspect, p.distrusted = true, true
+	}
 	return s
 }
 

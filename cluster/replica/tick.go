@@ -51,6 +51,7 @@ func (r *Replicator) Tick(now int64) {
 	r.sendCommitNotices()
 	r.tickCopies()
 	r.announceFull()
+	r.expireDistrust()
 	check := r.ticks%ticksPerCheck == 0
 	if !check && !silence { // a quorum can be lost only when another node falls silent
 		return

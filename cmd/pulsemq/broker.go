@@ -163,10 +163,12 @@ func (b *broker) start(ctx context.Context) error {
 	if directory == origin.Copy {
 		options.AdoptCopy = b.recordOrigin
 	}
+	started := b.distrustCopy(ctx, cluster)
 	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err
 	}
+	started()
 	b.memory.node.Store(node)
 	if b.node = node; directory == origin.Unrecorded {
 		b.recordOrigin()

@@ -83,6 +83,8 @@ type Cluster struct {
 	RenewInterval time.Duration
 	// Probes is where the node reports to the health probes. It may be nil.
 	Probes *mail.Probes
+	// DistrustUntil is passed to port.Cluster.
+	DistrustUntil int64
 }
 
 // ErrStopped is returned by an aborted startup. The next startup begins from scratch.

@@ -224,6 +224,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewInterval: joined.RenewInterval,
 			Rack:          c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		o.Cluster.DistrustUntil = joined.DistrustUntil
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.DemoteSlowNodes = c.Cluster.DemoteSlowNodes
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))

@@ -60,6 +60,13 @@ func (rn *raftNode) checkHistory() error {
 	return errors.New(core.OldCopyText(rn.shard.Options.Rules.Node))
 }
 
+// distrusted reports whether the metadata log may be an old copy that the tokens have missed. A node that has
+// applied its own registration has caught up.
+func (rn *raftNode) distrusted() bool {
+	until := rn.shard.Options.Cluster.DistrustUntil
+	return until != 0 && rn.shard.Now < until && !rn.registered()
+}
+
 // generateToken adds this startup to the history. Below core.LevelSafeguards it stays in memory.
 func (rn *raftNode) generateToken() {
 	random := rn.shard.Ports.TopicIDs()

@@ -97,7 +97,7 @@ func (rn *raftNode) startGroup(kept consensus.Stored) {
 	options := &rn.shard.Options
 	rn.group = consensus.New(consensus.Options{
 		Node: options.Rules.Node, DirectoryID: options.DirectoryID, Start: rn.startCount,
-		Storage: rn, Links: rn, Machine: rn,
+		Storage: rn, Links: rn, Machine: rn, Distrusted: options.Cluster.DistrustUntil != 0,
 	}, kept)
 	rn.appliedIndex, _ = rn.group.Position()
 	rn.appliedIndexQueued = rn.appliedIndex

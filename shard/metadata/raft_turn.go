@@ -37,6 +37,9 @@ func (rn *raftNode) Expire() {
 		rn.force()
 	}
 	if rn.group != nil {
+		if !rn.distrusted() {
+			rn.group.Trust()
+		}
 		rn.group.Tick()
 		rn.stepDue = true
 	}
@@ -68,6 +71,9 @@ func (rn *raftNode) waitReason() string {
 		return "this node's metadata is corrupt; the node can fetch a copy once the other nodes have elected a controller"
 	case rn.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
+	case rn.group.Status().Leader == 0 && rn.distrusted():
+		return fmt.Sprintf("this node's data directory is a copy, so it waits up to 5 minutes for all of the metadata voters %v; it is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
+			rn.group.Members().Voters, rn.liveNodes())
 	case rn.group.Status().Leader == 0:
 		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
 			rn.group.Members().Voters, rn.liveNodes())

@@ -129,6 +129,20 @@ var cluster = []mutant{
 		Tests: []string{"TestElectionAfterARestartWaitsForTheNewestLog"},
 	},
 	{
+		Name:  "accident-copied-replica-is-suspect",
+		Rule:  "An election that depends on a replica in a copied data directory waits for the other replicas.",
+		Find:  "p.Suspect, p.distrusted = true, true",
+		Put:   "p.distrusted = true",
+		Tests: []string{"TestElectionThatDependsOnACopyWaits"},
+	},
+	{
+		Name:  "accident-copied-voter-waits",
+		Rule:  "A voter on a copied data directory supports only the newest log of all voters.",
+		Find:  "if g.withholdsVote(from, m) {",
+		Put:   "if false {",
+		Tests: []string{"TestCopiedVoterWaitsForTheNewestLog"},
+	},
+	{
 		Name:  "accident-force-skips-producer-ids",
 		Rule:  "Producer IDs do not repeat after forced recovery.",
 		Find:  "\tm.producerNext = max(m.producerNext+producerIDGap,",

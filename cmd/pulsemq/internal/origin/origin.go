@@ -21,6 +21,10 @@ import (
 // FileName is the name of the file in the data directory.
 const FileName = "ORIGIN"
 
+// nodeFileName is a second such file, which a cluster node keeps for its elections. A copy may vote long before
+// it may use the bucket, so one file can't serve both purposes.
+const nodeFileName = "NODE_ORIGIN"
+
 // identity is the content of the file. A field is zero if the system doesn't report it.
 type identity struct {
 	Created int64  `json:"created,omitempty"` // in Unix nanoseconds
@@ -51,6 +55,14 @@ func (a identity) differs(b identity) bool {
 		return a.Created != b.Created
 	}
 	return a.Inode != b.Inode && (a.Boot == b.Boot || !a.renumbers)
+}
+
+// differsBeyondRemount is like differs, but ignores inode numbers that a remount may have changed.
+func (a identity) differsBeyondRemount(b identity) bool {
+	if a.renumbers {
+		a.Inode = b.Inode
+	}
+	return a.differs(b)
 }
 
 // sameDisk needs only one ID in common, because disks and network cards can be added and replaced.
@@ -93,8 +105,14 @@ const (
 )
 
 // Check compares a directory with its record.
-func Check(dir string) State {
-	path := filepath.Join(dir, FileName)
+func Check(dir string) State { return check(filepath.Join(dir, FileName), identity.differs) }
+
+// CheckNode compares a directory with the record of RecordNode.
+func CheckNode(dir string) State {
+	return check(filepath.Join(dir, nodeFileName), identity.differsBeyondRemount)
+}
+
+func check(path string, differs func(actual, recorded identity) bool) State {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Unrecorded
@@ -104,7 +122,7 @@ func Check(dir string) State {
 		return Copy
 	}
 	switch actual, err := identify(path); {
-	case err != nil || actual.differs(recorded):
+	case err != nil || differs(actual, recorded):
 		return Copy
 	case actual.Boot != recorded.Boot || recorded.Rebooted:
 		return Rebooted
@@ -113,14 +131,17 @@ func Check(dir string) State {
 }
 
 // Record makes a directory the original.
-func Record(dir string) error { return record(dir, false) }
+func Record(dir string) error { return record(dir, FileName, false) }
+
+// RecordNode makes a directory the original for CheckNode.
+func RecordNode(dir string) error { return record(dir, nodeFileName, false) }
 
 // RecordReboot renews the record of a Rebooted directory, so that its volume's name counts again until the
 // next reboot. The directory stays Rebooted.
-func RecordReboot(dir string) error { return record(dir, true) }
+func RecordReboot(dir string) error { return record(dir, FileName, true) }
 
-func record(dir string, rebooted bool) error {
-	temporary := filepath.Join(dir, FileName+".tmp")
+func record(dir, name string, rebooted bool) error {
+	temporary := filepath.Join(dir, name+".tmp")
 	file, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -130,7 +151,7 @@ func record(dir string, rebooted bool) error {
 	if err := errors.Join(err, json.NewEncoder(file).Encode(id), file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(temporary, filepath.Join(dir, FileName)); err != nil {
+	if err := os.Rename(temporary, filepath.Join(dir, name)); err != nil {
 		return err
 	}
 	directory, err := os.Open(dir)

@@ -80,3 +80,11 @@ func TestARebootIsNotACopy(t *testing.T) {
 		}
 	}
 }
+
+func TestRemountDoesNotMakeANodeACopy(t *testing.T) {
+	for _, renumbers := range []bool{false, true} {
+		if got := (identity{Inode: 2, renumbers: renumbers}).differsBeyondRemount(identity{Inode: 1}); got == renumbers {
+			t.Errorf("renumbers is %v: a new inode number counts as a copy: %v", renumbers, got)
+		}
+	}
+}
