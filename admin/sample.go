@@ -38,6 +38,8 @@ type NodeSample struct {
 
 	LogDropped uint64 `metric:"pulsemq_log_dropped_total Log lines that were dropped because standard error was blocked, too slow or failing."`
 
+	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them."`
+
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`

@@ -440,6 +440,13 @@ var Table = []*Alert{down, {
 		0}},
 	detail: counted("%s rejected with OVERLOADED in the last 5 min"),
 }, {
+	Name: "SeedsIncomplete", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s has no other node in cluster.seeds",
+	Meaning: "if this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets",
+	Check:   "This is usually the first node of a cluster that grew from a single broker.",
+	Next:    "Set this node's cluster.seeds to the addresses of all nodes, and restart it.",
+	when:    positive("pulsemq_seeds_incomplete"),
+}, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "A certificate on node %s expires soon",
 	Meaning: "the node's certificate or a CA certificate has less than 7 days left (for a short-lived certificate, less than a quarter of its lifetime)",

@@ -42,6 +42,7 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
+	seedless  bool             // a cluster node whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security
@@ -279,7 +280,8 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
 		Losses: b.operators.losses,
-		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue},
+		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue,
+			seedsIncomplete: b.seedsIncomplete},
 	})
 }
 

@@ -56,9 +56,9 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) error {
 	b.members = &between.Members
 	seeds := b.config.Cluster.SeedList()
-	alone := len(seeds) == 0 || len(seeds) == 1 && seeds[0] == address
+	b.seedless = len(seeds) == 0 || len(seeds) == 1 && seeds[0] == address
 	members := b.members.Load()
-	if alone && len(members.Brokers()) > 1 {
+	if b.seedsIncomplete() {
 		b.log.Warn("cluster.seeds lists no other node, so this node could bootstrap a second cluster if it lost its disk")
 	}
 	recordConflict, err := soloBootstrap{Address: address, ClusterName: b.config.Cluster.Name}.watch(b.dir.FS(),
@@ -74,3 +74,6 @@ func (b *broker) connect(n *loop.Node, between *mail.Nodes, address string) erro
 	})
 	return err
 }
+
+// seedsIncomplete reports whether the cluster has other nodes, and cluster.seeds lists none of them.
+func (b *broker) seedsIncomplete() bool { return b.seedless && len(b.members.Load().Brokers()) > 1 }

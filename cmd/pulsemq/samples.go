@@ -96,6 +96,8 @@ type nodeSamples struct {
 	files  core.FS
 	nodes  *peer.Nodes // nil without a cluster
 	log    *logQueue
+
+	seedsIncomplete func() bool
 }
 
 // NodeSample asks the file system, which may take a while on a stalled disk; the
@@ -107,6 +109,7 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
 		ArenaTouchedBytes: gauges.ResidentBytes,
 		LogDropped:        s.log.dropped.Load(),
+		SeedsIncomplete:   s.seedsIncomplete(),
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level

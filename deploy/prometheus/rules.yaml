@@ -390,6 +390,14 @@ groups:
         annotations:
           summary: "Node {{ $labels.instance }} is overloaded"
           description: "Clients got OVERLOADED errors in the last 5 minutes. Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load."
+      - alert: PulseMQSeedsIncomplete
+        expr: |
+          sum by (job, instance) (pulsemq_seeds_incomplete) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} has no other node in cluster.seeds"
+          description: "If this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets. Set this node's cluster.seeds to the addresses of all nodes, and restart it."
       - alert: PulseMQCertificateExpires
         expr: |
           sum by (job, instance) (pulsemq_certificate_expiring) > 0
