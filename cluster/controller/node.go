@@ -22,6 +22,7 @@ type node struct {
 	lastContact int64 // when it and this node last heard each other
 	fitSince    int64 // since when it has been continuously up and fit
 	exited      bool
+	wasDead     bool // it has returned after this controller counted it as dead
 	// ineligibleUntil is when the last ReportIneligible expires.
 	ineligibleUntil int64
 	// clockSkewedUntil is the same for the last ReportClockSkewed.
@@ -38,7 +39,7 @@ func (c *Controller) Heartbeat(r NodeStatus, now int64) {
 		c.nodes[r.Node] = n
 	}
 	if !c.alive(r.Node, now) {
-		n.fitSince = now
+		n.fitSince, n.wasDead = now, c.dead(r.Node, now)
 	}
 	n.NodeStatus, n.lastReport = r, now
 	if n.Ineligible = n.Ineligible || now < n.ineligibleUntil; c.avoidsLeadership(r.Node, now) {

@@ -20,6 +20,7 @@ type planning struct {
 	status           *Controller // only its nodes and Usage are set
 	avoided, healthy []core.NodeID
 	returned         bool // leaders are due to be balanced once
+	postponed        bool // they would be, but a restarted node will soon be able to take some
 	awaited          bool // balancing must wait for a node
 	overdue          bool // it started despite CommandsPending
 
@@ -41,7 +42,6 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 		return
 	}
 	p := &planning{now: now, m: m.Clone(), overdue: c.CommandsPending,
-		returned: c.balancedAt < c.balanceDue && c.balanceDue <= now,
 		status: &Controller{self: c.self, startedAt: c.startedAt, lost: c.lost, Usage: maps.Clone(c.Usage),
 			nodes: map[core.NodeID]*node{}}}
 	for _, n := range m.Nodes() {
@@ -53,14 +53,39 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 		}
 		if c.healthy(n.ID, now) {
 			p.healthy = append(p.healthy, n.ID)
-			p.returned = p.returned || c.nodes[n.ID].fitSince+int64(healthyAfter) > c.balancedAt
 		}
 		p.awaited = p.awaited || !n.IsLeaving() && !c.reporting(n.ID, now, m) && !c.deadForLong(n.ID, now)
 	}
+	p.returned, p.postponed = c.leaderBalanceDue(now, m, p.healthy)
 	if last != nil && !last.awaited && !last.balanced() && last.m.LayoutEpoch() == m.LayoutEpoch() {
 		p.weights, p.exchanges = last.weights, last.exchanges
 	}
 	c.planning = p
+}
+
+// leaderBalanceDue reports whether leaders should be balanced once. That is due some time after a node's return,
+// an election or this controller's start. The last two are usually caused by a restart, so they wait for a node
+// that is back but not yet healthy. Otherwise leaders would move among the other nodes, and then move again.
+func (c *Controller) leaderBalanceDue(now int64, m *cluster.Metadata, healthy []core.NodeID) (due, postponed bool) {
+	dueAt := c.balancedAt
+	if c.balanceDue <= now {
+		dueAt = max(dueAt, c.balanceDue)
+	}
+	for _, id := range healthy {
+		healthyAt := c.nodes[id].fitSince + int64(healthyAfter)
+		if healthyAt > c.balancedAt && c.nodes[id].wasDead {
+			return true, false
+		}
+		dueAt = max(dueAt, healthyAt)
+	}
+	if dueAt == c.balancedAt {
+		return false, false
+	}
+	// A node that returns after dueAt doesn't count, so one that keeps crashing can't prevent balancing.
+	postponed = slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
+		return c.alive(n.ID, now) && !n.Draining && !c.healthy(n.ID, now) && c.nodes[n.ID].fitSince < dueAt
+	})
+	return !postponed, postponed
 }
 
 // submitPlanning gives the job to a worker. It is tried in every step, because other periodic jobs may fill
@@ -140,7 +165,10 @@ func (c *Controller) applyPlanning(now int64, m *cluster.Metadata, o *Actions) {
 		o.Commands = append(o.Commands, command)
 	}
 	if p.balanced() {
-		if c.balancedAt = p.now; m.Balancing() && !p.awaited {
+		if !p.postponed {
+			c.balancedAt = p.now
+		}
+		if m.Balancing() && !p.awaited {
 			o.Commands = append(o.Commands, &cluster.BalanceSet{})
 		}
 	}
