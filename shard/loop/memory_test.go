@@ -31,9 +31,9 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 		if want := int(256 * core.MiB); o.TransactionalIDMemoryBytes != want {
 			t.Errorf("shard %d has %d bytes for transactional IDs, want %d", id, o.TransactionalIDMemoryBytes, want)
 		}
-		var ledger port.Ledger
-		ledger.Limit(o.StateMemory)
-		ledger.Set(&port.Usage{port.MessageIDs: plan.State / 2, port.TransactionalIDs: plan.TransactionalIDs / 2})
+		var l port.Ledger
+		l.Limit(o.StateMemory)
+		l.Set(&port.Usage{port.MessageIDs: plan.State / 2, port.TransactionalIDs: plan.TransactionalIDs / 2})
 	}
 	requests := pool.Budget(memory.Slabs)
 	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4+1 || n.options.StateMemory.Lent() == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // StateKind is a kind of state that clients can make grow.
@@ -98,7 +99,7 @@ func (l *Ledger) Limit(node *StateMemory) {
 	for kind, text := range shortages {
 		l.budgets[kind] = node.shared.Budget(memory.State)
 		l.budgets[kind].Guaranteed = l.guaranteed()
-		l.errors[kind] = Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
+		l.errors[kind] = mail.Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
 		l.errors[kind].Limit = uint64(node.plan.State) // so that a batch is rejected instead of delayed
 	}
 	l.budgets[Tiering] = node.shared.Budget(memory.State)
@@ -106,6 +107,9 @@ func (l *Ledger) Limit(node *StateMemory) {
 	l.heap, l.Slabs.budget = node.heap.Budget(memory.State), node.heap.Budget(memory.Slabs)
 	l.DelayedMessages, l.ReplicaCopies = node.heap.Budget(memory.DelayedMessages), node.heap.Budget(memory.ReplicaCopies)
 }
+
+// Limited reports whether the ledger has a limit.
+func (l *Ledger) Limited() bool { return l.node != nil }
 
 func (l *Ledger) guaranteed() int { return l.node.plan.State / memory.StateKindShare / l.node.shards }
 
@@ -180,6 +184,9 @@ func (l *Ledger) ReserveSubscription(bytes int) *proto.Error {
 
 // AddSubscribed records that subscriptions have grown or shrunk.
 func (l *Ledger) AddSubscribed(bytes int) { l.subscribed += bytes }
+
+// Subscribed returns the memory of all subscriptions.
+func (l *Ledger) Subscribed() int { return l.subscribed }
 
 // Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
 func (l *Ledger) Reject(bytes int) {

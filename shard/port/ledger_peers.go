@@ -47,13 +47,10 @@ func OnNode(node core.NodeID) string {
 	return fmt.Sprintf(" on node %d", node)
 }
 
-// fullestReplica returns the least room on any of the partition's nodes. The peer is 0 for this node.
-func (p *Partition) fullestReplica(kind StateKind, class StateClass) (room int, peer core.NodeID) {
-	l := &p.Shard.Ledger
-	if room = l.roomFor(kind, class); l.node == nil {
-		return room, 0
-	}
-	for _, node := range p.Topic.Partitions[p.Number].Voters {
+// fullestReplica returns the least room on any of a partition's nodes. The peer is 0 for this node.
+func (l *Ledger) fullestReplica(replicas []core.NodeID, kind StateKind, class StateClass) (room int, peer core.NodeID) {
+	room = l.roomFor(kind, class)
+	for _, node := range replicas {
 		if other, _ := l.roomOn(node, kind); other-l.margin(class) < room {
 			room, peer = other-l.margin(class), node
 		}
@@ -61,16 +58,15 @@ func (p *Partition) fullestReplica(kind StateKind, class StateClass) (room int, 
 	return room, peer
 }
 
-// StateRoom returns how much state of a class all of the partition's replicas have room for.
-func (p *Partition) StateRoom(kind StateKind, class StateClass) int {
-	room, _ := p.fullestReplica(kind, class)
+// RoomOnAll returns how much state of a class all of a partition's replicas have room for.
+func (l *Ledger) RoomOnAll(replicas []core.NodeID, kind StateKind, class StateClass) int {
+	room, _ := l.fullestReplica(replicas, kind, class)
 	return room
 }
 
-// ReserveState is like Ledger.Reserve, for all of the partition's replicas.
-func (p *Partition) ReserveState(kind StateKind, bytes int, class StateClass) *proto.Error {
-	l := &p.Shard.Ledger
-	if room, peer := p.fullestReplica(kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
+// ReserveOnAll is like Reserve, for all of a partition's replicas.
+func (l *Ledger) ReserveOnAll(replicas []core.NodeID, kind StateKind, bytes int, class StateClass) *proto.Error {
+	if room, peer := l.fullestReplica(replicas, kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
 		if l.want(bytes + l.margin(class)); !l.takeAllowance(kind, bytes) {
 			return l.peerError(peer, kind)
 		}
@@ -78,10 +74,9 @@ func (p *Partition) ReserveState(kind StateKind, bytes int, class StateClass) *p
 	return l.Reserve(kind, bytes, class)
 }
 
-// RejectState is like Ledger.Reject. If only another node lacks the room, it returns that node.
-func (p *Partition) RejectState(kind StateKind, bytes int, class StateClass) core.NodeID {
-	l := &p.Shard.Ledger
-	if room, peer := p.fullestReplica(kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
+// RejectOnAll is like Reject. If only another node lacks the room, it returns that node.
+func (l *Ledger) RejectOnAll(replicas []core.NodeID, kind StateKind, bytes int, class StateClass) core.NodeID {
+	if room, peer := l.fullestReplica(replicas, kind, class); room < bytes && l.roomFor(kind, class) >= bytes {
 		l.want(bytes + l.margin(class))
 		return peer
 	}

@@ -11,6 +11,3 @@ type Pressure struct {
 	// MayEvict is called before a producer is evicted, with the first sequence number of its last batch.
 	MayEvict func(id core.ProducerID, sequence int32) bool
 }
-
-// Subscribed returns the memory of all subscriptions.
-func (l *Ledger) Subscribed() int { return l.subscribed }

@@ -6,12 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 )
-
-// overloadWaitMillis is the backoff that OVERLOADED asks of a client. It covers a few disk
-// operations, so that a full queue has made progress by the retry.
-const overloadWaitMillis = 20
 
 // Errors with fixed text are allocated once, because an overloaded shard must not allocate for each
 // request that it rejects. They are never modified.
@@ -42,10 +39,8 @@ var (
 		Text: "the disks of too many replicas are full, so this write was rejected: add disk space, or trim or delete topics that you no longer need"}
 )
 
-func Overloaded(text string) *proto.Error {
-	return &proto.Error{Code: proto.CodeOverloaded,
-		Text: text + "; the request had no effect, so try again shortly", WaitMs: overloadWaitMillis}
-}
+// Overloaded returns a retriable error for a request that had no effect.
+func Overloaded(text string) *proto.Error { return mail.Overloaded(text) }
 
 // StorageError converts a store error to a protocol error.
 func StorageError(err error) *proto.Error {

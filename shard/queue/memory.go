@@ -43,9 +43,9 @@ func (v *level) memoryCapacity() int {
 
 // chargeMemory tells the ledger how much the window has grown, and whether memory now holds it back.
 func (v *level) chargeMemory() {
-	ledger, memory := &v.queue.shard().Ledger, v.window.MemoryBytes()
+	memory := v.window.MemoryBytes()
 	if grown := memory - max(v.memory, window.MemoryBytesMin); grown > 0 {
-		ledger.Add(port.Jobs, grown)
+		v.queue.shard().Ledger.Add(port.Jobs, grown)
 	}
 	if v.memory = memory; v.memoryCapacity() <= 0 {
 		v.queue.partition.RejectState(port.Jobs, 0, port.NewState.Holding(v.memory).FollowedBy(jobMemoryBytes))
