@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/producer"
 	"github.com/pulsemq/pulsemq/shard/shardtest/counter"
@@ -99,6 +100,6 @@ func (x *Machine) AddVoter(id core.PartitionID, node core.NodeID) {
 	p.Topic = &topic
 }
 
-func (x *Machine) StateRoom(id core.PartitionID, kind port.StateKind) int {
-	return x.partitions[id].StateRoom(kind, port.NewState)
+func (x *Machine) StateRoom(id core.PartitionID, kind ledger.StateKind) int {
+	return x.partitions[id].StateRoom(kind, ledger.NewState)
 }

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// This file counts the memory of a shard's state for its port.Ledger.
+// This file counts the memory of a shard's state for its ledger.Ledger.
 
 const (
 	// countInterval is the usual time between two counts, and the least time between two evictions.
@@ -53,7 +54,7 @@ type census struct {
 	next     core.PartitionID // the replica at which it continues
 	took     int64            // the total time of its slices
 
-	usage, ignored port.Usage // fields, because they would otherwise escape to the heap
+	usage, ignored ledger.Usage // fields, because they would otherwise escape to the heap
 	// holders had evictable state at the last count. Eviction makes many passes, so it visits only these.
 	holders  []core.PartitionID
 	eviction eviction
@@ -156,14 +157,14 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 		m.MemoryTracked.Store(false)
 		m.Ledger.BeginCount()
 		m.idUsage.BeginCount()
-		c.usage, c.ignored, c.holders = port.Usage{}, port.Usage{}, c.holders[:0]
+		c.usage, c.ignored, c.holders = ledger.Usage{}, ledger.Usage{}, c.holders[:0]
 		c.visited, c.round, c.next = 0, c.round+1, 0
 	}
 	rounds := uint64(1 + len(m.replicas.byID)/idleVisits)
 	c.counting = !m.replicas.walk(&c.next, slice, func(r *localReplica) bool {
 		switch {
 		case r.stillIdle() && (r.count.phase+c.round)%rounds != 0:
-			c.usage[port.Partitions] += int(r.count.idleBytes)
+			c.usage[ledger.Partitions] += int(r.count.idleBytes)
 		case r.applied.ids.Expire() || r.serving != nil && r.serving.ids.Expire():
 			return false
 		default:
@@ -174,7 +175,7 @@ func (m *Machine) countMemory(slice port.TimeSlice) bool {
 	if c.counting {
 		return false
 	}
-	c.usage[port.Partitions] += m.replicas.dropping * droppingBytes
+	c.usage[ledger.Partitions] += m.replicas.dropping * droppingBytes
 	if pressure := m.Options.Pressure; pressure != nil {
 		for kind, bytes := range pressure.Ballast {
 			c.usage[kind] += bytes
@@ -197,8 +198,8 @@ func (r *localReplica) stillIdle() bool {
 // visit counts a replica's state.
 func (c *census) visit(r *localReplica) {
 	m, s, usage := r.machine(), r.applied, &c.usage
-	evictable, partitions, total := c.evictable(), usage[port.Partitions], usage.Total()+c.ignored.Total()
-	lasting := usage.Total() - usage[port.Producers]
+	evictable, partitions, total := c.evictable(), usage[ledger.Partitions], usage.Total()+c.ignored.Total()
+	lasting := usage.Total() - usage[ledger.Producers]
 	c.visited++
 	r.count.phase = uint64(s.ID)
 	r.count.current.Store(true)
@@ -211,20 +212,20 @@ func (c *census) visit(r *localReplica) {
 	}
 	stateless := usage.Total()+c.ignored.Total() == total
 	if s.Log != nil {
-		usage[port.Partitions] += s.Log.MemoryBytes()
+		usage[ledger.Partitions] += s.Log.MemoryBytes()
 	}
-	r.count.bytes = uint32(min(usage.Total()-usage[port.Producers]-lasting, math.MaxInt32))
-	usage[port.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
+	r.count.bytes = uint32(min(usage.Total()-usage[ledger.Producers]-lasting, math.MaxInt32))
+	usage[ledger.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)
 	switch r.count.idleBytes = 0; {
 	case s.kind != kindData:
 	case s.Topic.Config.Remote.Enabled || s.Manifest != nil:
-		usage[port.Tiering] = m.Ledger.TieringBytes()
-	case stateless && s.Log != nil && usage[port.Partitions]-partitions <= idleBytesMax:
-		r.count.idleBytes = int32(usage[port.Partitions] - partitions)
+		usage[ledger.Tiering] = m.Ledger.TieringBytes()
+	case stateless && s.Log != nil && usage[ledger.Partitions]-partitions <= idleBytesMax:
+		r.count.idleBytes = int32(usage[ledger.Partitions] - partitions)
 	}
 }
 
-func (s *partitionState) countMemory(to *port.Usage) {
+func (s *partitionState) countMemory(to *ledger.Usage) {
 	for _, p := range s.parts {
 		if user, ok := p.Part.(port.MemoryUser); ok {
 			user.CountMemory(to)
@@ -249,9 +250,9 @@ type StateMemory struct {
 
 func (m *Machine) stateMemory() StateMemory {
 	l := &m.Ledger
-	return StateMemory{PartitionMemory: l.Used(port.Partitions), ProducerMemory: l.Used(port.Producers),
-		MessageIDMemory: l.Used(port.MessageIDs), TransactionMemory: l.Used(port.Transactions),
-		GroupMemory: l.Used(port.Groups), JobMemory: l.Used(port.Jobs), ScheduleMemory: l.Used(port.Schedules),
-		TransactionalIDMemory: l.Used(port.TransactionalIDs), TieringMemory: l.Used(port.Tiering),
+	return StateMemory{PartitionMemory: l.Used(ledger.Partitions), ProducerMemory: l.Used(ledger.Producers),
+		MessageIDMemory: l.Used(ledger.MessageIDs), TransactionMemory: l.Used(ledger.Transactions),
+		GroupMemory: l.Used(ledger.Groups), JobMemory: l.Used(ledger.Jobs), ScheduleMemory: l.Used(ledger.Schedules),
+		TransactionalIDMemory: l.Used(ledger.TransactionalIDs), TieringMemory: l.Used(ledger.Tiering),
 		StateMemoryLimit: l.Share(), StateMemoryFull: l.Full(m.Now)}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -11,12 +12,12 @@ import (
 var evictionAges = [...]time.Duration{24 * time.Hour, time.Hour, 15 * time.Minute, 5 * time.Minute, time.Minute}
 
 // evictableKinds are evicted in this order.
-var evictableKinds = [...]port.StateKind{port.Jobs, port.Producers, port.Transactions}
+var evictableKinds = [...]ledger.StateKind{ledger.Jobs, ledger.Producers, ledger.Transactions}
 
 // eviction is the progress of dropping state while memory is short. It makes passes over census.holders,
 // each for one kind of state, and counts again after a pass that has freed memory.
 type eviction struct {
-	kinds []port.StateKind // the current kind and the remaining ones; empty if no eviction is running
+	kinds []ledger.StateKind // the current kind and the remaining ones; empty if no eviction is running
 
 	// These describe the current pass.
 	used, excess int // the ledger's numbers when it began
@@ -35,7 +36,7 @@ func (m *Machine) beginEviction() {
 	m.beginEvictionPass(evictableKinds[:])
 }
 
-func (m *Machine) beginEvictionPass(kinds []port.StateKind) {
+func (m *Machine) beginEvictionPass(kinds []ledger.StateKind) {
 	e := &m.census.eviction
 	if *e = (eviction{kinds: kinds}); len(kinds) > 0 {
 		e.used, e.excess = m.Ledger.Used(kinds[0]), m.Ledger.Excess(kinds[0])
@@ -60,14 +61,14 @@ func (m *Machine) stepEviction(slice port.TimeSlice) {
 }
 
 // evict drops idle state from both instances of a partition, and returns the memory that this frees.
-func (r *localReplica) evict(kind port.StateKind, idle time.Duration) (bytes int) {
+func (r *localReplica) evict(kind ledger.StateKind, idle time.Duration) (bytes int) {
 	if bytes = r.applied.evict(kind, idle); r.serving != nil {
 		return r.serving.evict(kind, idle)
 	}
 	return bytes
 }
 
-func (s *partitionState) evict(kind port.StateKind, idle time.Duration) (bytes int) {
+func (s *partitionState) evict(kind ledger.StateKind, idle time.Duration) (bytes int) {
 	for evicter := range each[port.Evicter](s) {
 		bytes += evicter.EvictMemory(kind, idle)
 	}

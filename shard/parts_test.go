@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 	"github.com/pulsemq/pulsemq/shard/shardtest/counter"
@@ -107,7 +108,7 @@ func TestANewPartHoldsBackRetentionAndReportsItsMemory(t *testing.T) {
 			t.Errorf("the log starts at %d after the retention time, want %d", start, held)
 		}
 		// The committed state and the serving copy each have an instance.
-		if used, want := n.Owner(id).Ledger.Used(port.Groups), 2*increments*counter.IncrementBytes; used != want {
+		if used, want := n.Owner(id).Ledger.Used(ledger.Groups), 2*increments*counter.IncrementBytes; used != want {
 			t.Errorf("the part is counted with %d bytes, want %d", used, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -52,7 +53,7 @@ func (s *replicas) add(at Placement) *localReplica {
 	r := &localReplica{replicas: s, applied: new(partitionState)}
 	r.applied.init(s.machine, id, at.Topic, at.Number)
 	s.insert(r)
-	s.machine.Ledger.Add(port.Partitions, metadata.ReplicaMemory(s.machine.clustered(), at.Number == 0))
+	s.machine.Ledger.Add(ledger.Partitions, metadata.ReplicaMemory(s.machine.clustered(), at.Number == 0))
 	s.machine.TrackMemory()
 	return r
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -117,7 +117,7 @@ func TestALeaderAdmitsOnlyWhatItsFollowersHaveRoomFor(t *testing.T) {
 		return
 	}
 	announce(n, -stateBytes, 0)
-	if room := n.Machines[0].StateRoom(id, port.Producers); room < 0 {
+	if room := n.Machines[0].StateRoom(id, ledger.Producers); room < 0 {
 		t.Errorf("another node's excess has overdrawn this one by %d bytes, which stops existing groups", -room)
 	}
 	shardtest.WantCode(t, produceAs(n, id, 2+fit, 0).Err, proto.CodeOverloaded)
@@ -443,7 +443,7 @@ func TestAGroupGetsItsTopicOnceThereIsMemory(t *testing.T) {
 	heartbeat := func(shortage int) (leftOut int) {
 		n.Clock.Advance(3 * time.Second)
 		n.RunUntilIdle()
-		m.Ledger.Add(port.Groups, shortage) // until the next count
+		m.Ledger.Add(ledger.Groups, shortage) // until the next count
 		if _, err := n.Heartbeat("g", "m", epoch, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -507,19 +507,19 @@ func TestOnePrincipalCannotStarveAnotherOfState(t *testing.T) {
 }
 
 func TestAnAllowanceIsRepaidWhenItsStateEnds(t *testing.T) {
-	var l port.Ledger
-	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, nil))
-	full := port.Usage{port.Transactions: stateBytes}
+	var l ledger.Ledger
+	l.Limit(ledger.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, nil))
+	full := ledger.Usage{ledger.Transactions: stateBytes}
 	l.Set(&full)
-	for l.ActFor(1); l.Reserve(port.Transactions, 500, port.NewState) == nil; {
-		full[port.Transactions] += 500
+	for l.ActFor(1); l.Reserve(ledger.Transactions, 500, ledger.NewState) == nil; {
+		full[ledger.Transactions] += 500
 	}
 	for round := range 100 {
 		l.Set(&full) // the second principal's transaction has ended
-		if l.ActFor(1); l.Reserve(port.Transactions, 500, port.NewState) == nil {
+		if l.ActFor(1); l.Reserve(ledger.Transactions, 500, ledger.NewState) == nil {
 			t.Fatalf("round %d: the first principal got more than its allowance", round)
 		}
-		if l.ActFor(2); l.Reserve(port.Transactions, 1500, port.NewState) != nil {
+		if l.ActFor(2); l.Reserve(ledger.Transactions, 1500, ledger.NewState) != nil {
 			t.Fatalf("round %d: the second principal was rejected", round)
 		}
 	}
@@ -550,44 +550,44 @@ func TestConsumersCanSubscribeToAFullBroker(t *testing.T) {
 }
 
 func TestOnlyExistingStateGrowsWhileTheOverdraftIsUsedUp(t *testing.T) {
-	var l port.Ledger
+	var l ledger.Ledger
 	pool := memory.NewPool(memory.Plan{Pool: stateBytes, StateShortage: 1000})
-	l.Limit(port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool))
+	l.Limit(ledger.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool))
 	requests := pool.Budget(memory.Requests)
 	requests.Set(stateBytes)
-	l.Set(&port.Usage{port.Groups: 1001})
-	if l.Reserve(port.Groups, 1, port.NewState) == nil || l.CheckNode(0, port.Partitions, 1) == nil {
+	l.Set(&ledger.Usage{ledger.Groups: 1001})
+	if l.Reserve(ledger.Groups, 1, ledger.NewState) == nil || l.CheckNode(0, ledger.Partitions, 1) == nil {
 		t.Error("new state was admitted beyond the pool's overdraft")
 	}
-	if err := l.Reserve(port.Groups, 1, port.ExistingState); err != nil {
+	if err := l.Reserve(ledger.Groups, 1, ledger.ExistingState); err != nil {
 		t.Errorf("existing state was rejected: %v", err)
 	}
-	if requests.Set(0); l.Reserve(port.Groups, 1, port.NewState) != nil {
+	if requests.Set(0); l.Reserve(ledger.Groups, 1, ledger.NewState) != nil {
 		t.Error("new state was rejected after the requests had finished")
 	}
 }
 
 func TestExistingStateHasOnlyItsOwnOverdraftWhileThePoolIsExhausted(t *testing.T) {
-	var l port.Ledger
+	var l ledger.Ledger
 	pool := memory.NewPool(memory.Plan{Pool: stateBytes})
-	node := port.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool)
+	node := ledger.NewStateMemory(&core.MemoryPlan{State: stateBytes}, 1, pool)
 	l.Limit(node)
 	requests, used := pool.Budget(memory.Requests), 0
 	requests.Set(2 * stateBytes) // memory that couldn't be rejected must not use up that overdraft
-	for l.Reserve(port.Groups, 100, port.ExistingState) == nil {
+	for l.Reserve(ledger.Groups, 100, ledger.ExistingState) == nil {
 		used += 100
-		l.Set(&port.Usage{port.Groups: used})
+		l.Set(&ledger.Usage{ledger.Groups: used})
 	}
 	if want := stateBytes / 64; used < want || used > want+100 {
 		t.Errorf("existing state grew to %d bytes, want %d", used, want)
 	}
-	if l.Set(&port.Usage{port.Groups: stateBytes / 4}); l.Reserve(port.Groups, 100, port.Rebalance) != nil {
+	if l.Set(&ledger.Usage{ledger.Groups: stateBytes / 4}); l.Reserve(ledger.Groups, 100, ledger.Rebalance) != nil {
 		t.Error("a rebalance was rejected, although a client can't retry it")
 	}
 	if free := node.Announced(); free != 0 {
 		t.Errorf("the node tells its leaders that it has room for %d bytes", free)
 	}
-	if requests.Set(0); l.Reserve(port.Groups, 100, port.ExistingState) != nil || node.Announced() <= 0 {
+	if requests.Set(0); l.Reserve(ledger.Groups, 100, ledger.ExistingState) != nil || node.Announced() <= 0 {
 		t.Error("there is no room after the requests have finished")
 	}
 }

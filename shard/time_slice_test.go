@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -48,7 +49,7 @@ func TestACountInSlicesIncludesGrowthInPartitionsThatItPassed(t *testing.T) {
 		t.Fatalf("a slice visited %d replicas, want 1 and a busy shard", m.CountVisits())
 	}
 	produceAs(n, first, 2, 0)
-	if got := m.Ledger.Used(port.Producers); m.CountVisits() != 50 || got != 2*one {
+	if got := m.Ledger.Used(ledger.Producers); m.CountVisits() != 50 || got != 2*one {
 		t.Errorf("the count found %d bytes in %d replicas, want %d in 50", got, m.CountVisits(), 2*one)
 	}
 }
@@ -155,7 +156,7 @@ func TestStateIsEvictedInSlices(t *testing.T) {
 			t.Fatalf("one turn evicted from %d partitions, want 1", emptied-before)
 		}
 	}
-	if room := m.Ledger.Room(port.Producers); emptied < 2 || emptied == len(partitions) || room < stateBytes/3 {
+	if room := m.Ledger.Room(ledger.Producers); emptied < 2 || emptied == len(partitions) || room < stateBytes/3 {
 		t.Errorf("emptying %d partitions made room for %d bytes, want some partitions and %d bytes", emptied, room, stateBytes/3)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -76,7 +77,7 @@ func (u *usageReporter) Expire() {
 	u.report.DirectoryID = m.Options.DirectoryID
 	if node := m.Options.StateMemory; node != nil {
 		u.report.Memory = cluster.Space{Size: int64(m.Ledger.Share() * m.Options.Shards), Free: int64(node.Free())}
-		u.report.Evictable = int64(m.Ledger.Used(port.Producers))
+		u.report.Evictable = int64(m.Ledger.Used(ledger.Producers))
 	}
 	if !m.Ports.Workers.Submit(u) {
 		u.restart(0)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 type brokerMemory struct {
 	plan  *core.MemoryPlan
 	pool  *memory.Pool
-	state *port.StateMemory
+	state *ledger.StateMemory
 
 	arenaBytes    int                        // the planned size of all arenas
 	spareBytesMax int                        // the most of it that garbage may use
@@ -40,7 +40,7 @@ func limitMemory(c *core.Config, log *slog.Logger) brokerMemory {
 	plan := core.PlanMemory(c)
 	debug.SetMemoryLimit(int64(plan.Heap))
 	pool := memory.NewPool(plan.Plan)
-	return brokerMemory{plan: plan, pool: pool, state: port.NewStateMemory(plan, c.Broker.Shards, pool),
+	return brokerMemory{plan: plan, pool: pool, state: ledger.NewStateMemory(plan, c.Broker.Shards, pool),
 		arenaBytes:    c.Broker.Shards * (c.Broker.Reactors*int(plan.Ingest) + int(plan.Local+plan.Reads+plan.Links)),
 		spareBytesMax: int(c.Memory.Limit / 12), node: new(atomic.Pointer[loop.Node])}
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 func TestSettingsThatAreLoweredToFitAreReported(t *testing.T) {
@@ -53,7 +53,7 @@ func TestTheCollectorKeepsHeadroomAboveTheLiveHeap(t *testing.T) {
 		debug.SetMemoryLimit(1 << 50)
 		synctest.Test(t, func(t *testing.T) {
 			plan := &core.MemoryPlan{Heap: planned}
-			m := brokerMemory{plan: plan, state: port.NewStateMemory(plan, 1, nil), node: new(atomic.Pointer[loop.Node])}
+			m := brokerMemory{plan: plan, state: ledger.NewStateMemory(plan, 1, nil), node: new(atomic.Pointer[loop.Node])}
 			go m.keepHeadroom(t.Context())
 			time.Sleep(2 * heapCheckEvery)
 			synctest.Wait()

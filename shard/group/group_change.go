@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -24,7 +25,7 @@ func (c *Coordinator) Changed(e *groupState) {
 		}
 		before := c.memory()
 		c.updateSize(e)
-		m.Ledger.Add(port.Groups, c.memory()-before)
+		m.Ledger.Add(ledger.Groups, c.memory()-before)
 	}
 	if e.Dirty && !e.dirty {
 		c.store(e)

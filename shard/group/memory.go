@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // These estimate the heap of both of a leader's instances.
@@ -19,7 +19,7 @@ const (
 )
 
 // CountMemory implements port.MemoryUser.
-func (c *Coordinator) CountMemory(to *port.Usage) { to[port.Groups] += c.memory() }
+func (c *Coordinator) CountMemory(to *ledger.Usage) { to[ledger.Groups] += c.memory() }
 
 func (c *Coordinator) memory() int {
 	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.extraMemory
@@ -44,8 +44,8 @@ func (g *Group) extraMemory() (bytes int) {
 
 // reserveGroup returns an error if there is no memory for a new group and its first member.
 func (c *Coordinator) reserveGroup(name string) *proto.Error {
-	return c.partition.ReserveState(port.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
-		port.NewState.FollowedBy(memberMemoryBytes))
+	return c.partition.ReserveState(ledger.Groups, groupMemoryBytes+(newGroupSize+len(name))*memoryPerStoredByte,
+		ledger.NewState.FollowedBy(memberMemoryBytes))
 }
 
 // reserveMember returns an error if a member is new to a group, and there is no memory for it.
@@ -53,10 +53,10 @@ func (c *Coordinator) reserveMember(e *groupState, id, instance string) *proto.E
 	if e.Member(id) != nil || e.StaticMember(instance) != nil {
 		return nil
 	}
-	return c.partition.ReserveState(port.Groups, memberMemoryBytes, port.ExistingState)
+	return c.partition.ReserveState(ledger.Groups, memberMemoryBytes, ledger.ExistingState)
 }
 
 // growthMax returns how many bytes a group's record can grow before the memory runs out.
 func (c *Coordinator) growthMax() int {
-	return max(0, c.partition.StateRoom(port.Groups, port.Rebalance)) / memoryPerStoredByte
+	return max(0, c.partition.StateRoom(ledger.Groups, ledger.Rebalance)) / memoryPerStoredByte
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/group"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -97,10 +97,10 @@ func TestWideClassicGroupBeforeItsLevelRebalancesAfterARestart(t *testing.T) {
 	n, topics := newKafkaNode(t, 1), group.TableNames(2000)
 	n.View = beforeWideRecords{n.View}
 	n.formWide(t, 3, topics)
-	c, used := coordinatorOf(n.Node, "g"), port.Usage{}
+	c, used := coordinatorOf(n.Node, "g"), ledger.Usage{}
 	c.CountMemory(&used)
 	expect(t, "only an outline is stored", len(c.AppendState(nil)) < 1000, true)
-	expect(t, "the rest is counted", used[port.Groups] > len(subscriptionTo(topics)), true)
+	expect(t, "the rest is counted", used[ledger.Groups] > len(subscriptionTo(topics)), true)
 	shardtest.PowerLoss(n.Node)
 	expect(t, "heartbeat", n.beat("2", 1), rebalanceInProgress)
 	expect(t, "commit", n.offsets(mail.OffsetsCommit, "2", 1, 0)[0].RejectCode, 0)
@@ -185,7 +185,7 @@ func TestClassicGroupRebalancesOnceThereIsMemory(t *testing.T) {
 	n.assign(1, []byte("first"))
 	n.join("1", joinWith("", nil))
 	n.join("", joinWith("0", nil))
-	n.Machines[0].Ledger.Add(port.Groups, 32<<20) // until the next count
+	n.Machines[0].Ledger.Add(ledger.Groups, 32<<20) // until the next count
 	expect(t, "during the shortage", string(n.assign(2, []byte("second"), []byte("other"))().MemberAssignment), "first")
 	expect(t, "the new member", string(n.sync("1", 2)().MemberAssignment), string(assignmentOf(nil)))
 	expect(t, "limit", n.limit(), core.GroupLimitMemory)

@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -20,7 +21,7 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	plan := core.PlanMemory(c)
 	pool := memory.NewPool(plan.Plan)
 	n := &Node{budget: planBudget(c), dataDir: new(datadir.Dir),
-		options: Options{Config: c, Memory: pool, StateMemory: port.NewStateMemory(plan, 2, pool),
+		options: Options{Config: c, Memory: pool, StateMemory: ledger.NewStateMemory(plan, 2, pool),
 			DecompressBudget: pool.Shared(memory.Decompression)}}
 	for id := range core.ShardID(2) {
 		o := n.machineOptions(id)
@@ -31,9 +32,9 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 		if want := int(256 * core.MiB); o.TransactionalIDMemoryBytes != want {
 			t.Errorf("shard %d has %d bytes for transactional IDs, want %d", id, o.TransactionalIDMemoryBytes, want)
 		}
-		var l port.Ledger
+		var l ledger.Ledger
 		l.Limit(o.StateMemory)
-		l.Set(&port.Usage{port.MessageIDs: plan.State / 2, port.TransactionalIDs: plan.TransactionalIDs / 2})
+		l.Set(&ledger.Usage{ledger.MessageIDs: plan.State / 2, ledger.TransactionalIDs: plan.TransactionalIDs / 2})
 	}
 	requests := pool.Budget(memory.Slabs)
 	if free := requests.Limit(); free < plan.Pool/5 || free > plan.Pool/4+1 || n.options.StateMemory.Lent() == 0 {
@@ -43,7 +44,7 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 
 func TestAShardsArenasShrinkWhileTheHeapIsShort(t *testing.T) {
 	c := testConfig(1, 1, func(c *core.Config) { c.Memory.Limit, c.Storage.TailCache = 256*core.MiB, 16*core.MiB })
-	state := port.NewStateMemory(core.PlanMemory(c), 1, nil)
+	state := ledger.NewStateMemory(core.PlanMemory(c), 1, nil)
 	n := &Node{budget: planBudget(c), options: Options{Config: c, StateMemory: state}}
 	reserve := func(bytes int64) *arena.Local {
 		memory, err := arena.NewLocal(bytes)
@@ -74,7 +75,7 @@ func TestIncomingBatchesAndDownloadsGiveWayAfterTheCache(t *testing.T) {
 	c := testConfig(1, 1, func(c *core.Config) { c.Memory.Limit, c.Storage.TailCache = 256*core.MiB, 16*core.MiB })
 	plan := core.PlanMemory(c)
 	pool := memory.NewPool(plan.Plan)
-	state, requests := port.NewStateMemory(plan, 1, pool), pool.Budget(memory.Requests)
+	state, requests := ledger.NewStateMemory(plan, 1, pool), pool.Budget(memory.Requests)
 	n := &Node{budget: planBudget(c), options: Options{Config: c, StateMemory: state}}
 	shares, err := n.reserveIngest(0)
 	if err != nil {

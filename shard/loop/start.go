@@ -17,9 +17,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop/latency"
 	"github.com/pulsemq/pulsemq/shard/metadata"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Disks provides the data directory's blocking file system and the shards' disk drivers.
@@ -50,7 +50,7 @@ type Options struct {
 	// Memory is the pool that shards borrow from. StateMemory limits their state, and DecompressBudget
 	// their workers' memory for decompression. All three may be nil.
 	Memory           *memory.Pool
-	StateMemory      *port.StateMemory
+	StateMemory      *ledger.StateMemory
 	DecompressBudget *memory.Shared
 	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.
 	BootID string

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // These estimate the heap for an empty partition and for a topic, including their metadata and metrics.
@@ -51,7 +51,7 @@ func (s *Service) checkMemory(command cluster.Command) *proto.Error {
 		}
 	}
 	for _, node := range nodes {
-		if err := s.shard.Ledger.CheckNode(node, port.Partitions, bytes[node]+unsentBytes); err != nil {
+		if err := s.shard.Ledger.CheckNode(node, ledger.Partitions, bytes[node]+unsentBytes); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // Options is a shard's configuration.
@@ -29,7 +30,7 @@ type Options struct {
 	// reading them. 0 means a quarter of MemoryBytes.
 	ScheduleMemoryBytes int64
 	// StateMemory limits the shard's Ledger. If it is nil, there is no limit.
-	StateMemory *StateMemory
+	StateMemory *ledger.StateMemory
 	// TransactionalIDMemoryBytes limits the memory for transactional IDs on a node that leads all
 	// coordinators. Each coordinator gets an equal part. 0 means no limit.
 	TransactionalIDMemoryBytes int

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // Part is state that a partition derives from its log. The table in shard/parts.go lists all parts.
@@ -110,7 +111,7 @@ type MemoryUser interface {
 	// CountMemory adds the memory that the part needs on a leader, for both of its instances. A follower is
 	// charged the same, because it must be able to take over. CountMemory is called about once a second
 	// and must be quick. It may first drop data that has expired.
-	CountMemory(to *Usage)
+	CountMemory(to *ledger.Usage)
 }
 
 // Evicter is a part with state that it can safely do without. Each instance evicts on its own, and nothing
@@ -118,7 +119,7 @@ type MemoryUser interface {
 type Evicter interface {
 	// EvictMemory drops the state of a kind that has been unused for at least idle, if that is long enough to be
 	// safe. It returns the memory that this frees, as CountMemory would count it.
-	EvictMemory(kind StateKind, idle time.Duration) (bytes int)
+	EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes int)
 }
 
 // GapWatcher is a part that must know when log entries are missing, because of compaction or

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // Shard provides the services that a shard's components share: time, timers, responses, messages to
@@ -32,7 +33,7 @@ type Shard struct {
 	outboxes []outbox      // per reactor
 	messages messages
 	Memory   Memory
-	Ledger   Ledger
+	Ledger   ledger.Ledger
 	// Overfull is set if the current eviction began with more state than the node would ever admit.
 	Overfull bool
 	Cold     ColdReader

@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/dedup"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -93,10 +94,10 @@ func (d *IDs) CloneFrom(committed port.Part) {
 }
 
 // CountMemory adds the IDs to the shard's usage. A shared table is counted once.
-func (d *IDs) CountMemory(to *port.Usage) {
+func (d *IDs) CountMemory(to *ledger.Usage) {
 	if n := d.Len(); n > 0 && !d.shared {
 		d.usage.Count(d.partition.Topic.ID, n)
-		to[port.MessageIDs] += n * d.copies() * idMemoryBytes
+		to[ledger.MessageIDs] += n * d.copies() * idMemoryBytes
 		d.partition.Shard.TrackMemory() // they expire without a change to the log
 	}
 }
@@ -135,7 +136,7 @@ func (d *IDs) Append(batch proto.Batch, e *segment.Entry, b *port.Batch) (err er
 	p.Stats.Deduplicated += int64(len(b.Dropped))
 	added := (d.table.Len() - before) * d.copies()
 	d.usage.Add(p.Topic.ID, added)
-	p.Shard.Ledger.Add(port.MessageIDs, added*idMemoryBytes)
+	p.Shard.Ledger.Add(ledger.MessageIDs, added*idMemoryBytes)
 	p.Shard.TrackMemory()
 	return nil
 }
@@ -160,19 +161,19 @@ func (d *IDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecor
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	class := port.NewState.Holding(d.table.Len() * d.copies() * idMemoryBytes)
-	free := p.StateRoom(port.MessageIDs, class) / idMemoryBytes
+	class := ledger.NewState.Holding(d.table.Len() * d.copies() * idMemoryBytes)
+	free := p.StateRoom(ledger.MessageIDs, class) / idMemoryBytes
 	room := min(d.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)), max(0, free)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Capacity: room})
 	if !ok {
 		var full core.NodeID
 		if room < int(batch.Count()) { // otherwise it is the partition's limit
-			full = p.RejectState(port.MessageIDs, int(batch.Count())*d.copies()*idMemoryBytes, class)
+			full = p.RejectState(ledger.MessageIDs, int(batch.Count())*d.copies()*idMemoryBytes, class)
 		}
 		err := proto.CodeOverloaded.Errorf(
 			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit%s",
-			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room, port.OnNode(full))
+			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room, ledger.OnNode(full))
 		err.Limit = uint64(min(max(1, d.table.Len()+room), core.IDsPerPartitionMax))
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -25,7 +26,7 @@ func (t *Table) Reserve(p *port.Partition, b *port.Batch) *proto.Error {
 	if b.Source != port.FromProducer && b.Source != port.FromTransaction || t.Has(b.Producer) {
 		return nil
 	}
-	return p.ReserveState(port.Producers, producerMemoryBytes, port.NewState.Holding(t.Len()*producerMemoryBytes))
+	return p.ReserveState(ledger.Producers, producerMemoryBytes, ledger.NewState.Holding(t.Len()*producerMemoryBytes))
 }
 
 // LastAppend returns the time of the newest batch that the table remembers, or 0.
@@ -37,12 +38,12 @@ func (t *Table) LastAppend() int64 {
 }
 
 // CountMemory implements port.MemoryUser.
-func (t *Table) CountMemory(to *port.Usage) { to[port.Producers] += t.Len() * producerMemoryBytes }
+func (t *Table) CountMemory(to *ledger.Usage) { to[ledger.Producers] += t.Len() * producerMemoryBytes }
 
 // EvictMemory forgets idle producers, just as their expiry would. It keeps those with an open run, and
 // the broker's own, which retry without a deadline.
-func (t *Table) EvictMemory(kind port.StateKind, idle time.Duration) (bytes int) {
-	if kind != port.Producers || idle < evictionAge && t.Runs == nil {
+func (t *Table) EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes int) {
+	if kind != ledger.Producers || idle < evictionAge && t.Runs == nil {
 		return 0
 	}
 	before := t.Len()

@@ -2,7 +2,7 @@ package progress
 
 import (
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // These estimate the heap of both of a leader's instances.
@@ -13,7 +13,7 @@ const (
 )
 
 // CountMemory implements port.MemoryUser.
-func (cs *Log) CountMemory(to *port.Usage) { to[port.Groups] += logMemoryBytes + cs.memory() }
+func (cs *Log) CountMemory(to *ledger.Usage) { to[ledger.Groups] += logMemoryBytes + cs.memory() }
 
 // memory includes the entries that are being written, as if each were a new group's.
 func (cs *Log) memory() int {
@@ -26,7 +26,7 @@ func (cs *Log) memory() int {
 func (cs *Log) reserve(group string, growth int) *proto.Error {
 	bytes := growth * memoryPerStoredByte
 	if _, known := cs.Table.Get(group); known {
-		return cs.ReserveState(port.Groups, bytes, port.ExistingState)
+		return cs.ReserveState(ledger.Groups, bytes, ledger.ExistingState)
 	}
-	return cs.ReserveState(port.Groups, offsetMemoryBytes+bytes, port.NewState.Holding(cs.memory()))
+	return cs.ReserveState(ledger.Groups, offsetMemoryBytes+bytes, ledger.NewState.Holding(cs.memory()))
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
@@ -198,7 +199,7 @@ func (q *queueGroup) importArchived(r *mail.Request, m *proto.ArchivedBatch) *pr
 			core.Quote(q.name), jobs, m.JobsBefore)
 	}
 	batch, err := q.pieces.Add(m.Piece, m.PieceStart, m.BatchBytes, core.BatchBytesMax, m.BatchChecksum, func(bytes int) *proto.Error {
-		return q.partition.ReserveState(port.Jobs, bytes, port.NewState)
+		return q.partition.ReserveState(ledger.Jobs, bytes, ledger.NewState)
 	})
 	if err != nil {
 		return err

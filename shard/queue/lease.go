@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
@@ -177,7 +178,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		err.Limit = uint64(full + room)
 		return err
 	}
-	return p.ReserveState(port.Jobs, window.MemoryBytesMin, port.NewState.Holding(p.memory()))
+	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.memory()))
 }
 
 // queueBegin is the pending write that starts a group in a partition for its first member.

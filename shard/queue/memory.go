@@ -3,12 +3,12 @@ package queue
 import (
 	"time"
 
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 // CountMemory implements port.MemoryUser.
-func (p *Partition) CountMemory(to *port.Usage) { to[port.Jobs] += p.memory() }
+func (p *Partition) CountMemory(to *ledger.Usage) { to[ledger.Jobs] += p.memory() }
 
 // memory includes the windows of groups whose start is being written.
 func (p *Partition) memory() (bytes int) {
@@ -22,8 +22,8 @@ func (p *Partition) memory() (bytes int) {
 }
 
 // EvictMemory frees the spare memory of empty windows.
-func (p *Partition) EvictMemory(kind port.StateKind, _ time.Duration) (bytes int) {
-	if kind != port.Jobs {
+func (p *Partition) EvictMemory(kind ledger.StateKind, _ time.Duration) (bytes int) {
+	if kind != ledger.Jobs {
 		return 0
 	}
 	for w := range p.Offsets.Table.AllWindows {
@@ -37,7 +37,7 @@ func (p *Partition) EvictMemory(kind port.StateKind, _ time.Duration) (bytes int
 // memoryCapacity returns how many more unfinished jobs the shard's ledger allows the window.
 func (v *level) memoryCapacity() int {
 	w := v.window
-	room := v.queue.partition.StateRoom(port.Jobs, port.NewState.Holding(v.memory))
+	room := v.queue.partition.StateRoom(ledger.Jobs, ledger.NewState.Holding(v.memory))
 	return max(window.SlotsMin-w.Size(), w.SpareSlots()+max(0, room)/jobMemoryBytes)
 }
 
@@ -45,9 +45,9 @@ func (v *level) memoryCapacity() int {
 func (v *level) chargeMemory() {
 	memory := v.window.MemoryBytes()
 	if grown := memory - max(v.memory, window.MemoryBytesMin); grown > 0 {
-		v.queue.shard().Ledger.Add(port.Jobs, grown)
+		v.queue.shard().Ledger.Add(ledger.Jobs, grown)
 	}
 	if v.memory = memory; v.memoryCapacity() <= 0 {
-		v.queue.partition.RejectState(port.Jobs, 0, port.NewState.Holding(v.memory).FollowedBy(jobMemoryBytes))
+		v.queue.partition.RejectState(ledger.Jobs, 0, ledger.NewState.Holding(v.memory).FollowedBy(jobMemoryBytes))
 	}
 }

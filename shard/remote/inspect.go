@@ -7,7 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/object"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // inspectBytes is the most that a sweep downloads at a time, unless a single block is larger.
@@ -16,9 +16,9 @@ func (s *Shard) inspectBytes() int64 {
 }
 
 // CountMemory adds the download buffer of a running sweep, which is on the heap.
-func (p *Part) CountMemory(to *port.Usage) {
+func (p *Part) CountMemory(to *ledger.Usage) {
 	if s := p.session; s != nil && s.sweeps.running != nil {
-		to[port.Partitions] += cap(s.sweeps.running.buffer)
+		to[ledger.Partitions] += cap(s.sweeps.running.buffer)
 	}
 }
 

@@ -3,7 +3,7 @@ package schedule
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
@@ -16,13 +16,13 @@ const (
 )
 
 // CountMemory implements port.MemoryUser.
-func (s *Scheduler) CountMemory(to *port.Usage) {
-	to[port.Schedules] += engineMemoryBytes + tableMemory(&s.Table)
+func (s *Scheduler) CountMemory(to *ledger.Usage) {
+	to[ledger.Schedules] += engineMemoryBytes + tableMemory(&s.Table)
 	if e := s.engine; e != nil {
-		to[port.Schedules] += int(e.intake.memtable.bytes+e.blocks.held.bytes) + e.importer.pieces.Len()
-		to[port.Schedules] += e.largeCopies()
+		to[ledger.Schedules] += int(e.intake.memtable.bytes+e.blocks.held.bytes) + e.importer.pieces.Len()
+		to[ledger.Schedules] += e.largeCopies()
 		if e.intake.unreadBytes > largeMessageBytes { // admitted, but not in the memtable yet
-			to[port.Schedules] += int(e.intake.unreadBytes)
+			to[ledger.Schedules] += int(e.intake.unreadBytes)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func tableMemory(t *state.Table) int {
 // has a limit of its own, and must not keep a topic from accepting requests.
 func (w *writer) reserve(bytes int) *proto.Error {
 	buffers := int(w.shared.memtableBytes + w.shared.blocks.bytes)
-	return w.ReserveState(port.Schedules, bytes, port.NewState.Holding(tableMemory(w.table)).Ignoring(buffers))
+	return w.ReserveState(ledger.Schedules, bytes, ledger.NewState.Holding(tableMemory(w.table)).Ignoring(buffers))
 }
 
 // reserveLarge admits a message above largeMessageBytes. Each topic keeps its next message in memory, so the
@@ -56,5 +56,5 @@ func (w *writer) reserveLarge(c *content) *proto.Error {
 		err.Code, err.Limit = proto.CodeBatchTooLarge, largeMessageBytes
 		return err
 	}
-	return w.Shard.Ledger.Reserve(port.Schedules, size, port.NewState)
+	return w.Shard.Ledger.Reserve(ledger.Schedules, size, ledger.NewState)
 }

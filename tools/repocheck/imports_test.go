@@ -72,7 +72,8 @@ var dirRules = []dirRule{
 		"shard/dedup", "shard/producer", "shard/job", "ring/mail",
 		"segment/object", "segment/point", "segment/transfer", "shard/remote/..."},
 		[]string{"github.com/HdrHistogram/hdrhistogram-go"}},
-	{"shard/port", []string{"core", "proto", "segment", "segment/object",
+	{"shard/ledger", []string{"core", "proto", "ring/mail"}, nil},
+	{"shard/port", []string{"shard/ledger", "core", "proto", "segment", "segment/object",
 		"segment/aborted", "segment/format", "segment/lookup",
 		"cluster", "cluster/replica", "ring/mail"},
 		nil},
@@ -191,7 +192,8 @@ func ruleOf(dir string) *dirRule {
 // allows reports whether the rule lets its directory import the package.
 func (r *dirRule) allows(imported string) bool {
 	if dir, ours := strings.CutPrefix(imported, module+"/"); ours {
-		if ruleOf(dir) == r || dir == "core/memory" && slices.Contains(r.ours, "core") {
+		if ruleOf(dir) == r || dir == "core/memory" && slices.Contains(r.ours, "core") ||
+			dir == "shard/ledger" && slices.Contains(r.ours, "shard/port") {
 			return true
 		}
 		return slices.ContainsFunc(r.ours, func(allowed string) bool {

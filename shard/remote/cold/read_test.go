@@ -15,6 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/bucket/mem"
 	disk "github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -35,7 +36,7 @@ func TestABlockThatIsLargerThanTheCacheIsRead(t *testing.T) {
 	b.slabs().Max = 1
 	const poolBytes = 1 << 20
 	pool := memory.NewPool(memory.Plan{Pool: poolBytes})
-	b.Machines[0].Ledger.Limit(port.NewStateMemory(&core.MemoryPlan{State: 1 << 30, IngestLendable: 1 << 30}, 1, pool))
+	b.Machines[0].Ledger.Limit(ledger.NewStateMemory(&core.MemoryPlan{State: 1 << 30, IngestLendable: 1 << 30}, 1, pool))
 	if b.want(b.replay(0), 0, 20); b.cache().ColdBytes > 4<<10 {
 		t.Errorf("the cache has %d bytes, want at most one block", b.cache().ColdBytes)
 	}

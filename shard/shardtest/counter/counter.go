@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -99,7 +100,9 @@ func (c *Counter) Replay(h *format.FrameHeader, excerpt []byte) error {
 func (c *Counter) RetentionHold() core.Offset { return c.incrementedAt }
 
 // CountMemory counts IncrementBytes for each increment in each of a leader's two instances.
-func (c *Counter) CountMemory(to *port.Usage) { to[port.Groups] += 2 * int(c.value) * IncrementBytes }
+func (c *Counter) CountMemory(to *ledger.Usage) {
+	to[ledger.Groups] += 2 * int(c.value) * IncrementBytes
+}
 
 // AppendState appends the counter's state.
 func (c *Counter) AppendState(b []byte) []byte {

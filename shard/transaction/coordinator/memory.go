@@ -2,7 +2,7 @@ package coordinator
 
 import (
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 const (
@@ -14,9 +14,9 @@ const (
 )
 
 // CountMemory implements port.MemoryUser.
-func (c *Coordinator) CountMemory(to *port.Usage) {
-	to[port.TransactionalIDs] += 2 * (c.idMemoryUsed() + cap(c.forgottenCommits.bits))
-	to[port.Transactions] += (c.bytes - c.idBytes()) * memoryPerStoredByte
+func (c *Coordinator) CountMemory(to *ledger.Usage) {
+	to[ledger.TransactionalIDs] += 2 * (c.idMemoryUsed() + cap(c.forgottenCommits.bits))
+	to[ledger.Transactions] += (c.bytes - c.idBytes()) * memoryPerStoredByte
 }
 
 // idBytes returns the part of bytes that is not for transactions.
@@ -28,11 +28,11 @@ func (s *state) idBytes() int {
 // transaction must leave room for its own writes and for those of the open ones. They could otherwise
 // all wait for each other's memory until they time out.
 func (c *Coordinator) reserve(id *identity, partitions int) *proto.Error {
-	class := port.NewState
+	class := ledger.NewState
 	if id.open == nil {
-		class = class.Holding(c.shard.Ledger.Used(port.Transactions)).FollowedBy(partitions * writeMemoryBytes)
+		class = class.Holding(c.shard.Ledger.Used(ledger.Transactions)).FollowedBy(partitions * writeMemoryBytes)
 	} else if partitions == 0 {
 		return nil
 	}
-	return c.partition.ReserveState(port.Transactions, partitions*addEntryBytes*memoryPerStoredByte, class)
+	return c.partition.ReserveState(ledger.Transactions, partitions*addEntryBytes*memoryPerStoredByte, class)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
 // These estimate the heap of both of a leader's instances.
@@ -29,23 +29,23 @@ const (
 // reserve returns an error if there is no memory for a new intent.
 func (s *State) reserve() *proto.Error {
 	const bytes = intentMemoryBytes + slotMemoryBytes + registrationMemoryBytes
-	return s.ReserveState(port.Transactions, bytes, port.NewState.Holding(len(s.byID)*bytes))
+	return s.ReserveState(ledger.Transactions, bytes, ledger.NewState.Holding(len(s.byID)*bytes))
 }
 
 // CountMemory implements port.MemoryUser.
-func (s *State) CountMemory(to *port.Usage) {
+func (s *State) CountMemory(to *ledger.Usage) {
 	if len(s.byID) == 0 && s.slots > slotsKept {
 		s.byID, s.byProducer = map[core.IntentID]*intent{}, map[core.Producer]*intent{}
 		s.runCounts, s.slots = map[core.ProducerID]int{}, 0
 	}
-	to[port.Partitions] += stateMemoryBytes + 2*cap(s.gaps)*storedGapBytes
-	to[port.Transactions] += len(s.byID)*intentMemoryBytes + max(0, s.slots-slotsKept)*slotMemoryBytes +
+	to[ledger.Partitions] += stateMemoryBytes + 2*cap(s.gaps)*storedGapBytes
+	to[ledger.Transactions] += len(s.byID)*intentMemoryBytes + max(0, s.slots-slotsKept)*slotMemoryBytes +
 		2*s.aborted.Set().Len()*format.RangeMemoryBytes
 }
 
 // EvictMemory drops most of the aborted ranges.
-func (s *State) EvictMemory(kind port.StateKind, _ time.Duration) (bytes int) {
-	if kind != port.Transactions {
+func (s *State) EvictMemory(kind ledger.StateKind, _ time.Duration) (bytes int) {
+	if kind != ledger.Transactions {
 		return 0
 	}
 	before := s.aborted.Set().Len()

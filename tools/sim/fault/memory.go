@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
 
@@ -65,7 +65,7 @@ func (c *Injector) CheckMemoryReleased() {
 	if c.Bucket == nil && !c.LosesHistory && !c.Plan.SkipShutdown && c.Chance(3) {
 		c.deleteAllTopics()
 		c.awaitEachNode(func(n *world.Node) string {
-			return n.StateInUse(port.Producers, port.MessageIDs, port.Jobs, port.Schedules)
+			return n.StateInUse(ledger.Producers, ledger.MessageIDs, ledger.Jobs, ledger.Schedules)
 		})
 	}
 	c.ClientsLockedOut = true

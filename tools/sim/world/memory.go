@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -33,7 +34,7 @@ type nodeMemory struct {
 	poolBallast      memory.Budget
 	overdraft        memory.Budget
 	overdraftBallast memory.Reservation
-	state            *port.StateMemory
+	state            *ledger.StateMemory
 	pressures        []port.Pressure // by shard
 }
 
@@ -54,7 +55,7 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	plan.State, plan.TieringInState = stateBytes, 0
 	plan.IngestLendable = 0 // the simulated arenas already have the minimum size
 	n.StartedAt, n.plan, n.pool = n.Monotonic(), plan, memory.NewPool(plan.Plan)
-	n.state, n.poolBallast = port.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
+	n.state, n.poolBallast = ledger.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
 	n.overdraft, n.overdraftBallast = n.pool.Budget(memory.APIReplays), memory.Reservation{}
 	n.fillPool()
 	n.pressures = make([]port.Pressure, n.Config.Broker.Shards)
@@ -65,11 +66,11 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	o.Memory, o.StateMemory, o.DecompressBudget = n.pool, n.state, n.pool.Shared(memory.Decompression)
 }
 
-func (n *Node) shardBallast() (u port.Usage) {
-	for kind := port.Partitions; n.crowded && kind <= port.Schedules; kind++ {
+func (n *Node) shardBallast() (u ledger.Usage) {
+	for kind := ledger.Partitions; n.crowded && kind <= ledger.Schedules; kind++ {
 		u[kind] = guaranteedBytes / len(n.pressures)
 	}
-	u[port.MessageIDs] += n.inState / len(n.pressures)
+	u[ledger.MessageIDs] += n.inState / len(n.pressures)
 	return u
 }
 
@@ -103,7 +104,7 @@ func (n *Node) setBallast(b ballast) {
 	n.fillPool()
 	for i := range n.pressures {
 		for kind, bytes := range n.shardBallast() {
-			n.shard(i).Ledger.Add(port.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
+			n.shard(i).Ledger.Add(ledger.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
 		}
 		n.pressures[i].Ballast = n.shardBallast()
 		n.shard(i).TrackMemory()
@@ -136,7 +137,7 @@ func (w *World) FreeMemory() {
 }
 
 // StateInUse describes the state of some kinds that the node still holds, or returns "".
-func (n *Node) StateInUse(kinds ...port.StateKind) string {
+func (n *Node) StateInUse(kinds ...ledger.StateKind) string {
 	for i := range n.pressures {
 		for _, kind := range kinds {
 			if used := n.shard(i).Ledger.Used(kind); used != 0 {

@@ -1,4 +1,4 @@
-package port
+package ledger
 
 import "github.com/pulsemq/pulsemq/core/memory"
 

@@ -1,0 +1,9 @@
+// Package ledger limits the memory for state, such as partitions, producers and groups. See ADR 97, and package
+// core/memory for the other layers of memory management.
+//
+//	state_memory.go  the node's memory for state, which all shards share
+//	ledger.go        a shard's usage of each kind of state, and the decision to admit more
+//	state_class.go   which reservations a full ledger rejects first
+//	allowance.go     what each principal can still take from a full ledger
+//	peers.go         the room on a partition's other replicas
+package ledger
