@@ -105,6 +105,11 @@ func (p *MemoryPlan) Total() int {
 	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Guaranteed(p.process) + p.Pool
 }
 
+// Split returns the plan's division between the heap and the arenas.
+func (p *MemoryPlan) Split() memory.Split {
+	return memory.Split{Limit: p.process.Limit, Heap: p.Heap, Arenas: p.arenas()}
+}
+
 func (p *MemoryPlan) arenas() int {
 	return p.process.Shards * (p.process.Reactors*int(p.Ingest) + int(p.Local+p.Reads+p.Links))
 }

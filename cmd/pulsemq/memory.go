@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"runtime/metrics"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,22 +15,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
-const (
-	// heapCheckEvery is how often the garbage collector's limit is compared with the live heap.
-	heapCheckEvery = time.Second
-	// fullHeapChecks is how many checks there are in that time once the heap has used half of its memory.
-	fullHeapChecks = 10
-)
-
 // brokerMemory is the division of memory.limit, and the pool that its budgets share.
 type brokerMemory struct {
 	plan  *core.MemoryPlan
 	pool  *memory.Pool
 	state *ledger.StateMemory
-
-	arenaBytes    int                        // the planned size of all arenas
-	spareBytesMax int                        // the most of it that garbage may use
-	node          *atomic.Pointer[loop.Node] // holds nil until the shards have started
+	node  *atomic.Pointer[loop.Node] // holds nil until the shards have started
 }
 
 // limitMemory divides memory.limit and sets the garbage collector's limit.
@@ -41,46 +30,31 @@ func limitMemory(c *core.Config, log *slog.Logger) brokerMemory {
 	debug.SetMemoryLimit(int64(plan.Heap))
 	pool := memory.NewPool(plan.Plan)
 	return brokerMemory{plan: plan, pool: pool, state: ledger.NewStateMemory(plan, c.Broker.Shards, pool),
-		arenaBytes:    c.Broker.Shards * (c.Broker.Reactors*int(plan.Ingest) + int(plan.Local+plan.Reads+plan.Links)),
-		spareBytesMax: int(c.Memory.Limit / 12), node: new(atomic.Pointer[loop.Node])}
+		node: new(atomic.Pointer[loop.Node])}
 }
 
-// heapMax returns the memory that the heap can have now. A heap that is full of state would be collected
-// all the time, so its garbage may use some of what the arenas have not touched. That is only a small part
-// of the limit, because the arenas can grow before the next check.
-func (m brokerMemory) heapMax() int {
-	heap := m.state.HeapMax()
-	untouched := m.arenaBytes + m.plan.Heap - heap
-	if node := m.node.Load(); node != nil {
-		untouched -= int(node.Memory().ResidentBytes)
-	}
-	return heap + min(max(0, untouched/2), m.spareBytesMax)
-}
-
-// keepHeadroom adjusts the garbage collector's limit to the memory that the heap has now. It also raises
-// that limit while the live heap is close to it or above it, as after a restart with a lower memory.limit.
-// The collector would otherwise run all the time without freeing anything. The arenas then shrink by
-// as much. They start early, because the heap can grow before the next check. It returns when ctx ends.
+// keepHeadroom measures the heap and applies memory.Split.Headroom until ctx ends.
 func (m brokerMemory) keepHeadroom(ctx context.Context) {
-	var recent [fullHeapChecks]int
-	for i, wait := 0, heapCheckEvery; ; i++ {
+	var samples memory.HeapSamples
+	for wait := memory.HeapCheckEvery; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait):
 		}
-		recent[i%len(recent)] = heapNeeded()
-		least, most, planned := slices.Min(recent[:]), slices.Max(recent[:]), m.state.HeapMax()
-		debug.SetMemoryLimit(int64(max(m.heapMax(), least))) // ignore a brief peak
-		m.state.Shortfall.Store(int64(max(0, most+m.plan.Heap/8-planned)))
-		if wait = heapCheckEvery; most > planned/2 {
-			wait /= fullHeapChecks
+		samples.Add(measureHeap())
+		var arenasResident int64
+		if node := m.node.Load(); node != nil {
+			arenasResident = node.Memory().ResidentBytes
 		}
+		headroom := m.state.CheckHeap(samples, arenasResident)
+		debug.SetMemoryLimit(int64(headroom.CollectorLimit))
+		wait = headroom.NextCheck
 	}
 }
 
-// heapNeeded returns the smallest limit that lets the live heap grow by an eighth between collections.
-func heapNeeded() int {
+// measureHeap returns the size of the live heap, and of the runtime's own memory.
+func measureHeap() (live, overhead int) {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		// The runtime's own memory also counts toward the limit.
@@ -91,11 +65,10 @@ func heapNeeded() int {
 		{Name: "/memory/classes/other:bytes"},
 	}
 	metrics.Read(samples)
-	needed := samples[0].Value.Uint64() / 8
-	for _, s := range samples {
-		needed += s.Value.Uint64()
+	for _, s := range samples[1:] {
+		overhead += int(s.Value.Uint64())
 	}
-	return int(needed)
+	return int(samples[0].Value.Uint64()), overhead
 }
 
 // checkMemoryFits returns an error if the settings need more than both memory.limit and the machine have.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop"
 )
@@ -55,7 +56,7 @@ func TestTheCollectorKeepsHeadroomAboveTheLiveHeap(t *testing.T) {
 			plan := &core.MemoryPlan{Heap: planned}
 			m := brokerMemory{plan: plan, state: ledger.NewStateMemory(plan, 1, nil), node: new(atomic.Pointer[loop.Node])}
 			go m.keepHeadroom(t.Context())
-			time.Sleep(2 * heapCheckEvery)
+			time.Sleep(2 * memory.HeapCheckEvery)
 			synctest.Wait()
 			if got := m.state.Shortfall.Load(); (got >= int64(len(live))) != (planned < len(live)) {
 				t.Errorf("the plan has %d bytes for a heap of %d, but the shortfall is %d", planned, len(live), got)

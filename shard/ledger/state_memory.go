@@ -38,6 +38,13 @@ func (n *StateMemory) Lent() int64 { return n.lent.Load() }
 // HeapMax returns the limit for the garbage collector. Tiered storage has its memory outside the heap.
 func (n *StateMemory) HeapMax() int { return n.plan.Heap + int(n.lent.Load()-n.tiering.Load()) }
 
+// CheckHeap decides how much memory the heap gets, and passes the shortfall on to the arenas.
+func (n *StateMemory) CheckHeap(samples memory.HeapSamples, arenasResident int64) memory.Headroom {
+	h := n.plan.Split().Headroom(samples, n.HeapMax(), int(arenasResident))
+	n.Shortfall.Store(int64(h.Shortfall))
+	return h
+}
+
 // Free returns the memory that any kind could still use. It is negative while the node has too much state.
 func (n *StateMemory) Free() int { return n.shared.Free() }
 
