@@ -100,6 +100,51 @@ const (
 	spareIngestAbove = 16 * GiB
 )
 
+// These divide memory.limit. A share of n is 1/n.
+const (
+	ingestShare       = 4
+	spareIngestShare  = 8 // of the memory above spareIngestAbove
+	largeBatchesShare = 2 // how far Ingest grows to hold several of the largest batches
+	windowsShare      = 16
+	holdShare         = 4
+	diskShare         = 8  // for reads and journal writes
+	readsShare        = 32 // for reads only, and part of diskShare
+	linksShare        = 16
+
+	heapMinShare          = 4
+	recoveryShare         = 4
+	scheduledShare        = 64
+	poolReserveShare      = 16
+	transactionalIDsShare = 32
+	stateMinShare         = 10
+	stateMaxSixteenths    = 5
+	tieringMaxSixteenths  = 3
+
+	// excessShare gives how far the manual allows the broker to exceed the limit.
+	excessShare = 10
+)
+
+// These divide other amounts.
+const (
+	ingestGuaranteedShare = 2 // of Ingest, which other shards can't borrow
+	ingestUnlentShare     = 2 // of Ingest, which state can't borrow
+	ingestMinShare        = 8 // of Ingest, which it keeps in any shortage
+	tlsShare              = 4 // of the heap, for TLS connections
+	poolKeptShare         = 4 // of the pool, which state takes only after the arenas' loan
+	stateKeptShare        = 2 // of State, which tiered storage leaves unless it lacks its minimum
+	tieringInStateThirds  = 2 // of State, the most that tiered storage takes
+
+	// Memory for bursts comes in parts, each 1/burstPartShare of the limit above burstAbove. Ingest gets
+	// burstIngestParts, and Local gets one. Bursts may hold burstHeldParts.
+	burstPartShare   = 16
+	burstIngestParts = 4
+	burstParts       = burstIngestParts + 1
+	burstHeldParts   = 6
+
+	// shrinkToEighths is what remains of a setting after each attempt to make the plan fit.
+	shrinkToEighths = 7
+)
+
 // Total returns the most memory that the broker uses if every budget is full, and none overdraws.
 func (p *MemoryPlan) Total() int {
 	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Guaranteed(p.process) + p.Pool
@@ -125,11 +170,11 @@ func PlanMemory(config *Config) *MemoryPlan {
 		case p.Total() <= int(c.Memory.Limit) || smallest.Total() > int(c.Memory.Limit):
 			return p
 		case c.Storage.TailCache > least.Storage.TailCache:
-			c.Storage.TailCache = max(least.Storage.TailCache, c.Storage.TailCache/8*7/MiB*MiB)
+			c.Storage.TailCache = max(least.Storage.TailCache, c.Storage.TailCache/8*shrinkToEighths/MiB*MiB)
 		case largestBatches > 1:
 			largestBatches--
 		default:
-			c.Network.MaxConnections = max(least.Network.MaxConnections, p.Connections/8*7)
+			c.Network.MaxConnections = max(least.Network.MaxConnections, p.Connections/8*shrinkToEighths)
 		}
 	}
 }
@@ -148,22 +193,22 @@ func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 		Shards: max(1, c.Broker.Shards), Reactors: max(1, c.Broker.Reactors)}}
 	p.planArenas(c)
 	limit := int(c.Memory.Limit)
-	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.process.Shards*int(p.History))/4)
-	p.garbage = p.Heap / 8
+	p.Heap = max(limit-programBytes-p.arenas(), (limit-p.process.Shards*int(p.History))/heapMinShare)
+	p.garbage = p.Heap / memory.GarbageShare
 	p.Connections, p.ConnectionBytes = c.Network.MaxConnections, plainConnectionBytes
 	if c.ClientTLS() {
 		p.ConnectionBytes = tlsConnectionBytes
-		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
+		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/heapMinShare)/tlsShare/tlsConnectionBytes)
 	}
 	shard := limit / p.process.Shards
-	p.Scheduled, p.Recovery = max(4*mib, shard/64), shard/4
+	p.Scheduled, p.Recovery = max(4*mib, shard/scheduledShare), shard/recoveryShare
 
 	p.Guarantee(p.process, p.Heap)
 	if p.planPool(c); p.Total() <= limit {
 		p.Heap = limit - programBytes - p.arenas() // the minimum is only for a plan that does not fit
 	}
 	// The pool's overdraft gets what the other overdrafts leave of the 10% that the manual allows above the limit.
-	p.Overdraft = max(0, limit/10-memory.StateOverdrafts(p.State)-p.process.Essential())
+	p.Overdraft = max(0, limit/excessShare-memory.StateOverdrafts(p.State)-p.process.Essential())
 	p.planLateGrowth()
 	p.SetMaximums(p.process)
 	return p
@@ -195,31 +240,31 @@ func (p *MemoryPlan) planPool(c *Config) {
 
 	// Incoming batches keep half of their memory, however much state there is. What the pool's minimum needs of the
 	// other half is moved to the heap right away.
-	lendable := p.Ingest - max(p.Ingest/2, p.minIngestBytes(c, pairs))
+	lendable := p.Ingest - max(p.Ingest/ingestUnlentShare, p.minIngestBytes(c, pairs))
 	moved := min(lendable, (int64(max(0, poolMin-spare))+pairs-1)/pairs)
 	p.Ingest, spare = p.Ingest-moved, spare+int(moved*pairs)
 	p.IngestGuaranteed = min(p.IngestGuaranteed, p.Ingest)
 	p.IngestLendable = int((lendable - moved) * pairs)
-	p.IngestMin = max(p.Ingest/8, ingestMin)
+	p.IngestMin = max(p.Ingest/ingestMinShare, ingestMin)
 	largest := int64(SlabClassBytes(BatchRoomBytes+int(c.LargestBatch()))) + SlabClassBytesMax
 	p.IngestKept = min(max(p.IngestMin, p.minIngestBytes(c, pairs), largest), p.Ingest+moved-lendable)
 
 	// However much state there is, the pool keeps a reserve for connections and requests.
-	reserve := max(limit/16, p.Connections*p.ConnectionBytes)
-	p.TransactionalIDs = limit / 32
+	reserve := max(limit/poolReserveShare, p.Connections*p.ConnectionBytes)
+	p.TransactionalIDs = limit / transactionalIDsShare
 	needed := reserve + p.TransactionalIDs - p.IngestLendable
-	p.State = min(max(spare-needed, limit/10), limit/16*5)
+	p.State = min(max(spare-needed, limit/stateMinShare), limit/16*stateMaxSixteenths)
 	p.Pool = max(spare, poolMin, needed+p.State)
-	p.StateInPool = max(0, p.Pool-max(poolMin, reserve, p.Pool/4))
+	p.StateInPool = max(0, p.Pool-max(poolMin, reserve, p.Pool/poolKeptShare))
 
 	// Tiered storage can take half of the memory for state, or a little more to reach its minimum.
-	p.Tiering = min(int(min(c.Remote.Memory, tieringMax(c.Memory.Limit))), p.Pool-needed-p.State/2)
+	p.Tiering = min(int(min(c.Remote.Memory, tieringMax(c.Memory.Limit))), p.Pool-needed-p.State/stateKeptShare)
 	p.Tiering = max(p.Tiering, p.process.Shards*tieringMin)
-	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/3*2)
+	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/3*tieringInStateThirds)
 }
 
 // tieringMax returns the most of a limit that tiered storage can have.
-func tieringMax(limit Size) Size { return limit / 16 * 3 }
+func tieringMax(limit Size) Size { return limit / 16 * tieringMaxSixteenths }
 
 // planArenas uses a quarter of the limit for incoming batches, the configured tail cache, an eighth
 // for reads and journal writes, and a sixteenth for a cluster's links.
@@ -238,25 +283,25 @@ func (p *MemoryPlan) planArenas(c *Config) {
 	spared := min(history, int64(spareIngest(c.Memory.Limit)))
 	var part int64 // a fifth of the memory for bursts
 	if c.Cluster.Enabled() {
-		p.Links = max(linksMin, limit/16/shards)
+		p.Links = max(linksMin, limit/linksShare/shards)
 	} else {
-		part = max(0, (limit-burstAbove)/16-(history-spared)/5)
+		part = max(0, (limit-burstAbove)/burstPartShare-(history-spared)/burstParts)
 	}
 	// Bursts are mostly large batches, which stay in Ingest.
-	p.Ingest = max(p.minIngestBytes(c, pairs), (limit/4-spared+4*part)/pairs)
+	p.Ingest = max(p.minIngestBytes(c, pairs), (limit/ingestShare-spared+burstIngestParts*part)/pairs)
 	largest := int64(SlabClassBytes(BatchRoomBytes + int(c.LargestBatch())))
-	p.IngestGuaranteed = max(p.Ingest/2, largest)
-	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
-	p.Hold = max(localMin, limit/4/shards)
+	p.IngestGuaranteed = max(p.Ingest/ingestGuaranteedShare, largest)
+	p.Windows = limit / windowsShare / reactors // their batches can be in slabs of twice the size
+	p.Hold = max(localMin, limit/holdShare/shards)
 	p.Cache, p.History = cache/shards, history/shards
-	p.Reads = max(readsMin, limit/32/shards)
-	p.Local = max(localMin, p.Cache+limit/8/shards-p.Reads) + p.History + part/shards
+	p.Reads = max(readsMin, limit/readsShare/shards)
+	p.Local = max(localMin, p.Cache+limit/diskShare/shards-p.Reads) + p.History + part/shards
 	p.LocalYield = min(p.Cache+p.History, p.Local-localMin)
-	p.Burst = 6 * part / shards
+	p.Burst = burstHeldParts * part / shards
 }
 
 // spareIngest returns the memory that incoming batches can leave to the tail cache.
-func spareIngest(limit Size) Size { return max(0, limit-spareIngestAbove) / 8 }
+func spareIngest(limit Size) Size { return max(0, limit-spareIngestAbove) / spareIngestShare }
 
 // defaultTailCache returns the largest tail cache that takes nothing from bursts or the heap.
 func defaultTailCache(limit Size) Size {
@@ -270,12 +315,12 @@ func (p *MemoryPlan) minIngestBytes(c *Config, pairs int64) int64 {
 	if slab <= SlabClassBytesMax {
 		return ingestMin
 	}
-	return max(slab+SlabClassBytesMax, min(p.largestBatches*slab, int64(c.Memory.Limit)/2/pairs))
+	return max(slab+SlabClassBytesMax, min(p.largestBatches*slab, int64(c.Memory.Limit)/largeBatchesShare/pairs))
 }
 
 // IngestBytes is a quarter of memory.limit, divided among the pairs of a shard and a reactor.
 func (c *Config) IngestBytes() Size {
-	return c.Memory.Limit / 4 / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
+	return c.Memory.Limit / ingestShare / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
 }
 
 // MemoryLimitNeeded returns memory.limit if the plan fits in it. Otherwise it returns the smallest

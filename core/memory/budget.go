@@ -2,7 +2,14 @@ package memory
 
 import "math"
 
-const unlimited = math.MaxInt / 4
+const (
+	unlimited = math.MaxInt / 4
+
+	// smallShare gives what small reservations can add to a budget's maximum.
+	smallShare = 4
+	// spareLoanShare gives the part of its guaranteed amount that a budget borrows beyond its needs.
+	spareLoanShare = 32
+)
 
 // Budget is the memory for one use. It never blocks, and is not safe for concurrent use. The zero value is
 // unlimited.
@@ -68,7 +75,7 @@ func (b *Budget) ReserveSmall(r *Reservation, bytes int) bool {
 	total := r.small + bytes
 	essential := b.Essential(total) && (b.rules.perClient || b.Essential(b.small+bytes))
 	if !essential && bytes > 0 &&
-		(total > b.rules.small || b.small+bytes > b.max()/4 || !b.borrow(bytes, smallOverdraft)) {
+		(total > b.rules.small || b.small+bytes > b.max()/smallShare || !b.borrow(bytes, smallOverdraft)) {
 		return false
 	}
 	r.small += bytes
@@ -241,7 +248,7 @@ func (b *Budget) settle() {
 func (b *Budget) adjustLoan() {
 	needed, spare := b.needed(), 0
 	if needed > 0 {
-		spare = b.Guaranteed / 32
+		spare = b.Guaranteed / spareLoanShare
 	}
 	if b.pool != nil && (b.borrowed < needed || b.borrowed > needed+2*spare) {
 		b.setLoan(needed + spare)

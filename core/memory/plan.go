@@ -35,15 +35,22 @@ func (p Process) maxOf(use Use) int {
 	return bytes
 }
 
-// Guarantee sets the guaranteed amounts. They grow to 1/64 of a large maximum. If they would take more than a
-// sixth of the heap, they shrink, down to a quarter.
+const (
+	// A guaranteed amount grows to 1/guaranteedShare of a large maximum.
+	guaranteedShare = 64
+	// If all of them would take more than 1/guaranteedHeapShare of the heap, they shrink, down to guaranteedPercentMin.
+	guaranteedHeapShare  = 6
+	guaranteedPercentMin = 25
+)
+
+// Guarantee sets the guaranteed amounts.
 func (p *Plan) Guarantee(process Process, heap int) {
 	for use := range Uses {
 		if least := table[use].guaranteed; least > 0 {
-			p.Budgets[use].Guaranteed = max(least, process.maxOf(use)/64)
+			p.Budgets[use].Guaranteed = max(least, process.maxOf(use)/guaranteedShare)
 		}
 	}
-	percent := min(max(100*(heap/6)/p.Guaranteed(process), 25), 100)
+	percent := min(max(100*(heap/guaranteedHeapShare)/p.Guaranteed(process), guaranteedPercentMin), 100)
 	for use := range Uses {
 		p.Budgets[use].Guaranteed = p.Budgets[use].Guaranteed * percent / 100
 	}

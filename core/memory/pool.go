@@ -97,11 +97,14 @@ func (p *Pool) AddListable(bytes int) {
 	}
 }
 
+// listingShare gives the size of a listing, as a part of the state that it lists.
+const listingShare = 16
+
 // ListingBytes estimates the memory for a response that lists all of that state. A request reserves it before
 // the size of its response is known.
 func (p *Pool) ListingBytes() int {
 	if p == nil {
 		return 0
 	}
-	return int(p.listable.Load() / 16)
+	return int(p.listable.Load() / listingShare)
 }

@@ -87,6 +87,10 @@ type Ledger struct {
 const (
 	// The memory is short once less than 1/shortShare of it is free. Eviction then frees twice as much.
 	shortShare = 16
+	// A rejected request makes the memory short only while less than 1/wantedShare of it is free.
+	wantedShare = 2
+	// A count is urgent once the growth since the last one exceeds 1/urgentShare of the room.
+	urgentShare = 4
 	// fullTime is how long Full is true after a rejection.
 	fullTime = 5 * time.Minute
 )
@@ -211,7 +215,7 @@ func (l *Ledger) Add(kind StateKind, bytes int) {
 	l.budgets[kind].Set(l.charged(kind))
 	// Much of the growth may be over already, and other leaders may be using the same room.
 	l.added += bytes
-	l.urgent = l.urgent || l.added > min(l.Room(kind), l.poolRoom(NewState))/4
+	l.urgent = l.urgent || l.added > min(l.Room(kind), l.poolRoom(NewState))/urgentShare
 }
 
 // Urgent reports whether the shard should count its state as soon as it can afford to.
@@ -219,7 +223,7 @@ func (l *Ledger) Urgent() bool { return l.urgent }
 
 // Short reports whether the node's shards should evict what they can.
 func (l *Ledger) Short() bool {
-	return l.node != nil && l.node.Free() < max(l.node.plan.State/shortShare, min(l.mostWanted(), l.node.plan.State/2))
+	return l.node != nil && l.node.Free() < max(l.node.plan.State/shortShare, min(l.mostWanted(), l.node.plan.State/wantedShare))
 }
 
 // Excess returns how much of a kind the shard should evict to end a shortage.
