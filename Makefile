@@ -97,10 +97,12 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 
 # The values of memory.limit to test, in MiB.
 LIMITS ?= 256 1024
+# The shards and reactors of each broker, such as 4x2. By default, a broker has one of each.
+THREADS ?= 1x1
 
 .PHONY: memory-limit
 memory-limit: ## Overload each use of a broker's memory tenfold, under a watchdog: make memory-limit LIMITS=256 ONLY=together
-	@cd "$(ROOT)" && $(AS_BUILT) MEMORY_LIMITS="$(LIMITS)" \
+	@cd "$(ROOT)" && $(AS_BUILT) MEMORY_LIMITS="$(LIMITS)" MEMORY_THREADS="$(THREADS)" \
 		go test -count=1 -v -timeout 3h -run 'TestMemoryLimit//$(ONLY)' ./tools/abuse/memory
 
 # Where SeaweedFS and rclone are kept between runs.

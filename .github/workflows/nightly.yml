@@ -18,6 +18,7 @@ jobs:
       matrix:
         target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
+          - {target: memory-limit THREADS=4x2}
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: deploy-check, conda: true}

@@ -4,5 +4,6 @@
 //
 // The test takes many minutes, so it runs only if MEMORY_LIMITS lists limits in MiB, as make memory-limit
 // does. MEMORY_FACTOR replaces the factor of ten, and the factor of two that a cluster gets to keep its run short.
-// MEMORY_SETTINGS adds settings to the broker, such as "broker.shards=2 admin.pprof=true".
+// MEMORY_THREADS sets the numbers of shards and reactors, such as "4x2". MEMORY_SETTINGS adds other settings to the
+// broker, such as "admin.pprof=true".
 package memory

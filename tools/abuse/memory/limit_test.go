@@ -52,20 +52,24 @@ type scenario struct {
 	ctx     context.Context
 	limit   int
 	factor  int
+	threads []string // the settings for shards and reactors
 	plan    *core.MemoryPlan
 	topics  map[string]pulsemq.TopicID
 }
 
 // planScenario returns a scenario without a broker.
 func planScenario(t *testing.T, limitMiB string) *scenario {
-	config, errs := core.ParseConfig([]core.Setting{{Key: "memory.limit", Value: limitMiB + "MiB"}},
+	shards, reactors, _ := strings.Cut(cmp.Or(os.Getenv("MEMORY_THREADS"), "1x1"), "x")
+	config, errs := core.ParseConfig([]core.Setting{{Key: "memory.limit", Value: limitMiB + "MiB"},
+		{Key: "broker.shards", Value: shards}, {Key: "broker.reactors", Value: reactors}},
 		core.Machine{CPUs: 2, MemoryBytes: core.GiB})
 	factor, err := strconv.Atoi(cmp.Or(os.Getenv("MEMORY_FACTOR"), "10"))
 	if errs != nil || err != nil {
 		t.Fatal(errs, err)
 	}
 	return &scenario{t: t, ctx: t.Context(), limit: int(config.Memory.Limit), factor: factor,
-		plan: core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
+		threads: []string{"broker.shards=" + shards, "broker.reactors=" + reactors},
+		plan:    core.PlanMemory(&config), topics: map[string]pulsemq.TopicID{}}
 }
 
 // clusterFactor keeps the run short, because all nodes share one machine. The loads together still ask for about
@@ -74,9 +78,9 @@ const clusterFactor = 2
 
 func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scenario {
 	s := planScenario(t, limitMiB)
-	settings := append([]string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
+	settings := slices.Concat(s.threads, []string{"memory.limit=" + limitMiB + "MiB", "kafka.port=0",
 		"storage.compaction-interval=1s", "storage.journal-size=512MiB", "storage.journal-file-size=64MiB"},
-		strings.Fields(os.Getenv("MEMORY_SETTINGS"))...)
+		strings.Fields(os.Getenv("MEMORY_SETTINGS")))
 	if nodes == 1 {
 		s.nodes = []*processtest.Node{processtest.Start(t, settings...)}
 	} else {
@@ -102,6 +106,9 @@ func overloadFollower(t *testing.T, limitMiB string) {
 	follower := planScenario(t, limitMiB)
 	cluster := processtest.NewCluster(t, 3, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
 		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
+	for _, n := range cluster.Nodes {
+		n.Set(follower.threads...)
+	}
 	leader := *follower
 	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:]
 	follower.nodes[0].Set("memory.limit=" + limitMiB + "MiB")
@@ -127,8 +134,13 @@ func overloadFollower(t *testing.T, limitMiB string) {
 // times returns how many items of a size make the factor times some memory.
 func (s *scenario) times(memory, itemBytes int) int { return s.factor * memory / itemBytes }
 
+var loweredThreads = regexp.MustCompile(`lowered to fit.*broker\.(shards|reactors).*`)
+
 // run runs each list of loads concurrently, and then crashes and restarts the brokers.
 func (s *scenario) run(phases ...[]load) {
+	if lowered := loweredThreads.FindString(s.nodes[0].Logged()); lowered != "" {
+		s.t.Fatalf("the limit is too low for %v: %s", s.threads, lowered)
+	}
 	peak := s.watch()
 	for _, phase := range phases {
 		var running sync.WaitGroup
