@@ -9,6 +9,9 @@ const lendBlocksMax = 16
 // equally. Shrink calls it, and takes blocks away as they become free. Call Lend before the first Get.
 func (s *Share) Lend(bytes func() int64) { s.toLend = bytes }
 
+// Lent returns the bytes that the share's arena is doing without.
+func (s *Share) Lent() int64 { return int64(len(s.lent)) * blockBytes }
+
 // lend adjusts the arena to the amount that it should lend. The shares' quotas fall at once, which makes
 // their threads release cached slabs.
 func (d *division) lend() {

@@ -44,6 +44,9 @@ type StepOptions struct {
 	BurstBytes int64
 	// HistoryBytes is the memory for older frames, in addition to CacheBytes.
 	HistoryBytes int64
+	// IngestYield and LocalYield are added to IngestBytes and LocalBytes. The arenas give them up when the heap
+	// needs memory.
+	IngestYield, LocalYield int64
 	// Adjust, if not nil, changes each shard's options before the shard starts.
 	Adjust func(*port.Options)
 }
@@ -80,6 +83,9 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	if o.IngestBytes != 0 { // let shards compete for an arena, however small it is
 		n.budget.guaranteed, n.budget.shared = o.IngestBytes/2, true
 	}
+	n.budget.ingestKept, n.budget.ingestMin, n.budget.localYield = n.budget.ingest, n.budget.ingest, o.LocalYield
+	n.budget.ingest += o.IngestYield
+	n.budget.local += o.LocalYield
 	n.topicIDs = func() (id core.TopicID) {
 		_, err := io.ReadFull(o.Random, id[:])
 		core.Assert(err == nil, "the random source of a stepwise node must never fail")

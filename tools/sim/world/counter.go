@@ -100,5 +100,6 @@ var (
 	CountForcedControllers = faultEvents.Add("lost majorities")
 	CountLostHistories     = faultEvents.Add("losses of history")
 	CountDeletedReplicas   = faultEvents.Add("replicas deleted for space")
+	CountShrunkArenas      = faultEvents.Add("shrunk arenas")
 	CountDeletedTopics     = faultEvents.Add("deleted topics")
 )

@@ -27,6 +27,7 @@ const (
 // nodeMemory is a node's memory in a run with Pressure.
 type nodeMemory struct {
 	ballast
+	heap      simulatedHeap
 	StartedAt int64
 
 	plan             *core.MemoryPlan
@@ -53,7 +54,7 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	}
 	plan := core.PlanMemory(&n.Config)
 	plan.State, plan.TieringInState = stateBytes, 0
-	plan.IngestLendable = 0 // the simulated arenas already have the minimum size
+	n.planHeap(plan, o)
 	n.StartedAt, n.plan, n.pool = n.Monotonic(), plan, memory.NewPool(plan.Plan)
 	n.state, n.poolBallast = ledger.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
 	n.overdraft, n.overdraftBallast = n.pool.Budget(memory.APIReplays), memory.Reservation{}
@@ -82,7 +83,7 @@ func (n *Node) fillPool() {
 	}
 	// Only a reservation from an empty pool uses the overdraft, and only an administrator's can use all of it.
 	n.poolBallast.Set(n.plan.Pool)
-	bytes, eighth := n.plan.Pool-stateBytes, n.plan.Overdraft/8
+	bytes, eighth := n.plan.Pool-(stateBytes-LendableBytes), n.plan.Overdraft/8
 	for range n.overdrawn {
 		if !n.overdraft.Reserve(&n.overdraftBallast, memory.Principal{Admin: true}, eighth) {
 			bytes += eighth
@@ -159,6 +160,9 @@ func (n *Node) Reservations() string {
 		if bytes := n.shard(i).Ledger.Subscribed(); bytes != 0 {
 			return fmt.Sprintf("leak: shard %d of %v has %d bytes for subscriptions", i, n, bytes)
 		}
+	}
+	if bytes := n.ArenasLent(); bytes != 0 {
+		return fmt.Sprintf("leak: the arenas of %v still lend %d bytes to the heap", n, bytes)
 	}
 	for use := range memory.Uses {
 		if bytes := n.pool.Borrowed(use); bytes != 0 && use != memory.State {

@@ -314,6 +314,7 @@ func (n *Node) tick(life int) {
 			return
 		}
 	}
+	n.checkHeap()
 	n.at(n.Monotonic()+100e6, func() { n.tick(life) })
 }
 
