@@ -42,6 +42,7 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
+	seedless  bool             // a cluster node whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security
@@ -163,10 +164,12 @@ func (b *broker) start(ctx context.Context) error {
 	if directory == origin.Copy {
 		options.AdoptCopy = b.recordOrigin
 	}
+	started := b.distrustCopy(ctx, cluster)
 	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err
 	}
+	started()
 	b.memory.node.Store(node)
 	if b.node = node; directory == origin.Unrecorded {
 		b.recordOrigin()
@@ -278,7 +281,8 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
 		Losses: b.operators.losses,
-		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue},
+		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue,
+			seedsIncomplete: b.seedsIncomplete},
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
+	"github.com/pulsemq/pulsemq/shard/ledger"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -26,6 +27,7 @@ const (
 // nodeMemory is a node's memory in a run with Pressure.
 type nodeMemory struct {
 	ballast
+	heap      simulatedHeap
 	StartedAt int64
 
 	plan             *core.MemoryPlan
@@ -33,7 +35,7 @@ type nodeMemory struct {
 	poolBallast      memory.Budget
 	overdraft        memory.Budget
 	overdraftBallast memory.Reservation
-	state            *port.StateMemory
+	state            *ledger.StateMemory
 	pressures        []port.Pressure // by shard
 }
 
@@ -52,9 +54,9 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	}
 	plan := core.PlanMemory(&n.Config)
 	plan.State, plan.TieringInState = stateBytes, 0
-	plan.IngestLendable = 0 // the simulated arenas already have the minimum size
+	n.planHeap(plan, o)
 	n.StartedAt, n.plan, n.pool = n.Monotonic(), plan, memory.NewPool(plan.Plan)
-	n.state, n.poolBallast = port.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
+	n.state, n.poolBallast = ledger.NewStateMemory(plan, n.Config.Broker.Shards, n.pool), n.pool.Budget(memory.Slabs)
 	n.overdraft, n.overdraftBallast = n.pool.Budget(memory.APIReplays), memory.Reservation{}
 	n.fillPool()
 	n.pressures = make([]port.Pressure, n.Config.Broker.Shards)
@@ -65,11 +67,11 @@ func (n *Node) limitMemory(o *loop.StepOptions) {
 	o.Memory, o.StateMemory, o.DecompressBudget = n.pool, n.state, n.pool.Shared(memory.Decompression)
 }
 
-func (n *Node) shardBallast() (u port.Usage) {
-	for kind := port.Partitions; n.crowded && kind <= port.Schedules; kind++ {
+func (n *Node) shardBallast() (u ledger.Usage) {
+	for kind := ledger.Partitions; n.crowded && kind <= ledger.Schedules; kind++ {
 		u[kind] = guaranteedBytes / len(n.pressures)
 	}
-	u[port.MessageIDs] += n.inState / len(n.pressures)
+	u[ledger.MessageIDs] += n.inState / len(n.pressures)
 	return u
 }
 
@@ -81,7 +83,7 @@ func (n *Node) fillPool() {
 	}
 	// Only a reservation from an empty pool uses the overdraft, and only an administrator's can use all of it.
 	n.poolBallast.Set(n.plan.Pool)
-	bytes, eighth := n.plan.Pool-stateBytes, n.plan.Overdraft/8
+	bytes, eighth := n.plan.Pool-(stateBytes-LendableBytes), n.plan.Overdraft/8
 	for range n.overdrawn {
 		if !n.overdraft.Reserve(&n.overdraftBallast, memory.Principal{Admin: true}, eighth) {
 			bytes += eighth
@@ -103,7 +105,7 @@ func (n *Node) setBallast(b ballast) {
 	n.fillPool()
 	for i := range n.pressures {
 		for kind, bytes := range n.shardBallast() {
-			n.shard(i).Ledger.Add(port.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
+			n.shard(i).Ledger.Add(ledger.StateKind(kind), bytes-n.pressures[i].Ballast[kind])
 		}
 		n.pressures[i].Ballast = n.shardBallast()
 		n.shard(i).TrackMemory()
@@ -136,7 +138,7 @@ func (w *World) FreeMemory() {
 }
 
 // StateInUse describes the state of some kinds that the node still holds, or returns "".
-func (n *Node) StateInUse(kinds ...port.StateKind) string {
+func (n *Node) StateInUse(kinds ...ledger.StateKind) string {
 	for i := range n.pressures {
 		for _, kind := range kinds {
 			if used := n.shard(i).Ledger.Used(kind); used != 0 {
@@ -158,6 +160,9 @@ func (n *Node) Reservations() string {
 		if bytes := n.shard(i).Ledger.Subscribed(); bytes != 0 {
 			return fmt.Sprintf("leak: shard %d of %v has %d bytes for subscriptions", i, n, bytes)
 		}
+	}
+	if bytes := n.ArenasLent(); bytes != 0 {
+		return fmt.Sprintf("leak: the arenas of %v still lend %d bytes to the heap", n, bytes)
 	}
 	for use := range memory.Uses {
 		if bytes := n.pool.Borrowed(use); bytes != 0 && use != memory.State {

@@ -1,4 +1,4 @@
-package port
+package ledger
 
 import (
 	"math"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // StateKind is a kind of state that clients can make grow.
@@ -86,6 +87,10 @@ type Ledger struct {
 const (
 	// The memory is short once less than 1/shortShare of it is free. Eviction then frees twice as much.
 	shortShare = 16
+	// A rejected request makes the memory short only while less than 1/wantedShare of it is free.
+	wantedShare = 2
+	// A count is urgent once the growth since the last one exceeds 1/urgentShare of the room.
+	urgentShare = 4
 	// fullTime is how long Full is true after a rejection.
 	fullTime = 5 * time.Minute
 )
@@ -98,7 +103,7 @@ func (l *Ledger) Limit(node *StateMemory) {
 	for kind, text := range shortages {
 		l.budgets[kind] = node.shared.Budget(memory.State)
 		l.budgets[kind].Guaranteed = l.guaranteed()
-		l.errors[kind] = Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
+		l.errors[kind] = mail.Overloaded("the broker has no memory for " + text + ", or raise memory.limit")
 		l.errors[kind].Limit = uint64(node.plan.State) // so that a batch is rejected instead of delayed
 	}
 	l.budgets[Tiering] = node.shared.Budget(memory.State)
@@ -106,6 +111,9 @@ func (l *Ledger) Limit(node *StateMemory) {
 	l.heap, l.Slabs.budget = node.heap.Budget(memory.State), node.heap.Budget(memory.Slabs)
 	l.DelayedMessages, l.ReplicaCopies = node.heap.Budget(memory.DelayedMessages), node.heap.Budget(memory.ReplicaCopies)
 }
+
+// Limited reports whether the ledger has a limit.
+func (l *Ledger) Limited() bool { return l.node != nil }
 
 func (l *Ledger) guaranteed() int { return l.node.plan.State / memory.StateKindShare / l.node.shards }
 
@@ -181,6 +189,9 @@ func (l *Ledger) ReserveSubscription(bytes int) *proto.Error {
 // AddSubscribed records that subscriptions have grown or shrunk.
 func (l *Ledger) AddSubscribed(bytes int) { l.subscribed += bytes }
 
+// Subscribed returns the memory of all subscriptions.
+func (l *Ledger) Subscribed() int { return l.subscribed }
+
 // Reject records that there was no room for some bytes, so that the shard soon evicts what it can.
 func (l *Ledger) Reject(bytes int) {
 	l.wanted, l.rejected = max(l.wanted, bytes), true
@@ -204,7 +215,7 @@ func (l *Ledger) Add(kind StateKind, bytes int) {
 	l.budgets[kind].Set(l.charged(kind))
 	// Much of the growth may be over already, and other leaders may be using the same room.
 	l.added += bytes
-	l.urgent = l.urgent || l.added > min(l.Room(kind), l.poolRoom(NewState))/4
+	l.urgent = l.urgent || l.added > min(l.Room(kind), l.poolRoom(NewState))/urgentShare
 }
 
 // Urgent reports whether the shard should count its state as soon as it can afford to.
@@ -212,7 +223,7 @@ func (l *Ledger) Urgent() bool { return l.urgent }
 
 // Short reports whether the node's shards should evict what they can.
 func (l *Ledger) Short() bool {
-	return l.node != nil && l.node.Free() < max(l.node.plan.State/shortShare, min(l.mostWanted(), l.node.plan.State/2))
+	return l.node != nil && l.node.Free() < max(l.node.plan.State/shortShare, min(l.mostWanted(), l.node.plan.State/wantedShare))
 }
 
 // Excess returns how much of a kind the shard should evict to end a shortage.
