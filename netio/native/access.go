@@ -43,8 +43,8 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		return
 	}
 	s.conn.BeginAccessChange()
-	s.trackChange(id, &change{"users or grants were changed",
-		[]any{"changes", accessChanges(expected.Changes)}})
+	s.trackChange(id, &change{message: "users or grants were changed",
+		attrs: []any{"changes", accessChanges(expected.Changes)}})
 }
 
 // locksOut reports whether a change would leave nobody who can manage users. This check only guards
