@@ -44,7 +44,7 @@ func TestALookupFollowsTheStateOfTheDeadLetter(t *testing.T) {
 	must(client.Admin().DiscardDeadLetter(u.Context(), "t.dead", 0, 1))
 	for offset, state := range []string{"replayed", "discarded", "dead"} {
 		u.await(fmt.Sprint("GET /groups/g/jobs/t/0/", offset), `200 "state":"`+state+`".*"dead_letter":`,
-			`200 "state":"dead".*"error":"."}`) // until the broker has settled the job
+			`200 "state":"dead".*"error":".","message"`) // until the broker has settled the job
 	}
 }
 

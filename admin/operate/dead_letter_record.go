@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -39,6 +40,16 @@ func (l *DeadLetter) own() (headers []pulsemq.Header) {
 		}
 	}
 	return headers
+}
+
+// original returns the message that failed, at its position in its own topic.
+func (l *DeadLetter) original() *pulsemq.Record {
+	p := &l.Provenance
+	headers := slices.DeleteFunc(slices.Clone(l.Headers), func(h pulsemq.Header) bool {
+		return strings.HasPrefix(h.Key, deadletter.HeaderPrefix) && h.Key != proto.HeaderID && h.Key != proto.HeaderPriority
+	})
+	return &pulsemq.Record{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset,
+		Timestamp: time.UnixMilli(max(p.Timestamp, 0)), Key: l.Key, Value: l.Value, Headers: headers}
 }
 
 // DeadLetterFilter matches dead-lettered messages in which a field equals a value.

@@ -27,6 +27,9 @@ type JobStatus struct {
 	Task       string `json:"task,omitempty" doc:"The job's task header, if a search found the job."`
 	Key        string `json:"key,omitempty" doc:"The key of a scheduled job that a search found. Use it to run or cancel the job."`
 	Incomplete string `json:"incomplete,omitempty" doc:"The messages that a search had no time for. A newer retry of the task may be among them."`
+
+	Message      *Message `json:"message,omitempty" doc:"The message of a job that has failed permanently, if the caller may read it."`
+	MessageError string   `json:"message_error,omitempty" doc:"Why reading the message failed."`
 }
 
 // FindJob looks up a job in the group that q names.
@@ -54,4 +57,31 @@ func FindJob(ctx context.Context, a *pulsemq.Admin, q pulsemq.JobQuery) (JobStat
 		s.DeadLetter = &JobRef{found.DeadLetterTopic, found.DeadLetterPartition, found.DeadLetterOffset}
 	}
 	return s, nil
+}
+
+// Failed reports whether the job has failed permanently, even if its dead letter was replayed or discarded.
+func (s *JobStatus) Failed() bool { return s.DeadLetter != nil || s.State == pulsemq.JobDead.String() }
+
+// AddMessage reads a failed job's message from its topic, the archive or its dead-letter topic. A lookup needs
+// only the see permission, so the message is left out if the caller may not read it.
+func (s *JobStatus) AddMessage(ctx context.Context, c *pulsemq.Client) {
+	if !s.Failed() || s.Job == nil {
+		return
+	}
+	r, err := readRecord(ctx, c, *s.Job)
+	switch {
+	case r != nil:
+	case s.DeadLetter != nil:
+		if r, err = readRecord(ctx, c, *s.DeadLetter); r != nil {
+			r = new(NewDeadLetter(r)).original()
+		}
+	case err == nil:
+		r, err = groupPartition{c, s.Group, s.Job.Topic, s.Job.Partition}.archivedRecord(ctx, s.Job.Offset)
+	}
+	if r != nil {
+		s.Message = new(NewMessage(r, ShownBytesMax))
+	}
+	if !errors.Is(err, pulsemq.ErrNotAllowed) {
+		s.MessageError = errorText(err)
+	}
 }

@@ -143,13 +143,23 @@ func passedOver(err error) bool {
 	return is && !about.Stopped && !errors.Is(err, pulsemq.ErrBatchTooLarge)
 }
 
-// GetRecord reads one record.
-func GetRecord(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
-	offset int64) (found *pulsemq.Record, err error) {
-	err = readRange(ctx, c, topic, partition, offset, offset+1, func(r *pulsemq.Record) bool {
+// readRecord returns the record at a position, or nil.
+func readRecord(ctx context.Context, c *pulsemq.Client, at JobRef) (found *pulsemq.Record, err error) {
+	err = readRange(ctx, c, at.Topic, at.Partition, at.Offset, at.Offset+1, func(r *pulsemq.Record) bool {
 		found = r
 		return false
 	})
+	return found, err
+}
+
+// GetRecord reads one record. It also finds a dead job that has moved to the archive.
+func GetRecord(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
+	offset int64) (*pulsemq.Record, error) {
+	at := JobRef{topic, partition, offset}
+	found, err := readRecord(ctx, c, at)
+	if err == nil && found == nil {
+		found, err = findInArchives(ctx, c, at)
+	}
 	if err == nil && found == nil {
 		err = pulsemq.ErrOffsetOutOfRange.Errorf("partition %d has no message at offset %d",
 			partition, offset)

@@ -12,15 +12,15 @@ import (
 )
 
 // SearchJob is like FindJob, but also finds a task ID, and a message ID that the broker has forgotten. It
-// reads the scheduled messages, the topic and the dead-letter topic, each for about the given time at most.
-// Among the retries of a task, it finds the newest.
+// reads the scheduled messages, the topic, the archive and the dead-letter topic, each for about the given
+// time at most. Among the retries of a task, it finds the newest.
 func SearchJob(ctx context.Context, c *pulsemq.Client, q pulsemq.JobQuery, limit time.Duration) (JobStatus, error) {
 	job, notFound := FindJob(ctx, c.Admin(), q)
 	if q.ID == "" || !errors.Is(notFound, ErrNoJob) {
 		return job, notFound
 	}
 	s := &jobSearch{JobQuery: q, client: c, limit: limit}
-	for _, search := range []func(context.Context) (*JobStatus, error){s.scheduled, s.stored, s.deadLettered} {
+	for _, search := range []func(context.Context) (*JobStatus, error){s.scheduled, s.stored, s.archived, s.deadLettered} {
 		switch found, err := search(ctx); {
 		case errors.Is(err, pulsemq.ErrNotAllowed), errors.As(err, new(InputError)): // or too many partitions
 			return job, fmt.Errorf("%w (searching the messages failed: %v)", notFound, err)
@@ -71,6 +71,39 @@ func (s *jobSearch) stored(ctx context.Context) (*JobStatus, error) {
 	return s.status(ctx, r, r.Partition, r.Offset)
 }
 
+// archived finds a dead job that retention has deleted from its topic.
+func (s *jobSearch) archived(ctx context.Context) (*JobStatus, error) {
+	partitions, err := s.client.Admin().DescribeQueueIn(ctx, s.Group, s.Topic)
+	if err != nil {
+		return nil, err
+	}
+	var newest *pulsemq.Record
+	deadline := time.Now().Add(s.limit)
+search:
+	for _, p := range partitions {
+		for from, more := int64(0), p.Dead > 0; more; {
+			if time.Now().After(deadline) {
+				s.skipped = append(s.skipped, "some archived jobs")
+				break search
+			}
+			jobs, next, err := groupPartition{s.client, s.Group, s.Topic, p.Partition}.readArchive(ctx, from)
+			if err != nil {
+				return nil, err
+			}
+			for _, job := range jobs {
+				if hasID(job.Record, s.ID) && (newest == nil || job.Provenance.Timestamp >= newest.Timestamp.UnixMilli()) {
+					newest = job.original()
+				}
+			}
+			from, more = next, len(jobs) > 0
+		}
+	}
+	if newest == nil {
+		return nil, nil
+	}
+	return s.status(ctx, newest, newest.Partition, newest.Offset)
+}
+
 // deadLettered finds a failed job that has expired, or is too old for the search of its topic.
 func (s *jobSearch) deadLettered(ctx context.Context) (*JobStatus, error) {
 	target, err := targetOf(ctx, s.client.Admin(), s.Group)
@@ -99,9 +132,8 @@ func (s *jobSearch) deadLettered(ctx context.Context) (*JobStatus, error) {
 
 // newest returns a topic's newest record that has the ID and is wanted, or nil.
 func (s *jobSearch) newest(ctx context.Context, topic string, wanted func(*pulsemq.Record) bool) (*pulsemq.Record, error) {
-	hasID := func(r *pulsemq.Record) bool { return r.ID() == s.ID || headerText(r.Headers, "task_id") == s.ID }
 	search := Search{Topic: topic, Partition: AllPartitions, From: End, Backward: true, Limit: 1,
-		Filter: Filter{hasID, wanted}}
+		Filter: Filter{func(r *pulsemq.Record) bool { return hasID(r, s.ID) }, wanted}}
 	for deadline := time.Now().Add(s.limit); time.Now().Before(deadline); {
 		page, err := search.Run(ctx, s.client)
 		if len(page.Items) > 0 {

@@ -12,6 +12,11 @@ func TaskOf(headers []pulsemq.Header) (name, id string) {
 	return headerText(headers, "task"), headerText(headers, "task_id")
 }
 
+// hasID reports whether a job has a message ID or a task ID.
+func hasID(r *pulsemq.Record, id string) bool {
+	return r.ID() == id || headerText(r.Headers, "task_id") == id
+}
+
 // headerText returns the start of a header's value, or "" if there is no such header.
 func headerText(headers []pulsemq.Header, key string) string {
 	for _, h := range headers {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strconv"
@@ -32,6 +33,9 @@ func newQueueJob(s *session) *cobra.Command {
 
 The state is "outcome unknown" if the job will not run again, but the broker cannot tell
 whether it succeeded, for example because dead letters have been deleted.
+
+For a job that has failed permanently, the command also shows the message, if you have the
+consume permission.
 
 --id takes a message ID or a Celery task ID. To find a task ID, or a message ID that is older
 than the topic's dedup.window.ms, the command reads messages, which needs the consume
@@ -80,7 +84,7 @@ func (s *session) printJob(ctx context.Context, client *pulsemq.Client, q pulsem
 	}
 	var jobs []operate.JobStatus
 	var notFound error
-	stepTime := s.timeout / time.Duration(4*len(groups)) // a search has three steps
+	stepTime := s.timeout / time.Duration(5*len(groups)) // a search has four steps
 	for _, q.Group = range groups {
 		switch job, err := operate.SearchJob(ctx, client, q, stepTime); {
 		case errors.Is(err, operate.ErrNoJob): // another group may have its dead letter
@@ -93,6 +97,9 @@ func (s *session) printJob(ctx context.Context, client *pulsemq.Client, q pulsem
 	}
 	if len(jobs) == 0 {
 		return notFound
+	}
+	for i := range jobs {
+		jobs[i].AddMessage(ctx, client)
 	}
 	if s.output == outputJSON {
 		return printJSON(s, jobs...)
@@ -135,5 +142,23 @@ func jobText(job *operate.JobStatus) string {
 	for frame := range strings.Lines(job.Stack) {
 		fmt.Fprintf(&b, "  %s\n", printable(strings.TrimRight(strings.ReplaceAll(frame, "\t", "  "), "\r\n")))
 	}
+	line("cannot read the message", job.MessageError)
+	if m := job.Message; m != nil {
+		line("key", valueText(operate.Value{Text: m.Key, Base64: m.KeyBase64}))
+		for _, h := range m.Headers {
+			line("header", h.Key+"="+valueText(h.Value))
+		}
+		line("value", valueText(m.Value))
+		if m.Cut {
+			line("truncated", "the whole value has "+counted(m.ValueBytes, "byte"))
+		}
+	}
 	return b.String()
+}
+
+func valueText(v operate.Value) string {
+	if len(v.Base64) > 0 {
+		return base64.StdEncoding.EncodeToString(v.Base64) + " (Base64)"
+	}
+	return string(v.Bytes())
 }
