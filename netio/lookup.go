@@ -83,9 +83,9 @@ func UnknownTopicID(id core.TopicID) *proto.Error {
 
 // UnknownTopicName returns the error for a topic name that does not exist.
 func UnknownTopicName(name string) *proto.Error {
-	// Coordinator topics and schedule topics have reserved names, and are created on first use.
+	// Coordinator topics, schedule topics and archives have reserved names, and are created on first use.
 	target, _ := proto.ScheduledFor(name)
-	if problem := core.TopicNameProblem(target); problem != "" && !core.IsCoordinatorTopic(name) {
+	if problem := core.TopicNameProblem(target); problem != "" && !core.IsCoordinatorTopic(name) && !core.IsArchiveTopic(name) {
 		return &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	}
 	return proto.CodeUnknownTopic.Errorf("there is no topic %s", core.Quote(name))

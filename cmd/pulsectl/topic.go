@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -90,6 +91,7 @@ type topicSummary struct {
 	ID         string `json:"id,omitempty"`
 	Partitions int    `json:"partitions"`
 	Replicas   int    `json:"replicas"`
+	operate.TopicSize
 }
 
 // topicIDText formats a topic ID. It returns "" for a dry run, which assigns none.
@@ -102,18 +104,23 @@ func topicIDText(id pulsemq.TopicID) string {
 
 func newTopicList(s *session) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List topics",
+		Use:   "list",
+		Short: "List topics and their sizes",
+		Long: `BYTES is a topic's size on its leaders' disks. It includes ARCHIVE BYTES, the size of the
+topic's archive of old dead jobs, if you have the see permission on all topics. A size that
+is unknown, for example because a partition is unavailable, is shown as a dash.`,
 		Example: `  pulsectl topic list -o json`,
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				summaries := []topicSummary{}
-				for topic, err := range a.Topics(ctx) {
-					if err != nil {
-						return err
-					}
-					summaries = append(summaries, summarize(topic))
+				topics, err := a.ListTopics(ctx)
+				if err != nil {
+					return err
+				}
+				summaries := make([]topicSummary, len(topics))
+				for i, size := range operate.TopicSizes(ctx, a, topics) {
+					summaries[i] = summarize(topics[i])
+					summaries[i].TopicSize = size
 				}
 				if s.output == outputJSON {
 					return printJSON(s, summaries...)
@@ -121,12 +128,19 @@ func newTopicList(s *session) *cobra.Command {
 				rows := make([][]string, 0, len(summaries))
 				for _, t := range summaries {
 					rows = append(rows, []string{t.Topic, strconv.Itoa(t.Partitions),
-						strconv.Itoa(t.Replicas), t.ID})
+						strconv.Itoa(t.Replicas), t.ID, knownBytes(t.Bytes), knownBytes(t.ArchiveBytes)})
 				}
-				return s.table([]string{"TOPIC", "PARTITIONS", "REPLICAS", "ID"}, rows)
+				return s.table([]string{"TOPIC", "PARTITIONS", "REPLICAS", "ID", "BYTES", "ARCHIVE BYTES"}, rows)
 			})
 		},
 	}
+}
+
+func knownBytes(size *uint64) string {
+	if size == nil {
+		return "-"
+	}
+	return strconv.FormatUint(*size, 10)
 }
 
 func summarize(t pulsemq.Topic) topicSummary {
