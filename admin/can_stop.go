@@ -86,8 +86,12 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		check = p.check(r.Context())
 	}
-	if len(check.Problems) > 0 {
-		writeJSON(w, http.StatusServiceUnavailable, stopResponse{false, withoutTopics(check.Problems)})
+	problems := withoutTopics(check.Problems)
+	if expired := p.health.CertificateExpired; expired != nil && expired() {
+		problems = append(problems, "a certificate of this node has expired; replace it, or the node cannot return")
+	}
+	if len(problems) > 0 {
+		writeJSON(w, http.StatusServiceUnavailable, stopResponse{false, problems})
 		return
 	}
 	writeJSON(w, http.StatusOK, stopResponse{true, []string{}})

@@ -111,3 +111,12 @@ func TestCanStopExtendsItsDeadlineWhenAuthenticationIsRequired(t *testing.T) {
 		t.Errorf("the write deadline is %v, want it after the wait of an hour", w.deadline)
 	}
 }
+
+func TestANodeWithAnExpiredCertificateCannotStop(t *testing.T) {
+	health, w := NewHealth(), httptest.NewRecorder()
+	health.CertificateExpired = func() bool { return true }
+	(&stopProbe{health: health}).ServeHTTP(w, httptest.NewRequest("GET", "/can-stop", nil))
+	if w.Code != 503 || !strings.Contains(w.Body.String(), "has expired") {
+		t.Errorf("got %d %s, want 503 because of the certificate", w.Code, w.Body)
+	}
+}

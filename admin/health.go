@@ -26,6 +26,8 @@ type Progress struct {
 type Health struct {
 	// Cluster is nil on a standalone broker. It must be set before the admin port opens.
 	Cluster ClusterProbes
+	// CertificateExpired must also be set before the port opens. It may be nil.
+	CertificateExpired func() bool
 
 	progress atomic.Pointer[Progress]
 	checks   []func() error

@@ -51,6 +51,7 @@ type SecuritySample struct {
 	ReloadFailures       uint64 `metric:"pulsemq_certificate_reload_failures_total Failed reloads of the TLS files. The previous certificates stay in use."`
 	CertificateLeft      int64  `metric:"pulsemq_certificate_expires_seconds Time until the next certificate expires, counting intermediate and trusted CAs too. 0 without TLS."`
 	Expiring             bool   `metric:"pulsemq_certificate_expiring 1 if a certificate has less than 7 days left. For a short-lived certificate, the threshold is a quarter of its lifetime."`
+	Expired              bool   `metric:"pulsemq_certificate_expired 1 if one of the node's own certificates, or a CA that issued it, has expired."`
 	KeysFailing          bool   `metric:"pulsemq_oidc_keys_failing 1 if the latest attempt to load the signing keys of oidc.issuer failed."`
 	AuditDropped         uint64 `metric:"pulsemq_audit_dropped_total Events that could not be written to the audit log."`
 	Unprotected          int    `metric:"pulsemq_unprotected Missing protections (TLS, authentication) on a broker that is reachable over the network. Those that you turned off explicitly do not count."`

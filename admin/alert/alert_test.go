@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +21,17 @@ func TestAdviceNamesOnlyGroupsThatAreSafeInAShell(t *testing.T) {
 	} {
 		if got, want := a.NextOf(group), "Run `pulsectl queue resume "+shown+"`."; got != want {
 			t.Errorf("group %q: got %q, want %q", group, got, want)
+		}
+	}
+}
+
+func TestNoAlertRecommendsAStepThatLosesJobs(t *testing.T) {
+	// Without a queue group, retention.unfinished=keep protects nothing.
+	loses := regexp.MustCompile(`retention.unfinished=(delete|keep)|(queue|dlq) (purge|discard)|--discard|(topic|group) delete|` +
+		`(?i:(discard|drop|cancel) them|abort it|trim (the )?topic|shorten the retention|delete (unused )?(topics|groups))`)
+	for _, a := range Table {
+		if step := loses.FindString(a.Next + a.others); step != "" {
+			t.Errorf("%s recommends %q", a.Name, step)
 		}
 	}
 }

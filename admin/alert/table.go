@@ -29,13 +29,19 @@ var connectionLimit = &Alert{
 	detail:  counted("%s rejected at a connection limit in the last minute"),
 }
 
+// CertificateExpired is the name of an alert that makes it unsafe to stop a node.
+const CertificateExpired = "CertificateExpired"
+
+// notMirrored exempts the groups of a standby, whose consumers run on the source cluster.
+var notMirrored = condition{last, "pulsemq_group_mirrored_partitions", 0, unless, 0}
+
 // Table lists all alerts. After a change, run make generate to update the rules and the manual.
 var Table = []*Alert{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s is full",
 	Meaning: "free space is below storage.min-free, so producers are rejected",
-	Check:   "Run `df -h` on the data directory. `pulsectl top` shows the topics and their sizes.",
-	Next:    "Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Otherwise trim topics whose old messages you no longer need. Trimming deletes messages permanently.",
+	Check:   "Run `df -h` on the data directory. `pulsectl topic list` shows the topics and their sizes.",
+	Next:    "Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently.",
 	when:    positive("pulsemq_storage_full"),
 	cause: func(s *report.Status, node string) string {
 		switch {
@@ -112,10 +118,17 @@ var Table = []*Alert{down, {
 	Next:    "Fix the node's time synchronization (NTP). No restart is needed.",
 	when:    positive("pulsemq_clock_skew_seconds"),
 }, {
+	Name: CertificateExpired, Severity: Act, Scope: Node, Page: "operations/security.md",
+	Summary: "A certificate on node %s has expired",
+	Meaning: "new TLS connections that use the certificate fail, and the node cannot return after a restart",
+	Check:   "The node logs the subject and the expiry date of the certificate that expires first. It can be the node's own certificate or a CA that issued it.",
+	Next:    "Replace the certificate and key files, and don't stop any node until then. The broker reloads the files without a restart.",
+	when:    positive("pulsemq_certificate_expired"),
+}, {
 	Name: "GroupWithoutMembers", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s has no consumers",
 	Meaning: "the group has had no consumers for a minute, and its oldest pending message is more than a minute old",
-	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again.",
+	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again. Groups of mirrored topics don't raise this alert.",
 	Next:    "Start its consumers.",
 	when: []condition{
 		{lowest, "pulsemq_group_lag_records", 1, ">", 0},
@@ -124,7 +137,8 @@ var Table = []*Alert{down, {
 		{last, "pulsemq_group_queue_ready_records", 0, shown, 0},
 		{last, "pulsemq_group_queue_leased_records", 0, shown, 0},
 		{last, "pulsemq_group_queue_delayed_records", 0, shown, 0},
-		{last, "pulsemq_group_lag_records", 0, shown, 0}},
+		{last, "pulsemq_group_lag_records", 0, shown, 0},
+		notMirrored},
 	detail: func(v []float64) string {
 		waiting := "lag is " + words.Count(v[6])
 		if v[3]+v[4]+v[5] > 0 { // a queue group's lag includes finished jobs
@@ -156,7 +170,7 @@ var Table = []*Alert{down, {
 	Summary: "Queue group %s has too many unfinished jobs",
 	Meaning: "a partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs",
 	Check:   "`pulsectl queue describe GROUP` lists the oldest unfinished jobs. It shows whether each is held by a worker, waiting for a retry or waiting for the dead-letter topic.",
-	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them. If they are dead, requeue or discard them.",
+	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, fix the cause and run them with `pulsectl queue retry`. If they are dead, retry them with `pulsectl queue failed`.",
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
@@ -172,9 +186,9 @@ var Table = []*Alert{down, {
 }, Alert{
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Unfinished jobs of queue group %s were deleted",
-	Meaning: "retention or a trim deleted jobs that the group had not finished",
+	Meaning: "retention, a trim or the topic's TTL deleted jobs that the group had not finished",
 	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
-	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers.",
+	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. To keep dead jobs beyond a TTL, set dead.letter.topic.",
 	detail:  counted("%s deleted by retention or a trim"),
 }), {
 	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues/limits.md",
@@ -236,8 +250,8 @@ var Table = []*Alert{down, {
 	Name: "RemoteObjectsMissing", Severity: Act, Scope: Topic, Page: "operations/tiered-storage.md",
 	Summary: "Objects of topic %s are missing from the bucket",
 	Meaning: "objects in the bucket were deleted or are corrupt, so consumers that reach their offsets get an error. A replica that still has those messages uploads them again",
-	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket.",
-	Next:    "Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify %s`.",
+	Check:   "`pulsectl remote status TOPIC` shows the first missing key. Look for a lifecycle rule or a cleanup job on the bucket. If no copy exists, consumers must skip those offsets. A trim does that, but also deletes all earlier messages and jobs.",
+	Next:    "Put the objects back, for example from the bucket's versions. Then run `pulsectl remote verify %s`.",
 	when:    positive("pulsemq_topic_remote_missing_objects"),
 	detail:  counted("missing objects: %s"),
 }, {
@@ -340,17 +354,17 @@ var Table = []*Alert{down, {
 	Summary: "The disk on node %s will be full within 4 hours",
 	Meaning: "free space will run out if it keeps falling as it did in the last 30 minutes",
 	Check:   "`pulsectl top` shows the topics, their sizes and their write rates. A tiered topic also grows on disk while it cannot upload; see `pulsectl remote status`.",
-	Next:    "Add disk space, or shorten the retention of the largest topics. Retention also deletes messages that have not been consumed.",
+	Next:    "Add disk space, or find the largest topics with `pulsectl topic list`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed.",
 	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
 }, {
 	Name: "DeadLetters", Severity: Watch, Scope: Topic, Page: "operations/queues.md",
 	Summary: "Dead-letter topic %s has new messages",
 	Meaning: "jobs were dead-lettered in the last 10 minutes",
 	Check:   "`pulsectl dlq list` shows the dead-letter topics. Each dead-lettered message records its source and why it failed.",
-	Next:    "See why they failed with `pulsectl dlq peek %s --from @-15m`. Fix the cause, then preview a replay with `pulsectl dlq replay %s`.",
+	Next:    "See why they failed with `pulsectl dlq peek %s --from @-15m`. Fix the cause, then preview a retry with `pulsectl queue failed GROUP --all --retry`.",
 	when:    []condition{{increase, "pulsemq_topic_dead_letters_total", 10, ">", 0}},
 	detail:  counted("%s in the last 10 min"),
-	others:  "Find the topic with `pulsectl dlq list`. Fix the cause of the failures, then replay the messages.",
+	others:  "Find the topic with `pulsectl dlq list`. Fix the cause of the failures, then retry the jobs with `pulsectl queue failed`.",
 }, {
 	Name: "JobsFailing", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "Every job of queue group %s is failing",
@@ -362,11 +376,11 @@ var Table = []*Alert{down, {
 		{increase, "pulsemq_group_queue_acked_total", 5, unless, 0}},
 	detail: counted("%s failed attempts and no acks in the last 5 min"),
 }, {
-	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
+	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "queues/failed-jobs.md",
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
-	Check:   "`pulsectl queue describe GROUP` shows the failed jobs. They are kept beyond retention.ms. Set dead.letter.topic on the topic or the group to move future failures out of the way.",
-	Next:    "Run them again with `pulsectl queue requeue %s`, or drop them with `pulsectl queue discard %s`. Until then they use disk space. If failed jobs never matter, set retention.unfinished=delete on the topic.",
+	Check:   "`pulsectl queue failed GROUP` lists the jobs with their errors and payloads. They are kept beyond retention.ms, and use disk space until you retry or discard them. Set dead.letter.topic on the topic or the group to move future failures out of the way.",
+	Next:    "See why they failed with `pulsectl queue failed %s`. Fix the cause, then preview a retry with `pulsectl queue failed %s --all --retry`.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {
@@ -374,39 +388,40 @@ var Table = []*Alert{down, {
 	Summary: "A group on node %s is not reading all of its topics",
 	Meaning: "a group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers",
 	Check:   "`pulsectl group describe GROUP` lists the topics that a group reads. Look at the groups that subscribe with a pattern, and at the alert MemoryFull.",
-	Next:    "Split the group's topics among several groups, or delete topics that it no longer needs.",
+	Next:    "Split the group's topics among several groups, or narrow its subscription.",
 	when:    []condition{{lowest, "pulsemq_group_topics_left_out", 1, ">", 0}},
 }, {
 	Name: "GroupAtLimit", Severity: Watch, Scope: Group, Page: "groups.md",
 	Summary: "Group %s has reached a limit",
 	Meaning: "the group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes",
 	Check:   "`pulsectl health` and the coordinator's log name the limit. The current consumers keep their partitions, but other partitions may have no consumer. `pulsectl group lag GROUP` shows those.",
-	Next:    "Depending on the limit, split the group, finalize the upgrade, delete unused groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics.",
+	Next:    "Depending on the limit, split the group, finalize the upgrade, delete unused consumer groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics.",
 	when:    positive("pulsemq_group_limit_reached"),
 	detail:  func(v []float64) string { return core.GroupLimit(v[0]).String() },
 }, {
 	Name: "GroupBlocked", Severity: Watch, Scope: Group, Page: "concepts/transactions.md",
 	Summary: "Group %s is blocked by a transaction",
 	Meaning: "an open transaction has kept messages from the group for more than a minute",
-	Check:   "`pulsectl group lag GROUP` shows the blocked partitions, and `pulsectl transaction list --topic TOPIC` shows the transaction and its client. A Flink job keeps a transaction open from one checkpoint to the next.",
-	Next:    "Find the transaction with `pulsectl transaction list`. Fix its client, or abort it.",
+	Check:   "`pulsectl group lag GROUP` shows the blocked partitions, and `pulsectl transaction list --topic TOPIC` shows the transaction and its client. A Flink job keeps a transaction open from one checkpoint to the next. Aborting a transaction unblocks the group, but discards its messages.",
+	Next:    "Find the transaction with `pulsectl transaction list`. Fix its client, so that it can commit.",
 	when:    []condition{{last, "pulsemq_group_blocked_seconds", 0, ">", 60}},
 	detail:  func(v []float64) string { return "blocked for " + words.Seconds(v[0]) },
 }, {
 	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
 	Summary: "Queue group %s is keeping old messages on disk",
 	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
-	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
-	Next:    "Start its workers. If the jobs are no longer needed, run `pulsectl queue purge %s` to see what would be dropped.",
+	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished. If they must never run, `pulsectl queue purge GROUP` shows what a purge would drop permanently.",
+	Next:    "Start its workers. Retention frees the space once they have finished the jobs.",
 	when: []condition{
 		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
-		{highest, "pulsemq_group_size", 1, "==", 0}},
+		{highest, "pulsemq_group_size", 1, "==", 0},
+		notMirrored},
 }, {
 	Name: "QueueWithoutGroup", Severity: Watch, Scope: Topic, Page: "concepts/queue-is-a-log.md",
 	Summary: "Queue %s has jobs but no queue group",
 	Meaning: "no queue group has started on the topic for 5 minutes, so its jobs are not running and retention deletes none of them",
-	Check:   "`pulsectl topic describe TOPIC` shows the topic's size and retention.unfinished=reject-producers.",
-	Next:    "Start a worker. If the topic is not meant to be a queue, run `pulsectl topic alter %s --config retention.unfinished=keep`.",
+	Check:   "`pulsectl topic describe TOPIC` shows the topic's size and retention.unfinished=reject-producers. That setting is the only protection for jobs that have no group, so change it only if the topic is not a queue.",
+	Next:    "Start a worker.",
 	when:    []condition{{lowest, "pulsemq_topic_partitions_without_queue_group", 5, ">", 0}},
 }, {
 	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues/limits.md",
@@ -428,7 +443,7 @@ var Table = []*Alert{down, {
 	Summary: "Node %s has reached its memory limit",
 	Meaning: "the node has no memory for more partitions, producers, transactions, groups, message IDs or unfinished jobs, or rejected some in the last 5 minutes",
 	Check:   "The metric `pulsemq_state_memory_bytes` shows what uses the memory. The error text that clients receive says what was rejected.",
-	Next:    "Raise memory.limit, or delete unused topics and groups. Look for a client that keeps creating producers, groups or transactional IDs.",
+	Next:    "Raise memory.limit, or delete empty topics and unused consumer groups. Look for a client that keeps creating producers, groups or transactional IDs.",
 	when:    positive("pulsemq_state_memory_full"),
 }, {
 	Name: "Overloaded", Severity: Watch, Scope: Node, Page: "operations/sizing.md",

@@ -3,6 +3,7 @@ package operate
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -14,8 +15,9 @@ type StopCheck struct {
 }
 
 // CanStop checks that the metadata and every partition keep a majority without the node. It counts
-// only voters that are up and replicas that are in sync.
-func (c *ClusterState) CanStop(node uint32) StopCheck {
+// only voters that are up and replicas that are in sync. An expired certificate on any node also fails the check,
+// because a node that restarts must connect to all the others.
+func (c *ClusterState) CanStop(node uint32, alerts []alert.Finding) StopCheck {
 	voters, left := 0, 0
 	for _, n := range c.Nodes {
 		if n.Voter {
@@ -34,5 +36,10 @@ func (c *ClusterState) CanStop(node uint32) StopCheck {
 		}
 	}
 	check.Finish()
+	for _, f := range alerts {
+		if f.Alert == alert.CertificateExpired {
+			check.Problems = append(check.Problems, "a certificate on node "+f.Subject+" has expired; replace it before you stop any node")
+		}
+	}
 	return StopCheck{Node: node, Safe: len(check.Problems) == 0, Problems: check.Problems}
 }

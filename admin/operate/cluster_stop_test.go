@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -30,7 +31,10 @@ func TestCanStop(t *testing.T) {
 			state.Nodes = append(state.Nodes, pulsemq.Node{ID: id + 1, Up: true, Voter: true})
 		}
 		c.change(state)
-		got := state.CanStop(c.node)
+		if state.CanStop(c.node, []alert.Finding{{Alert: alert.CertificateExpired, Subject: "2"}}).Safe {
+			t.Errorf("node %d is safe to stop although a certificate has expired", c.node)
+		}
+		got := state.CanStop(c.node, []alert.Finding{{Alert: "CertificateExpires", Subject: "2"}})
 		if got.Safe != (c.want == "") || !strings.Contains(strings.Join(got.Problems, "\n"), c.want) {
 			t.Errorf("%s: got %+v, want %q", name, got, c.want)
 		}

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 func newClusterCanStop(s *session) *cobra.Command {
@@ -15,7 +17,8 @@ func newClusterCanStop(s *session) *cobra.Command {
 		Short: "Check that the cluster keeps working without a node",
 		Long: `Exits with 0 if the metadata quorum and every partition keep a majority without the node,
 and with 3 if they don't. A partition with one or two replicas needs all of them, so a node
-that holds such a partition is never safe to stop.
+that holds such a partition is never safe to stop. No node is safe to stop while a node's
+certificate has expired.
 
 The answer can change, so stop one node at a time and check again before the next one.
 Each node also serves this check at /can-stop on its admin port.`,
@@ -26,12 +29,17 @@ Each node also serves this check at /can-stop on its admin port.`,
 			if err != nil {
 				return err
 			}
-			return s.showCluster(func(c *operate.ClusterState) error {
-				if c.Node(node).ID == 0 {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				s.outage.mute()
+				m, err := operate.PrepareMaintenance(ctx, a)
+				if err != nil {
+					return err
+				}
+				if m.Cluster.Node(node).ID == 0 {
 					return fmt.Errorf("there is no node with ID %d (see pulsectl cluster nodes)", node)
 				}
-				return s.printStopCheck(c.CanStop(node))
-			})(cmd, args)
+				return s.printStopCheck(m.Cluster.CanStop(node, m.Findings))
+			})
 		},
 	}
 }

@@ -126,6 +126,7 @@ func (b *broker) start(ctx context.Context) error {
 	began := time.Now()
 	b.layout = layOutThreads(b.config, b.log)
 	health := admin.NewHealth(b.alive)
+	health.CertificateExpired = b.security.certificates.expired
 	if b.config.Cluster.Enabled() {
 		health.Cluster = &b.probes
 	}

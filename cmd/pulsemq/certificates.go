@@ -181,3 +181,8 @@ func (c *certificates) expiring() bool {
 		return w.Current().Expiring(expiryAlert, time.Now()) != nil
 	})
 }
+
+// expired reports whether a certificate that the node presents is no longer valid.
+func (c *certificates) expired() bool {
+	return slices.ContainsFunc(c.watched, func(w *watchedStore) bool { return w.Current().Expired(time.Now()) })
+}

@@ -254,7 +254,7 @@ func (s *security) sample() admin.SecuritySample {
 	return admin.SecuritySample{HandshakeFailures: s.server.HandshakeFailures(),
 		PlaintextConnections: s.server.PlaintextConnections(),
 		ReloadFailures:       s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
-		CertificateLeft: int64(s.certificates.left()), Expiring: s.certificates.expiring(),
+		CertificateLeft: int64(s.certificates.left()), Expiring: s.certificates.expiring(), Expired: s.certificates.expired(),
 		KeysFailing: s.Logins.KeysFailing(), Unprotected: len(s.gaps())}
 }
 

@@ -19,7 +19,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk on node {{ $labels.instance }} is full"
-          description: "Free space is below storage.min-free, so producers are rejected. Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Otherwise trim topics whose old messages you no longer need. Trimming deletes messages permanently."
+          description: "Free space is below storage.min-free, so producers are rejected. Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently."
       - alert: PulseMQDiskFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_storage_failures_total[60m])) > 0
@@ -92,11 +92,20 @@ groups:
         annotations:
           summary: "The clock on node {{ $labels.instance }} differs from the other nodes' clocks"
           description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids becoming a partition leader. If no majority has agreed on the time since the nodes started, the alert fires on every node that sees a difference, and messages may expire late. Fix the node's time synchronization (NTP). No restart is needed."
+      - alert: PulseMQCertificateExpired
+        expr: |
+          sum by (job, instance) (pulsemq_certificate_expired) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "A certificate on node {{ $labels.instance }} has expired"
+          description: "New TLS connections that use the certificate fail, and the node cannot return after a restart. Replace the certificate and key files, and don't stop any node until then. The broker reloads the files without a restart."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_lag_records{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_lag_records{group!~"dlq-replay\\..*"} offset 1m) > 0
           and max by (job, group) (pulsemq_group_lag_seconds) > 60
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
+          unless sum by (job, group) (pulsemq_group_mirrored_partitions) > 0
         labels:
           severity: critical
         annotations:
@@ -123,7 +132,7 @@ groups:
           severity: critical
         annotations:
           summary: "Queue group {{ $labels.group }} has too many unfinished jobs"
-          description: "A partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, retry or cancel them. If they are dead, requeue or discard them."
+          description: "A partition has been at its limit of jobs in flight (queue.window.max) or of waiting jobs for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. If they are in flight, fix their workers or raise queue.window.max. If they are waiting, fix the cause and run them with `pulsectl queue retry`. If they are dead, retry them with `pulsectl queue failed`."
       - alert: PulseMQJobsAtRisk
         expr: |
           sum by (job, group) (pulsemq_group_queue_at_risk_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -139,7 +148,7 @@ groups:
           severity: critical
         annotations:
           summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
-          description: "Retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. Then clear the alert with `pulsectl health ack JobsDeleted GROUP`."
+          description: "Retention, a trim or the topic's TTL deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=reject-producers. To keep dead jobs beyond a TTL, set dead.letter.topic. Then clear the alert with `pulsectl health ack JobsDeleted GROUP`."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -203,7 +212,7 @@ groups:
           severity: critical
         annotations:
           summary: "Objects of topic {{ $labels.topic }} are missing from the bucket"
-          description: "Objects in the bucket were deleted or are corrupt, so consumers that reach their offsets get an error. A replica that still has those messages uploads them again. Put the objects back, for example from the bucket's versions, or trim the topic past them. Then run `pulsectl remote verify {{ $labels.topic }}`."
+          description: "Objects in the bucket were deleted or are corrupt, so consumers that reach their offsets get an error. A replica that still has those messages uploads them again. Put the objects back, for example from the bucket's versions. Then run `pulsectl remote verify {{ $labels.topic }}`."
       - alert: PulseMQRemoteReadsFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_remote_read_failures_total[5m])) > 0
@@ -291,7 +300,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk on node {{ $labels.instance }} will be full within 4 hours"
-          description: "Free space will run out if it keeps falling as it did in the last 30 minutes. Add disk space, or shorten the retention of the largest topics. Retention also deletes messages that have not been consumed."
+          description: "Free space will run out if it keeps falling as it did in the last 30 minutes. Add disk space, or find the largest topics with `pulsectl topic list`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed."
       - alert: PulseMQDeadLetters
         expr: |
           sum by (job, topic) (increase(pulsemq_topic_dead_letters_total[10m])) > 0
@@ -299,7 +308,7 @@ groups:
           severity: warning
         annotations:
           summary: "Dead-letter topic {{ $labels.topic }} has new messages"
-          description: "Jobs were dead-lettered in the last 10 minutes. See why they failed with `pulsectl dlq peek {{ $labels.topic }} --from @-15m`. Fix the cause, then preview a replay with `pulsectl dlq replay {{ $labels.topic }}`."
+          description: "Jobs were dead-lettered in the last 10 minutes. See why they failed with `pulsectl dlq peek {{ $labels.topic }} --from @-15m`. Fix the cause, then preview a retry with `pulsectl queue failed GROUP --all --retry`."
       - alert: PulseMQJobsFailing
         expr: |
           sum by (job, group) (increase(pulsemq_group_queue_failed_total{group!~"dlq-replay\\..*"}[5m])) > 10
@@ -316,7 +325,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
-          description: "Jobs failed permanently and are not in a dead-letter topic. Run them again with `pulsectl queue requeue GROUP`, or drop them with `pulsectl queue discard GROUP`. Until then they use disk space. If failed jobs never matter, set retention.unfinished=delete on the topic."
+          description: "Jobs failed permanently and are not in a dead-letter topic. See why they failed with `pulsectl queue failed GROUP`. Fix the cause, then preview a retry with `pulsectl queue failed GROUP --all --retry`."
       - alert: PulseMQGroupSkipsTopics
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_group_topics_left_out[1m]) and pulsemq_group_topics_left_out offset 1m) > 0
@@ -324,7 +333,7 @@ groups:
           severity: warning
         annotations:
           summary: "A group on node {{ $labels.instance }} is not reading all of its topics"
-          description: "A group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers. Split the group's topics among several groups, or delete topics that it no longer needs."
+          description: "A group that this node coordinates has reached its size limit, so new topics or partitions are not assigned to its consumers. Split the group's topics among several groups, or narrow its subscription."
       - alert: PulseMQGroupAtLimit
         expr: |
           sum by (job, group) (pulsemq_group_limit_reached{group!~"dlq-replay\\..*"}) > 0
@@ -332,7 +341,7 @@ groups:
           severity: warning
         annotations:
           summary: "Group {{ $labels.group }} has reached a limit"
-          description: "The group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes. Depending on the limit, split the group, finalize the upgrade, delete unused groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics."
+          description: "The group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes. Depending on the limit, split the group, finalize the upgrade, delete unused consumer groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60
@@ -340,16 +349,17 @@ groups:
           severity: warning
         annotations:
           summary: "Group {{ $labels.group }} is blocked by a transaction"
-          description: "An open transaction has kept messages from the group for more than a minute. Find the transaction with `pulsectl transaction list`. Fix its client, or abort it."
+          description: "An open transaction has kept messages from the group for more than a minute. Find the transaction with `pulsectl transaction list`. Fix its client, so that it can commit."
       - alert: PulseMQQueueHoldsData
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
+          unless sum by (job, group) (pulsemq_group_mirrored_partitions) > 0
         labels:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
-          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, run `pulsectl queue purge GROUP` to see what would be dropped."
+          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. Retention frees the space once they have finished the jobs."
       - alert: PulseMQQueueWithoutGroup
         expr: |
           sum by (job, topic) (min_over_time(pulsemq_topic_partitions_without_queue_group[5m]) and pulsemq_topic_partitions_without_queue_group offset 5m) > 0
@@ -357,7 +367,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue {{ $labels.topic }} has jobs but no queue group"
-          description: "No queue group has started on the topic for 5 minutes, so its jobs are not running and retention deletes none of them. Start a worker. If the topic is not meant to be a queue, run `pulsectl topic alter {{ $labels.topic }} --config retention.unfinished=keep`."
+          description: "No queue group has started on the topic for 5 minutes, so its jobs are not running and retention deletes none of them. Start a worker."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -381,7 +391,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} has reached its memory limit"
-          description: "The node has no memory for more partitions, producers, transactions, groups, message IDs or unfinished jobs, or rejected some in the last 5 minutes. Raise memory.limit, or delete unused topics and groups. Look for a client that keeps creating producers, groups or transactional IDs."
+          description: "The node has no memory for more partitions, producers, transactions, groups, message IDs or unfinished jobs, or rejected some in the last 5 minutes. Raise memory.limit, or delete empty topics and unused consumer groups. Look for a client that keeps creating producers, groups or transactional IDs."
       - alert: PulseMQOverloaded
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="OVERLOADED"}[5m])) > 0

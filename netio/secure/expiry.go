@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"bytes"
 	"crypto/x509"
 	"slices"
 	"time"
@@ -37,6 +38,23 @@ func (s *Set) Expiring(notice time.Duration, now time.Time) (first *x509.Certifi
 		}
 	}
 	return first
+}
+
+// Expired reports whether the set's own certificate, or an issuer that it depends on, has expired. An expired CA
+// doesn't count if it has been renewed, or is trusted only for other certificates.
+func (s *Set) Expired(now time.Time) bool {
+	known, c := append(s.Chain(), s.cas...), s.Own.Leaf
+	for range known { // no path is longer
+		issuers := slices.DeleteFunc(slices.Clone(known), func(issuer *x509.Certificate) bool {
+			return !bytes.Equal(issuer.RawSubject, c.RawIssuer) ||
+				c.AuthorityKeyId != nil && !bytes.Equal(issuer.SubjectKeyId, c.AuthorityKeyId)
+		})
+		if now.After(c.NotAfter) || len(issuers) == 0 || slices.Contains(issuers, c) {
+			break
+		}
+		c = slices.MaxFunc(issuers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	}
+	return now.After(c.NotAfter)
 }
 
 func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }

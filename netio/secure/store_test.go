@@ -106,3 +106,24 @@ func TestFilesFromOtherTools(t *testing.T) {
 		t.Errorf("got %v, want an error about encryption", err)
 	}
 }
+
+func TestOnlyCertificatesInUseCountAsExpired(t *testing.T) {
+	own, now := issued(t, core.Day), time.Now()
+	set := openSet(t, Options{CertFile: own.Cert, KeyFile: own.Key})
+	if set.Expired(now) || !set.Expired(now.Add(2*core.Day)) {
+		t.Error("want a one-day certificate to be valid now, and expired in two days")
+	}
+	for _, c := range []struct {
+		name    string
+		key     []byte
+		left    time.Duration
+		expired bool
+	}{{"an unused CA", []byte("other"), -time.Hour, false},
+		{"the expired issuer", set.Own.Leaf.AuthorityKeyId, -time.Hour, true},
+		{"the renewed issuer", set.Own.Leaf.AuthorityKeyId, time.Hour, false}} {
+		set.cas = append(set.cas, &x509.Certificate{RawSubject: set.Own.Leaf.RawIssuer, SubjectKeyId: c.key, NotAfter: now.Add(c.left)})
+		if got := set.Expired(now); got != c.expired {
+			t.Errorf("after adding %s: got %v, want %v", c.name, got, c.expired)
+		}
+	}
+}

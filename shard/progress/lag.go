@@ -22,6 +22,7 @@ type Lag struct {
 	Nanos      int64 `group:"pulsemq_group_lag_seconds Age of the oldest message that a group has not committed, across all of its partitions."`
 
 	BlockedNanos int64 `group:"pulsemq_group_blocked_seconds Age of the oldest message that a group is waiting for because an open transaction blocks it."`
+	Mirrored     int   `group:"pulsemq_group_mirrored_partitions Partitions of a group that a mirror is copying from another cluster."`
 }
 
 // Reader is a group with a topic that it reads.
@@ -29,6 +30,7 @@ type Reader struct{ Group, Topic string }
 
 func (g *Lag) Add(o *Lag) {
 	g.Partitions += o.Partitions
+	g.Mirrored += o.Mirrored
 	g.Records += o.Records
 	g.Nanos, g.BlockedNanos = max(g.Nanos, o.Nanos), max(g.BlockedNanos, o.BlockedNanos)
 }
@@ -156,6 +158,9 @@ func (l *lagPass) scanPartition(p *Log, limit int) (scanned int) {
 		}
 		records := max(0, int64(end-at-p.GapOffsets(at)))
 		l.sum(group).Add(&Lag{Partitions: 1, Records: records})
+		if p.Topic.Config.Mirror {
+			l.sum(group).Mirrored++
+		}
 		l.addQueue(p, group, records)
 		reader := Reader{group, p.Topic.Name}
 		if lag, known := l.readers[reader]; known || len(l.readers) < readersMax {

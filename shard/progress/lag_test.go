@@ -277,3 +277,12 @@ func TestLagMarks(t *testing.T) {
 		t.Errorf("%d marks are left", len(marks))
 	}
 }
+
+func TestAGroupsMirroredPartitionsAreCounted(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Own(n.Create("local", 1).Partitions[0].ID, "g", 1)
+	n.Own(n.Create("copied", 1, "mirror", "true").Partitions[0].ID, "g", 1)
+	if got := lag(n, "g"); got.Partitions != 2 || got.Mirrored != 1 {
+		t.Errorf("got %+v, want 1 of 2 partitions to be mirrored", got)
+	}
+}

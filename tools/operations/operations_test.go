@@ -86,6 +86,7 @@ var scenarios = map[string][]series{
 		{2, "topic_dead_letters_total", "topic=t", 0, 1, samples}},
 	"DeadRecords":           {steady("group_queue_dead_records", "group=g", 1)},
 	"CertificateExpires":    {steady("certificate_expiring", "", 1)},
+	"CertificateExpired":    {steady("certificate_expired", "", 1)},
 	"IssuerKeysUnavailable": {steady("oidc_keys_failing", "", 1)},
 	"Unprotected": {steady("unprotected", "", 1),
 		steady("certificate_expires_seconds", "", 0)},
@@ -144,6 +145,8 @@ var scenarios = map[string][]series{
 		{2, "group_size", "group=g", 1, 0, samples}},
 	"dead letters came earlier": {{1, "topic_dead_letters_total", "topic=t", 0, 1,
 		samples - 70}},
+	"a standby has no workers": append(group("g", 0, 300, 5), steady("group_mirrored_partitions", "group=g", 1),
+		steady("group_queue_retaining_partitions", "group=g", 1)),
 	"other errors are normal": {{1, "request_failures_total", "code=NOT_LEADER", 0, 1, samples}},
 }
 
