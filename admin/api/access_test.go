@@ -30,7 +30,8 @@ func everyRequest() map[string]string {
 		"cancelScheduled": `{"id":"i","execute":true}`, "alterQueue": `{"set":{"max.rate":"1"}}`,
 		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
 		"alterACLs": `{"create":[{"principal":"User:n","effect":"allow","operation":"all","resource":"cluster"}]}`,
-		"retryNow":  `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`}
+		"retryNow":  `{"all":true}`, "cancelRetries": `{"all":true}`, "runScheduled": `{"id":"i"}`,
+		"retryFailedJobs": `{"all":true}`, "discardFailedJobs": `{"all":true}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
 		"{schedule}", "s", "{alert}", "JobsDeleted", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
@@ -48,7 +49,7 @@ func everyRequest() map[string]string {
 
 // showRecords are the routes that show what records hold.
 var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons", "listScheduled",
-	"getSchedule", "countKeys", "listDeadLetters", "searchJob"}
+	"getSchedule", "countKeys", "listDeadLetters", "searchJob", "listFailedJobs"}
 
 func TestReadOnlyPortHidesRecordsAndRejectsChanges(t *testing.T) {
 	t.Parallel()

@@ -57,13 +57,14 @@ func endDead(ctx context.Context, c *caller, in *deadJobsChange,
 	}
 	partitions, err := c.Admin().DescribeQueue(ctx, in.Group)
 	for _, p := range partitions {
-		dead := int(p.Dead)
-		if err = p.Err; err == nil && dead > 0 && effect.Executed {
-			dead, err = end(ctx, in.Group, p.Topic, p.Partition, p.LowOffset, p.HighOffset)
+		dead, failure := int(p.Dead), p.Err
+		if failure == nil && dead > 0 && effect.Executed {
+			dead, failure = end(ctx, in.Group, p.Topic, p.Partition, p.LowOffset, p.HighOffset)
 		}
-		if effect.Records += int64(dead); err != nil {
-			break
-		}
+		effect.Records, err = effect.Records+int64(dead), cmp.Or(err, failure)
+	}
+	if err != nil && effect.Executed {
+		err = fmt.Errorf("%w (jobs changed so far: %d)", err, effect.Records)
 	}
 	return effect, err
 }

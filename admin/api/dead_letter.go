@@ -114,15 +114,9 @@ func (a *API) listDeadLetters(ctx context.Context, c *caller, in *struct {
 	After   string   `query:"after" doc:"The value of the next field in the previous page. A page can be short or empty, and still have a next one."`
 	Limit   int      `query:"limit" default:"50" minimum:"1" maximum:"200"`
 }) (list List[operate.ListedLetter], err error) {
-	filters := make([]operate.DeadLetterFilter, len(in.Filters))
-	for i, text := range in.Filters {
-		name, value, found := strings.Cut(text, "=")
-		if !found {
-			return list, operate.Inputf("filter %q: must be NAME=VALUE", text)
-		}
-		if filters[i], err = operate.NewDeadLetterFilter(name, value); err != nil {
-			return list, operate.Inputf("filter %q: %w", name, err)
-		}
+	filters, err := parseDeadLetterFilters(in.Filters)
+	if err != nil {
+		return list, err
 	}
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return list, err
@@ -153,6 +147,20 @@ func (a *API) discardDeadLetters(ctx context.Context, c *caller, in *struct {
 	}
 	done, err := r.Run(ctx)
 	return Effect{Records: done.Records, Executed: done.Executed}, err
+}
+
+func parseDeadLetterFilters(texts []string) (_ []operate.DeadLetterFilter, err error) {
+	filters := make([]operate.DeadLetterFilter, len(texts))
+	for i, text := range texts {
+		name, value, found := strings.Cut(text, "=")
+		if !found {
+			return nil, operate.Inputf("filter %q: must be NAME=VALUE", text)
+		}
+		if filters[i], err = operate.NewDeadLetterFilter(name, value); err != nil {
+			return nil, operate.Inputf("filter %q: %w", name, err)
+		}
+	}
+	return filters, nil
 }
 
 func deadLetterFilters(values map[string]string) (filters []operate.DeadLetterFilter, _ error) {

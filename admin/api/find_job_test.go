@@ -21,9 +21,9 @@ func (u *user) reject(group string, count int) {
 // archive lets retention empty topic t, which moves its dead jobs to the archive.
 func (u *user) archive() {
 	u.Helper()
-	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1s"},"execute":true}`, "20")
+	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1s"}}`, "200")
 	u.await("GET /topics/t/messages", `200 "items":\[\]`, `200 "items":\[{`)
-	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1d"},"execute":true}`, "20")
+	u.expect(`PATCH /topics/t {"set":{"retention.ms":"1d"}}`, "200")
 }
 
 func TestAnArchivedJobIsReadWithAccessToItsOwnTopicOnly(t *testing.T) {
@@ -51,6 +51,8 @@ func TestAnArchivedJobIsReadWithAccessToItsOwnTopicOnly(t *testing.T) {
 		shop.expect("GET /groups/g/jobs/t/"+job, `200 .*"state":"dead".*"message":{"partition":0,"offset":1,.*`+
 			`"key":"k","value":"lamp","headers":\[{"key":"task_id","value":"task-7"},{"key":"mq-id","value":"order-7"}\]`)
 	}
+	shop.expect("GET /groups/g/failed?id=task-7", `200 .*"store":"archive".*"value":"lamp"`)
+	viewer.expect("GET /groups/g/failed", `200 {"items":\[\],"missing":".*consume`)
 	viewer.expect("GET /topics/t/messages/0/1", "403")
 	viewer.expect("GET /groups/g/jobs/t/0/1", `200 .*"state":"dead".*"error":"lamp"}`)
 }

@@ -80,6 +80,7 @@ func (a *API) jobRoutes() {
 	register(a, all, operation("POST /groups/{group}/settle", "settleJobs",
 		"Ack, nack, reject, release or extend leased jobs"), settleJobs)
 	a.findJobRoutes()
+	a.failedJobRoutes()
 }
 
 func leaseJobs(ctx context.Context, c *caller, in *struct {

@@ -101,7 +101,7 @@ func (a *API) reserveResponse(ctx context.Context, op *huma.Operation) error {
 	case "leaseJobs", "produce": // see affordable; a produce response is covered by the charge for its body
 		return nil
 	case "listTopics", "listGroups", "listQueues", "listReaders", "listReplicas", "listDeadLetterTopics",
-		"listDeadJobs", "listTransactions", "getCluster", "getRemote":
+		"listDeadJobs", "listFailedJobs", "listTransactions", "getCluster", "getRemote":
 		cost = min(2*listing, a.memory.responses.EstimateMax()) // as the client decodes it, and as it is returned
 	default:
 		if op.Method == http.MethodGet {

@@ -62,6 +62,9 @@ var deadLetterFields = []string{"topic", "partition", "offset", "group", "reason
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
 
+// anyIDFilter matches a message ID or a task ID. Only FailedJobs uses it.
+const anyIDFilter = "any-id"
+
 func positionFilter(partition uint32, offset int64) DeadLetterFilter {
 	return DeadLetterFilter{messageFilter, fmt.Sprintf("%d@%d", partition, offset)}
 }
@@ -101,6 +104,9 @@ func (f *DeadLetterFilter) holds(l *DeadLetter) bool {
 	}
 	if f.name == messageFilter {
 		return *f == positionFilter(l.Partition, l.Offset)
+	}
+	if f.name == anyIDFilter {
+		return hasID(l.Record, f.value)
 	}
 	if f.name == "state" {
 		return l.State.String() == f.value

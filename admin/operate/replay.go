@@ -40,6 +40,8 @@ type ReplayOptions struct {
 
 	// PassedOver is called for messages that are corrupt or have been deleted. It may be nil.
 	PassedOver func(error)
+
+	guard *retryGuard // may be nil
 }
 
 // Replayed is what a replay has done, or would do.

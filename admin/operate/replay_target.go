@@ -95,6 +95,13 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 			m.ID = l.ID()
 		}
 	}
+	if o.guard != nil {
+		if objection, err := o.guard.admit(ctx, m, p.Partition); err != nil {
+			return nil, err
+		} else if objection != "" {
+			return block("%s", objection)
+		}
+	}
 	if o.To == "" && int64(p.Partition) < int64(partitions) {
 		m.Partition = pulsemq.PartitionNumber(p.Partition)
 	}

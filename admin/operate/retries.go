@@ -3,6 +3,8 @@ package operate
 import (
 	"context"
 	"fmt"
+	"math"
+	"strings"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -16,6 +18,18 @@ type JobRef struct {
 }
 
 func (j JobRef) String() string { return fmt.Sprintf("%s/%d@%d", j.Topic, j.Partition, j.Offset) }
+
+// ParseJob is the inverse of JobRef.String.
+func ParseJob(text string) (*JobRef, error) {
+	var job JobRef
+	var position string
+	job.Topic, position, _ = strings.Cut(text, "/")
+	_, err := fmt.Sscanf(position, "%d@%d", &job.Partition, &job.Offset)
+	if err != nil || job.String() != text || job.Offset < 0 || job.Offset == math.MaxInt64 {
+		return nil, Inputf("%q: must be TOPIC/PARTITION@OFFSET, such as emails/0@17", text)
+	}
+	return &job, nil
+}
 
 // RetryingJob is a job that is waiting for its retry delay or snooze to end.
 type RetryingJob struct {

@@ -31,7 +31,7 @@ The commands group lag, group seek and group delete also work on queue groups.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueueJob(s), newQueueRetries(s),
-		newQueueRetry(s), newQueueCancel(s), newQueuePurge(s), newQueueRequeue(s), newQueueDiscard(s),
+		newQueueFailed(s), newQueueRetry(s), newQueueCancel(s), newQueuePurge(s), newQueueRequeue(s), newQueueDiscard(s),
 		newQueueAlter(s), newQueueConfig(s), newQueuePause(s), newQueueResume(s))
 	return cmd
 }

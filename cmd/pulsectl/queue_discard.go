@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -60,7 +62,7 @@ with all of their attempts. Other queue groups are not affected.
 The broker archives a dead message once it is older than retention.ms, or if there are very
 many. Such a message returns with a new offset, so consumer groups read it again.
 
-To run a dead-lettered job again, use pulsectl dlq replay.`,
+pulsectl queue failed also shows the messages, and includes dead-lettered jobs.`,
 		Example: `  pulsectl queue requeue mailer --execute
   pulsectl queue requeue mailer --topic orders -p 0 --offset 17 --execute`,
 	})
@@ -121,6 +123,7 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 		return err
 	}
 	var all []discardedPartition
+	var failed error // a partition that is full doesn't stop the others
 	total := uint64(0)
 	for _, p := range list {
 		if p.Topic != f.topic || f.partitionGiven && p.Partition != f.partition || p.Dead == 0 {
@@ -139,9 +142,8 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 		if f.execute {
 			n, err := end(ctx, f.group, f.topic, p.Partition, base, next)
 			if err != nil {
-				return fmt.Errorf("partition %d: %w", p.Partition, err)
-			}
-			if f.requeue && uint64(n) < dead {
+				failed = cmp.Or(failed, fmt.Errorf("partition %d: %w", p.Partition, err))
+			} else if f.requeue && uint64(n) < dead {
 				fmt.Fprintf(s.err, "pulsectl: partition %d: skipped %s; they are no longer dead, or failed before the upgrade to 0.4 was finalized\n",
 					p.Partition, counted(dead-uint64(n), "message"))
 			}
@@ -153,12 +155,18 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 		total += dead
 		all = append(all, discardedPartition{f.group, f.topic, p.Partition, dead, f.execute})
 	}
+	if failed != nil && total == 0 {
+		return failed
+	}
+	if caveat := operate.RequeueCaveat(&d); caveat != "" && f.requeue && !f.execute && total > 0 {
+		fmt.Fprintf(s.err, "pulsectl: %s\n", caveat)
+	}
 	if f.offsetGiven && len(all) == 0 {
 		return fmt.Errorf("topic %q partition %d: the message at offset %d is not dead in group %q; nothing was changed",
 			f.topic, f.partition, f.offset, f.group)
 	}
 	if s.output == outputJSON {
-		return printJSON(s, all...)
+		return cmp.Or(printJSON(s, all...), failed)
 	}
 	for _, p := range all {
 		fmt.Fprintf(s.out, "partition %d: %s\n", p.Partition, counted(int(p.Dead), "dead message"))
@@ -171,7 +179,7 @@ func (s *session) endDead(ctx context.Context, a *pulsemq.Admin, f *queueDiscard
 	default:
 		fmt.Fprintf(s.out, "nothing was changed; add --execute to %s them\n", verb)
 	}
-	return nil
+	return failed
 }
 
 // chooseTopic sets the topic to the only one that the group consumes.

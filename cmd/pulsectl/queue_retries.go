@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,7 +66,7 @@ func newQueueRetry(s *session) *cobra.Command {
 		Long: `Shows how many jobs would be retried without waiting for their delay or snooze to end. Add
 --execute to retry them. Each job keeps its attempt count.
 
-To run a dead-lettered job again, use pulsectl dlq replay.`,
+To run a permanently failed job again, use pulsectl queue failed.`,
 		Example: `  pulsectl queue retry mailer --job emails/0@17 --execute
   pulsectl queue retry mailer --all --execute`,
 	})
@@ -119,14 +117,11 @@ func (s *session) endRetriesCommand(cancel bool, cmd *cobra.Command) *cobra.Comm
 }
 
 func parseJob(text string) (*operate.JobRef, error) {
-	var job operate.JobRef
-	var position string
-	job.Topic, position, _ = strings.Cut(text, "/")
-	_, err := fmt.Sscanf(position, "%d@%d", &job.Partition, &job.Offset)
-	if err != nil || job.String() != text || job.Offset < 0 || job.Offset == math.MaxInt64 {
-		return nil, usagef("--job %q: must be TOPIC/PARTITION@OFFSET, such as emails/0@17", text)
+	job, err := operate.ParseJob(text)
+	if err != nil {
+		return nil, usagef("--job %w", err)
 	}
-	return &job, nil
+	return job, nil
 }
 
 func (s *session) endRetries(ctx context.Context, a *pulsemq.Admin, end operate.EndRetries) error {

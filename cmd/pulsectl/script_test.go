@@ -43,6 +43,7 @@ import (
 //	logged COUNT PATTERN    so many lines of the running broker's log match; waits for the first
 //	written FILE PATTERN    wait until a line of the file matches; FILE may have *
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
+//	reject TOPIC GROUP COUNT  reject jobs with the error bad-VALUE and a stack trace
 //	transaction TOPIC [USER]  write to the topic in a transaction that stays open; sets TRANSACTION
 //	                        and COORDINATOR; the user's password is in USER.secret
 //	commit TOPIC...         commit a transaction with one message in each topic
@@ -90,6 +91,7 @@ func runScripts(t *testing.T, dir string) {
 			"logged":  cmdLogged,
 			"written": cmdWritten,
 			"letters": cmdDeadLetters,
+			"reject":  cmdReject,
 
 			"transaction": cmdTransaction,
 			"commit":      cmdCommit,

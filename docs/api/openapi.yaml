@@ -916,6 +916,112 @@ components:
         - message
         - fields
       type: object
+    FailedChange:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        group:
+          type: string
+        jobs:
+          format: int64
+          type: integer
+        problem:
+          description: Why some jobs may be left as they are. The real run changes the others, and then fails. Dry runs only.
+          type: string
+        stores:
+          description: The jobs by store. Dry runs only.
+          items:
+            $ref: "#/components/schemas/StoreChange"
+          type: array
+      required:
+        - group
+        - jobs
+        - executed
+      type: object
+    FailedJob:
+      additionalProperties: false
+      properties:
+        attempts:
+          format: int32
+          minimum: 0
+          type: integer
+        dead_letter:
+          $ref: "#/components/schemas/JobRef"
+          description: The job's position in its dead-letter topic.
+        error:
+          description: The error text that the worker reported.
+          type: string
+        id:
+          description: The message ID.
+          type: string
+        job:
+          $ref: "#/components/schemas/JobRef"
+        message:
+          $ref: "#/components/schemas/Message"
+          description: The original message, truncated to 4 KiB, or to 64 KiB if you select jobs by position or ID. Absent if it is corrupt, expired or deleted.
+        reason:
+          description: The kind of failure, such as rejected.
+          type: string
+        stack:
+          description: The error's stack trace.
+          type: string
+        store:
+          description: Where the job is stored.
+          enum:
+            - queue
+            - archive
+            - dead_letter_topic
+          type: string
+        task:
+          description: The task header, such as the name of a Celery task.
+          type: string
+        task_id:
+          description: The task_id header.
+          type: string
+      required:
+        - job
+        - store
+        - attempts
+        - reason
+      type: object
+    FailedPage:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/FailedJob"
+          type: array
+        missing:
+          description: Why some jobs may be missing, such as an unavailable partition or a missing permission.
+          type: string
+        next:
+          description: Pass this as the after parameter to continue. A page can be short or empty, and still have a next one.
+          type: string
+      required:
+        - items
+      type: object
+    FailedSelection:
+      additionalProperties: false
+      properties:
+        all:
+          description: Select all of the group's failed jobs.
+          type: boolean
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        filters:
+          additionalProperties:
+            type: string
+          description: Select matching jobs. The keys are those of a replay, except state.
+          type: object
+        id:
+          description: Select the jobs with this message ID or task ID.
+          type: string
+        job:
+          $ref: "#/components/schemas/JobRef"
+          description: Select the job at this position.
+      type: object
     Fault:
       additionalProperties: false
       properties:
@@ -1280,6 +1386,12 @@ components:
           description: Absent while the job is scheduled.
         key:
           description: The key of a scheduled job that a search found. Use it to run or cancel the job.
+          type: string
+        message:
+          $ref: "#/components/schemas/Message"
+          description: The message of a job that has failed permanently, if the caller may read it.
+        message_error:
+          description: Why reading the message failed.
           type: string
         stack:
           description: The stack trace of the last error.
@@ -3528,6 +3640,26 @@ components:
         - p99
         - p999
       type: object
+    StoreChange:
+      additionalProperties: false
+      properties:
+        effect:
+          description: What happens to a job in this store, in words.
+          type: string
+        jobs:
+          format: int64
+          type: integer
+        store:
+          enum:
+            - queue
+            - archive
+            - dead_letter_topic
+          type: string
+      required:
+        - store
+        - jobs
+        - effect
+      type: object
     Stored:
       additionalProperties: false
       properties:
@@ -4811,6 +4943,132 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Discard a queue group's permanently failed jobs
+      tags:
+        - groups
+  /api/v1/groups/{group}/failed:
+    get:
+      operationId: listFailedJobs
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - description: List only the job at TOPIC/PARTITION@OFFSET.
+          explode: false
+          in: query
+          name: job
+          schema:
+            description: List only the job at TOPIC/PARTITION@OFFSET.
+            type: string
+        - description: List only the jobs with this message ID or task ID.
+          explode: false
+          in: query
+          name: id
+          schema:
+            description: List only the jobs with this message ID or task ID.
+            type: string
+        - description: List only jobs that match NAME=VALUE, such as reason=rejected. The names are those of a replay's filters, except state. Repeat it to combine filters.
+          explode: true
+          in: query
+          name: filter
+          schema:
+            description: List only jobs that match NAME=VALUE, such as reason=rejected. The names are those of a replay's filters, except state. Repeat it to combine filters.
+            items:
+              type: string
+            type: array
+        - description: The value of the next field in the previous page.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of the next field in the previous page.
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 50
+            format: int64
+            maximum: 200
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FailedPage"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List a queue group's failed jobs in its queue, archive and dead-letter topics
+      tags:
+        - groups
+  /api/v1/groups/{group}/failed/discard:
+    post:
+      operationId: discardFailedJobs
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FailedSelection"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FailedChange"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Discard failed jobs, wherever they are stored
+      tags:
+        - groups
+  /api/v1/groups/{group}/failed/retry:
+    post:
+      operationId: retryFailedJobs
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/FailedSelection"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/FailedChange"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Run failed jobs again, wherever they are stored
       tags:
         - groups
   /api/v1/groups/{group}/jobs/{topic}/id/{id}:

@@ -289,6 +289,42 @@ export interface Event {
   time: string;
 }
 
+export interface FailedChange {
+  executed: boolean;
+  group: string;
+  jobs: number;
+  problem?: string;
+  stores?: StoreChange[];
+}
+
+export interface FailedJob {
+  attempts: number;
+  dead_letter?: JobRef;
+  error?: string;
+  id?: string;
+  job: JobRef;
+  message?: Message;
+  reason: string;
+  stack?: string;
+  store: "queue" | "archive" | "dead_letter_topic";
+  task?: string;
+  task_id?: string;
+}
+
+export interface FailedPage {
+  items: FailedJob[];
+  missing?: string;
+  next?: string;
+}
+
+export interface FailedSelection {
+  all?: boolean;
+  execute?: boolean;
+  filters?: Record<string, string>;
+  id?: string;
+  job?: JobRef;
+}
+
 export interface Fault {
   location: string;
   message: string;
@@ -407,6 +443,8 @@ export interface JobStatus {
   incomplete?: string;
   job?: JobRef;
   key?: string;
+  message?: Message;
+  message_error?: string;
   stack?: string;
   state: "scheduled" | "ready" | "in_flight" | "retrying" | "done" | "dead" | "deleted" | "replayed" | "discarded" | "outcome_unknown";
   task?: string;
@@ -1098,6 +1136,12 @@ export interface Stage {
   p999: number;
 }
 
+export interface StoreChange {
+  effect: string;
+  jobs: number;
+  store: "queue" | "archive" | "dead_letter_topic";
+}
+
 export interface Stored {
   duplicate?: boolean;
   durability: string;
@@ -1315,6 +1359,18 @@ export interface Operations {
   discardDead: {
     input: { body: Confirmation; group: string };
     output: Effect;
+  };
+  listFailedJobs: {
+    input: { after?: string; filter?: string[]; group: string; id?: string; job?: string; limit?: number };
+    output: FailedPage;
+  };
+  discardFailedJobs: {
+    input: { body: FailedSelection; group: string };
+    output: FailedChange;
+  };
+  retryFailedJobs: {
+    input: { body: FailedSelection; group: string };
+    output: FailedChange;
   };
   findJobById: {
     input: { group: string; id: string; topic: string };
@@ -1604,6 +1660,9 @@ export const routes = {
   cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
   listDeadJobs: ["GET", "/api/v1/groups/{group}/dead"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
+  listFailedJobs: ["GET", "/api/v1/groups/{group}/failed"],
+  discardFailedJobs: ["POST", "/api/v1/groups/{group}/failed/discard"],
+  retryFailedJobs: ["POST", "/api/v1/groups/{group}/failed/retry"],
   findJobById: ["GET", "/api/v1/groups/{group}/jobs/{topic}/id/{id}"],
   searchJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/search/{id}"],
   findJob: ["GET", "/api/v1/groups/{group}/jobs/{topic}/{partition}/{offset}"],

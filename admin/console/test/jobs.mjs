@@ -1,6 +1,7 @@
 // Failed, delayed and missing jobs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { open, startBroker } from "./site.mjs";
 
 const stack = "send (<b id=injected>mail.py:17)";
@@ -29,7 +30,83 @@ async function brokerWithDeadLetters() {
   return { ...broker, lease };
 }
 
+/** Starts a broker whose group has four failed jobs in each store. */
+async function brokerWithFailedJobs() {
+  const broker = await startBroker("storage.retention-interval=1s");
+  broker.ctl("topic create jobs --partitions 1 --config retention.ms=1s --config dedup.window.ms=0");
+  broker.ctl("topic create jobs.dead");
+  broker.ctl("queue create jobs --group workers");
+  const fail = async (name) => {
+    for (const id of [1, 2, 3, 4].map((n) => `${name}-${n}`)) {
+      await broker.post("topics/jobs/messages", { messages: [{ id, value: `invoice ${id}` }] });
+      const lease = { topic: "jobs", wait_seconds: 30 };
+      const [{ receipt }] = (await broker.post("groups/workers/lease", lease)).items;
+      const jobs = [{ receipt, outcome: "reject", reason: `card declined\nStack trace:\n${stack}` }];
+      await broker.post("groups/workers/settle", { jobs });
+    }
+  };
+  const until = async (command, text) => {
+    for (const end = Date.now() + 60_000; !broker.ctl(command).includes(text); await setTimeout(200))
+      assert.ok(Date.now() < end, `${command} never printed ${text}`);
+  };
+  await fail("old");
+  await until("topic offsets jobs -o json", '"log_start_offset":4');
+  broker.ctl("topic alter jobs --config retention.ms=1d");
+  await fail("recent");
+  broker.ctl("topic alter jobs --config dead.letter.topic=jobs.dead");
+  await fail("new");
+  await until("queue describe workers -o json", '"dying":0');
+  return broker;
+}
+
 export function failedJobTests() {
+  test("one table shows, retries and discards the failed jobs of every store", async (t) => {
+    const broker = await brokerWithFailedJobs();
+    const { page, go, see, press, accessible } = await open(t, broker.url);
+    const follow = (name) => page.getByRole("link", { name, exact: true }).click();
+    const row = (name) => page.getByRole("row", { name });
+    const confirm = async (effect, name) => {
+      await see(effect);
+      await page.getByRole("dialog").getByRole("button", { name }).click();
+      await page.getByRole("dialog").waitFor({ state: "hidden" });
+    };
+    // The HTTP API stays in the group for a while after its last lease.
+    await page.route(/api\/v1\/overview/, async (route) => {
+      const json = await (await route.fetch()).json();
+      for (const group of json.groups) group.members = 0;
+      await route.fulfill({ json });
+    });
+    await go("queues/workers");
+    await see("Has failed jobs");
+    await page.unrouteAll({ behavior: "wait" });
+    await row(/old-1 archive 1 card declined.* invoice old-1/).getByText("Stack trace").click();
+    await see(stack);
+    assert.equal(await page.locator("#injected").count(), 0);
+    await page.screenshot({ path: "/tmp/failed-shot.png", fullPage: true });
+    await accessible();
+    await follow("Next page");
+    await row(/new-4 jobs.dead/).waitFor();
+    await follow("First page");
+    for (const [id, store] of [["old-1", "archive"], ["recent-1", "queue"], ["new-1", "dead-letter topic"]]) {
+      await row(id).getByRole("button", { name: "Retry" }).click();
+      await confirm(`1 job in the ${store}.`, "Retry");
+      await row(id).waitFor({ state: "detached" });
+      assert.equal(broker.ctl("consume jobs --queue -g workers -n 1"), `invoice ${id}\n`);
+    }
+
+    await go("queues/workers?job=old-2");
+    await see("Job old-2");
+    await see("invoice old-2");
+    await press("Discard");
+    await confirm("A discarded job can't be retried later.", "Discard");
+    await see("This job is no longer stored.");
+    await go("queues/workers");
+    await press("Discard all");
+    await confirm("2 jobs in the archive.", "Discard");
+    await page.getByRole("heading", { name: "Failed jobs" }).waitFor({ state: "detached" });
+    assert.equal(broker.ctl("queue failed workers -o json"), "");
+  });
+
   test("dead letters are replayed and discarded alone or by reason, and found by ID", async (t) => {
     const broker = await brokerWithDeadLetters();
     const { page, go, see, press, accessible } = await open(t, broker.url);
@@ -157,7 +234,7 @@ export function failedJobTests() {
       await see(counts);
     }
     await go("queues?job=t-1");
-    for (const text of [/^\s*Failed\s*$/, "Task shop.charge", "TimeoutError()"]) await see(text);
+    for (const text of [/^\s*Dead\s*$/, "Task shop.charge", "TimeoutError()"]) await see(text);
 
     await go("topics/celery/scheduled");
     await row(/shop.remind t-3/).waitFor();

@@ -55,15 +55,6 @@ function remove(g: Group): void {
   );
 }
 
-function discard(group: string): void {
-  preview(
-    `Discard failed jobs of ${group}`,
-    { destructive: "Discard jobs" },
-    (execute) => call("discardDead", { group, body: { execute } }),
-    (effect) => html`<p>This removes ${counted(effect.records, "failed job")} from the group.</p>`,
-  );
-}
-
 function pause(group: string): void {
   show({
     title: `Pause ${group}`,
@@ -89,7 +80,6 @@ export function groupActions(g: Group, paused: boolean): unknown[] {
       ? action("Resume", () => resume(g.name), queue, "primary")
       : action("Pause", () => pause(g.name), queue),
     action("Reset offsets", () => resetOffsets(g), allowed),
-    action("Discard failed jobs", () => discard(g.name), queue && Boolean(g.queue?.dead), "danger"),
     action("Delete group", () => remove(g), allowed, "danger"),
   ];
 }

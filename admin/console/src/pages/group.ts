@@ -8,6 +8,7 @@ import { may } from "../permissions";
 import type { Group, GroupActivity, Queue, QueueChange, QueueSummary } from "../schema";
 import { cached, href, type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
+import { failedSection } from "./failed";
 import { groupActions } from "./group-actions";
 import { statusLabel, statusOf } from "./groups";
 import { jobLink, jobName } from "./message";
@@ -64,7 +65,7 @@ const jobStates: Record<string, string> = {
   leased: "In flight",
   delayed: "Retrying",
   dying: "Being dead-lettered",
-  dead: "Failed",
+  dead: "Dead",
 };
 
 function jobCounts(q: Queue, summary?: QueueSummary): (Figure | false | undefined)[] {
@@ -132,9 +133,9 @@ function consumers(g: Group): TemplateResult {
   ]);
 }
 
-/** Retrying jobs have a section of their own. */
+/** Retrying and dead jobs have their own sections, but the latter needs permission to read messages. */
 function unfinished(g: Group, q: Queue): TemplateResult {
-  const rows = descending(q.blockers, (b) => b.attempt).filter((b) => b.state !== "delayed");
+  const rows = descending(q.blockers, (b) => b.attempt).filter((b) => b.state !== "delayed" && !(b.state === "dead" && may("consume", "topic", b.topic)));
   return section(
     "Other unfinished jobs",
     "The oldest in each partition",
@@ -174,9 +175,11 @@ function missingHistory(): TemplateResult[] {
     );
 }
 
-export function groupPage({ name }: Route): Page {
+export function groupPage(route: Route): Page {
+ const { name } = route;
   let latest: Group;
   const retrying = retriesSection(name);
+  const failedJobs = failedSection(route);
   const deadLetters = cached(10, () => deadLetterLinks(latest));
   const summary = cached(10, async () => {
     const list = await call("listQueues", { match: name, limit: 20 }).catch(() => undefined);
@@ -193,6 +196,8 @@ export function groupPage({ name }: Route): Page {
     const [links, totals, retries] = q
       ? await Promise.all([deadLetters(), summary(), retrying()])
       : [];
+    // The list reads messages, so it is loaded only if it may have jobs.
+    const failed = q && (q.dead > 0 || totals?.dead_lettered !== 0) ? await failedJobs() : undefined;
     const rates = q && a && (await queueCharts(name));
     const settings = q && (await call("listQueueSettings", { group: name })).items;
     const paused = settings?.some((s) => s.key === "paused" && s.own) ?? false;
@@ -215,7 +220,7 @@ export function groupPage({ name }: Route): Page {
       ${alerts(alertsOf("group", name))}
       ${figures([...depth, ...(a ? outlook(g, a) : [])])}
       ${links}
-      ${retries?.()} ${rates} ${a && [charts(), missingHistory()]}
+      ${failed?.()} ${retries?.()} ${rates} ${a && [charts(), missingHistory()]}
       ${columns(section("Partitions", "", partitions(g)), section(q ? "Workers" : "Consumers", "", consumers(g)))}
       ${q && unfinished(g, q)} ${limits && section("Settings", "", limits)}`;
   };

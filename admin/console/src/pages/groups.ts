@@ -48,7 +48,7 @@ function failureStatus(g: GroupActivity): Status | undefined {
 export function statusOf(g: GroupActivity): Status {
   if (g.paused) return "Paused";
   if (g.breaker_open) return "Circuit breaker open";
-  if (g.members === 0 && g.lag === 0) return "Idle";
+  if (g.members === 0 && g.lag === 0) return failureStatus(g) ?? "Idle";
   if (g.members === 0) return g.queue ? "No workers" : "No consumers";
   if (g.lag_seconds < keepsUpSeconds) return failureStatus(g) ?? "Keeping up";
   if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds)

@@ -3,9 +3,10 @@ import { html, nothing, type TemplateResult } from "lit-html";
 import { call, ifAllowed, Refusal } from "../api";
 import { action, figures, heading, link, section } from "../parts";
 import { may } from "../permissions";
-import type { JobRef, JobStatus, Message } from "../schema";
-import { cached, href, type Page, type Route } from "../state";
+import type { JobRef, JobStatus } from "../schema";
+import { cached, href, type Page, type Route, state } from "../state";
 import { clock } from "../words";
+import { failedButtons } from "./failed";
 import { brief, header, jobName, messageDetail, readMessage } from "./message";
 import { retryButtons } from "./retries";
 import { cancel, runNow } from "./scheduled";
@@ -16,7 +17,7 @@ const states: Record<JobStatus["state"], string> = {
   in_flight: "In flight",
   retrying: "Retrying",
   done: "Done",
-  dead: "Failed",
+  dead: "Dead",
   deleted: "Deleted",
   replayed: "Replayed",
   discarded: "Discarded",
@@ -30,7 +31,7 @@ interface Source {
   topic: string;
 }
 
-type Found = JobStatus & Source & { message?: Message };
+type Found = JobStatus & Source;
 
 function ifFound<T>(response: Promise<T>): Promise<T | undefined> {
   return ifAllowed(response).catch((error) => {
@@ -65,7 +66,7 @@ async function lookUp(sources: Source[], name: string, left: AbortSignal): Promi
   for (const way of ways) {
     for (const source of sources) {
       const status = left.aborted ? undefined : await ifFound(way(source));
-      const message = status?.job && (await ifFound(readMessage(status.job)));
+      const message = status?.message ?? (status?.job && (await ifFound(readMessage(status.job))));
       if (status) found.push({ ...status, ...source, message });
     }
     if (found.length > 0) break;
@@ -88,8 +89,10 @@ function details(j: Found, id: string): TemplateResult {
     action("Run now", () => runNow(j.topic, { ...which, due: j.until }), waiting),
     action("Cancel", () => cancel(j.topic, which), waiting, "danger"),
     j.state === "retrying" && j.job ? retryButtons(j.group, j.job) : nothing,
+    j.state === "dead" && j.job ? failedButtons(j.group, j.job, j.dead_letter) : nothing,
     j.dead_letter && deadLetterLink(j.dead_letter),
   ];
+  const readableCopy = may("consume", "topic", j.dead_letter?.topic) ? j.dead_letter : undefined;
   const error = html`<pre>${j.error}${j.stack && `\n\n${j.stack}`}</pre>`;
   return html`<section class="job">
     <div class="row"><h2>${link("queues", j.group, j.job ? jobName(j.job) : j.topic)}</h2>
@@ -102,7 +105,8 @@ function details(j: Found, id: string): TemplateResult {
       j.until ? [j.state === "in_flight" ? "Lease ends" : "Due", clock(j.until)] : undefined,
     ])}
     ${j.error || j.stack ? section("Last error", "", error) : nothing}
-    ${j.message && messageDetail(j.topic, j.message, `Payload in ${j.group}`)}
+    ${j.message && messageDetail(j.topic, j.message, `Payload in ${j.group}`, readableCopy)}
+    ${j.message_error && html`<p class="notice">The message could not be read: ${j.message_error}</p>`}
   </section>`;
 }
 
@@ -117,9 +121,11 @@ export function jobPage(route: Route): Page {
   const load = cached(4, async () => lookUp(await sources(), name, route.left));
   let found: Found[] | undefined;
   let missing = false;
+  let changes = state.changes;
   return async () => {
-    // A lookup can read a whole topic, so only an unfinished job is looked up again.
-    if (!found || found.some((j) => unfinished.includes(j.state))) {
+    // A lookup can read a whole topic, so it is repeated only if the job may have changed.
+    if (!found || changes !== state.changes || found.some((j) => unfinished.includes(j.state))) {
+ changes = state.changes;
       const latest = await load();
       // An ID is unknown while its job comes due, and after a cancellation.
       missing = found !== undefined && latest.length === 0;
@@ -129,6 +135,9 @@ export function jobPage(route: Route): Page {
     if (missing && jobs.every((j) => j.state === "scheduled")) {
       return () => html`${heading(`Job ${name}`)}
         <p>This job is no longer scheduled. It was canceled, or is on its way to the queue.</p>`;
+    }
+    if (missing && jobs.every((j) => j.state === "dead")) {
+      return () => html`${heading(`Job ${name}`)} <p>This job is no longer stored.</p>`;
     }
     const none = html`<p>No job was found at this position, or with this ID among the scheduled and
       recent messages. To find an older job, enter its position as TOPIC/PARTITION@OFFSET.</p>`;

@@ -87,6 +87,7 @@ export function messageDetail(
   topic: string,
   m: Message,
   label = "Selected message",
+  download: JobRef = { topic, partition: m.partition, offset: m.offset },
 ): TemplateResult {
   const forms = Object.entries({
     JSON: indented(m.value ?? ""),
@@ -102,7 +103,7 @@ export function messageDetail(
     return html`<button class="plain" aria-pressed=${name === current} @click=${choose}>${name}</button>`;
   };
   const copy = (): Promise<void> => navigator.clipboard.writeText(m.value ?? text);
-  const whole = url("getValue", { topic, partition: m.partition, offset: m.offset });
+  const whole = url("getValue", { ...download });
   return html`<section class="detail" aria-label=${label}>
     <div class="row"><h2>Partition ${m.partition}, offset ${m.offset}</h2>
       <span class="right quiet">${forms.map(([name]) => button(name))}

@@ -45,7 +45,7 @@ function scheduled(q: QueueSummary): unknown {
 
 function deadLettered(q: QueueSummary): unknown {
   const [topic] = q.dead_letter_topics;
-  if (!topic) return html`<small>No topic${q.dead > 0 ? `, ${count(q.dead)} failed` : ""}</small>`;
+  if (!topic) return html`<small>No topic${q.dead > 0 ? `, ${count(q.dead)} dead` : ""}</small>`;
   const text = q.dead_lettered === undefined ? "?" : count(q.dead_lettered);
   return html`<a href=${href(["dead-letters", topic])}>${text}</a>`;
 }
