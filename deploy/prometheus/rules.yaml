@@ -352,14 +352,13 @@ groups:
           description: "An open transaction has kept messages from the group for more than a minute. Find the transaction with `pulsectl transaction list`. Fix its client, so that it can commit."
       - alert: PulseMQQueueHoldsData
         expr: |
-          sum by (job, group) (min_over_time(pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
-          and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
+          sum by (job, group) (min_over_time(pulsemq_group_queue_abandoned_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_abandoned_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
           unless sum by (job, group) (pulsemq_group_mirrored_partitions) > 0
         labels:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
-          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. Retention frees the space once they have finished the jobs."
+          description: "The group has no workers on a topic, so its unfinished jobs there are being kept past retention.ms. Start its workers. Retention frees the space once they have finished the jobs."
       - alert: PulseMQQueueWithoutGroup
         expr: |
           sum by (job, topic) (min_over_time(pulsemq_topic_partitions_without_queue_group[5m]) and pulsemq_topic_partitions_without_queue_group offset 5m) > 0
