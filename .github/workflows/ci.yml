@@ -33,6 +33,7 @@ jobs:
           - upgrade-check
           - recovery
           - install-check
+          - cross-build
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade check builds earlier releases
