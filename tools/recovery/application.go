@@ -16,8 +16,8 @@ import (
 // patience limits each wait for something that is promised. It only turns a hang into a failure.
 var patience = 2 * time.Minute
 
-// lingerMax limits a wait for background work that no verdict depends on.
-const lingerMax = 3 * time.Second
+// lingerRoundsMax limits a wait for background work that no verdict depends on.
+const lingerRoundsMax = 12
 
 // An application runs one history against a broker, and keeps the model up to date. Its topics and groups
 // start with its name, so many applications can share a broker.
@@ -159,12 +159,13 @@ func (a *application) await(kind string, read func() error) {
 
 // linger gives background work time to happen, and reports whether it has. The model allows both outcomes.
 func (a *application) linger(happened func() bool) bool {
-	for deadline := time.Now().Add(lingerMax); !happened(); time.Sleep(backgroundInterval) {
-		if time.Now().After(deadline) {
-			return false
+	for range lingerRoundsMax {
+		if happened() {
+			return true
 		}
+		time.Sleep(backgroundInterval)
 	}
-	return true
+	return false
 }
 
 // awaitVisible waits until no transaction hides any of the topic's messages.

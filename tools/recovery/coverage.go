@@ -67,7 +67,9 @@ func coveringHistories() (chosen []history) {
 			if len(added[best]) == 0 {
 				break
 			}
-			chosen = append(chosen, generate(best*len(routes)+route))
+			h := generate(best*len(routes) + route)
+			h.moment -= h.moment % 4 // the waits of different moments don't overlap
+			chosen = append(chosen, h)
 			for pair := range added[best] {
 				for _, other := range added {
 					delete(other, pair)
