@@ -248,6 +248,13 @@ func TestRestorePassesIfItsDryRunDoes(t *testing.T) {
 			s.produce("table", "=1")
 			s.alter("table", "cleanup.policy=compact")
 		},
+		"compacted and tiered": func(s *broker, _ string) {
+			s.alter("jobs", "cleanup.policy=compact", "remote.storage.enable=true")
+		},
+		"compacted and tiered, with a scheduled message": func(s *broker, _ string) {
+			s.schedule("jobs", []byte("later"))
+			s.alter("jobs", "cleanup.policy=compact", "remote.storage.enable=true")
+		},
 		"scheduled message from before a size limit": func(s *broker, _ string) {
 			s.schedule("jobs", make([]byte, 500_000))
 			s.alter("jobs", "max.message.bytes=10000")

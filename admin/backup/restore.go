@@ -18,6 +18,7 @@ import (
 
 const (
 	deadLetterKey = "dead.letter.topic"
+	tieredKey     = "remote.storage.enable"
 	sizeKey       = "max.message.bytes"
 	pollTime      = 20 * time.Millisecond
 
@@ -197,13 +198,34 @@ func (t *Topic) loadingSettings() map[string]string {
 	return settings
 }
 
+// postponeTiering turns tiering off in a compacted topic's loading settings, because a tiered topic can't change
+// its cleanup policy. Tiering may also be the target's default.
+func (j *Job) postponeTiering(ctx context.Context, t *Topic, loading map[string]string) error {
+	if policy := t.Settings[cleanupKey]; policy == "" || policy == loading[cleanupKey] {
+		return nil
+	}
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
+			Config: map[string]string{tieredKey: "false"}, ValidateOnly: true})
+	})
+	if errors.Is(err, pulsemq.ErrInvalidConfig) { // the target is too old for tiering
+		return nil
+	}
+	loading[tieredKey] = "false"
+	return err
+}
+
 func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	settings := t.restoredSettings()
 	// Scheduled messages may also be older than the limits, so those take effect last.
 	final, limits := pulsemq.TopicChange{Set: map[string]string{}}, pulsemq.TopicChange{Set: map[string]string{}}
-	for key, value := range t.loadingSettings() {
+	loading := t.loadingSettings()
+	if err := j.postponeTiering(ctx, t, loading); err != nil {
+		return err
+	}
+	for key, value := range loading {
 		change := &final
-		if t.Scheduled.Run > 0 && (key == sizeKey || key == cleanupKey) {
+		if t.Scheduled.Run > 0 && (key == sizeKey || key == cleanupKey || key == tieredKey) {
 			change = &limits
 		}
 		if own, has := t.Settings[key]; has {
