@@ -10,7 +10,7 @@ import (
 // Expand returns a request's changes together with the changes that they imply:
 //
 //   - A revocation removes the equivalent ACLs, unless the request also adds them. If such an ACL stands
-//     for other permissions too, those become grants.
+//     for other permissions too, those become grants or narrower ACLs.
 //   - A change to a user that so far has only ACLs creates that user.
 //
 // The metadata log stores the result. Apply must never imply anything itself, because every release has to
@@ -76,7 +76,15 @@ func (x *expansion) revoke(c proto.AccessChange) {
 		}
 		x.add(proto.AccessChange{Op: proto.AccessOpRemoveACL, ACL: &a})
 		for _, g := range equivalentGrants(&a) {
-			if g.Right != c.Grant.Right {
+			switch g.Right {
+			case c.Grant.Right:
+			case proto.RightOperate: // unlike the ACL, this grant would show every topic and group
+				for _, operation := range []proto.ACLOperation{proto.ACLOperationDescribe, proto.ACLOperationDescribeConfigs} {
+					narrower := a
+					narrower.Operation = operation
+					x.add(proto.AccessChange{Op: proto.AccessOpAddACL, ACL: &narrower})
+				}
+			default:
 				x.add(proto.AccessChange{Op: proto.AccessOpGrant, Principal: c.Principal, Grant: &g})
 			}
 		}

@@ -92,6 +92,13 @@ func TestImpliedChanges(t *testing.T) {
 	}
 }
 
+func TestRevocationOnTheClusterShowsNoMoreTopics(t *testing.T) {
+	got := expanded(policyOfA(t, "create; add_acl allow User:a all on cluster"), changesOfA("revoke secure on cluster"))
+	if strings.Contains(got, "grant operate") || !strings.Contains(got, "add_acl allow User:a describe on cluster") {
+		t.Errorf("got %s, want Describe to remain an ACL", got)
+	}
+}
+
 // Release 0.5 applies the same log, and keeps the ACL.
 func TestAStoredRevocationImpliesNothing(t *testing.T) {
 	if acls := policyOfA(t, steps("create", consumeT, readT, revokeT)).ACLs(); len(acls) != 1 {
