@@ -45,7 +45,14 @@ func (s *Store) put(key string, data *payload) error {
 		return err
 	}
 	s.removeAbandoned(uploads)
-	return syncDir(filepath.Dir(target))
+	if err := syncPath(filepath.Dir(target)); err != nil {
+		return err
+	}
+	// This flushes the rename on a drive that ignores FUA (ADR 130). The object may already be deleted.
+	if err := syncPath(target); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 func (s *Store) checkRequired(key string) error {
@@ -82,11 +89,12 @@ func (s *Store) makeDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncDir(filepath.Dir(dir))
+	return syncPath(filepath.Dir(dir))
 }
 
-func syncDir(dir string) error {
-	file, err := os.Open(dir)
+// syncPath fsyncs a file or a directory.
+func syncPath(path string) error {
+	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -165,7 +173,7 @@ func (s *Store) delete(key string) error {
 		}
 	}
 	s.dirs.Unlock()
-	if err := syncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+	if err := syncPath(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
