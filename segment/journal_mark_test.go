@@ -115,6 +115,25 @@ func TestReplicaKnowsThatItLostItsLastWrite(t *testing.T) {
 	}
 }
 
+func TestMarkedOffsetsAreKeptIfACheckpointIsNewer(t *testing.T) {
+	r := newFixture(t, nil)
+	o := r.serve(16)[0]
+	o.append(2, 100)
+	r.settle()
+	r.tick(markAloneNanos)
+	o.append(3, 100)
+	r.settle()
+	r.store.logs.unmarked.Pop() // as if the shutdown's group had no room for it
+	r.stop()
+	for _, batch := range o.history {
+		r.corruptCopies(r.filesOf(o.log), batch.bytes, true)
+	}
+	r.crash(1, dropAll)
+	if end := r.open(16).log.EndOffset(); end < 2 {
+		t.Errorf("the log ends at %d, although its mark covers 2 offsets", end)
+	}
+}
+
 func TestMarksCostOneWriteAfterTheLoadEnds(t *testing.T) {
 	r := newFixture(t, nil)
 	o := r.serve(16)[0]

@@ -322,6 +322,7 @@ func (s *Store) encodeQuarantined(w *quarantinedWriter, id *LogIdentity, p *repl
 	if s.replay.Corruptions > 0 {
 		p.KeepSynced(id.Partition)
 	}
+	p.KeepMark(id.Partition)
 	if p.HasCheckpoint {
 		payload := format.AppendCheckpoint(nil, &p.Checkpoint)
 		h := format.FrameHeader{Kind: format.FrameCheckpoint, Bytes: uint32(len(payload)),

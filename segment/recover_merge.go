@@ -144,7 +144,7 @@ func (r *recovery) checkEndReadable(expected core.Index) error {
 func (r *recovery) recordLostEnd(expected core.Index, next core.Offset) (core.Index, core.Offset) {
 	if expected <= r.durable {
 		offset := next
-		if r.durableNextIndex >= r.durable {
+		if r.durableNextIndex >= expected {
 			offset = max(next, r.durableNext)
 		}
 		r.recordLost(expected, r.durable+1, next, offset)

@@ -292,6 +292,7 @@ func (e *exporter) selectFrames() error {
 		}
 		next, last = max(next, f.Next()), max(last, f.Index)
 	}
+	e.recordDurable(e.journal.Mark.Durable, e.journal.Mark.Generation)
 	c := &e.journal.Checkpoint
 	if e.recordDurable(max(c.Durable, c.Sealed.Index), c.Generation); last < e.durable {
 		e.problemf("the log's end is missing, from offset %d on", next)

@@ -541,7 +541,7 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 		}
 	case h.Kind == format.FrameWriteMark:
 		j := v.journalState(h.Partition)
-		j.durable = max(j.durable, h.Index)
+		j.durable = max(j.durable, j.validUpTo(h.Index, h.Generation))
 	case h.Kind == format.FrameGeneration:
 		v.journalState(h.Partition).recordGeneration(h.Generation, h.Index)
 	case format.FrameIndexed(h.Kind):

@@ -605,3 +605,13 @@ func (p *Partition) KeepSynced(id core.PartitionID) {
 		}
 	}
 }
+
+// KeepMark raises the checkpoint's durable index to that of the write mark. It is used for a file in held/,
+// where earlier releases would mistake a mark for a log entry.
+func (p *Partition) KeepMark(id core.PartitionID) {
+	c := &p.Checkpoint
+	if durable := p.ValidUpTo(p.Mark.Durable, p.Mark.Generation); durable > p.ValidUpTo(c.Durable, c.Generation) {
+		// The checkpoint keeps its generation, so a later truncation still limits its claims.
+		c.Partition, c.Durable, p.HasCheckpoint = id, durable, true
+	}
+}
