@@ -30,7 +30,7 @@ var mutants = []mutant{
 	{name: "no fdatasync", edits: []overlay.Edit{
 		{Find: "entry.PrepOperation(iouring.IORING_OP_FSYNC, int32(s.file.SyncFD(op)), 0, 0, 0)\n\t\tentry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)",
 			Put: "entry.PrepOperation(iouring.IORING_OP_NOP, fd, 0, 0, 0)"},
-		{Find: "err = syncData(&File{dir: file.dir, path: file.path, fd: file.SyncFD(op), owner: file.owner})", Put: "err = nil"},
+		{Find: "err = file.sync(op)", Put: "err = nil"},
 	}},
 	{name: "no fdatasync of segments", edits: []overlay.Edit{
 		{Find: "true, 0\n\t\tw.add(core.DiskOp{Kind: core.DiskSync, File: g.file})",
@@ -40,7 +40,7 @@ var mutants = []mutant{
 		{Find: "w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: g.dir()})", Put: ""},
 	}},
 	{name: "no sync of any folder", strict: true, edits: []overlay.Edit{
-		{Find: "return f.resolver.syncDir(path)", Put: "return nil"},
+		{Find: "err := f.resolver.syncDir(path)", Put: "err := error(nil)"},
 	}},
 }
 
