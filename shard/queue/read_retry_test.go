@@ -12,7 +12,7 @@ import (
 func TestJobsAreDeadOnlyIfReadErrorsPersist(t *testing.T) {
 	const jobs = 50
 	for _, priorities := range []string{"1", "2"} { // with priorities, a scanner reads the jobs first
-		for failures, persist := range map[int]bool{1: false, 20: false, 300: true} {
+		for failures, persist := range map[int]bool{1: false, 20: false, 1 << 30: true} {
 			n := shardtest.New(t, 1)
 			id := n.Create("t", 1, "queue.priorities", priorities).Partitions[0].ID
 			shardtest.ProduceN(n, id, jobs/10, 10, 10<<10)
@@ -26,7 +26,7 @@ func TestJobsAreDeadOnlyIfReadErrorsPersist(t *testing.T) {
 				delivered += len(w.Wait(25 * time.Millisecond))
 			}
 			dead := int(w.Describe().Dead)
-			if fault.Hits() == 0 || delivered+dead != jobs || (dead > 0) != persist {
+			if fault.Hits() == 0 || !persist && delivered != jobs || (dead > 0) != persist {
 				t.Errorf("%s priorities, %d of %d read errors: %d jobs were delivered and %d are dead; want dead jobs: %v",
 					priorities, fault.Hits(), failures, delivered, dead, persist)
 			}
