@@ -40,7 +40,7 @@ var Table = []*Alert{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s is full",
 	Meaning: "free space is below storage.min-free, so producers are rejected",
-	Check:   "Run `df -h` on the data directory. `pulsectl topic list` shows the topics and their sizes.",
+	Check:   "Run `df -h` on the data directory. `pulsectl topic list --sizes` shows the topics and their sizes.",
 	Next:    "Add disk space. If the node cannot use its bucket, fix that, and tiered topics shrink again. Trim a topic only if you no longer need its old messages and `pulsectl topic trim --dry-run` lists no unfinished jobs. Trimming deletes messages permanently.",
 	when:    positive("pulsemq_storage_full"),
 	cause: func(s *report.Status, node string) string {
@@ -354,7 +354,7 @@ var Table = []*Alert{down, {
 	Summary: "The disk on node %s will be full within 4 hours",
 	Meaning: "free space will run out if it keeps falling as it did in the last 30 minutes",
 	Check:   "`pulsectl top` shows the topics, their sizes and their write rates. A tiered topic also grows on disk while it cannot upload; see `pulsectl remote status`.",
-	Next:    "Add disk space, or find the largest topics with `pulsectl topic list`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed.",
+	Next:    "Add disk space, or find the largest topics with `pulsectl topic list --sizes`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed.",
 	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
 }, {
 	Name: "DeadLetters", Severity: Watch, Scope: Topic, Page: "operations/queues.md",

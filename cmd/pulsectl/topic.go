@@ -103,12 +103,13 @@ func topicIDText(id pulsemq.TopicID) string {
 }
 
 func newTopicList(s *session) *cobra.Command {
-	return &cobra.Command{
+	var sizes bool
+	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List topics and their sizes",
-		Long: `BYTES is a topic's size on its leaders' disks. It includes ARCHIVE BYTES, the size of the
-topic's archive of old dead jobs, if you have the see permission on all topics. A size that
-is unknown, for example because a partition is unavailable, is shown as a dash.`,
+		Short: "List topics",
+		Long: `With --sizes, BYTES is a topic's size on its leaders' disks. It includes ARCHIVE BYTES, the
+size of the topic's archive of old dead jobs, if you have the see permission on all topics. A
+size that is unknown, for example because a partition is unavailable, is shown as a dash.`,
 		Example: `  pulsectl topic list -o json`,
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -118,9 +119,15 @@ is unknown, for example because a partition is unavailable, is shown as a dash.`
 					return err
 				}
 				summaries := make([]topicSummary, len(topics))
-				for i, size := range operate.TopicSizes(ctx, a, topics) {
-					summaries[i] = summarize(topics[i])
-					summaries[i].TopicSize = size
+				for i, topic := range topics {
+					summaries[i] = summarize(topic)
+				}
+				header := []string{"TOPIC", "PARTITIONS", "REPLICAS", "ID"}
+				if sizes {
+					header = append(header, "BYTES", "ARCHIVE BYTES")
+					for i, size := range operate.TopicSizes(ctx, a, topics) {
+						summaries[i].TopicSize = size
+					}
 				}
 				if s.output == outputJSON {
 					return printJSON(s, summaries...)
@@ -128,12 +135,14 @@ is unknown, for example because a partition is unavailable, is shown as a dash.`
 				rows := make([][]string, 0, len(summaries))
 				for _, t := range summaries {
 					rows = append(rows, []string{t.Topic, strconv.Itoa(t.Partitions),
-						strconv.Itoa(t.Replicas), t.ID, knownBytes(t.Bytes), knownBytes(t.ArchiveBytes)})
+						strconv.Itoa(t.Replicas), t.ID, knownBytes(t.Bytes), knownBytes(t.ArchiveBytes)}[:len(header)])
 				}
-				return s.table([]string{"TOPIC", "PARTITIONS", "REPLICAS", "ID", "BYTES", "ARCHIVE BYTES"}, rows)
+				return s.table(header, rows)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&sizes, "sizes", false, "also show each topic's size on disk")
+	return cmd
 }
 
 func knownBytes(size *uint64) string {
