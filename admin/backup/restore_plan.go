@@ -18,6 +18,11 @@ func (m *Manifest) plan() {
 	newestFirst := slices.Clone(m.Topics)
 	slices.SortStableFunc(newestFirst, func(a, b *Topic) int { return b.Time.Compare(a.Time) })
 	dropReusedGroups(newestFirst)
+	for _, t := range m.Topics {
+		if len(t.Archived.Jobs) > 0 && t.Settings["retention.unfinished"] == "delete" {
+			t.warn("it has retention.unfinished=delete, so the broker will delete its archived dead jobs after the restore")
+		}
+	}
 	targets := m.deadLetterTargets(newestFirst)
 	depths := map[*Topic]int{}
 	var depth func(*Topic) int

@@ -88,6 +88,9 @@ func backlogBytes(ctx context.Context, a *pulsemq.Admin, d *pulsemq.TopicDescrip
 				oldest = min(oldest, job.Offset)
 			}
 		}
+		if r.queue.Dead > 0 { // these are retried at their old offsets
+			oldest = min(oldest, max(r.queue.LowOffset, p.LogStartOffset))
+		}
 		unfinished := max(p.HighWatermark-oldest, int64(r.queue.Ready)) // a low priority can be behind HighOffset
 		share := float64(unfinished) / float64(max(1, p.HighWatermark-p.LogStartOffset))
 		backlog[r.partition] = max(backlog[r.partition], int64(min(1, share)*float64(p.SizeBytes)))

@@ -156,6 +156,7 @@ func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partiti
 		return 0, ErrInvalidRequest.Errorf("the offset range [%d, %d) is empty", r.BaseOffset,
 			r.NextOffset)
 	}
+	settled := 0 // an attempt can fail after it has settled some jobs
 	return retried(ctx, a.client, func() (int, error) {
 		response, err := askPartition[proto.SettleResponse](ctx, a, topic, partition,
 			func(id TopicID) proto.Message {
@@ -163,13 +164,14 @@ func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partiti
 					Ranges: []proto.SettledRange{r}}
 			})
 		if err != nil {
-			return 0, err
+			return settled, err
 		}
 		if len(response.Ranges) != 1 {
-			return 0, fmt.Errorf("pulsemq: %w",
+			return settled, fmt.Errorf("pulsemq: %w",
 				ErrInternal.Errorf("the broker returned %d results for 1 range", len(response.Ranges)))
 		}
-		return int(response.Ranges[0].Settled), response.Ranges[0].Error.Err()
+		settled += int(response.Ranges[0].Settled)
+		return settled, response.Ranges[0].Error.Err()
 	}, topic)
 }
 

@@ -39,8 +39,10 @@ func (q *queueGroup) planEnd(r *proto.SettledRange, result *proto.SettledResult)
 }
 
 // expiresArchived reports whether archived jobs are deleted with their messages. A mirror follows its source.
+// Release 0.5 kept these jobs, so they stay while the upgrade can be rolled back.
 func (p *Partition) expiresArchived() bool {
-	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && !p.Topic.Config.Mirror
+	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && !p.Topic.Config.Mirror &&
+		p.shard.levelEnabled(core.LevelRecovery)
 }
 
 // planExpiry returns the task that discards the archived jobs that retention has passed, or nil.

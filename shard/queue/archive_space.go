@@ -28,6 +28,8 @@ const (
 
 	// readerTimeout is how long a rewrite waits for a backup or a mirror to ask for its next page.
 	readerTimeout = 30 * time.Second
+	// readersWaitMax limits the whole wait, because an open console never gets past its first page.
+	readersWaitMax = time.Hour
 
 	// readersMax bounds the readers that are tracked. A new one replaces the one that was heard from least recently.
 	readersMax = 64
@@ -39,6 +41,7 @@ type archiveSpace struct {
 	restUntil    int64
 	rewriteBelow int64 // the spans before this offset are being rewritten
 	readers      []archiveReader
+	waitUntil    int64 // when this rewrite stops waiting for readers; 0 if it has not waited
 }
 
 // archiveReader is a client that has not reached its last page. A rewrite would give it some jobs twice.
@@ -172,10 +175,15 @@ func (a *archiver) nextRewrite() (oldest *queueGroup) {
 		}
 	}
 	if n := len(s.readers); oldest == nil {
-		s.rewriteBelow = 0
-	} else if n > 0 && a.partition.shard.Now < s.readers[n-1].until {
-		a.checkAfter(archiveCheckInterval)
-		return nil
+		s.rewriteBelow, s.waitUntil = 0, 0
+	} else if now := a.partition.shard.Now; n > 0 && now < s.readers[n-1].until {
+		if s.waitUntil == 0 {
+			s.waitUntil = now + int64(readersWaitMax)
+		}
+		if now < s.waitUntil {
+			a.checkAfter(archiveCheckInterval)
+			return nil
+		}
 	}
 	return oldest
 }
