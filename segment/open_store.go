@@ -35,6 +35,9 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 	position := dir.Journal(shard)
 	position.Parallel = s.options.Parallel
 	found, err := replay.Read(position, s.options.CacheBytes, s.log)
+	if err == nil {
+		err = found.CheckLengths()
+	}
 	if err != nil {
 		return nil, err
 	}

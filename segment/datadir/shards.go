@@ -26,6 +26,9 @@ func (d *Dir) changeLayout(o *Options) error {
 	clean := true
 	for shard := range d.shards {
 		r, err := replay.Read(d.Journal(core.ShardID(shard)), 0, d.log)
+		if err == nil {
+			err = r.CheckLengths()
+		}
 		if err != nil {
 			return err
 		}

@@ -109,7 +109,7 @@ func (e *exporter) readJournal(journalFiles core.FS) error {
 	if err != nil {
 		return err
 	}
-	if journal.Corruptions > 0 {
+	if journal.Corruptions > 0 || journal.CheckLengths() != nil {
 		e.problemf("the journal is corrupt")
 	}
 	e.journal, e.found = journal.Partitions[e.id]

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
 // VerifySummary counts the items that Verify checked and the problems it found.
@@ -311,10 +312,14 @@ func (v *verifier) checkListedJournals() {
 		return
 	}
 	for shard, list := range layout.Journals {
+		journal := &replay.Location{Files: v.journalFiles, DirectoryID: directoryID, Layout: layout.Number,
+			Shard: core.ShardID(shard)}
 		for _, l := range list {
 			name := format.JournalPath(layout.Number, core.ShardID(shard), l.Number)
 			if ok, err := format.FileExists(v.journalFiles, name); err == nil && !ok {
 				v.report.corruptf(name, "is missing, although %s lists it", format.LayoutPath)
+			} else if f, err := replay.ReadFile(journal, l); err == nil && f.Truncated() {
+				v.report.corruptf(name, "was truncated from %d to %d bytes", l.Bytes, f.Size)
 			}
 		}
 	}
