@@ -27,7 +27,7 @@ const (
 	AccessOpDropOldSecret AccessOp = 5
 	// Adds a grant if it does not exist.
 	AccessOpGrant AccessOp = 6
-	// Removes the grant that matches exactly.
+	// Removes the exact grant and equivalent ACLs.
 	AccessOpRevoke AccessOp = 7
 	// Assigns a role.
 	AccessOpAssign AccessOp = 8

@@ -20,7 +20,7 @@ enums:
       - {name: set_secret, value: 4, doc: 'Sets a user''s password. The old password stays valid for keep_old_ms. To use keep_old_ms, give both passwords the same salt.'}
       - {name: drop_old_secret, value: 5, doc: 'Revokes the older of two passwords immediately.'}
       - {name: grant, value: 6, doc: 'Adds a grant if it does not exist.'}
-      - {name: revoke, value: 7, doc: 'Removes the grant that matches exactly.'}
+      - {name: revoke, value: 7, doc: 'Removes the exact grant and equivalent ACLs.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
       - {name: set_quota, value: 10, doc: 'Replaces the quota, but keeps its transactional_ids if that field is 0, so that older clients don''t erase it. To set the default quota, use the principal name `default` (feature level 5).'}

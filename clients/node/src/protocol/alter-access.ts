@@ -23,7 +23,7 @@ export const AccessOp = {
   dropOldSecret: 5,
   /** Adds a grant if it does not exist. */
   grant: 6,
-  /** Removes the grant that matches exactly. */
+  /** Removes the exact grant and equivalent ACLs. */
   revoke: 7,
   /** Assigns a role. */
   assign: 8,

@@ -34,7 +34,7 @@ public enum AccessOp : byte
     /// <summary>Adds a grant if it does not exist.</summary>
     Grant = 6,
 
-    /// <summary>Removes the grant that matches exactly.</summary>
+    /// <summary>Removes the exact grant and equivalent ACLs.</summary>
     Revoke = 7,
 
     /// <summary>Assigns a role.</summary>

@@ -25,7 +25,7 @@ class AccessOp:
         use keep_old_ms, give both passwords the same salt.
     DROP_OLD_SECRET: Revokes the older of two passwords immediately.
     GRANT: Adds a grant if it does not exist.
-    REVOKE: Removes the grant that matches exactly.
+    REVOKE: Removes the exact grant and equivalent ACLs.
     ASSIGN: Assigns a role.
     UNASSIGN: Unassigns a role.
     SET_QUOTA: Replaces the quota, but keeps its transactional_ids if that field is 0,

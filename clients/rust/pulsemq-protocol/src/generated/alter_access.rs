@@ -27,7 +27,7 @@ impl AccessOp {
     pub const DROP_OLD_SECRET: Self = Self(5);
     /// Adds a grant if it does not exist.
     pub const GRANT: Self = Self(6);
-    /// Removes the grant that matches exactly.
+    /// Removes the exact grant and equivalent ACLs.
     pub const REVOKE: Self = Self(7);
     /// Assigns a role.
     pub const ASSIGN: Self = Self(8);

@@ -34,7 +34,7 @@ public final class AccessOp {
   /** Adds a grant if it does not exist. */
   public static final int GRANT = 6;
 
-  /** Removes the grant that matches exactly. */
+  /** Removes the exact grant and equivalent ACLs. */
   public static final int REVOKE = 7;
 
   /** Assigns a role. */
