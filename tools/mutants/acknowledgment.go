@@ -85,8 +85,8 @@ var acknowledgment = []mutant{
 	{
 		Name:  "schedule-committed",
 		Rule:  "A batch of due messages goes to its topic only when its release is committed.",
-		Find:  "s.Offset < o.committedEnd && o.busy[s.Partition] == nil",
-		Put:   "o.busy[s.Partition] == nil",
+		Find:  "s.Offset < o.committedEnd && occupied[s.Partition]&occupies(s.Lane) == 0",
+		Put:   "occupied[s.Partition]&occupies(s.Lane) == 0",
 		Tests: []string{"TestNothingLeavesBeforeItsReleaseIsCommitted"},
 	},
 	{
