@@ -124,6 +124,7 @@ func (m *Machine) partTypes() []partType {
 	}, {
 		section: sectionQueues, kinds: kindData, frame: format.FrameState, point: pointEditable,
 		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
+		wanted:   func(s *partitionState) bool { return m.queues.HasArchive(s.Topic) }, // to trim it
 		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue, mail.RequestCopyJobs},
 		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive},
 		service: port.Service{
@@ -136,11 +137,12 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageQueuePermits: m.permitsReserved,
 				mail.MessageQueueReport:  m.reportQueue,
 				mail.MessageIsolate:      m.isolate,
+				mail.MessageCheckFilter:  m.queues.CheckFilter,
 			},
 			Turn: port.Turn{
 				port.BeforeReads: m.queues.RefreshSettings,
 				port.Reads:       func() { m.queues.Leasable.Serve(m.MayReadMore) },
-				port.Sends:       m.queues.RunDeadLetterWriters,
+				port.Sends:       m.queues.RunSenders,
 				port.Appends:     m.queues.Flush,
 			},
 			Busy: m.queues.Busy, Idle: m.queues.Idle,
@@ -194,9 +196,10 @@ func (m *Machine) partTypes() []partType {
 		service: port.Service{
 			Requests: requests{mail.RequestShareGroup: m.groups.ForwardShareGroup},
 			Messages: messages{
-				mail.MessageFindGroup:   m.handleGroupMessage,
-				mail.MessageShareGroup:  m.handleGroupMessage,
-				mail.MessageCountGroups: m.handleGroupMessage,
+				mail.MessageFindGroup:      m.handleGroupMessage,
+				mail.MessageShareGroup:     m.handleGroupMessage,
+				mail.MessageCountGroups:    m.handleGroupMessage,
+				mail.MessageFindSubscriber: m.handleGroupMessage,
 			},
 			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,
 		},
@@ -207,6 +210,7 @@ func (m *Machine) partTypes() []partType {
 		wanted:   func(s *partitionState) bool { return s.kind != kindData || s.Topic.Config.Remote.Enabled },
 		point:    pointOmitted,
 		handlers: handlers{mail.RequestRemote: describeRemote},
+		messages: []mail.MessageKind{mail.MessageFlushArchive},
 		service:  port.Service{Turn: port.Turn{port.LateAppends: m.remote.Run}, Busy: m.remote.Busy},
 	}}
 }

@@ -98,6 +98,7 @@ type queueGroup struct {
 	drain     drain
 	turn      *isolationTurn // nil unless jobs run alone or wait to
 	sweeper   *sweeper       // nil until it is needed
+	retries   readRetries
 	timer     port.Timer
 	due       int64 // the timer's deadline if armed; monotonic
 	stalled   bool  // paused until the timer fires
@@ -119,6 +120,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	if !p.registered {
 		p.registered, p.shard.partitions = true, append(p.shard.partitions, p)
 		p.starter.begin(p)
+		p.surveyArchive()
 	}
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)
