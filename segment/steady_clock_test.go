@@ -100,7 +100,8 @@ func TestTimestampFromAClockThatIsFarAheadMayBeOld(t *testing.T) {
 func TestCorrectedClockDoesNotRaiseTheLatestTime(t *testing.T) {
 	n := newClockNode(t)
 	n.restart(time.Minute, decade)
-	want := n.hearPeers()
+	n.hearPeers()
+	want := trueStart + n.mono
 	n.saveClock()
 	n.restart(time.Minute, decade)
 	if got := n.dataDir.LatestTime(n.ports.Clock, int64(time.Hour)); got != want {
