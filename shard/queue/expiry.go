@@ -111,10 +111,10 @@ func (q *queueGroup) countRemoved(unsettled, dead uint64) {
 		q.count(progress.QueueCounts{Expired: unsettled})
 		lost = 0
 	}
-	if c.AgesOutOnlyDroppedJobs() && c.RetentionUnfinished != core.UnfinishedDelete && !c.Mirror {
+	if c.AgesOutOnlyDroppedJobs() && c.RetentionUnfinished != core.UnfinishedDelete {
 		lost = max(lost, dead)
 	}
-	if lost > 0 {
+	if lost > 0 && !q.passive() { // the other cluster may have finished them, and reports its own losses
 		q.count(progress.QueueCounts{Trimmed: lost})
 		q.shard().ReportLoss(port.LossOfJobs, q.name, lost)
 		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",

@@ -29,3 +29,13 @@ func TestAMirroredGroupImportsItsPriorityLevelsAfterAWorkerHasLeft(t *testing.T)
 		t.Fatal(err)
 	}
 }
+
+func TestAMirroredTrimThatOvertakesTheAcksLosesNoJobs(t *testing.T) {
+	n, id := sevenOfTwentyAcked(t)
+	alterTopic(n, proto.TopicConfigMirror, "true")
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 15})
+	wantLogStart(n, id, "after the trim", 15)
+	if g := queueMetrics(n, id); len(n.Alerts) > 0 || g.Trimmed != 0 || g.Ready != 5 {
+		t.Errorf("got %+v and the alerts %v, want 5 ready jobs and no lost ones", g, n.Alerts)
+	}
+}
