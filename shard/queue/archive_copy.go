@@ -40,7 +40,7 @@ func (q *queueGroup) writeArchived(batch proto.Batch, done func(*proto.Error)) {
 			span.Add(min(job.Offset, math.MaxInt64-1))
 		}
 		if a.hasRoom(q, window.ArchiveSpanBytes) {
-			a.addSpan(q, span, nil)
+			a.addSpan(q, span, nil, 0)
 		}
 	}
 	a.add(q, func() {

@@ -246,20 +246,21 @@ func (t *archiveMove) commit(span window.ArchiveSpan) {
 		ops = window.Add(ops, window.Op{Kind: window.Archive, Level: v.number, Base: base, Next: next})
 		span.Add(job.Offset)
 	}
-	t.addSpan(v.queue, span, ops)
+	t.addSpan(v.queue, span, ops, 0)
 }
 
-// addSpan is a task's last step. It stores the span of the batch that was just appended, together with ops.
-func (a *archiver) addSpan(q *queueGroup, span window.ArchiveSpan, ops []window.Op) {
+// addSpan is a task's last step. It stores the span of the batch that was just appended, together with ops. It
+// then reports the lost jobs that ops remove, which a deposed leader must not do.
+func (a *archiver) addSpan(q *queueGroup, span window.ArchiveSpan, ops []window.Op, lost int64) {
 	spans, with := q.spans(), window.ArchiveSpans{span}
-	var ended, lost int64
+	var ended int64
 	if stale := spans.From(span.From); len(stale) > 0 { // the archive was restored to an earlier point
 		a.space.rewriteBelow = 0
 		if s := stale[0]; s.From < span.From {
 			s.To, s.Jobs = span.From, min(s.Jobs, span.From-s.From)
 			with = window.ArchiveSpans{s, span}
 		}
-		lost = stale.Jobs() + span.Jobs - with.Jobs()
+		lost += stale.Jobs() + span.Jobs - with.Jobs()
 		q.listed, ended = archiveList{}, q.high()
 	} else if n := len(spans); n > 0 && spans[n-1].To > a.clean.Base {
 		last := spans[n-1]

@@ -208,8 +208,7 @@ func (a *archiver) rewrite(q *queueGroup) {
 					span.Add(min(job.Offset, math.MaxInt64-1))
 				}
 				if a.hasRoom(q, len(rest)*window.ArchiveSpanBytes) {
-					q.reportLostArchive(lost)
-					a.addSpan(q, span, ops)
+					a.addSpan(q, span, ops, lost)
 				}
 			})
 		}
