@@ -62,6 +62,10 @@ func vectors(t testing.TB) []struct {
 		{Message{Kind: MessageMemory, Body: []byte{1, 2}}, "00000000000000000102"},
 		{Message{Kind: MessageListLagging, RequestID: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},
+		{Message{Kind: MessageFlushArchive, RequestID: 6, Partition: 18, Body: []byte{7: 9}},
+			"000000000000000600000000000000120000000000000009"},
+		{Message{Kind: MessageCheckFilter, RequestID: 6, Group: "g", Body: []byte("key=a")},
+			"00000000000000060000000000000000000000000000000000056b65793d6167"},
 		{Message{Kind: MessageAppendInternal, RequestID: 4, Partition: 99, Batch: testBatch(t)},
 			"0000000000000004000000000000006300000000000000000000003affffffff027525967f000000" +
 				"00000000000000000003e800000000000003e8400000000000000500000000000900000001100000" +
