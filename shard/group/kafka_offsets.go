@@ -13,9 +13,9 @@ import (
 )
 
 // Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
-// (cursor_message.go). A Kafka commit may move the offset backward, so each commit is stored as a
-// seek with its own epoch. The epoch ensures that a duplicate or late request has no effect. See
-// docs/adr/0039-kafka-groups.md.
+// (shard/progress/offset_message.go). A Kafka commit may move the offset backward, so each commit is
+// stored as a seek with its own epoch. The epoch ensures that a duplicate or late request has no effect.
+// See docs/adr/0039-kafka-groups.md.
 
 const (
 	// commitEpochsReserved is how many commit epochs one write of the group's record reserves.
@@ -195,6 +195,7 @@ type offsetsCall struct {
 	view    core.View // for OffsetsFetchAll
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
+	native  bool  // the request is a DELETE_OFFSETS
 
 	usedTopics  mail.TopicFilter     // for OffsetsFetchAll
 	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
@@ -301,6 +302,10 @@ func (c *offsetsCall) advance() {
 		return
 	}
 	m.Wheel.Disarm(&c.timer)
+	if c.native {
+		c.confirmDeletion()
+		return
+	}
 	m.Reply(&c.request, b)
 }
 
