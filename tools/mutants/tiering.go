@@ -21,8 +21,8 @@ var tiering = []mutant{
 	{
 		Name:  "remote-upload-point-stable",
 		Rule:  "A restore point waits for the stable offset to reach its state.",
-		Find:  "if p == nil || s.Replica.DecidedOffset() < p.state.NextOffset ||",
-		Put:   "if p == nil ||",
+		Find:  "s.awaitsArchive(p.archiveTo) || s.Replica.DecidedOffset() < p.state.NextOffset ||",
+		Put:   "s.awaitsArchive(p.archiveTo) ||",
 		Tests: []string{"TestARestorePointWaitsForATransactionInItsOwnRecords"},
 	},
 	{
