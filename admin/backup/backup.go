@@ -26,6 +26,8 @@ type Job struct {
 
 	// SkipCorrupt makes a backup continue past records that are corrupt on the broker's disk.
 	SkipCorrupt bool
+	// ReplaceRecreated makes a backup set aside its copy of an earlier topic with the same name, instead of failing.
+	ReplaceRecreated bool
 
 	// Copied counts the records so far; any goroutine may read it.
 	Copied atomic.Int64
@@ -113,10 +115,10 @@ func (j *Job) readSnapshot(ctx context.Context, m *Manifest) (s *snapshot, err e
 	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
 		return nil, err
 	}
-	if s.topics, s.leftOut, err = j.cutTopics(ctx); err == nil {
-		err = m.checkCluster(j.Client.ClusterID(), s.topics)
+	if s.topics, s.leftOut, err = j.cutTopics(ctx); err != nil {
+		return nil, err
 	}
-	if s.outdated = j.leavesOutdated(m); s.outdated && err == nil {
+	if s.outdated = j.leavesOutdated(m); s.outdated {
 		s.topics, err = j.skipTransactional(ctx, m, s.topics)
 	}
 	return s, err

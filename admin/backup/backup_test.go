@@ -109,7 +109,10 @@ func TestBackupKeepsBothCopiesOfARecreatedTopic(t *testing.T) {
 	must(t, s.delete("orders"))
 	s.create("orders")
 	s.produce("orders", "new=1")
-	done := s.backUp(dir)
+	j := s.job(dir)
+	j.ReplaceRecreated = true
+	done, err := j.Backup(s.ctx)
+	must(t, err)
 	earlier, _ := filepath.Glob(filepath.Join(dir, "replaced", "*"))
 	if len(earlier) != 1 || !strings.Contains(done[0].Warning, earlier[0]) {
 		t.Fatalf("got %v and %+v, want a warning that names the earlier copy", earlier, done)

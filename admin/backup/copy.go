@@ -17,6 +17,8 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 	t := &Topic{Name: d.Name, ID: d.ID.String(), Time: s.began, Scheduled: s.scheduled[d.ID], Settings: map[string]string{}}
 	if previous := m.topic(d.Name); previous != nil && previous.ID == t.ID {
 		earlier = *previous
+	} else if previous != nil && !j.ReplaceRecreated {
+		return nil, Summary{}, errors.New("the directory holds a backup of a different topic with this name; use a new directory, or add --replace-recreated to keep both")
 	} else if previous != nil {
 		t.warn("it was deleted and created again, so its earlier backup has moved to %s", filepath.Join(j.Dir, replacedDir, previous.ID))
 	}

@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -66,24 +65,6 @@ func (j *Job) dropDeletedTargets(m *Manifest, queues map[string]map[string]strin
 	for _, settings := range queues {
 		drop(settings)
 	}
-}
-
-// checkCluster fails if a topic would replace the copy of another cluster's topic.
-func (m *Manifest) checkCluster(cluster string, topics []pulsemq.TopicDescription) error {
-	var conflict error
-	same := len(m.Topics) == 0 || m.Cluster == cluster
-	for _, d := range topics {
-		if t := m.topic(d.Name); t != nil && t.ID == d.ID.String() {
-			same = same || m.Cluster == "" // releases before 0.6 don't store the cluster
-		} else if t != nil {
-			conflict = fmt.Errorf("topic %s: the directory holds a backup of a different topic with this name; use a new directory", d.Name)
-		}
-	}
-	if !same {
-		return conflict
-	}
-	m.Cluster = cluster
-	return nil
 }
 
 // setAside writes the manifest for the copy of a topic that is about to be replaced.

@@ -118,11 +118,10 @@ func (b *broker) job(dir string, topics ...string) *Job {
 	return &Job{Client: b.client, Dir: dir, Topics: topics, Timeout: processtest.Patience}
 }
 
-func (b *broker) backUp(dir string, topics ...string) []Summary {
+func (b *broker) backUp(dir string, topics ...string) {
 	b.t.Helper()
-	done, err := b.job(dir, topics...).Backup(b.ctx)
+	_, err := b.job(dir, topics...).Backup(b.ctx)
 	must(b.t, err)
-	return done
 }
 
 // restored checks that a dry run passes, and returns a new broker with the restored backup.

@@ -40,8 +40,6 @@ const manifestName = "backup.json"
 type Manifest struct {
 	Format int      `json:"format"`
 	Topics []*Topic `json:"topics"`
-	// Cluster is the ID of the cluster whose recreated topics may replace their earlier copies.
-	Cluster string `json:"cluster,omitempty"`
 	// Queues holds the explicitly configured settings of each queue group.
 	Queues map[string]map[string]string `json:"queues,omitempty"`
 	// Unfinished has the topics that a failed run has copied, by ID. The next run continues from there,

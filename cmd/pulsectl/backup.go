@@ -40,6 +40,8 @@ offsets that were corrupt, or were deleted between two backups.`,
 	users.declare(cmd, "back up")
 	cmd.Flags().BoolVar(&job.SkipCorrupt, "skip-damaged", false,
 		"skip corrupt messages instead of failing")
+	cmd.Flags().BoolVar(&job.ReplaceRecreated, "replace-recreated", false,
+		"if a topic was deleted and created again, move its earlier copy to DIR/replaced instead of failing")
 	return cmd
 }
 

@@ -343,13 +343,12 @@ groups:
           description: "An open transaction has kept messages from the group for more than a minute. Find the transaction with `pulsectl transaction list`. Fix its client, or abort it."
       - alert: PulseMQQueueHoldsData
         expr: |
-          sum by (job, group) (min_over_time(pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
-          and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
+          sum by (job, group) (min_over_time(pulsemq_group_queue_abandoned_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_abandoned_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
         labels:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
-          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, run `pulsectl queue purge GROUP` to see what would be dropped."
+          description: "The group has no workers on a topic, so its unfinished jobs there are being kept past retention.ms. Start its workers. If the jobs are no longer needed, run `pulsectl queue purge GROUP` to see what would be dropped."
       - alert: PulseMQQueueWithoutGroup
         expr: |
           sum by (job, topic) (min_over_time(pulsemq_topic_partitions_without_queue_group[5m]) and pulsemq_topic_partitions_without_queue_group offset 5m) > 0
