@@ -169,7 +169,7 @@ func TestBackupHasJobsThatAreArchivedWhileItRuns(t *testing.T) {
 }
 
 func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
-	s, dir := startBroker(t, "storage.compaction-interval=1s"), t.TempDir()
+	s, dir := startBroker(t, "storage.compaction-interval=1s", "storage.retention-interval=100ms"), t.TempDir()
 	compact := func(want string) {
 		s.alter("users", "max.compaction.lag.ms=1s", "delete.retention.ms=1s")
 		processtest.Eventually(t, func() bool { return s.messages("users") == want })
@@ -196,7 +196,7 @@ func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
 }
 
 func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
-	s := startBroker(t, "storage.compaction-interval=1s")
+	s := startBroker(t, "storage.compaction-interval=1s", "storage.retention-interval=100ms")
 	s.create("events")
 	s.produce("events", "a=1")
 	s.create("users", "cleanup.policy=compact", "max.compaction.lag.ms=1s")
