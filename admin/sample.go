@@ -38,6 +38,8 @@ type NodeSample struct {
 
 	LogDropped uint64 `metric:"pulsemq_log_dropped_total Log lines that were dropped because standard error was blocked, too slow or failing."`
 
+	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them."`
+
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`
@@ -51,6 +53,7 @@ type SecuritySample struct {
 	ReloadFailures       uint64 `metric:"pulsemq_certificate_reload_failures_total Failed reloads of the TLS files. The previous certificates stay in use."`
 	CertificateLeft      int64  `metric:"pulsemq_certificate_expires_seconds Time until the next certificate expires, counting intermediate and trusted CAs too. 0 without TLS."`
 	Expiring             bool   `metric:"pulsemq_certificate_expiring 1 if a certificate has less than 7 days left. For a short-lived certificate, the threshold is a quarter of its lifetime."`
+	Expired              bool   `metric:"pulsemq_certificate_expired 1 if one of the node's own certificates, or a CA that issued it, has expired."`
 	KeysFailing          bool   `metric:"pulsemq_oidc_keys_failing 1 if the latest attempt to load the signing keys of oidc.issuer failed."`
 	AuditDropped         uint64 `metric:"pulsemq_audit_dropped_total Events that could not be written to the audit log."`
 	Unprotected          int    `metric:"pulsemq_unprotected Missing protections (TLS, authentication) on a broker that is reachable over the network. Those that you turned off explicitly do not count."`

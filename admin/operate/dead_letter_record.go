@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -41,6 +42,16 @@ func (l *DeadLetter) own() (headers []pulsemq.Header) {
 	return headers
 }
 
+// original returns the message that failed, at its position in its own topic.
+func (l *DeadLetter) original() *pulsemq.Record {
+	p := &l.Provenance
+	headers := slices.DeleteFunc(slices.Clone(l.Headers), func(h pulsemq.Header) bool {
+		return strings.HasPrefix(h.Key, deadletter.HeaderPrefix) && h.Key != proto.HeaderID && h.Key != proto.HeaderPriority
+	})
+	return &pulsemq.Record{Topic: p.Topic, Partition: p.Partition, Offset: p.Offset,
+		Timestamp: time.UnixMilli(max(p.Timestamp, 0)), Key: l.Key, Value: l.Value, Headers: headers}
+}
+
 // DeadLetterFilter matches dead-lettered messages in which a field equals a value.
 type DeadLetterFilter struct{ name, value string }
 
@@ -50,6 +61,9 @@ var deadLetterFields = []string{"topic", "partition", "offset", "group", "reason
 
 // messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
 const messageFilter = "message"
+
+// anyIDFilter matches a message ID or a task ID. Only FailedJobs uses it.
+const anyIDFilter = "any-id"
 
 func positionFilter(partition uint32, offset int64) DeadLetterFilter {
 	return DeadLetterFilter{messageFilter, fmt.Sprintf("%d@%d", partition, offset)}
@@ -90,6 +104,9 @@ func (f *DeadLetterFilter) holds(l *DeadLetter) bool {
 	}
 	if f.name == messageFilter {
 		return *f == positionFilter(l.Partition, l.Offset)
+	}
+	if f.name == anyIDFilter {
+		return hasID(l.Record, f.value)
 	}
 	if f.name == "state" {
 		return l.State.String() == f.value

@@ -42,6 +42,7 @@ type broker struct {
 	nodes     *peer.Nodes      // nil without a cluster
 	kafka     []netio.Listener // the default Kafka listener; empty if it is off
 	members   *mail.Views      // nil without a cluster
+	seedless  bool             // a cluster node whose cluster.seeds lists no other node
 	probes    mail.Probes
 	server    *netio.Server
 	security  *security
@@ -71,7 +72,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	b.memory = limitMemory(b.config, log)
 	go b.memory.keepHeadroom(ctx)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
-	dir, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
+	dir, err := disk.Open(cfg.Storage.DataDir, disk.Options{Driver: cfg.Storage.Disk, TrustFUA: cfg.Storage.TrustFUA})
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory %s: %w", cfg.Storage.DataDir, err)
 	}
@@ -126,6 +127,7 @@ func (b *broker) start(ctx context.Context) error {
 	began := time.Now()
 	b.layout = layOutThreads(b.config, b.log)
 	health := admin.NewHealth(b.alive)
+	health.CertificateExpired = b.security.certificates.expired
 	if b.config.Cluster.Enabled() {
 		health.Cluster = &b.probes
 	}
@@ -163,10 +165,12 @@ func (b *broker) start(ctx context.Context) error {
 	if directory == origin.Copy {
 		options.AdoptCopy = b.recordOrigin
 	}
+	started := b.distrustCopy(ctx, cluster)
 	node, err := b.startNode(ctx, options)
 	if err != nil {
 		return err
 	}
+	started()
 	b.memory.node.Store(node)
 	if b.node = node; directory == origin.Unrecorded {
 		b.recordOrigin()
@@ -231,7 +235,8 @@ func (b *broker) start(ctx context.Context) error {
 		b.config.Storage.DataDir,
 		"disk", b.dir.Choice().Driver.String(), "shards", b.config.Broker.Shards, "reactors",
 		b.config.Broker.Reactors,
-		"start_ms", time.Since(began).Milliseconds()), b.progress.stageFields()...)...)
+		"start_ms", time.Since(began).Milliseconds(), "extra_flushes", b.dir.AvoidsFUA()),
+		b.progress.stageFields()...)...)
 	return nil
 }
 
@@ -277,7 +282,8 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample, Remote: b.remoteSample,
 		Losses: b.operators.losses,
-		Node:   nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue},
+		Node: nodeSamples{config: b.config, node: b.node, files: b.dir.FS(), nodes: b.nodes, log: b.logQueue,
+			seedsIncomplete: b.seedsIncomplete},
 	})
 }
 
