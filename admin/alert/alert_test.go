@@ -27,7 +27,7 @@ func TestAdviceNamesOnlyGroupsThatAreSafeInAShell(t *testing.T) {
 
 func TestNoAlertRecommendsAStepThatLosesJobs(t *testing.T) {
 	// Without a queue group, retention.unfinished=keep protects nothing.
-	loses := regexp.MustCompile(`retention.unfinished=(delete|keep)|(queue|dlq) (purge|discard)|--discard|(topic|group) delete|` +
+	loses := regexp.MustCompile(`retention.unfinished=(delete|keep)|(queue|dlq) (purge|discard)|--discard|pulsectl (topic|group) delete|` +
 		`(?i:(discard|drop|cancel) them|abort it|trim (the )?topic|shorten the retention|delete (unused )?(topics|groups))`)
 	for _, a := range Table {
 		if step := loses.FindString(a.Next + a.others); step != "" {

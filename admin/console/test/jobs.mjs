@@ -33,7 +33,9 @@ async function brokerWithDeadLetters() {
 /** Starts a broker whose group has four failed jobs in each store. */
 async function brokerWithFailedJobs() {
   const broker = await startBroker("storage.retention-interval=1s");
-  broker.ctl("topic create jobs --partitions 1 --config retention.ms=1s --config dedup.window.ms=0");
+  broker.ctl(
+    "topic create jobs --partitions 1 --config retention.ms=1s --config dedup.window.ms=0",
+  );
   broker.ctl("topic create jobs.dead");
   broker.ctl("queue create jobs --group workers");
   const fail = async (name) => {
@@ -41,12 +43,18 @@ async function brokerWithFailedJobs() {
       await broker.post("topics/jobs/messages", { messages: [{ id, value: `invoice ${id}` }] });
       const lease = { topic: "jobs", wait_seconds: 30 };
       const [{ receipt }] = (await broker.post("groups/workers/lease", lease)).items;
-      const jobs = [{ receipt, outcome: "reject", reason: `card declined\nStack trace:\n${stack}` }];
+      const jobs = [
+        { receipt, outcome: "reject", reason: `card declined\nStack trace:\n${stack}` },
+      ];
       await broker.post("groups/workers/settle", { jobs });
     }
   };
   const until = async (command, text) => {
-    for (const end = Date.now() + 60_000; !broker.ctl(command).includes(text); await setTimeout(200))
+    for (
+      const end = Date.now() + 60_000;
+      !broker.ctl(command).includes(text);
+      await setTimeout(200)
+    )
       assert.ok(Date.now() < end, `${command} never printed ${text}`);
   };
   await fail("old");
@@ -72,27 +80,32 @@ export function failedJobTests() {
     };
     // The HTTP API stays in the group for a while after its last lease.
     await page.route(/api\/v1\/overview/, async (route) => {
-      const json = await (await route.fetch()).json();
+      const json = await (await fetch(route.request().url())).json();
       for (const group of json.groups) group.members = 0;
       await route.fulfill({ json });
     });
     await go("queues/workers");
-    await see("Has failed jobs");
-    await page.unrouteAll({ behavior: "wait" });
-    await row(/old-1 archive 1 card declined.* invoice old-1/).getByText("Stack trace").click();
+    await row(/old-1 archive 1 card declined.* invoice old-1/)
+      .getByText("Stack trace")
+      .click();
     await see(stack);
     assert.equal(await page.locator("#injected").count(), 0);
-    await page.screenshot({ path: "/tmp/failed-shot.png", fullPage: true });
     await accessible();
     await follow("Next page");
     await row(/new-4 jobs.dead/).waitFor();
     await follow("First page");
-    for (const [id, store] of [["old-1", "archive"], ["recent-1", "queue"], ["new-1", "dead-letter topic"]]) {
+    for (const [id, store] of [
+      ["old-1", "archive"],
+      ["recent-1", "queue"],
+      ["new-1", "dead-letter topic"],
+    ]) {
       await row(id).getByRole("button", { name: "Retry" }).click();
       await confirm(`1 job in the ${store}.`, "Retry");
       await row(id).waitFor({ state: "detached" });
       assert.equal(broker.ctl("consume jobs --queue -g workers -n 1"), `invoice ${id}\n`);
     }
+    await see("Has failed jobs");
+    await page.unrouteAll({ behavior: "wait" });
 
     await go("queues/workers?job=old-2");
     await see("Job old-2");

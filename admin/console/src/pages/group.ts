@@ -135,7 +135,9 @@ function consumers(g: Group): TemplateResult {
 
 /** Retrying and dead jobs have their own sections, but the latter needs permission to read messages. */
 function unfinished(g: Group, q: Queue): TemplateResult {
-  const rows = descending(q.blockers, (b) => b.attempt).filter((b) => b.state !== "delayed" && !(b.state === "dead" && may("consume", "topic", b.topic)));
+  const rows = descending(q.blockers, (b) => b.attempt).filter(
+    (b) => b.state !== "delayed" && !(b.state === "dead" && may("consume", "topic", b.topic)),
+  );
   return section(
     "Other unfinished jobs",
     "The oldest in each partition",
@@ -176,7 +178,7 @@ function missingHistory(): TemplateResult[] {
 }
 
 export function groupPage(route: Route): Page {
- const { name } = route;
+  const { name } = route;
   let latest: Group;
   const retrying = retriesSection(name);
   const failedJobs = failedSection(route);
@@ -197,7 +199,8 @@ export function groupPage(route: Route): Page {
       ? await Promise.all([deadLetters(), summary(), retrying()])
       : [];
     // The list reads messages, so it is loaded only if it may have jobs.
-    const failed = q && (q.dead > 0 || totals?.dead_lettered !== 0) ? await failedJobs() : undefined;
+    const failed =
+      q && (q.dead > 0 || totals?.dead_lettered !== 0) ? await failedJobs() : undefined;
     const rates = q && a && (await queueCharts(name));
     const settings = q && (await call("listQueueSettings", { group: name })).items;
     const paused = settings?.some((s) => s.key === "paused" && s.own) ?? false;

@@ -125,7 +125,7 @@ export function jobPage(route: Route): Page {
   return async () => {
     // A lookup can read a whole topic, so it is repeated only if the job may have changed.
     if (!found || changes !== state.changes || found.some((j) => unfinished.includes(j.state))) {
- changes = state.changes;
+      changes = state.changes;
       const latest = await load();
       // An ID is unknown while its job comes due, and after a cancellation.
       missing = found !== undefined && latest.length === 0;
