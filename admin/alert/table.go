@@ -151,7 +151,7 @@ var Table = []*Alert{down, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s is falling behind",
 	Meaning: "the group has consumers and is not paused or blocked, but it lags by more than a minute and its backlog has grown in the last 5 minutes",
-	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle.",
+	Check:   "`pulsectl top --group GROUP` shows the group's rate and lag. In a consumer group, consumers beyond the number of partitions stay idle. A topic that the group no longer reads also counts; see `pulsectl group leave --help`.",
 	Next:    "Add consumers, or find out what is slowing them down. `pulsectl group lag %s` shows the lag by partition.",
 	when: []condition{
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
@@ -409,13 +409,10 @@ var Table = []*Alert{down, {
 }, {
 	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
 	Summary: "Queue group %s is keeping old messages on disk",
-	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
+	Meaning: "the group has no workers on a topic, so its unfinished jobs there are being kept past retention.ms",
 	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished. If they must never run, `pulsectl queue purge GROUP` shows what a purge would drop permanently.",
 	Next:    "Start its workers. Retention frees the space once they have finished the jobs.",
-	when: []condition{
-		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
-		{highest, "pulsemq_group_size", 1, "==", 0},
-		notMirrored},
+	when:    []condition{{lowest, "pulsemq_group_queue_abandoned_partitions", 1, ">", 0}, notMirrored},
 }, {
 	Name: "QueueWithoutGroup", Severity: Watch, Scope: Topic, Page: "concepts/queue-is-a-log.md",
 	Summary: "Queue %s has jobs but no queue group",
@@ -454,6 +451,13 @@ var Table = []*Alert{down, {
 	when: []condition{{increase, `pulsemq_request_failures_total{code="OVERLOADED"}`, 5, ">",
 		0}},
 	detail: counted("%s rejected with OVERLOADED in the last 5 min"),
+}, {
+	Name: "SeedsIncomplete", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s has no other node in cluster.seeds",
+	Meaning: "if this node lost its disk, it could start a second cluster and acknowledge messages that the real cluster never gets",
+	Check:   "This is usually the first node of a cluster that grew from a single broker.",
+	Next:    "Set this node's cluster.seeds to the addresses of all nodes, and restart it.",
+	when:    positive("pulsemq_seeds_incomplete"),
 }, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "A certificate on node %s expires soon",

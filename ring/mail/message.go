@@ -32,7 +32,8 @@ const (
 	MessageFindGroup MessageKind = 4
 	// MessageAppendInternal asks a partition to store a Batch of dead-lettered or scheduled
 	// messages. In the response, Records is the number of leading records that are durable. An archive
-	// also returns the offset after the batch in Owner, unless the batch is a duplicate.
+	// also returns the offset after the batch in Owner, unless the batch is a duplicate. After an error,
+	// Owner has the error's limit.
 	MessageAppendInternal MessageKind = 5
 	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
@@ -96,6 +97,17 @@ const (
 // first record, under the epoch Owner. It needs core.LevelJobs.
 const MessageStartQueue MessageKind = 0x42
 
+// MessageFindSubscriber asks Group's coordinator whether a member subscribes to the topic whose name is Body.
+// The response's Records is one of the values below. It needs core.LevelRecovery.
+const MessageFindSubscriber MessageKind = 0x4c
+
+// The responses to MessageFindSubscriber.
+const (
+	SubscriberUnknown = iota // it is not a consumer group with members whose subscriptions are known
+	SubscriberFound
+	SubscriberNone
+)
+
 // MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.
@@ -106,13 +118,23 @@ const (
 	// MessageReadArchive asks a partition of a core.ArchiveTopic for its batches from the offset in Body, a
 	// u64. The response has them in Body, and the offset after them in Owner.
 	MessageReadArchive MessageKind = 0x44
-	// MessageTrimArchive asks such a partition to delete its records below the offset in Body.
+	// MessageTrimArchive asks such a partition to delete its records below the offset in Body. The
+	// response has the end of the log in Owner, and the remaining bytes in Time. Release 0.5 sets neither.
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182
-	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself.
+	// MessageRequeue is a MessageAppendInternal with requeued jobs, which a partition sends to itself. It
+	// stores no records unless Owner is -1 or the end of the log.
 	MessageRequeue MessageKind = 0x8183
 )
+
+// MessageFlushArchive asks a partition of a core.ArchiveTopic for a restore point with its records below the
+// offset in Body, a u64. The response is OVERLOADED until there is one. It needs core.LevelRecovery.
+const MessageFlushArchive MessageKind = 0x46
+
+// MessageCheckFilter asks a shard whether its partitions have room for the filter in Body in Group's history of
+// filters. If not, the response is INVALID_CONFIG with a text in Body. It needs core.LevelRecovery.
+const MessageCheckFilter MessageKind = 0x47
 
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
