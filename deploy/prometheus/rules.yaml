@@ -300,7 +300,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk on node {{ $labels.instance }} will be full within 4 hours"
-          description: "Free space will run out if it keeps falling as it did in the last 30 minutes. Add disk space, or find the largest topics with `pulsectl topic list`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed."
+          description: "Free space will run out if it keeps falling as it did in the last 30 minutes. Add disk space, or find the largest topics with `pulsectl topic list --sizes`. Shorten retention only for topics that are neither queues nor dead-letter topics, because it also deletes messages that have not been consumed."
       - alert: PulseMQDeadLetters
         expr: |
           sum by (job, topic) (increase(pulsemq_topic_dead_letters_total[10m])) > 0
