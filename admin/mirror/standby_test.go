@@ -545,3 +545,22 @@ func TestStandbyStaysSafeWhileTopicsAndGroupsComeAndGo(t *testing.T) {
 	destination.force()
 	destination.wantRun("ready/1")
 }
+
+func TestStandbyReportsNoLossForAGroupThatTheSourceHasDeleted(t *testing.T) {
+	node := processtest.Start(t)
+	source, destination := startFixture(t), connect(t, node)
+	source.create("jobs", 1)
+	source.produce("jobs", 0, "done", "ready")
+	source.work(1, byName)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	must(t, source.admin.DeleteGroup(source.ctx, "workers"))
+	m.awaitCheckpoint()
+	_, err := source.admin.DeleteRecords(source.ctx, "jobs", 0, 2)
+	must(t, err)
+	source.produce("jobs", 0, "new") // an idle fetch reports the log start late
+	destination.awaitCommitted("workers", "jobs", 2)
+	if node.Stop(); strings.Contains(node.Logged(), "unfinished jobs were deleted") {
+		t.Error("the standby reports lost jobs, want none")
+	}
+}
