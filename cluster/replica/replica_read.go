@@ -67,7 +67,9 @@ func (r *Replica) TotalBytes() int64 { return r.log.TotalBytes() }
 func (r *Replica) TotalBytesFrom(offset core.Offset) int64 { return r.log.TotalBytesFrom(offset) }
 
 // RecordBytesFrom is like TotalBytesFrom, without state frames. See segment.Store.RecordBytesFrom.
-func (r *Replica) RecordBytesFrom(offset core.Offset) int64 { return r.store.RecordBytesFrom(r.log, offset) }
+func (r *Replica) RecordBytesFrom(offset core.Offset) int64 {
+	return r.store.RecordBytesFrom(r.log, offset)
+}
 
 // CorruptRanges returns the log's known corrupt ranges.
 func (r *Replica) CorruptRanges() []segment.CorruptRange { return r.log.CorruptRanges() }
