@@ -109,7 +109,10 @@ func TestBackupKeepsBothCopiesOfARecreatedTopic(t *testing.T) {
 	must(t, s.delete("orders"))
 	s.create("orders")
 	s.produce("orders", "new=1")
-	done := s.backUp(dir)
+	j := s.job(dir)
+	j.ReplaceRecreated = true
+	done, err := j.Backup(s.ctx)
+	must(t, err)
 	earlier, _ := filepath.Glob(filepath.Join(dir, "replaced", "*"))
 	if len(earlier) != 1 || !strings.Contains(done[0].Warning, earlier[0]) {
 		t.Fatalf("got %v and %+v, want a warning that names the earlier copy", earlier, done)
@@ -166,7 +169,7 @@ func TestBackupHasJobsThatAreArchivedWhileItRuns(t *testing.T) {
 }
 
 func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
-	s, dir := startBroker(t, "storage.compaction-interval=1s"), t.TempDir()
+	s, dir := startBroker(t, "storage.compaction-interval=1s", "storage.retention-interval=100ms"), t.TempDir()
 	compact := func(want string) {
 		s.alter("users", "max.compaction.lag.ms=1s", "delete.retention.ms=1s")
 		processtest.Eventually(t, func() bool { return s.messages("users") == want })
@@ -193,7 +196,7 @@ func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
 }
 
 func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
-	s := startBroker(t, "storage.compaction-interval=1s")
+	s := startBroker(t, "storage.compaction-interval=1s", "storage.retention-interval=100ms")
 	s.create("events")
 	s.produce("events", "a=1")
 	s.create("users", "cleanup.policy=compact", "max.compaction.lag.ms=1s")

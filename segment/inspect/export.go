@@ -109,7 +109,7 @@ func (e *exporter) readJournal(journalFiles core.FS) error {
 	if err != nil {
 		return err
 	}
-	if journal.Corruptions > 0 {
+	if journal.Corruptions > 0 || journal.CheckLengths() != nil {
 		e.problemf("the journal is corrupt")
 	}
 	e.journal, e.found = journal.Partitions[e.id]
@@ -292,6 +292,7 @@ func (e *exporter) selectFrames() error {
 		}
 		next, last = max(next, f.Next()), max(last, f.Index)
 	}
+	e.recordDurable(e.journal.Mark.Durable, e.journal.Mark.Generation)
 	c := &e.journal.Checkpoint
 	if e.recordDurable(max(c.Durable, c.Sealed.Index), c.Generation); last < e.durable {
 		e.problemf("the log's end is missing, from offset %d on", next)
