@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // verify drains the recovered broker and compares it with the model. It then checks that the queue still works.
@@ -91,6 +92,9 @@ func (a *application) observeGroups(found observed) {
 			a.groups = slices.DeleteFunc(a.groups, func(g *group) bool { return g.name == name })
 			maps.DeleteFunc(a.facts, func(fact string, _ *fact) bool { return strings.HasSuffix(fact, " of "+name) })
 			if err == nil {
+				a.await("stuck group", func() error { // a worker's session survives a crash of the broker
+					return process.Want(len(must(a.admin.DescribeGroup(a.ctx, name)).Members) == 0, "%s still has workers", name)
+				})
 				check(a.admin.DeleteGroup(a.ctx, name))
 			}
 			continue
