@@ -95,9 +95,9 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) sim SEED=$(SEED) WORKLOADS=transactions,tiering,queues,kafka RUNS=200 NODES=3
 	for nodes in 1 3; do $(MAKE) sim SEED=$(SEED) WORKLOADS=any RUNS=1000 NODES=$$nodes SIMFLAGS=-memory || exit 1; done
 	$(MAKE) chaos SEED=$(SEED)
-	$(MAKE) recovery SEED=$(SEED) RUNS=1000
 	cd "$(ROOT)" && PULSEMQ_NETWORK_SEED=$(SEED) $(GO_TEST) -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
+	$(MAKE) recovery SEED=$(SEED) RUNS=1000
 
 # The values of memory.limit to test, in MiB.
 LIMITS ?= 256 1024

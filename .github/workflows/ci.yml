@@ -31,7 +31,6 @@ jobs:
           - console-check
           - deploy-check
           - upgrade-check
-          - recovery
           - install-check
           - cross-build
     steps:
