@@ -84,5 +84,6 @@ func (v *survey[T]) coverage() *proto.Coverage {
 			c.Topics = append(c.Topics, proto.CoveredTopic{TopicID: id, Partitions: partitions})
 		}
 	}
+	slices.SortFunc(c.Topics, func(a, b proto.CoveredTopic) int { return slices.Compare(a.TopicID[:], b.TopicID[:]) })
 	return c
 }
