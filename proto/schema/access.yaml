@@ -46,7 +46,7 @@ access:
   - {command: ALTER_QUEUE, group: manage, doc: 'If the request names a dead.letter.topic, it also needs `produce` on that topic, and `consume` or `manage` on all topics.'}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
-  - {command: DELETE_OFFSETS, group: manage, topic: see}
+  - {command: DELETE_OFFSETS, group: manage, topic: see, doc: 'With ACLs, it needs Delete on the group and Read on the topic, as in Kafka.'}
   - {command: INIT_TRANSACTION, login: true, doc: 'It needs `produce` or `consume` on at least one topic. Only the caller can use the ID. Topics and groups need their usual permissions.'}
   - {command: END_TRANSACTION, login: true}
   - {command: DESCRIBE_TRANSACTIONS, login: true, doc: 'Shows only the transactional IDs that the caller may `see`.'}

@@ -48,6 +48,9 @@ func TestEveryCommandObeysACLs(t *testing.T) {
 		}
 		for i, grant := range grants {
 			permission, object, _ := strings.Cut(grant, " ")
+			if info.Command == proto.CommandDeleteOffsets && permission == "see" {
+				permission = "consume" // as with Kafka's OffsetDelete, an ACL must allow Read
+			}
 			user, rule := fmt.Sprint(name, i), " "+operations[permission]+" "+object
 			s.addACLs("deny User:"+user+rule, "allow User:"+name+rule)
 			s.expectDenied(true, s.user(user, everyGrant...), request)
