@@ -26,8 +26,12 @@ func drillAgainst(t *testing.T, old, current release) {
 	s.with(old).Start()
 	s.ctl(old, "topic create events --partitions 1 --config remote.storage.enable=true")
 	s.ctl(old, "remote flush --wait")
+	want := "0 ignores holds"
+	if old.level >= core.LevelOperations { // it honors holds, so there is nothing to warn of
+		want = "0 They are held"
+	}
 	processtest.CLI{T: t, Program: drill.Program, Flags: slices.Concat([]string{"remote", "restore"}, drill.Arguments)}.
-		Expect(s.Connect().ClusterID()+" --execute --data-dir "+drill.Data, "0 ignores holds")
+		Expect(s.Connect().ClusterID()+" --execute --data-dir "+drill.Data, want)
 	for _, r := range []release{old, current} {
 		s.Stop() // a broker checks the bucket at startup
 		s.with(r).Start()
