@@ -122,7 +122,7 @@ test("a page shows its title and breadcrumbs while it loads", async (t) => {
   await see("Loading…");
   assert.match(await page.getByLabel("Breadcrumbs").innerText(), /^Groups \/ mailer$/);
   release();
-  await page.getByRole("link", { name: "emails.dead" }).click();
+  await page.getByRole("link", { name: "emails.dead" }).first().click();
   await see("550 no such mailbox");
   assert.match(
     await page.getByRole("button", { name: "Delete all" }).getAttribute("class"),

@@ -128,7 +128,7 @@ export function jobPage(route: Route): Page {
       changes = state.changes;
       const latest = await load();
       // An ID is unknown while its job comes due, and after a cancellation.
-      missing = found !== undefined && latest.length === 0;
+      missing = Boolean(found?.length) && latest.length === 0;
       if (!found || !missing) found = latest;
     }
     const jobs = found;
