@@ -51,6 +51,8 @@ func (j *journal) addDueMarks(g *journalGroup, limit int) {
 		}
 		// Unsynced writes get an fsync at their own time, and that covers this group too.
 		g.sync = g.sync || j.synced == j.sequence
+	} else if !j.marksOverdue() {
+		limit = min(limit, int(format.AlignUp(int64(g.used)))) // the padding costs nothing
 	}
 	j.addMarks(g, min(limit, g.used+groupMarksMax*format.FrameHeaderBytes), markNanos)
 }
