@@ -51,6 +51,20 @@ func (k DiskOpKind) String() string {
 	return "unknown operation"
 }
 
+// DiskLane says who waits for a chain of operations. A driver never makes a chain wait for one in another lane.
+type DiskLane uint8
+
+const (
+	// LaneOther is for everything that no acknowledgment waits for.
+	LaneOther DiskLane = iota
+	// LaneJournal is for the journal's writes and fsyncs.
+	LaneJournal
+	// LaneDirect is for batches that bypass the journal.
+	LaneDirect
+	// DiskLanes is the number of lanes.
+	DiskLanes
+)
+
 // FileID names an open file of one Disk. Zero is no file.
 type FileID int32
 
@@ -93,6 +107,9 @@ type DiskOp struct {
 	// Drain lets a DiskSync skip the file's metadata. It then only moves earlier writes out of the
 	// caches, so that they don't delay another file's fsync. It makes nothing durable.
 	Drain bool
+
+	// Lane applies to the whole chain, and is read from its first operation.
+	Lane DiskLane
 
 	// Next is started only after this operation has succeeded in full; when this
 	// one fails, everything after it in the chain gets ErrDiskCanceled.

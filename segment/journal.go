@@ -510,7 +510,7 @@ func (j *journal) issue(g *journalGroup) {
 		j.current.first = g.sequence
 	}
 	g.write = core.DiskOp{Kind: core.DiskWrite, File: j.current.file, Buf: g.slab.Bytes[:end],
-		Offset: j.position, Owner: g}
+		Offset: j.position, Lane: core.LaneJournal, Owner: g}
 	g.waiting = 1
 	if g.sync && j.written == j.synced { // a synchronous write covers no earlier group
 		g.write.Sync = true
@@ -657,7 +657,7 @@ type standaloneSync struct {
 func (j *journal) syncStandalone() {
 	b := &j.standalone
 	b.journal, b.upTo, b.began = j, j.written, j.mono
-	b.op = core.DiskOp{Kind: core.DiskSync, File: j.current.file, Owner: b}
+	b.op = core.DiskOp{Kind: core.DiskSync, File: j.current.file, Lane: core.LaneJournal, Owner: b}
 	if !j.ports.Disk.Submit(&b.op) {
 		return
 	}

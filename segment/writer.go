@@ -383,6 +383,11 @@ func (w *writer) add(op core.DiskOp) {
 }
 
 func (s *writers) submitChain(w *writer) {
+	if w.log.writeClass() != background.Writeback {
+		for i := range w.n { // the scheduler may split the chain anywhere
+			w.ops[i].Lane = core.LaneDirect
+		}
+	}
 	w.waiting, w.submittedAt = w.n, s.mono
 	w.stalled = !s.queue.Submit(w.log.writeClass(), s.logPressure(w.log), &w.ops[0])
 	if w.stalled {

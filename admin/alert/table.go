@@ -489,7 +489,7 @@ var Table = []*Alert{down, {
 }, {
 	Name: "UringRefused", Severity: Watch, Scope: Node, Page: "operations/deploying.md",
 	Summary: "Node %s cannot use io_uring",
-	Meaning: "the broker is using worker threads for disk I/O, which is slower",
+	Meaning: "the broker is using worker threads for disk I/O, which takes more CPU time",
 	Check:   "The node's startup log says why io_uring is unavailable.",
 	Next:    "In a container, use PulseMQ's seccomp profile. Otherwise, check the sysctl kernel.io_uring_disabled.",
 	when:    positive("pulsemq_disk_io_uring_refused"),

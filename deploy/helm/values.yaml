@@ -71,7 +71,7 @@ resources:
   requests: {cpu: "2", memory: 2Gi}
   limits: {cpu: "2", memory: 2Gi}
 
-# The default seccomp profile blocks io_uring, which slows the broker down. To allow it, copy
+# The default seccomp profile blocks io_uring, which costs some CPU time. To allow it, copy
 # deploy/image/seccomp.json to the kubelet's seccomp directory on each node and set its name here.
 seccompProfile: ""
 

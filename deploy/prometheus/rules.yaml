@@ -446,7 +446,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} cannot use io_uring"
-          description: "The broker is using worker threads for disk I/O, which is slower. In a container, use PulseMQ's seccomp profile. Otherwise, check the sysctl kernel.io_uring_disabled."
+          description: "The broker is using worker threads for disk I/O, which takes more CPU time. In a container, use PulseMQ's seccomp profile. Otherwise, check the sysctl kernel.io_uring_disabled."
       - alert: PulseMQScrubLate
         expr: |
           sum by (job, instance) (pulsemq_scrub_late) > 0

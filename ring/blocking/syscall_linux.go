@@ -1,8 +1,9 @@
 package blocking
 
 import (
+	"runtime"
 	"syscall"
-	_ "unsafe" // for linkname
+	"unsafe"
 )
 
 // The runtime keeps these two functions available to other packages: go.dev/issue/67401.
@@ -23,4 +24,16 @@ func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) syscall.Errno {
 	_, _, errno := syscall.RawSyscall6(trap, a1, a2, a3, a4, a5, a6)
 	exitsyscall()
 	return errno
+}
+
+// SyscallPointer is like Syscall6, but its second argument can point to the stack, which doesn't move during the call.
+//
+//go:nosplit
+//go:norace
+func SyscallPointer(trap, a1 uintptr, a2 unsafe.Pointer, a3, a4, a5, a6 uintptr) (uintptr, syscall.Errno) {
+	entersyscallblock()
+	result, _, errno := syscall.RawSyscall6(trap, a1, uintptr(a2), a3, a4, a5, a6)
+	exitsyscall()
+	runtime.KeepAlive(a2)
+	return result, errno
 }

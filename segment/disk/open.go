@@ -14,7 +14,7 @@ type Limits struct {
 	OpsMax int
 	// FilesMax is how many files may be open.
 	FilesMax int
-	// Workers is how many chains run at the same time without io_uring.
+	// Workers is how many chains of one lane run at the same time without io_uring.
 	Workers int
 }
 
@@ -43,8 +43,7 @@ func Open(dir string, o Options) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := posix.DirOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring,
-		TrustFUA: o.TrustFUA}
+	options := posix.DirOptions{Create: true, Lock: true, Direct: true, TrustFUA: o.TrustFUA}
 	directory, err := posix.OpenDir(dir, options)
 	if err != nil {
 		return nil, err
@@ -75,7 +74,7 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 // a different driver, which Driver reports.
 func (f *Dir) Choice() Choice { return f.choice }
 
-// DirectErr returns the reason files use the page cache although io_uring should bypass it, or nil.
+// DirectErr returns the reason files use the page cache instead of direct I/O, or nil.
 func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
 
 // AvoidsFUA reports whether the broker adds flushes on the drive of the data or of the journal, so as not to

@@ -38,6 +38,9 @@ func TestConformanceOfTheSelectedDriver(t *testing.T) {
 					choice != Choice{Driver: core.DiskPosix}) {
 					t.Errorf("chose %+v", choice)
 				}
+				if !dir.options.Direct {
+					t.Error("the driver doesn't ask for direct I/O")
+				}
 				t.Cleanup(func() {
 					if driver.Pending() == 0 {
 						_ = driver.Close()

@@ -49,7 +49,7 @@ var dirRules = []dirRule{
 	{"segment/transfer", []string{"core", "proto", "segment/format"}, nil},
 	{"segment/inspect", []string{"core", "proto", "segment/format", "segment/object", "segment/replay"}, nil},
 	{"segment/disk", []string{"core", "ring", "segment/disk/..."}, []string{"golang.org/x/sys"}},
-	{"segment/disk/posix", []string{"core", "ring", "segment/background", "segment/disk/..."}, []string{"golang.org/x/sys"}},
+	{"segment/disk/posix", []string{"core", "ring", "ring/blocking", "segment/background", "segment/disk/..."}, []string{"golang.org/x/sys"}},
 	{"segment/disk/disktest", []string{"core", "ring", "segment/disk/..."},
 		[]string{"pgregory.net/rapid"}},
 	{"segment/disk/uring", []string{"core", "ring", "ring/blocking", "segment/disk/..."},

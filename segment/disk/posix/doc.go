@@ -3,9 +3,9 @@
 // io_uring is unavailable or rejected.
 //
 //	shard thread                      workers
-//	Submit(chain) ──> queue ────────> one worker runs the chain in its order,
+//	Submit(chain) ──> lane's queue ─> one worker runs the chain in its order,
 //	                                  other chains run beside it
-//	Reap <────────── done <────────── each completed operation, then Waker.Kick
+//	Reap <────────── done <────────── each completed operation, and Waker.Kick after the last
 //	Park = poll(Waker.FD)
 //
 // A Dir is opened once per process and shared by its FS and by the drivers of all shards. It

@@ -15,17 +15,17 @@ type DriverOptions struct {
 	OpsMax int
 	// FilesMax is how many files may be open.
 	FilesMax int
-	// Workers is how many chains run at the same time.
+	// Workers is how many chains of one lane run at the same time.
 	Workers int
 }
 
 // DriverDefaults are a shard's default options. Eight workers keep an NVMe drive busy, and more
-// would only take CPU from other work.
+// would only take CPU from other work. An idle worker has no thread.
 var DriverDefaults = DriverOptions{OpsMax: 1024, FilesMax: 16384, Workers: 8}
 
 // Driver implements core.DiskDriver on worker threads.
 //
-// Invariant: every pending operation is in queue, with a worker, or in done. Each channel has room
+// Invariant: every pending operation is in a queue, with a worker, or in done. Each channel has room
 // for all of them, so sends never block.
 type Driver struct {
 	dir     *Dir
@@ -34,7 +34,7 @@ type Driver struct {
 	table   *Table
 	pending int
 
-	queue   chan *core.DiskOp // first operations of chains
+	queues  [core.DiskLanes]chan *core.DiskOp // first operations of chains
 	done    chan completion
 	workers sync.WaitGroup
 
@@ -62,11 +62,14 @@ func NewDriver(dir *Dir, waker core.Waker, options DriverOptions) *Driver {
 		waker:   waker,
 		options: options,
 		table:   NewTable(options.FilesMax),
-		queue:   make(chan *core.DiskOp, options.OpsMax),
 		done:    make(chan completion, options.OpsMax),
 	}
-	for range options.Workers {
-		d.workers.Go(d.work)
+	for lane := range d.queues {
+		d.queues[lane] = make(chan *core.DiskOp, options.OpsMax)
+		for range options.Workers {
+			w := &worker{driver: d}
+			d.workers.Go(func() { w.run(d.queues[lane]) })
+		}
 	}
 	return d
 }
@@ -90,7 +93,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 		}
 	}
 	d.pending += count
-	d.queue <- op
+	d.queues[op.Lane] <- op
 	return true
 }
 
@@ -107,30 +110,6 @@ func UsesFile(kind core.DiskOpKind) bool {
 // OpensFile reports whether an operation of this kind opens a file.
 func OpensFile(kind core.DiskOpKind) bool {
 	return kind == core.DiskOpen || kind == core.DiskCreate
-}
-
-// work runs chains until the queue is closed.
-func (d *Driver) work() {
-	for op := range d.queue {
-		failed := false
-		for op != nil {
-			next := op.Next // the owner may use op again as soon as it is in done
-			var file *File
-			if failed {
-				op.Err = core.ErrDiskCanceled
-			} else {
-				if UsesFile(op.Kind) {
-					file = d.table.Get(op.File)
-				}
-				file = d.dir.Execute(op, file)
-				failed = op.Err != nil
-			}
-			d.done <- completion{op, file}
-			d.ready.Add(1)
-			d.waker.Kick()
-			op = next
-		}
-	}
 }
 
 // Flush does nothing: a submitted chain is with the workers already.
@@ -185,7 +164,9 @@ func (d *Driver) Park(timeout int64) error {
 // Close stops the workers and closes the files that are still open.
 func (d *Driver) Close() error {
 	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
-	close(d.queue)
+	for _, queue := range d.queues {
+		close(queue)
+	}
 	d.workers.Wait()
 	d.table.Close()
 	return nil

@@ -36,13 +36,13 @@ func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 	case core.DiskClose:
 		err = file.close()
 	case core.DiskRead:
-		op.N, err = read(unix.Pread, file.fd, op.Buf, op.Offset)
+		op.N, err = read(pread, file.fd, op.Buf, op.Offset)
 	case core.DiskWrite:
 		if op.Sync && file.SyncsWrites() {
 			op.N, err = write(pwriteSync, file.fd, op.Buf, op.Offset)
 			break
 		}
-		if op.N, err = write(unix.Pwrite, file.fd, op.Buf, op.Offset); err != nil || !op.Sync {
+		if op.N, err = write(pwrite, file.fd, op.Buf, op.Offset); err != nil || !op.Sync {
 			break
 		}
 		fallthrough

@@ -11,10 +11,8 @@ import (
 
 // Tests replace these system calls to record them.
 var (
-	fdatasync   = unix.Fdatasync
-	pwriteFlags = func(fd int, buf []byte, offset int64, flags int) (int, error) {
-		return unix.Pwritev2(fd, [][]byte{buf}, offset, flags)
-	}
+	fdatasync   = blockingFdatasync
+	pwriteFlags = blockingPwritev2
 )
 
 // syncData is fdatasync. It flushes the data and the metadata needed to read it, such as the size,

@@ -89,7 +89,7 @@ func TestAdvice(t *testing.T) {
 		{"container", rejected(syscall.EPERM), "io_uring", Warning, "seccomp profile"},
 		{"container", rejected(syscall.ENOMEM), "io_uring", Warning, "locked-memory"},
 		{"server", rejected(syscall.ENOSYS), "io_uring", Warning, "Linux 5.11"},
-		{"server", rejected(syscall.ENOSYS), "direct-io", Skipped, "only with io_uring"},
+		{"server", rejected(syscall.ENOSYS), "direct-io", OK, "supported"},
 		{"container", func(h *host) {
 			rejected(syscall.EPERM)(h)
 			withFile("proc/sys/kernel/io_uring_disabled", "2\n")(h)

@@ -28,10 +28,10 @@ func Run(config *core.Config, connections func(descriptors int) (int, error)) (*
 	if config.Storage.Disk != core.DiskPosix {
 		h.uring = uring.Probe()
 	}
-	h.disk = inspectDisk(config.Storage.DataDir, config.Storage.MinFree, h.usesUring())
+	h.disk = inspectDisk(config.Storage.DataDir, config.Storage.MinFree)
 	if dir := config.Storage.JournalDir; dir != "" {
 		// The journal is preallocated, so its drive needs no reserve.
-		journal := inspectDisk(dir, 0, h.usesUring())
+		journal := inspectDisk(dir, 0)
 		h.journal = &journal
 	}
 	return h.check(), nil
@@ -67,8 +67,6 @@ func (h *host) check() *Report {
 	}
 	return r
 }
-
-func (h *host) usesUring() bool { return h.config.Storage.Disk != core.DiskPosix && h.uring == nil }
 
 // read returns a file's text, or "" if the host does not have it.
 func (h *host) read(name string) string {

@@ -47,13 +47,13 @@ type disk struct {
 
 // inspectDisk measures the file system of the data directory, which need not exist yet. It creates
 // no directory and opens no existing file.
-func inspectDisk(dataDir string, minFree core.Size, direct bool) (d disk) {
+func inspectDisk(dataDir string, minFree core.Size) (d disk) {
 	if d.dir, d.exists, d.err = closestDir(dataDir); d.err != nil {
 		return d
 	}
 	done := make(chan disk, 1)
 	go func(d disk) {
-		d.err = d.measure(minFree, direct)
+		d.err = d.measure(minFree)
 		done <- d
 	}(d)
 	select {
@@ -79,7 +79,7 @@ func closestDir(path string) (dir string, exists bool, err error) {
 	return dir, exists, err
 }
 
-func (d *disk) measure(minFree core.Size, direct bool) error {
+func (d *disk) measure(minFree core.Size) error {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(d.dir, &stat); err != nil {
 		return err
@@ -107,9 +107,7 @@ func (d *disk) measure(minFree core.Size, direct bool) error {
 	}
 	defer unix.Munmap(block)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(block) // it never fails
-	if direct {
-		d.direct = enableDirectIO(file, block[:core.DiskAlignment])
-	}
+	d.direct = enableDirectIO(file, block[:core.DiskAlignment])
 	var speed DiskSpeed
 	if speed.WriteMegabytesPerSecond, err = measureWrites(file, block, size); err != nil {
 		return err

@@ -39,7 +39,7 @@ func TestMeasuresAnUnnamedFileWithinItsSize(t *testing.T) {
 
 func TestNearlyFullDiskIsNotMeasured(t *testing.T) {
 	dir, _ := filepath.EvalSymlinks(t.TempDir())
-	d := inspectDisk(filepath.Join(dir, "not", "yet"), 1<<60, true)
+	d := inspectDisk(filepath.Join(dir, "not", "yet"), 1<<60)
 	if d.err != nil || d.speed != nil || d.exists || d.dir != dir || d.free <= 0 {
 		t.Errorf("want the free space of %s and no measurement, got %+v", dir, d)
 	}
@@ -55,11 +55,11 @@ func TestDataDirIsResolved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if d := inspectDisk(in("link"), 1<<60, true); d.err != nil || !d.exists || d.dir != in("disk") {
+	if d := inspectDisk(in("link"), 1<<60); d.err != nil || !d.exists || d.dir != in("disk") {
 		t.Errorf("want the link's target, got %+v", d)
 	}
 	for _, name := range []string{"file", "file/below", "dangling", "dangling/below"} {
-		if d := inspectDisk(in(name), 1<<60, true); d.err == nil {
+		if d := inspectDisk(in(name), 1<<60); d.err == nil {
 			t.Errorf("%s: want an error, got %+v", name, d)
 		}
 	}

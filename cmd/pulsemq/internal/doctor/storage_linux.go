@@ -36,7 +36,7 @@ func (h *host) checkUring() Check {
 	} else if h.field("proc/self/status", "Seccomp:") == "2" {
 		advice = "Allow io_uring in the seccomp profile (see deploy/image/seccomp.json)"
 	}
-	advice += ", or set storage.disk=posix to accept slower I/O."
+	advice += ", or set storage.disk=posix to accept worker threads, which need more CPU time."
 	detail := strings.TrimPrefix(h.uring.Error(), "io_uring: ")
 	if h.config.Storage.Disk == core.DiskUring {
 		return failed(detail, advice)
@@ -145,8 +145,6 @@ func (h *host) mountOf(path string) (kind string, options []string) {
 
 func (h *host) checkDirectIO() Check {
 	switch {
-	case !h.usesUring():
-		return skipped("used only with io_uring")
 	case h.disk.speed == nil:
 		return h.notMeasured()
 	case h.disk.direct != nil:
