@@ -53,6 +53,10 @@ const (
 	// largest cost of producing.
 	idleCacheBytes = 64 << 20
 
+	// newestKeptBytes of the cache are never given up to avoid a page fault, because even consumers
+	// and followers that keep up may need them.
+	newestKeptBytes = 16 << 20
+
 	// idleCacheNanos is how long after the last read the cache assumes that there are no readers.
 	idleCacheNanos = 60e9
 

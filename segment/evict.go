@@ -85,6 +85,26 @@ func (s *tails) evictExcess() {
 	}
 }
 
+// evictWhileCold makes room for n bytes if the arena's next blocks have not been prefaulted yet. The cache then
+// reuses its oldest memory instead of growing, so that no append waits for a page fault.
+func (s *tails) evictWhileCold(n int64) {
+	if slabs, ok := s.ports.Slabs.(interface{ Cold() bool }); !ok || !slabs.Cold() {
+		return
+	}
+	k := &s.cache
+	n *= 2 // a slab is free only when all of its chunks are
+	n -= s.dropOldest(&k.followed, min(n, k.followed.bytes-newestKeptBytes))
+	n -= s.dropOldest(&k.history, n)
+	c, newerBytes := k.recent.oldest, k.recent.bytes
+	for scanned := 0; c != nil && n > 0 && newerBytes > newestKeptBytes && scanned < evictScanMax; scanned++ {
+		newer := c.links[byAge].newer
+		if newerBytes -= c.charged; c.state == chunkSealed && c.origin == 0 {
+			n -= s.dropThrough(c)
+		}
+		c = newer
+	}
+}
+
 // evictOrigin frees about n bytes of one reactor's slabs, oldest first. It requests a flush of the
 // chunks among them that are not sealed yet, and frees newer ones in the meantime.
 func (s *tails) evictOrigin(origin uint8, n int64) {

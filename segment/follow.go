@@ -138,6 +138,7 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 		return s.tails.chunk(l, format.FrameHeaderBytes+n)
 	}
 	end := int(format.AlignUp(int64(core.BatchRoomBytes + n)))
+	s.tails.evictWhileCold(int64(end))
 	slab := s.ports.Slabs.Get(end)
 	if slab == nil {
 		s.tails.evict(max(int64(end), evictBatchBytes))

@@ -77,5 +77,8 @@ func (s *Stats) WriteAmplification() float64 {
 	return float64(s.JournalBytes+s.SegmentBytes) / float64(s.AppendBytes)
 }
 
+// LogCount returns the number of open logs.
+func (s *Store) LogCount() int { return len(s.logs.byID) }
+
 // WrittenBytes returns the bytes written to the journal and to segments. It is much cheaper than Stats.
 func (s *Store) WrittenBytes() uint64 { return s.stats.JournalBytes + s.stats.SegmentBytes }

@@ -40,6 +40,7 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 				l.tail.size = min(2*l.tail.size, tailBytesMax)
 			}
 		}
+		s.evictWhileCold(int64(max(l.tail.size, need)))
 		slab := s.ports.Slabs.Get(max(l.tail.size, need))
 		if slab == nil {
 			s.evict(int64(l.tail.size))

@@ -77,7 +77,7 @@ func (a *Arena) Discard(slab *core.Slab) {
 // returns the number of bytes given back. The owner calls it when idle.
 func (a *Arena) Trim(bytesMax int64) int64 {
 	a.reclaim(math.MaxInt)
-	return a.space.trim(bytesMax)
+	return a.space.trim(min(bytesMax, a.space.aboveReady()))
 }
 
 // Shrink gives some memory that has been unused for a while back to the kernel. The owner calls it

@@ -13,8 +13,8 @@
 // A slab for a batch that is larger than a block gets its own mapping (see large). It borrows the
 // budget of free blocks, which need not be adjacent.
 //
-// Memory becomes resident on first use. Previously used blocks are allocated first, and Trim
-// returns free blocks to the kernel.
+// Memory becomes resident on first use, unless it is prefaulted (see KeepReady). Previously used
+// blocks are allocated first, and Trim returns free blocks to the kernel.
 //
 // An Arena belongs to one thread, which allocates slabs. Other threads return them through a
 // lock-free stack, so a release never blocks. Shares divide an Arena among those threads. A Local

@@ -32,7 +32,7 @@ func (l *Local) Put(slab *core.Slab) {
 }
 
 // Trim gives up to bytesMax of free memory back to the kernel, and returns the amount.
-func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
+func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(min(bytesMax, l.space.aboveReady())) }
 
 // Shrink is like Arena.Shrink.
 // It reports whether the owner should call it again after ShrinkPauseNanos.

@@ -18,3 +18,6 @@ func release(bytes []byte) bool { return unix.Madvise(bytes, unix.MADV_FREE) == 
 func unreserve(mapping []byte) error { return unix.Munmap(mapping) }
 
 func populate([]byte) {}
+
+// placeNearCaller does nothing: threads are not pinned here.
+func placeNearCaller([]byte) {}

@@ -3,6 +3,7 @@ package arena
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // The first access to a block makes the kernel, and any hypervisor, allocate and zero 2 MiB, which
@@ -19,29 +20,61 @@ const (
 	// prefaultBlocks is the most free blocks that are kept resident, at a rate of one for each
 	// prefaultFromBytes of resident memory.
 	prefaultBlocks = 16
+
+	// After each block, the prefaulter rests for prefaultRest times as long as it took. It thus leaves
+	// most of a CPU to the event loops, however slow page faults are.
+	prefaultRest    = 2
+	prefaultRestMax = 20 * time.Millisecond
 )
 
 // prefaulter is the goroutine that prefaults blocks. It does not modify their contents, so a block
 // may be used while it is still queued.
 type prefaulter struct {
-	blocks  chan []byte
-	waiting atomic.Int32 // blocks that are queued or in progress
+	blocks  chan int32
+	wanted  []atomic.Bool // by block: it is queued, and was not canceled
+	waiting atomic.Int32  // blocks that are wanted or in progress
 	done    chan struct{}
 }
 
-func newPrefaulter() *prefaulter {
-	p := &prefaulter{blocks: make(chan []byte, 2*prefaultBlocks), done: make(chan struct{})}
+func newPrefaulter(s *space) *prefaulter {
+	p := &prefaulter{blocks: make(chan int32, len(s.blocks)), wanted: make([]atomic.Bool, len(s.blocks)),
+		done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		for block := range p.blocks {
-			populate(block)
-			p.waiting.Add(-1)
+		for number := range p.blocks {
+			if p.wanted[number].Swap(false) {
+				began := time.Now()
+				populate(s.blockBytes(number))
+				p.waiting.Add(-1)
+				time.Sleep(min(prefaultRest*time.Since(began), prefaultRestMax))
+			}
 		}
 	}()
 	return p
 }
 
+// add queues a block, and reports whether there was room.
+func (p *prefaulter) add(number int32) bool {
+	if len(p.blocks) == cap(p.blocks) {
+		return false
+	}
+	p.waiting.Add(1)
+	p.wanted[number].Store(true)
+	p.blocks <- number
+	return true
+}
+
+// cancel keeps a queued block from becoming resident.
+func (p *prefaulter) cancel(number int32) {
+	if p.wanted[number].Swap(false) {
+		p.waiting.Add(-1)
+	}
+}
+
 func (p *prefaulter) stop() {
+	for number := range p.wanted {
+		p.cancel(int32(number))
+	}
 	close(p.blocks)
 	<-p.done
 }
@@ -54,17 +87,28 @@ func (s *space) prefaulting() bool {
 
 // prefault queues more blocks for prefaulting after a free block was taken.
 func (s *space) prefault() {
-	if s.prefaulter == nil || s.limit != nil && s.resident.Load()+prefaultBlocks*blockBytes > s.limit() {
-		return
-	}
 	ahead := min(prefaultBlocks, int(s.resident.Load()/prefaultFromBytes))
-	ahead = max(ahead, min(prefaultEarlyBlocks, s.usedBlocks/2))
-	for len(s.freeResident) < ahead && len(s.freeNonresident) > 0 {
+	if len(s.blocks) >= largeArenaBlocks {
+		ahead = max(ahead, min(prefaultEarlyBlocks, s.usedBlocks/2))
+	}
+	if s.ready != nil && s.inUse.Load() > coldCacheBytes {
+		ahead = max(ahead, 2*coldBlocks)
+	}
+	s.prefaultMore(ahead - len(s.freeResident))
+}
+
+// prefaultMore queues up to count free blocks, as far as the arena's limit allows.
+func (s *space) prefaultMore(count int) {
+	for ; count > 0 && s.prefaulter != nil && len(s.freeNonresident) > 0; count-- {
 		number := s.freeNonresident[len(s.freeNonresident)-1]
-		select {
-		case s.prefaulter.blocks <- s.blockBytes(number):
-			s.prefaulter.waiting.Add(1)
-		default:
+		if s.limit != nil && s.resident.Load()+prefaultBlocks*blockBytes > s.limit() {
+			return
+		}
+		if !s.placed {
+			s.placed = true
+			placeNearCaller(s.bytes)
+		}
+		if !s.prefaulter.add(number) {
 			return
 		}
 		s.freeNonresident = s.freeNonresident[:len(s.freeNonresident)-1]

@@ -133,6 +133,9 @@ func (s *Share) Excess() int64 {
 	if s.fewerBlocksFree(len(s.arena.space.blocks) / evictBlocksShare) {
 		excess = max(excess, min(held, blockBytes))
 	}
+	if held*s.count > coldCacheBytes && s.arena.space.cold() {
+		excess = max(excess, min(held/8, blockBytes))
+	}
 	return excess
 }
 

@@ -34,7 +34,8 @@ func (s *space) shrink(now int64) (more bool) {
 		u.shrunkAt, u.due = now, steps*shrinkStepBytes
 	}
 	s.trimToLimit()
-	unused := s.resident.Load() - u.peak - shrinkSpareBytes
+	s.prefaultReady()
+	unused := min(s.resident.Load()-u.peak-shrinkSpareBytes, s.aboveReady())
 	if now >= u.periodEnd {
 		u.surplus, u.peak, u.periodEnd = unused, s.inUse.Load(), now+shrinkPeriodNanos
 	}

@@ -31,7 +31,11 @@ type space struct {
 
 	limit func() int64 // see Local.Limit; may be nil
 
-	prefaulter *prefaulter // nil in a small arena
+	ready   func() int64             // see KeepReady; may be nil
+	faulted func(took time.Duration) // see Local.ReportFaults; may be nil
+	placed  bool                     // whether the mapping has been assigned to the owner's NUMA node
+
+	prefaulter *prefaulter // nil in a small arena without KeepReady
 	usage      usage
 	clock      func() time.Time // times the slices of shrink
 
@@ -71,7 +75,7 @@ func newSpace(budgetBytes int64, owner core.SlabAllocator) (*space, error) {
 	s.base = uintptr(unsafe.Pointer(unsafe.SliceData(s.bytes)))
 	preferHuge(s.bytes)
 	if count >= largeArenaBlocks {
-		s.prefaulter = newPrefaulter()
+		s.prefaulter = newPrefaulter(s)
 	}
 	for class := range s.partial {
 		s.partial[class] = blockNone
@@ -115,6 +119,7 @@ func (s *space) get(n int) *core.Slab {
 		}
 		if !s.blocks[number].resident {
 			s.resident.Add(blockBytes)
+			s.fault(number)
 		}
 		s.blocks[number].carve(class, s.blockBytes(number), s.releaser)
 		s.usedBlocks++
@@ -198,6 +203,9 @@ func (s *space) trimUntil(bytesMax int64, over func() bool) int64 {
 	for len(s.freeResident) > 0 && before-s.resident.Load()+blockBytes <= bytesMax {
 		last := len(s.freeResident) - 1
 		number := s.freeResident[last]
+		if s.prefaulter != nil {
+			s.prefaulter.cancel(number)
+		}
 		if !release(s.blockBytes(number)) {
 			break // the kernel refuses; the block stays counted as resident
 		}

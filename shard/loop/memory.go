@@ -68,6 +68,9 @@ func (n *Node) reserveIngest(reactor int) ([]*arena.Share, error) {
 			return nil, err
 		}
 		n.arenas = append(n.arenas, memory)
+		if n.options.Prefault {
+			memory.KeepReady(func() int64 { return n.readyIngestBytes(sharing) })
+		}
 		shares = append(shares, memory.Divide(sharing, n.budget.guaranteed, slabOrigin(reactor))...)
 		if n.options.StateMemory != nil {
 			shares[len(shares)-1].Lend(func() int64 { return n.ingestToLend(int64(sharing)) })

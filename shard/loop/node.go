@@ -3,6 +3,7 @@ package loop
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -54,6 +55,8 @@ type Node struct {
 	// them.
 	loops  []*Loop
 	arenas []anyArena
+
+	replicas atomic.Int64 // on all shards, if Options.Prefault is set
 
 	pauses   *latency.PauseDetector
 	slowAcks *latency.Reporter

@@ -65,6 +65,9 @@ type Options struct {
 	Scheduler *background.Scheduler
 	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
+
+	// Prefault keeps memory ready for a load. It depends on real time, so simulations leave it off.
+	Prefault bool
 }
 
 // Cluster holds the additional options of a cluster node.

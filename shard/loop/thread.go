@@ -133,6 +133,9 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	m := shard.New(store, ports, options)
 	loop.machine = m
 	loop.latency = latency.NewTracker(m, n.pauses, n.slowAcks)
+	if n.options.Prefault {
+		n.prefault(loop, memory)
+	}
 	loop.owner.Lock()
 	if loop.spin = n.options.Spin; loop.spin != SpinNever {
 		loop.spinner.Limit = spinLong

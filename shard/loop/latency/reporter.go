@@ -20,10 +20,11 @@ const (
 	causeThread                 // the shard's thread, while the rest of the process ran
 	causePause                  // the whole process
 	causeAdmission              // memory, a worker's check or a new leader, before the append
+	causeFaults                 // the kernel, while it provided memory to the shard
 	causeCount
 )
 
-var causeNames = [causeCount]string{"disk", "follower", "thread", "pause", "admission"}
+var causeNames = [causeCount]string{"disk", "follower", "thread", "pause", "admission", "page_faults"}
 
 // causeTimes holds the nanoseconds that a produce waited for each cause.
 type causeTimes [causeCount]int64

@@ -13,6 +13,8 @@ const (
 	// stallMin is the shortest gap between turns that counts as a stall. Shorter turns are normal under
 	// load, and must not take the blame for a slow disk.
 	stallMin = int64(5 * time.Millisecond)
+	// faultsMin is the time in page faults that makes even a short turn count as a stall.
+	faultsMin = int64(time.Millisecond)
 	// fsyncMin keeps fast fsyncs from pushing a slow one out of a Tracker's history.
 	fsyncMin = int64(time.Millisecond)
 )
@@ -31,7 +33,10 @@ type Tracker struct {
 
 	stalls spans
 	pauses spans // each lies within a stall
+	faults spans // each lies within a stall
 	fsyncs spans
+
+	faulted int64 // the time that page faults have taken in this turn
 
 	lastPause span // the one with the latest resumedBy
 
@@ -54,6 +59,9 @@ func (t *Tracker) synced(journal bool, began, ended int64) {
 	}
 }
 
+// Faulted is called when the current turn has waited for page faults.
+func (t *Tracker) Faulted(took time.Duration) { t.faulted += int64(took) }
+
 // IdleUntil is called between turns, with the time until which the shard may sleep.
 func (t *Tracker) IdleUntil(at int64) { t.dueAt = at }
 
@@ -70,7 +78,7 @@ func (t *Tracker) EndTurn() {
 	if t.dueAt != 0 {
 		t.recordGap(span{min(t.dueAt, t.machine.Now), now})
 	}
-	t.dueAt = now
+	t.dueAt, t.faulted = now, 0
 	if t.slowest.Partition != nil {
 		if start := t.arrival(t.slowest.Received); t.respondedAt-start >= slowMin {
 			t.explain(span{start, t.respondedAt})
@@ -85,7 +93,9 @@ func (t *Tracker) EndTurn() {
 // recordGap records the time from when a turn was due until it ended.
 func (t *Tracker) recordGap(gap span) {
 	t.machine.RecordTurnGap(gap.length())
-	if gap.length() < stallMin {
+	if faulted := min(t.faulted, gap.length()); faulted >= faultsMin {
+		t.faults.add(span{gap.to - faulted, gap.to})
+	} else if gap.length() < stallMin {
 		return
 	}
 	t.stalls.add(gap)
@@ -125,8 +135,12 @@ func (t *Tracker) explain(whole span) {
 		step = span{step.to, max(step.to, until)}
 		stalled, _ := t.stalls.during(step)
 		paused, _ := t.pauses.during(step)
+		faulted, _ := t.faults.during(step)
+		faulted = min(faulted, stalled)
+		paused = min(paused, stalled-faulted)
+		times[causeFaults] += faulted
 		times[causePause] += paused
-		times[causeThread] += stalled - paused
+		times[causeThread] += stalled - paused - faulted
 		times[c] += step.length() - stalled
 	}
 	if a.Held {

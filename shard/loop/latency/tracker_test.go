@@ -279,3 +279,15 @@ func TestUnreportedAcksAllocateNothing(t *testing.T) {
 	}
 	s.expect("cause=thread")
 }
+
+func TestPageFaultsAreNamedEvenInShortTurns(t *testing.T) {
+	s := newScene(t)
+	s.waitForDisk(func() {
+		for range 10 {
+			s.block(3 * ms)
+			s.tracker.Faulted(3 * ms)
+			s.run(ms)
+		}
+	})
+	s.expect("cause=page_faults took_ms=40 disk_ms=10 page_faults_ms=30")
+}

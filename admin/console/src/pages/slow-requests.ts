@@ -22,6 +22,8 @@ function cause({ fields }: Event): [string, string] {
       return ["Pause", "The whole process stopped running. Check its CPU quota and its host."];
     case "admission":
       return ["Admission", "The batch waited for memory, for validation or for a new leader."];
+    case "page_faults":
+      return ["Page faults", `Shard ${fields.shard} waited for the kernel to provide memory.`];
     default:
       return [fields.cause ?? "", ""];
   }

@@ -1,0 +1,61 @@
+package arena
+
+import "time"
+
+const (
+	// An arena with fewer than coldBlocks prefaulted blocks asks its caches to stop growing.
+	coldBlocks = 4
+
+	// coldCacheBytes of an arena can always be used for caching.
+	coldCacheBytes = 24 << 20
+)
+
+// KeepReady makes the arena keep some bytes resident even while it is idle. Shrink calls the function, and has the
+// missing blocks prefaulted in the background. Call KeepReady before other threads use the arena.
+func (a *Arena) KeepReady(bytes func() int64) { a.space.keepReady(bytes) }
+
+// KeepReady is like Arena.KeepReady.
+func (l *Local) KeepReady(bytes func() int64) { l.space.keepReady(bytes) }
+
+// Cold reports whether the arena is growing faster than its blocks are prefaulted. It is always false without KeepReady.
+func (l *Local) Cold() bool { return l.space.cold() }
+
+// ReportFaults makes Get call a function when it has had to wait for the kernel to provide a block.
+func (l *Local) ReportFaults(faulted func(took time.Duration)) { l.space.faulted = faulted }
+
+func (s *space) keepReady(bytes func() int64) {
+	if s.ready = bytes; s.prefaulter == nil {
+		s.prefaulter = newPrefaulter(s)
+	}
+}
+
+// aboveReady returns the resident bytes that the arena doesn't have to keep. It is negative if some are missing.
+func (s *space) aboveReady() int64 {
+	if s.ready == nil {
+		return s.resident.Load()
+	}
+	return s.resident.Load() - s.ready()
+}
+
+func (s *space) prefaultReady() { s.prefaultMore(int(-s.aboveReady() / blockBytes)) }
+
+func (s *space) cold() bool {
+	if s.ready == nil {
+		return false
+	}
+	waiting := int(s.prefaulter.waiting.Load())
+	return waiting > 0 && len(s.freeResident)-waiting < coldBlocks
+}
+
+// fault makes a block resident before its first use, to measure what that costs. A small arena touches only the first page,
+// because without huge pages, it may never need the rest.
+func (s *space) fault(number int32) {
+	if s.faulted == nil {
+		return
+	}
+	began, block := s.clock(), s.blockBytes(number)
+	if block[0] = 0; s.inUse.Load() >= prefaultFromBytes {
+		populate(block)
+	}
+	s.faulted(s.clock().Sub(began))
+}
