@@ -114,8 +114,8 @@ func (a *Arena) Close() error {
 	return a.space.close()
 }
 
-// Untimed makes Shrink ignore how long it takes, so that a simulation is deterministic.
-func (a *Arena) Untimed() { a.space.clock = stoppedClock }
+// Untimed makes Shrink ignore how long it takes, and turns prefaulting off, so that a simulation is deterministic.
+func (a *Arena) Untimed() { a.space.untimed() }
 
 // Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.

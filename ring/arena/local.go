@@ -45,7 +45,7 @@ func (l *Local) Gauges() Gauges { return l.space.gauges() }
 func (l *Local) Close() error { return l.space.close() }
 
 // Untimed is like Arena.Untimed.
-func (l *Local) Untimed() { l.space.clock = stoppedClock }
+func (l *Local) Untimed() { l.space.untimed() }
 
 // Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.

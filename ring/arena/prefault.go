@@ -1,6 +1,7 @@
 package arena
 
 import (
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,9 @@ const (
 	prefaultRestMax = 20 * time.Millisecond
 )
 
+// prefaultTurns limits how many of the process's prefaulters work or rest at a time.
+var prefaultTurns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/8))
+
 // prefaulter is the goroutine that prefaults blocks. It does not modify their contents, so a block
 // may be used while it is still queued.
 type prefaulter struct {
@@ -42,12 +46,17 @@ func newPrefaulter(s *space) *prefaulter {
 	go func() {
 		defer close(p.done)
 		for number := range p.blocks {
+			if !p.wanted[number].Load() {
+				continue
+			}
+			prefaultTurns <- struct{}{}
+			began := time.Now()
 			if p.wanted[number].Swap(false) {
-				began := time.Now()
 				populate(s.blockBytes(number))
 				p.waiting.Add(-1)
-				time.Sleep(min(prefaultRest*time.Since(began), prefaultRestMax))
 			}
+			time.Sleep(min(prefaultRest*time.Since(began), prefaultRestMax))
+			<-prefaultTurns
 		}
 	}()
 	return p
@@ -79,6 +88,13 @@ func (p *prefaulter) stop() {
 	<-p.done
 }
 
+func (s *space) stopPrefaulter() {
+	if s.prefaulter != nil {
+		s.prefaulter.stop()
+		s.prefaulter, s.ready = nil, nil
+	}
+}
+
 // prefaulting reports whether all blocks in freeResident are still waiting to be prefaulted. Using
 // one of them would make two threads each zero a page for the same address.
 func (s *space) prefaulting() bool {
@@ -104,16 +120,20 @@ func (s *space) prefaultMore(count int) {
 		if s.limit != nil && s.resident.Load()+prefaultBlocks*blockBytes > s.limit() {
 			return
 		}
-		if !s.placed {
-			s.placed = true
-			placeNearCaller(s.bytes)
-		}
-		if !s.prefaulter.add(number) {
+		if s.place(); !s.prefaulter.add(number) {
 			return
 		}
 		s.freeNonresident = s.freeNonresident[:len(s.freeNonresident)-1]
 		s.freeResident = slices.Insert(s.freeResident, 0, number) // the last to be used
 		s.blocks[number].resident = true
 		s.resident.Add(blockBytes)
+	}
+}
+
+// place assigns the arena to the NUMA node of the first thread that calls it.
+func (s *space) place() {
+	if !s.placed {
+		s.placed = true
+		placeNearCaller(s.bytes)
 	}
 }

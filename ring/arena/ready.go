@@ -14,8 +14,11 @@ const (
 // missing blocks prefaulted in the background. Call KeepReady before other threads use the arena.
 func (a *Arena) KeepReady(bytes func() int64) { a.space.keepReady(bytes) }
 
-// KeepReady is like Arena.KeepReady.
-func (l *Local) KeepReady(bytes func() int64) { l.space.keepReady(bytes) }
+// KeepReady is like Arena.KeepReady, but must be called on the thread that will use the arena most.
+func (l *Local) KeepReady(bytes func() int64) {
+	l.space.keepReady(bytes)
+	l.space.place()
+}
 
 // Cold reports whether the arena is growing faster than its blocks are prefaulted. It is always false without KeepReady.
 func (l *Local) Cold() bool { return l.space.cold() }
@@ -45,6 +48,15 @@ func (s *space) cold() bool {
 	}
 	waiting := int(s.prefaulter.waiting.Load())
 	return waiting > 0 && len(s.freeResident)-waiting < coldBlocks
+}
+
+// outgrowsPrefaulter reports whether the arena is cold, and the share is among those that hold the most.
+func (s *Share) outgrowsPrefaulter(held int64) bool {
+	if !s.arena.space.cold() {
+		return false
+	}
+	total := s.arena.space.outstanding.Load()
+	return total > coldCacheBytes && held*s.count >= total
 }
 
 // fault makes a block resident before its first use, to measure what that costs. A small arena touches only the first page,

@@ -133,7 +133,7 @@ func (s *Share) Excess() int64 {
 	if s.fewerBlocksFree(len(s.arena.space.blocks) / evictBlocksShare) {
 		excess = max(excess, min(held, blockBytes))
 	}
-	if held*s.count > coldCacheBytes && s.arena.space.cold() {
+	if s.outgrowsPrefaulter(held) {
 		excess = max(excess, min(held/8, blockBytes))
 	}
 	return excess

@@ -54,4 +54,7 @@ func (s *space) shrink(now int64) (more bool) {
 	return u.due > 0
 }
 
-func stoppedClock() time.Time { return time.Time{} }
+func (s *space) untimed() {
+	s.clock = func() time.Time { return time.Time{} }
+	s.stopPrefaulter()
+}

@@ -230,10 +230,7 @@ func (s *space) teardown(dispose func(mapping []byte) error) error {
 	if s.mapping == nil {
 		return nil
 	}
-	if s.prefaulter != nil {
-		s.prefaulter.stop()
-		s.prefaulter = nil
-	}
+	s.stopPrefaulter()
 	err := dispose(s.mapping)
 	s.mapping = nil
 	for _, l := range s.largeSlabs {

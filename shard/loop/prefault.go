@@ -13,7 +13,7 @@ const (
 	// while the next one fills.
 	readyFlushes = 2
 
-	// readyBytesMax is the limit for a shard. Beyond that, the journal's size forces earlier writes.
+	// readyBytesMax is the limit for all shards together, because most of a node's thousands of partitions are quiet.
 	readyBytesMax = 256 << 20
 
 	// The reactors keep 1/readyIngestShare as much as the shards, for the batches in flight.
@@ -42,7 +42,7 @@ func (n *Node) readyBytes() int64 {
 	}
 	c := n.options.Config
 	bytes := max(0, n.replicas.Load()-smallNodeReplicas) * readyFlushes * int64(c.Storage.FlushBytes)
-	return min(bytes/int64(c.Broker.Shards), n.budget.cache, readyBytesMax)
+	return min(min(bytes, readyBytesMax)/int64(c.Broker.Shards), n.budget.cache)
 }
 
 // readyIngestBytes is like readyBytes, for a reactor's arena that serves some shards.
