@@ -39,7 +39,7 @@ func declareContests(flags *flag.FlagSet) func(context.Context, *fixture) error 
 	s := new(series)
 	flags.DurationVar(&s.duration, "duration", 6*time.Second, "duration of each run")
 	flags.DurationVar(&s.sustained, "sustained", 5*time.Minute, "duration of the sustained contest")
-	flags.DurationVar(&s.warmup, "warmup", 2*time.Second, "duration of the untimed warmup before each run")
+	flags.DurationVar(&s.warmup, "warmup", 2*time.Second, "duration of the warmup before each run, which is reported separately")
 	flags.DurationVar(&s.jvmWarmup, "jvm-warmup", 20*time.Second, "Kafka's warmup time per batch size")
 	flags.DurationVar(&s.rest, "rest", 3*time.Second, "pause before each turn, to let the disk settle")
 	burst := flags.String("burst", "4000000000", "payload `size` of the burst contest")
@@ -101,13 +101,13 @@ func (s *series) run(ctx context.Context, c contest) error {
 			if row.Workload = peerOf(e.key).name; row.Skipped != "" {
 				continue
 			}
-			o, err := s.turn(ctx, c, e)
+			o, err := s.turn(ctx, c, e, row)
 			if err == nil {
 				s.recordOutcome(row, o)
 			} else if ctx.Err() != nil || i == 0 || errors.Is(err, errDiskShort) {
 				return fmt.Errorf("%s: %w", row.Name, err)
 			} else {
-				row.Figures, row.Skipped = nil, report.WithoutPaths(err.Error())
+				row.Figures, row.Warmup, row.Skipped = nil, nil, report.WithoutPaths(err.Error())
 				fmt.Fprintf(s.log, "%s: %v\n", row.Name, err)
 			}
 		}
@@ -116,8 +116,8 @@ func (s *series) run(ctx context.Context, c contest) error {
 	return s.save()
 }
 
-// turn starts a peer with new data, warms it up and measures it.
-func (s *series) turn(ctx context.Context, c contest, e entry) (o outcome, err error) {
+// turn starts a peer with new data, warms it up and measures it. It records the warmup in the row.
+func (s *series) turn(ctx context.Context, c contest, e entry, row *report.Row) (o outcome, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go s.watchDisk(ctx, cancel)
@@ -125,12 +125,14 @@ func (s *series) turn(ctx context.Context, c contest, e entry) (o outcome, err e
 		return o, err
 	}
 	err = s.nested(func(f *fixture) error {
-		measure, err := peerOf(e.key).start(ctx, &turn{fixture: f, series: s, nodes: c.nodes, partitions: e.partitions})
+		measure, err := peerOf(e.key).start(ctx, &turn{fixture: f, series: s, row: row, nodes: c.nodes, partitions: e.partitions})
 		if warmup := c.shape; err == nil && s.warmup > 0 {
 			if warmup.duration = s.warmup; warmup.bulk() {
 				warmup.records = warmupRecords
 			}
-			_, err = measure(ctx, warmup)
+			if o, err = measure(ctx, warmup); err == nil {
+				o.recordWarmup(row, "")
+			}
 		}
 		if err == nil {
 			o, err = measure(ctx, c.shape)
@@ -156,7 +158,7 @@ func (s *series) watchDisk(ctx context.Context, cancel context.CancelCauseFunc) 
 }
 
 func (s *series) recordOutcome(row *report.Row, o outcome) {
-	rate := float64(o.Acked) / o.Took.Seconds()
+	rate := o.rate()
 	s.record(row.Name, figureRate, report.UnitRecords, rate)
 	if o.P50 > 0 {
 		row.Record("p50", report.UnitMillis, report.Millis(o.P50))

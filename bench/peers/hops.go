@@ -49,11 +49,17 @@ type hopLoad struct {
 	warmup, duration time.Duration
 }
 
+// hopPhase is the result of a warmup or of the steady state. Its latency is nil unless it completed.
+type hopPhase struct {
+	rate    float64 // messages that arrived per second
+	latency *report.Latency
+}
+
 // declareHops is the suite that measures the time from a send until a consumer has the message.
 func declareHops(flags *flag.FlagSet) func(context.Context, *fixture) error {
 	rates := flags.String("rates", "200,2500,10000", "`list` of rates in messages per second")
 	duration := flags.Duration("duration", 5*time.Second, "duration of each run")
-	warmup := flags.Duration("warmup", time.Second, "untimed load before each run")
+	warmup := flags.Duration("warmup", time.Second, "duration of the warmup before each run, which is reported separately")
 	return func(ctx context.Context, f *fixture) error {
 		var loads []hopLoad
 		for _, text := range list(*rates, ",") {
@@ -101,15 +107,18 @@ func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error
 				row.Notes = append(row.Notes, clients.version)
 			}
 			syscall.Sync() // so that the previous run's writes don't slow this one
-			latency, err := l.run(ctx, clients)
+			warmup, steady, err := l.run(ctx, clients)
+			if warmup.latency != nil {
+				f.report.Row(l.row("p99")).RecordWarmup(path.name, warmup.rate, warmup.latency)
+			}
 			if errors.Is(err, errFellBehind) {
 				fmt.Fprintf(f.log, "%s at %d/s %v\n", path.name, l.rate, err)
 				row := f.report.Row(l.row("p99"))
 				row.Notes = append(row.Notes, fmt.Sprint(path.name, " ", err))
 				return nil
 			} else if err == nil {
-				f.record(l.row("p50"), path.name, report.UnitMillis, latency.P50)
-				f.record(l.row("p99"), path.name, report.UnitMillis, latency.P99)
+				f.record(l.row("p50"), path.name, report.UnitMillis, steady.latency.P50)
+				f.record(l.row("p99"), path.name, report.UnitMillis, steady.latency.P99)
 			}
 			return err
 		}); err != nil {
@@ -120,15 +129,16 @@ func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error
 }
 
 // run sends each message from its own goroutine, so a slow send doesn't delay the next one. It fails
-// unless every message is acknowledged and arrives once.
-func (l hopLoad) run(ctx context.Context, c hopClients) (*report.Latency, error) {
+// unless every message is acknowledged and arrives once. The steady state starts when all of the
+// warmup's messages have arrived, so that it inherits no backlog.
+func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase, err error) {
 	ctx, expire := context.WithTimeoutCause(ctx, l.warmup+l.duration+hopWait, errors.New("a message did not arrive"))
 	defer expire()
 	ctx, fail := context.WithCancelCause(ctx)
-	untimed := int(float64(l.rate) * l.warmup.Seconds())
-	count := untimed + max(int(float64(l.rate)*l.duration.Seconds()), 1)
-	clock, latencies, seen := load.NewClock(), load.NewLatency(), make([]bool, count+1)
-	arrived := make(chan struct{}, len(seen))
+	warmupCount := int(float64(l.rate) * l.warmup.Seconds())
+	steadyCount := max(int(float64(l.rate)*l.duration.Seconds()), 1)
+	clock, seen := load.NewClock(), make([]bool, 1+warmupCount+steadyCount)
+	arrived := make(chan int64, len(seen)) // each message's latency
 	var receiving, sending sync.WaitGroup
 	receiving.Go(func() {
 		fail(c.receive(ctx, func(message []byte) {
@@ -137,10 +147,8 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (*report.Latency, error)
 				fail(fmt.Errorf("message %d arrived twice", number))
 				return
 			}
-			if seen[number] = true; number > untimed {
-				load.Record(latencies, clock()-int64(binary.BigEndian.Uint64(message[jobDueAt:])))
-			}
-			arrived <- struct{}{}
+			seen[number] = true
+			arrived <- clock() - int64(binary.BigEndian.Uint64(message[jobDueAt:]))
 		}))
 	})
 	send := func(number int) {
@@ -151,28 +159,33 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (*report.Latency, error)
 			fail(err)
 		}
 	}
-	await := func(messages int) {
-		for range messages {
+	phase := func(first, count int) hopPhase {
+		began, latencies := time.Now(), load.NewLatency()
+		if err := load.Repeat(ctx, l.rate, count, func(sent int) {
+			if sent-len(arrived) > l.rate {
+				fail(errFellBehind)
+			}
+			sending.Go(func() { send(first + sent) })
+		}); err != nil {
+			fail(err)
+		}
+		defer sending.Wait()
+		for range count {
 			select {
-			case <-arrived:
+			case latency := <-arrived:
+				load.Record(latencies, latency)
 			case <-ctx.Done():
+				return hopPhase{}
 			}
 		}
+		seconds := max(time.Since(began).Seconds(), float64(count)/float64(l.rate)) // at least its schedule
+		return hopPhase{float64(count) / seconds, report.LatencyOf(latencies)}
 	}
-	send(0) // its arrival shows that the consumer is ready
-	await(1)
-	if err := load.Repeat(ctx, l.rate, count, func(sent int) {
-		if sent-len(arrived) > l.rate {
-			fail(errFellBehind)
-		}
-		sending.Go(func() { send(sent + 1) })
-	}); err != nil {
-		fail(err)
-	}
-	await(count)
-	sending.Wait()
-	err := context.Cause(ctx)
+	phase(0, 1) // this message's arrival shows that the consumer is ready
+	warmup = phase(1, warmupCount)
+	steady = phase(1+warmupCount, steadyCount)
+	err = context.Cause(ctx)
 	fail(nil)
 	receiving.Wait()
-	return report.LatencyOf(latencies), err
+	return warmup, steady, err
 }

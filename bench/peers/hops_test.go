@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,10 +24,11 @@ func TestEveryHopPathDelivers(t *testing.T) {
 			}
 			s := newSeries(t, 1)
 			s.programs = processtest.Programs(t)
-			check(t, hopLoad{rate: 200, duration: s.duration}.compare(t.Context(), s.fixture, []hopPath{path}))
+			check(t, hopLoad{rate: 200, warmup: s.duration, duration: s.duration}.compare(t.Context(), s.fixture, []hopPath{path}))
 			if got := s.values("200/s, p99", path.name); len(got) != 1 || got[0] <= 0 {
 				t.Errorf("got %v, want one positive latency", got)
 			}
+			wantIn(t, figureValues(s.report.Row("200/s, p99").Warmup), "rate, "+path.name, "p99, "+path.name)
 		})
 	}
 }
@@ -48,16 +52,32 @@ func copyingHop(copies int) hopClients {
 		}}
 }
 
-func TestHopWarmupIsNotMeasured(t *testing.T) {
-	latency, err := hopLoad{1000, 20 * time.Millisecond, 50 * time.Millisecond}.run(t.Context(), copyingHop(1))
-	if check(t, err); latency.Count != 50 {
-		t.Errorf("measured %d messages, want 50", latency.Count)
+func TestHopSteadyStateStartsAfterTheWarmupsBacklog(t *testing.T) {
+	const lastOfWarmup = 20
+	var caughtUp atomic.Bool
+	fast := copyingHop(1)
+	cold := fast
+	cold.send = func(ctx context.Context, message []byte) error {
+		if number := binary.BigEndian.Uint64(message[jobNumberAt:]); number == lastOfWarmup {
+			time.Sleep(50 * time.Millisecond) // the stall of a cold broker
+			caughtUp.Store(true)
+		} else if number > lastOfWarmup && !caughtUp.Load() {
+			return errors.New("the steady state started during the warmup's stall")
+		}
+		return fast.send(ctx, message)
+	}
+	warmup, steady, err := hopLoad{1000, 20 * time.Millisecond, 50 * time.Millisecond}.run(t.Context(), cold)
+	if check(t, err); steady.latency.Count != 50 {
+		t.Errorf("measured %d messages, want 50", steady.latency.Count)
+	}
+	if l := warmup.latency; l.Count != lastOfWarmup || l.Max < 50 || warmup.rate <= 0 || warmup.rate > 400 {
+		t.Errorf("the warmup has %v messages/s and %+v, want 20 messages and the stall in both", warmup.rate, l)
 	}
 }
 
 func TestHopRunReportsDuplicatesAndBacklogs(t *testing.T) {
 	for copies, want := range map[int]string{0: "fell behind", 2: "arrived twice"} {
-		_, err := hopLoad{rate: 100, duration: time.Minute}.run(t.Context(), copyingHop(copies))
+		_, _, err := hopLoad{rate: 100, duration: time.Minute}.run(t.Context(), copyingHop(copies))
 		wantIn(t, fmt.Sprint(err), want)
 	}
 }

@@ -21,7 +21,7 @@ var rateWorkloads = []fixedRate{{rate: 50_000, partitions: 100}, {rate: 20_000, 
 func declareKafkaRate(flags *flag.FlagSet) func(context.Context, *fixture) error {
 	duration := flags.Duration("duration", 6*time.Second, "duration of each run")
 	warmup := flags.Duration("warmup", 20*time.Second,
-		"Kafka's untimed warmup for each workload; PulseMQ warms up for a quarter of this time")
+		"duration of each broker's warmup for each workload, which is reported separately")
 	only := flags.Int("partitions", 0, "run only the workload with this many partitions: 100 or 1000")
 	return func(ctx context.Context, f *fixture) error {
 		workloads := slices.DeleteFunc(slices.Clone(rateWorkloads),
@@ -34,8 +34,7 @@ func declareKafkaRate(flags *flag.FlagSet) func(context.Context, *fixture) error
 		kafka, kafkaErr := f.startKafka(ctx, f.path("kafka"))
 		err := cmp.Or(oursErr, kafkaErr)
 		for i := 0; i < len(workloads) && err == nil; i++ {
-			err = workloads[i].compare(ctx, f, *duration,
-				rateSide{namePulseMQ, ours, *warmup / 4}, rateSide{nameKafka, kafka, *warmup})
+			err = workloads[i].compare(ctx, f, *warmup, *duration, rateSide{namePulseMQ, ours}, rateSide{nameKafka, kafka})
 		}
 		f.addRatios(namePulseMQ, nameKafka)
 		return err
@@ -45,20 +44,26 @@ func declareKafkaRate(flags *flag.FlagSet) func(context.Context, *fixture) error
 type rateSide struct {
 	name   string
 	broker *process.Process
-	warmup time.Duration
 }
 
 // compare warms up the brokers, and then lets them take turns.
-func (w fixedRate) compare(ctx context.Context, f *fixture, duration time.Duration, sides ...rateSide) error {
+func (w fixedRate) compare(ctx context.Context, f *fixture, warmup, duration time.Duration, sides ...rateSide) error {
+	row := func(what string) string { return f.report.Row(fmt.Sprint(w, ", ", what)).Name }
+	cpu, p50, p99 := row("broker CPU per message"), row("end-to-end p50"), row("end-to-end p99")
 	var clients []*rateClient
 	for _, s := range sides {
 		c, err := w.connect(ctx, s.broker.Kafka)
-		if err == nil {
-			defer c.close()
-			_, err = c.run(ctx, s.warmup)
+		if err != nil {
+			return fmt.Errorf("%v: connect to %s: %w", w, s.name, err)
 		}
+		defer c.close()
+		began := time.Now()
+		latencies, err := c.run(ctx, warmup)
 		if err != nil {
 			return fmt.Errorf("%v: warm up %s: %w", w, s.name, err)
+		}
+		if l := report.LatencyOf(latencies); warmup > 0 {
+			f.report.Row(p99).RecordWarmup(s.name, float64(l.Count)/time.Since(began).Seconds(), l)
 		}
 		clients = append(clients, c)
 	}
@@ -73,10 +78,9 @@ func (w fixedRate) compare(ctx context.Context, f *fixture, duration time.Durati
 				return fmt.Errorf("%v: %s: %w", w, s.name, err)
 			}
 			l := report.LatencyOf(latencies)
-			f.record(fmt.Sprint(w, ", broker CPU per message"), s.name, report.UnitMicros,
-				1e6*used.Seconds()/float64(l.Count))
-			f.record(fmt.Sprint(w, ", end-to-end p50"), s.name, report.UnitMillis, l.P50)
-			f.record(fmt.Sprint(w, ", end-to-end p99"), s.name, report.UnitMillis, l.P99)
+			f.record(cpu, s.name, report.UnitMicros, 1e6*used.Seconds()/float64(l.Count))
+			f.record(p50, s.name, report.UnitMillis, l.P50)
+			f.record(p99, s.name, report.UnitMillis, l.P99)
 		}
 	}
 	return nil

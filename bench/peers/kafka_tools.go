@@ -31,12 +31,12 @@ type kafkaTools struct {
 	name    string
 	broker  *process.Process
 	records int
-	warm    bool // results count
+	warm    bool // the warmup round is over
 	err     error
 }
 
 // declareKafkaTools is the suite in which the brokers keep running and take turns. The first round
-// is a warmup for Kafka's JIT compiler.
+// is a warmup, and is reported separately.
 func declareKafkaTools(flags *flag.FlagSet) func(context.Context, *fixture) error {
 	records := flags.Int("records", 1_500_000, "records of 256 bytes in each measurement")
 	idle := flags.Int("idle", 100, "idle consumers, with ten partitions each")
@@ -94,17 +94,21 @@ func (k *kafkaTools) rate(program, summary string, command *exec.Cmd) {
 	if found == nil {
 		err = fmt.Errorf("%s did not process all %d records:\n%s", command, k.records, out)
 	}
-	if k.err = cmp.Or(k.err, err); k.err != nil || !k.warm {
+	if k.err = cmp.Or(k.err, err); k.err != nil {
 		return
+	}
+	record := k.recordWarmup
+	if k.warm {
+		record = k.record
 	}
 	for i, text := range found[1:] {
 		value, err := strconv.ParseFloat(text, 64)
 		k.err = cmp.Or(k.err, err)
-		k.record(program+[]string{"", ", p99"}[i], k.name, []string{report.UnitRecords, report.UnitMillis}[i], value)
+		record(program+[]string{"", ", p99"}[i], k.name, []string{report.UnitRecords, report.UnitMillis}[i], value)
 	}
 	client := command.ProcessState.UserTime() + command.ProcessState.SystemTime()
-	k.record(program+", broker CPU per record", k.name, report.UnitMicros, 1e6*broker.Seconds()/float64(k.records))
-	k.record(program+", client CPU per record", k.name, report.UnitMicros, 1e6*client.Seconds()/float64(k.records))
+	record(program+", broker CPU per record", k.name, report.UnitMicros, 1e6*broker.Seconds()/float64(k.records))
+	record(program+", client CPU per record", k.name, report.UnitMicros, 1e6*client.Seconds()/float64(k.records))
 }
 
 // idle measures the broker's CPU use for an idle consumer group.

@@ -155,6 +155,11 @@ func (d *driver) record(row, figure, unit string, value float64) {
 	d.report.Row(row).Record(figure, unit, value)
 }
 
+// recordWarmup adds a value that was measured during a warmup to the report.
+func (d *driver) recordWarmup(row, figure, unit string, value float64) {
+	d.report.Row(row).RecordWarmupFigure(figure, unit, value)
+}
+
 // values returns a figure's value in each run, or nil if it was not measured.
 func (d *driver) values(row, figure string) []float64 {
 	if f := findFigure(d.report, row, figure); f != nil {

@@ -67,12 +67,24 @@ func (o *outcome) setLatency(l *report.Latency) {
 	}
 }
 
+// rate returns the acknowledged messages per second. It is 0 for a warmup that was too short for any.
+func (o *outcome) rate() float64 { return float64(o.Acked) / max(o.Took, 1).Seconds() }
+
+func (o *outcome) recordWarmup(row *report.Row, subject string) {
+	var latency *report.Latency
+	if o.P50 > 0 {
+		latency = &report.Latency{P50: report.Millis(o.P50), P99: report.Millis(o.P99)}
+	}
+	row.RecordWarmup(subject, o.rate(), latency)
+}
+
 // turn is one run of one peer, in a fixture of its own.
 type turn struct {
 	*fixture
 	series     *series
-	nodes      int // each has a replica
-	partitions int // or streams
+	row        *report.Row // of the contest's entry
+	nodes      int         // each has a replica
+	partitions int         // or streams
 	topics     int
 }
 

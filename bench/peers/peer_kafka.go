@@ -30,9 +30,11 @@ func apacheKafka(flushMessages int) func(context.Context, *turn) (measureFunc, e
 		return func(ctx context.Context, s shape) (outcome, error) {
 			if warmup := s; !k.warm[s.batch] && t.series.jvmWarmup > 0 {
 				k.warm[s.batch], warmup.duration, warmup.records = true, t.series.jvmWarmup, 0
-				if _, err := k.run(ctx, t, warmup, 0); err != nil {
+				o, err := k.run(ctx, t, warmup, 0)
+				if err != nil {
 					return outcome{}, err
 				}
+				o.recordWarmup(t.row, "new JVM without fsync")
 			}
 			return k.run(ctx, t, s, flushMessages)
 		}, nil

@@ -98,6 +98,32 @@ func TestThresholdsCompareFastestEntriesWithinEachRun(t *testing.T) {
 	}
 }
 
+func figureValues(figures []report.Figure) (text string) {
+	for _, f := range figures {
+		text += fmt.Sprintln(f.What, f.Values)
+	}
+	return text
+}
+
+func TestContestsReportEveryPeersWarmupSeparately(t *testing.T) {
+	for _, key := range []string{"a", "b"} {
+		addPeer(t, key, func(_ context.Context, turn *turn) (outcome, error) {
+			if turn.newTopic() == "peers-1" {
+				return outcome{Acked: 10, Took: time.Second, P50: 20e6, P99: 240e6}, nil
+			}
+			return outcome{Acked: 100, Took: time.Second, P50: 1e6, P99: 6e6}, nil
+		})
+	}
+	s, c := newSeries(t, 2), contest{name: "c", entries: entries("a b", 1)}
+	s.warmup = time.Second
+	check(t, s.run(t.Context(), c))
+	for _, e := range c.entries {
+		row := s.report.Row(c.row(e))
+		wantIn(t, figureValues(row.Warmup), "rate [10 10]", "p50 [20 20]", "p99 [240 240]")
+		wantIn(t, figureValues(row.Figures), "rate [100 100]", "p50 [1 1]", "p99 [6 6]")
+	}
+}
+
 func TestZeroBaselineHasNoRatio(t *testing.T) {
 	d := newSeries(t, 1).driver
 	for row, baseline := range map[string]float64{"zero": 0, "two": 2} {
@@ -184,8 +210,9 @@ func TestFixedRateAndTransactionsOnPulseMQ(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return fixedRate{1000, 7}.compare(t.Context(), f, s.duration, rateSide{namePulseMQ, broker, 0})
+		return fixedRate{1000, 7}.compare(t.Context(), f, s.duration, s.duration, rateSide{namePulseMQ, broker})
 	}))
+	wantIn(t, figureValues(s.report.Row("1000/s on 7 partitions, end-to-end p99").Warmup), "rate, PulseMQ", "p99, PulseMQ")
 	const transaction = "Go SDK, transaction with a job"
 	for _, row := range []string{"1000/s on 7 partitions, end-to-end p99", transaction} {
 		if got := s.values(row, namePulseMQ); len(got) != 2 || slices.Min(got) <= 0 {
@@ -205,6 +232,7 @@ func TestQueueLoadsOnPulseMQ(t *testing.T) {
 	s.record(queueRow(1, queueLive), nameRabbitMQ, "", 1000)
 	suite := queueSuite{queues: 2, window: 10, backlog: 100, duration: s.duration}
 	check(t, suite.measure(t.Context(), s.fixture, 1, namePulseMQ, suite.startPulseMQ))
+	wantIn(t, figureValues(s.report.Row(queueRow(1, queueLive)).Warmup), "rate, PulseMQ")
 	for _, workload := range queueWorkloads {
 		if got := s.values(queueRow(1, workload), namePulseMQ); len(got) != 1 || got[0] <= 0 {
 			t.Errorf("%s: got %v, want one positive value", workload, got)

@@ -91,7 +91,9 @@ func (s *queueSuite) measure(ctx context.Context, f *fixture, nodes int, name st
 				f.record(queueRow(nodes, workload), name, unit, value)
 			}
 		}
-		run(jobLoad{duration: s.duration / 2, ahead: 2 * s.window}) // warmup
+		if warmup := run(jobLoad{duration: s.duration / 2, ahead: 2 * s.window}); err == nil {
+			f.report.Row(queueRow(nodes, queueLive)).RecordWarmup(name, warmup.rate, nil)
+		}
 		for range f.runs {
 			record(queueLive, report.UnitRecords, run(jobLoad{duration: s.duration, ahead: 2 * s.window}).rate)
 		}

@@ -15,7 +15,10 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-const plainSend = "plain send"
+const (
+	plainSend = "plain send"
+	diskAlone = "the disk alone"
+)
 
 // javaWorkloads are the commands of clients/Transactions.java with their labels.
 var javaWorkloads = [...]struct{ command, label string }{
@@ -43,7 +46,7 @@ func declareTransactions(flags *flag.FlagSet) func(context.Context, *fixture) er
 	t := new(transactions)
 	flags.IntVar(&t.count, "count", 100, "sends or transactions per workload in each run")
 	flags.DurationVar(&t.warmup, "warmup", 30*time.Second,
-		"Kafka's untimed warmup; PulseMQ warms up for a quarter of this time")
+		"duration of each broker's warmup, which is reported separately")
 	flags.DurationVar(&t.backoff, "backoff", time.Millisecond,
 		"pause before a retry in Kafka and the Java clients, whose default is 20 ms for transactions")
 	flags.BoolVar(&t.withKafka, "kafka", true, "also measure Kafka")
@@ -90,17 +93,20 @@ func (t *transactions) start(ctx context.Context) (err error) {
 		}
 		t.java, t.versions = append(t.java, java), append(t.versions, version)
 	}
-	warmUp := func(broker *process.Process, d time.Duration) {
-		for began := time.Now(); err == nil && time.Since(began) < d; {
-			err = t.runJava(ctx, broker, func(string, string, time.Duration) {})
+	t.report.Row(diskAlone) // comes before the rows that the warmup adds
+	warmUp := func(broker *process.Process, name string) {
+		for began := time.Now(); err == nil && time.Since(began) < t.warmup; {
+			err = t.runJava(ctx, broker, func(client, workload string, median time.Duration) {
+				t.recordWarmup(client+", "+workload, name, report.UnitMillis, report.Millis(median))
+			})
 		}
 	}
 	if t.ours, err = t.startPulseMQ(ctx); err == nil && t.withKafka {
 		t.kafka, err = t.startKafka(ctx, t.path("kafka"), "metadata.max.idle.interval.ms=0", // no writes during other turns
 			fmt.Sprint("add.partitions.to.txn.retry.backoff.ms=", t.backoff.Milliseconds()))
-		warmUp(t.kafka, t.warmup)
+		warmUp(t.kafka, nameKafka)
 	}
-	warmUp(t.ours, t.warmup/4)
+	warmUp(t.ours, namePulseMQ)
 	return err
 }
 
@@ -165,7 +171,7 @@ func (t *transactions) measureFsync(ctx context.Context) error {
 	m, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync, InFlight: 1, Bytes: ceiling.Align(1)},
 		50*time.Millisecond)
 	if err == nil {
-		t.record("the disk alone", "one write and fsync", report.UnitMillis, float64(m.Latency.ValueAtQuantile(50))/1000)
+		t.record(diskAlone, "one write and fsync", report.UnitMillis, float64(m.Latency.ValueAtQuantile(50))/1000)
 	}
 	return err
 }

@@ -19,6 +19,9 @@ type Row struct {
 	Figures  []Figure `json:"figures"`
 	Notes    []string `json:"notes,omitempty"` // caveats
 	Seconds  float64  `json:"seconds"`         // time taken by the row
+
+	// Warmup holds the figures of the load before the runs. No ratio, threshold or chart uses them.
+	Warmup []Figure `json:"warmup,omitempty"`
 }
 
 // Add adds one value per run to a figure, and creates the figure if the row lacks it.
@@ -107,8 +110,7 @@ func (c *Comparison) WriteTable(w io.Writer) error {
 		if row.Skipped != "" {
 			fmt.Fprintf(t, "%s\tnot measured: %s\t\t\t\t\n", name, firstLine(row.Skipped))
 		}
-		for k := range row.Figures {
-			f := &row.Figures[k]
+		for _, f := range row.printedFigures() {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", name, f.label(), f.value(), f.spread(),
 				f.Floor.Text(f.Unit), f.verdict())
 			name = ""

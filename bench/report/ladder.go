@@ -24,6 +24,10 @@ type LadderStep struct {
 	Stored  int64    `json:"stored_bytes"`              // in the data directory at the end; 0 if unknown
 	NoOp    *Result  `json:"no_op,omitempty"`           // the same load on the no-op server
 	Disk    *Latency `json:"disk_latency_ms,omitempty"` // of writing one batch with fdatasync
+
+	// A warmup runs at the offered rate, unless the previous step had the same rate.
+	BrokerWarmup *Result `json:"broker_warmup,omitempty"`
+	NoOpWarmup   *Result `json:"no_op_warmup,omitempty"`
 }
 
 // achieved returns the fraction of the offered rate that the broker handled.
@@ -57,7 +61,7 @@ func (s *LadderStep) resident() float64 {
 // WriteJSON writes the ladder as one object.
 func (l *Ladder) WriteJSON(w io.Writer) error { return writeJSON(w, l) }
 
-// WriteTable prints each step, followed by its baselines.
+// WriteTable prints each step, followed by its baselines and warmups.
 func (l *Ladder) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "records/s\tbatch\t\tp50 ms\tp95 ms\tp99 ms\tp99.9 ms\tmax ms\tcores\tµs/record\tmemory MB\twritten MB/s\tstored MB\t  ")
@@ -74,8 +78,17 @@ func (l *Ladder) WriteTable(w io.Writer) error {
 		if s.Disk != nil {
 			fmt.Fprintf(t, "\t\traw disk\t%s\t\t\t\t\t\t\n", latencyCells(s.Disk))
 		}
+		writeWarmup(t, "broker", s.BrokerWarmup)
+		writeWarmup(t, "no-op", s.NoOpWarmup)
 	}
 	return t.Flush()
+}
+
+func writeWarmup(w io.Writer, server string, r *Result) {
+	if r != nil {
+		fmt.Fprintf(w, "\t\t%s warmup\t%s\t%s\t\t\t\t  achieved %s records/s\n", server, latencyCells(r.Latency), cpuCells(r),
+			amount(r.RecordsPerSecond, UnitRecords))
+	}
 }
 
 func latencyCells(l *Latency) string {

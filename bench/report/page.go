@@ -76,8 +76,7 @@ func (c *Comparison) writeFigures(b *strings.Builder) {
 		if row.Skipped != "" {
 			fmt.Fprintf(b, "| | not measured: %s | | |\n", cell(row.Skipped))
 		}
-		for k := range row.Figures {
-			f := &row.Figures[k]
+		for _, f := range row.printedFigures() {
 			fmt.Fprintf(b, "| | %s | %s | %s |\n", f.label(), f.value(), f.spread())
 		}
 		for _, note := range row.Notes {

@@ -37,7 +37,7 @@ type Bench struct {
 	Admin    string    // its admin port
 	Runs     int
 	Duration time.Duration // of each run
-	Warmup   time.Duration // of each server's untimed first run
+	Warmup   time.Duration // of each server's first run, which is reported separately
 	Settings []string      // key=value, for the brokers that are started
 
 	// Workload parses pulsebench arguments. Rows use it so that the commands in their reports
@@ -68,7 +68,7 @@ func (b *Bench) newTopic() string {
 
 // runSpec is one run against one server.
 type runSpec struct {
-	label  string // distinguishes it from the row's other workloads in progress messages
+	label  string // distinguishes it from the row's other workloads in progress messages and warmup figures
 	server *host.Server
 	nodes  host.Nodes // whose CPU time is measured; nil for the server alone
 	args   []string   // for pulsebench, without --brokers

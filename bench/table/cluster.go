@@ -136,13 +136,7 @@ func replicationFactors(args []string, partitions uint32) measureFunc {
 	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
 	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 		return t.withBroker(nil, func(single *host.Server) error {
-			err := errors.Join(t.warmUp(ctx, runSpec{server: single, args: args}),
-				t.warmUp(ctx, c.spec(t, args, partitions, clusterNodes)))
-			if err != nil {
-				return err
-			}
-			args := lasting(args, t.Duration)
-			all, err := t.alternate(ctx, row, runSpec{label: "on a standalone broker", server: single, args: args},
+			all, err := t.alternateTimed(ctx, row, runSpec{label: "on a standalone broker", server: single, args: args},
 				c.spec(t, args, partitions, 1), c.spec(t, args, partitions, clusterNodes))
 			if err != nil {
 				return err

@@ -55,8 +55,9 @@ func (l *Ladder) Climb(ctx context.Context, rates []float64) (*report.Ladder, er
 		return nil, err
 	}
 	defer file.Close()
-	return l.run(ctx, rates, func(step *report.LadderStep) error {
-		noOp, err := l.measure(ctx, runSpec{server: echo, args: lasting(ladderArgs(step.Offered), l.Duration), noOp: true})
+	return l.run(ctx, rates, func(step *report.LadderStep) (err error) {
+		spec := runSpec{server: echo, args: ladderArgs(step.Offered), noOp: true}
+		step.NoOpWarmup, step.NoOp, err = l.hold(ctx, spec, step.BrokerWarmup != nil)
 		if err != nil {
 			return err
 		}
@@ -64,7 +65,7 @@ func (l *Ladder) Climb(ctx context.Context, rates []float64) (*report.Ladder, er
 		disk, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync, Bytes: batch, InFlight: 1},
 			l.Duration/ladderRolls)
 		if err == nil {
-			step.NoOp, step.Disk = noOp, report.LatencyOf(disk.Latency)
+			step.Disk = report.LatencyOf(disk.Latency)
 		}
 		return err
 	})
@@ -99,11 +100,9 @@ func (l *Ladder) run(ctx context.Context, rates []float64, addBaselines func(*re
 			_, deleteErr := client.Admin().DeleteTopic(context.WithoutCancel(ctx), topic.Name)
 			err = errors.Join(err, deleteErr)
 		}()
-		if err := l.warmUp(ctx, ladderSpec(broker, topic.Name, rates[0])); err != nil {
-			return err
-		}
-		for _, rate := range rates {
-			step, err := l.step(ctx, broker, topic.Name, rate)
+		for i, rate := range rates {
+			// A higher rate uses memory that the broker has not touched yet, so it needs its own warmup.
+			step, err := l.step(ctx, broker, topic.Name, rate, i == 0 || rate != rates[i-1])
 			if err == nil {
 				err = addBaselines(&step)
 			}
@@ -121,11 +120,10 @@ func (l *Ladder) run(ctx context.Context, rates []float64, addBaselines func(*re
 }
 
 // step measures the broker at one rate.
-func (l *Ladder) step(ctx context.Context, broker *host.Server, name string, rate float64) (step report.LadderStep, err error) {
+func (l *Ladder) step(ctx context.Context, broker *host.Server, name string, rate float64,
+	warmUp bool) (step report.LadderStep, err error) {
 	step = report.LadderStep{Offered: rate, Seconds: l.Duration.Seconds()}
-	spec := ladderSpec(broker, name, rate)
-	spec.args = lasting(spec.args, l.Duration)
-	if step.Broker, err = l.measure(ctx, spec); err != nil {
+	if step.BrokerWarmup, step.Broker, err = l.hold(ctx, ladderSpec(broker, name, rate), warmUp); err != nil {
 		return step, err
 	}
 	if step.Stored, err = broker.StoredBytes(); err != nil {
@@ -140,6 +138,18 @@ func (l *Ladder) step(ctx context.Context, broker *host.Server, name string, rat
 		step.Deleted += start
 	}
 	return step, err
+}
+
+// hold runs a load for the length of a step, after an optional warmup.
+func (l *Ladder) hold(ctx context.Context, s runSpec, warmUp bool) (warmup, steady *report.Result, err error) {
+	if warmUp {
+		if warmup, err = l.measureWarmup(ctx, s); err != nil {
+			return nil, nil, err
+		}
+	}
+	s.args = lasting(s.args, l.Duration)
+	steady, err = l.measure(ctx, s)
+	return warmup, steady, err
 }
 
 // ladderSpec checks only the end offsets, because retention deletes the records during the run.

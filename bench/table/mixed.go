@@ -108,7 +108,7 @@ func measureMixedBulk(ctx context.Context, t *Table, broker *host.Server, row *r
 	args := with(batchArgs, "--durability=sync", "--topic="+topic)
 	bulk := runSpec{server: broker, args: lasting(args, t.Duration), keep: true,
 		countOnly: true}
-	if err := t.warmUp(ctx, runSpec{server: broker, countOnly: true, args: args}); err != nil {
+	if err := t.warmUp(ctx, row, runSpec{label: "bulk writer", server: broker, countOnly: true, args: args}); err != nil {
 		return err
 	}
 	row.Notes = []string{"the bulk writer's records are not read back; their count comes from the offsets"}

@@ -28,7 +28,7 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Node
 	}
 	defer file.Close()
 	addCommand(row, lasting(args, t.Duration))
-	if err := t.warmUp(ctx, runSpec{server: broker, args: args}); err != nil {
+	if err := t.warmUp(ctx, row, runSpec{server: broker, args: args}); err != nil {
 		return err
 	}
 	var results runs

@@ -19,7 +19,7 @@ const openTimes = 3
 
 // measureOpenLoop finds the saturation point, and measures latency at half that rate.
 func measureOpenLoop(ctx context.Context, t *Table, broker *host.Server, row *report.Row) error {
-	if err := t.warmUp(ctx, runSpec{server: broker, args: openArgs}); err != nil {
+	if err := t.warmUp(ctx, row, runSpec{label: "without a rate limit", server: broker, args: openArgs}); err != nil {
 		return err
 	}
 	sweep, err := t.Sweeper.Run(ctx, &t.Bench, broker, openArgs, t.Dir)

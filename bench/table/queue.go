@@ -47,11 +47,15 @@ func measureQueue(ctx context.Context, t *Table, broker *host.Server, row *repor
 		fmt.Sprint("--batch-records=", queueBatchRecords)); err != nil {
 		return err
 	}
-	endToEnd := append(with([]string{"e2e"}, queueArgs...), fmt.Sprintf("--rate=%d", queueRate),
-		"--duration="+t.Duration.String())
-	addCommand(row, endToEnd)
+	endToEnd := runSpec{label: "end to end", server: broker,
+		args: append(with([]string{"e2e"}, queueArgs...), fmt.Sprintf("--rate=%d", queueRate))}
+	if err := t.warmUp(ctx, row, endToEnd); err != nil {
+		return err
+	}
+	endToEnd.args = with(endToEnd.args, "--duration="+t.Duration.String())
+	addCommand(row, endToEnd.args)
 	addCommand(row, catchUpArgs)
-	all, err := t.alternate(ctx, row, runSpec{label: "end to end", server: broker, args: endToEnd},
+	all, err := t.alternate(ctx, row, endToEnd,
 		runSpec{label: "from a backlog", server: broker, args: catchUpArgs, keep: true})
 	if err != nil {
 		return err

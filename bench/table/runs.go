@@ -117,7 +117,7 @@ func (b *Bench) alternate(ctx context.Context, row *report.Row, specs ...runSpec
 func (b *Bench) alternateTimed(ctx context.Context, row *report.Row, specs ...runSpec) ([]runs, error) {
 	var timed []runSpec
 	for _, s := range specs {
-		if err := b.warmUp(ctx, s); err != nil {
+		if err := b.warmUp(ctx, row, s); err != nil {
 			return nil, err
 		}
 		s.args = lasting(s.args, b.Duration)
@@ -126,15 +126,26 @@ func (b *Bench) alternateTimed(ctx context.Context, row *report.Row, specs ...ru
 	return b.alternate(ctx, row, timed...)
 }
 
-// warmUp runs a workload for --warmup.
-func (b *Bench) warmUp(ctx context.Context, s runSpec) error {
-	if b.Warmup > 0 {
-		s.args, s.allowEmpty = lasting(s.args, b.Warmup), true
-		if _, err := b.measure(ctx, s); err != nil {
-			return fmt.Errorf("warm up: %w", err)
-		}
+// warmUp runs a workload for --warmup, and adds the result to the row's warmup figures.
+func (b *Bench) warmUp(ctx context.Context, row *report.Row, s runSpec) error {
+	result, err := b.measureWarmup(ctx, s)
+	if result != nil {
+		row.RecordWarmup(s.label, result.RecordsPerSecond, result.Latency)
 	}
-	return nil
+	return err
+}
+
+// measureWarmup runs a workload for --warmup. If that is 0, the result is nil.
+func (b *Bench) measureWarmup(ctx context.Context, s runSpec) (*report.Result, error) {
+	if b.Warmup == 0 {
+		return nil, nil
+	}
+	s.args, s.allowEmpty = lasting(s.args, b.Warmup), true
+	result, err := b.measure(ctx, s)
+	if err != nil {
+		return nil, fmt.Errorf("warm up: %w", err)
+	}
+	return result, nil
 }
 
 // withBroker calls do with the broker from --brokers, or else with a new one that has additional

@@ -40,10 +40,10 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 	return t.withBroker(nil, func(plain *host.Server) error {
 		return t.withBroker(settings, func(secured *host.Server) error {
 			for i, shape := range [][]string{batchArgs, singleArgs} {
-				args := lasting(with(shape, "--durability=none"), t.Duration)
-				addCommand(row, args)
-				all, err := t.alternate(ctx, row, runSpec{label: "in plaintext", server: plain, args: args},
-					runSpec{label: "with TLS", server: secured, args: args, around: withTLS})
+				args, name := with(shape, "--durability=none"), []string{"batches", "single messages"}[i]
+				addCommand(row, lasting(args, t.Duration))
+				all, err := t.alternateTimed(ctx, row, runSpec{label: "for " + name + " in plaintext", server: plain, args: args},
+					runSpec{label: "for " + name + " with TLS", server: secured, args: args, around: withTLS})
 				if err != nil {
 					return err
 				}

@@ -20,7 +20,7 @@ const (
 	runsMax     = 100
 
 	// benchDurationDefault is the length of one run of one side. warmupDefault is the length of the
-	// unmeasured warm-up run, which touches memory and files for the first time.
+	// warmup run, which touches memory and files for the first time.
 	benchDurationDefault = 6 * time.Second
 	warmupDefault        = 2 * time.Second
 )
@@ -45,7 +45,7 @@ func addBroker(cmd *cobra.Command, b *table.Bench) {
 	flags.StringArrayVar(&b.Settings, "set", nil,
 		"a `key=value` setting for the broker that pulsebench starts; repeatable")
 	flags.DurationVar(&b.Warmup, "warmup", warmupDefault,
-		"duration of the untimed warmup run")
+		"duration of the warmup, which is reported separately from the steady state")
 }
 
 // addRuns declares the flags of everything that takes a median.

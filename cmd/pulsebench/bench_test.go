@@ -92,6 +92,11 @@ func TestCompareReportsRatiosWithinEachRun(t *testing.T) {
 	if ours == nil || echo == nil || share == nil || len(share.Values) != 3 {
 		t.Fatalf("%+v", row)
 	}
+	for _, what := range []string{"rate, to the broker", "rate, to the no-op server"} {
+		if f := (&report.Row{Figures: row.Warmup}).Figure(what); f == nil || len(f.Values) != 1 {
+			t.Errorf("want one warmup value for %q, got %+v", what, row.Warmup)
+		}
+	}
 	for i := range share.Values {
 		if ours.Values[i] <= 0 || echo.Values[i] <= 0 ||
 			share.Values[i] != ours.Values[i]/echo.Values[i] {

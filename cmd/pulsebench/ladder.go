@@ -28,7 +28,8 @@ func newLadder(s *session) *cobra.Command {
 than 99% of one. Up to 10,000 records a second are sent one by one, and more in batches.
 Segments roll and retention deletes them during every step, so the disk needs about 6 GiB.
 
-After each step, it sends the same load to a no-op server and measures the disk alone.`,
+After each step, it sends the same load to a no-op server and measures the disk alone. Both
+servers first run at each rate for --warmup. Those results are on separate lines.`,
 		Example: `  pulsebench ladder --dir /mnt/nvme --svg ladder.svg
   pulsebench ladder --rates 3000,10000 --step-duration 1m --json ladder.json`,
 	}

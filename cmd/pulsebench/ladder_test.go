@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,14 +13,14 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// runLadder runs ladder or soak against a real broker.
+// runLadder runs ladder or soak against a real broker. Flags in args override the usual ones.
 func runLadder(t *testing.T, args ...string) (code int, ladder report.Ladder, stderr string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("processes and disks are measured on Linux only")
 	}
 	t.Parallel()
 	dir := t.TempDir()
-	code, stdout, stderr := call(t, append(args, "--program", processtest.Broker(t), "--dir", dir, "--json", "-",
+	code, stdout, stderr := call(t, slices.Insert(args, 1, "--program", processtest.Broker(t), "--dir", dir, "--json", "-",
 		"--step-duration", "200ms", "--warmup", "0s",
 		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB")...)
 	if strings.Contains(stderr, "direct I/O: invalid argument") {
@@ -45,6 +46,23 @@ func TestLadderEndsAtARateThatCannotBeSustained(t *testing.T) {
 	}
 	if chart, err := os.ReadFile(picture); err != nil || !strings.Contains(string(chart), "no-op server") {
 		t.Errorf("the chart lacks the baseline: %v", err)
+	}
+}
+
+func TestLadderReportsBothServersWarmupsSeparately(t *testing.T) {
+	code, ladder, stderr := runLadder(t, "ladder", "--rates", "10,10,20", "--warmup", "50ms")
+	if code != exitOK || !strings.Contains(stderr, "broker warmup") {
+		t.Fatalf("exit code %d, want 0 and a line for the warmup: %s", code, stderr)
+	}
+	// A busy machine may end the ladder after any step.
+	for i, step := range ladder.Steps {
+		for _, warmup := range []*report.Result{step.BrokerWarmup, step.NoOpWarmup} {
+			if repeated := i == 1; (warmup == nil) != repeated {
+				t.Errorf("step %d has the warmup %+v, want one only at a new rate", i+1, warmup)
+			} else if !repeated && warmup.Workload.Rate != step.Offered {
+				t.Errorf("step %d warmed up at %v records/s, want %v", i+1, warmup.Workload.Rate, step.Offered)
+			}
+		}
 	}
 }
 
