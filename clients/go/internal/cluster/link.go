@@ -21,6 +21,9 @@ const (
 //
 // Invariant: at most one attempt runs at a time, and none dials before the last failure's backoff
 // has expired.
+//
+// Invariant: an open connection is never replaced. A consumer that sees a new connection assumes that
+// its subscription ended with the old one, and would ignore the jobs that are still leased there.
 type Link struct {
 	cluster *Cluster
 	role    Role
@@ -102,10 +105,15 @@ func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, erro
 }
 
 // Want joins the current connection attempt or starts one, without blocking. notify is called with
-// the outcome, or with nil if leaders change.
+// the outcome, or with nil if the link is already connected or leaders change.
 func (l *Link) Want(notify func(error)) {
 	moved := l.cluster.Moved()
 	l.mu.Lock()
+	if l.currentLocked() != nil {
+		l.mu.Unlock()
+		go notify(nil)
+		return
+	}
 	a, err := l.attemptLocked()
 	l.mu.Unlock()
 	if err != nil {
@@ -168,10 +176,16 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 		l.failures, l.lastErr = 0, nil
 		// Also back off from a broker that accepts connections and immediately closes them.
 		l.notUntil = time.Now().Add(l.cluster.backoff.After(1))
-		a.conn, l.current = c, c
+		if l.currentLocked() == nil { // otherwise a seed's connection was adopted meanwhile
+			l.current = c
+		}
+		a.conn = l.current
 	}
 	l.attempt = nil
 	l.mu.Unlock()
+	if err == nil && a.conn != c {
+		c.Close()
+	}
 	close(a.done)
 }
 
