@@ -14,6 +14,10 @@ func TestBusyConnectionFreesTheQueuesOfABurst(t *testing.T) {
 		s.conn = r.Open(s, echo("a"), Address{})
 		conns[i] = s.conn
 	}
+	// The reactor's buffer pool has a limit of its own, and is not part of what a connection keeps.
+	for range pooledBuffersMax {
+		r.buffers.put(make([]byte, 0, bufferBytesMin))
+	}
 	usage := netiotest.Measure(func() {
 		for _, c := range conns {
 			for range 1000 {

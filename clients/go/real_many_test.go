@@ -172,6 +172,7 @@ func TestSystemManyTopics(t *testing.T) {
 
 func heapBytes() int64 {
 	runtime.GC()
+	runtime.GC() // objects in a sync.Pool survive the first collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)

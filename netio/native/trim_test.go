@@ -27,6 +27,9 @@ func (b *bench) expectLittleKept(burst func(*session, *testConn)) {
 		runs = append(runs, func() {
 			burst(s, c)
 			c.sent, c.buffered, c.slices = nil, nil, nil
+			for _, f := range b.shards { // their maps never shrink, and are not the connection's memory
+				*f = *newFakeShard(f.links)
+			}
 		})
 	}
 	runs[0]() // fills the reactor's pools

@@ -91,12 +91,18 @@ func (u Usage) String() string {
 
 // Measure returns the memory that f uses. No other goroutine may be running.
 func Measure(f func()) Usage {
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
+	before := collect()
 	f()
-	runtime.GC()
-	runtime.ReadMemStats(&after)
+	after := collect()
 	runtime.KeepAlive(f)
 	return Usage{int(after.TotalAlloc - before.TotalAlloc), int(after.HeapAlloc) - int(before.HeapAlloc)}
+}
+
+// collect frees all garbage and returns the heap's statistics. An object in a sync.Pool survives one
+// collection. If it were freed during a measurement, it would hide as many retained bytes.
+func collect() (stats runtime.MemStats) {
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return stats
 }

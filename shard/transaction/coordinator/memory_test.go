@@ -12,6 +12,7 @@ func TestTheMemoryEstimateCoversAnID(t *testing.T) {
 	live := func() int {
 		var m runtime.MemStats
 		runtime.GC()
+		runtime.GC() // objects in a sync.Pool survive the first collection
 		runtime.ReadMemStats(&m)
 		return int(m.HeapAlloc)
 	}
