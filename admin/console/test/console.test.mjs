@@ -225,7 +225,10 @@ test("the console can be navigated by keyboard", async (t) => {
   await see("5 topics");
   await page.keyboard.type("jjk\n");
   await see("shop-clicks");
-  await page.keyboard.type("/wareh\n");
+  await page.keyboard.type("/wareh");
+  await see("warehouse-1"); // the dialog lists this client, and so does the group's page
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { level: 1, name: "warehouse" }).waitFor();
   await see("warehouse-1");
   await page.keyboard.type("?");
   await see("Next row, previous row");

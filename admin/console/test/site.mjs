@@ -123,14 +123,24 @@ export async function open(t, url, otherOrigin) {
   });
   await page.goto(url);
   await page.evaluate(axe.source);
+  // A busy dialog swallows keys and clicks, and its text can look like the result of its action.
+  const idle = page.locator("body:not(:has(dialog[open] .loading))");
   return {
     page,
-    go: (hash) => page.evaluate((to) => location.assign(`#/${to}`), hash),
-    see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(),
-    press: (name) => page.getByRole("button", { name, exact: true }).last().click(),
+    go: (hash) => page.evaluate(navigate, hash),
+    see: (text) => idle.getByText(text).filter({ visible: true }).first().waitFor(),
+    press: (name) => idle.getByRole("button", { name, exact: true }).last().click(),
     fill: (label, text) => page.getByLabel(label).last().fill(text),
     accessible: () => accessible(page),
   };
+}
+
+/** Runs in the browser. The previous page stays visible until the hashchange event. */
+async function navigate(hash) {
+  const previous = location.href;
+  location.assign(`#/${hash}`);
+  if (location.href === previous) return;
+  await new Promise((resolve) => addEventListener("hashchange", resolve, { once: true }));
 }
 
 async function accessible(page) {
