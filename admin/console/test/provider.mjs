@@ -31,6 +31,8 @@ const signInPage = `<!doctype html><title>Provider</title><link rel="icon" href=
 /** Tokens last for `seconds`. Call `serve` with the console's URL once that is known. */
 export async function startProvider(t, seconds) {
   const server = createServer((request, response) => handle(request, response));
+  // The tests block this process for seconds. An overdue idle timeout would then close a connection that fetch has just reused.
+  server.keepAliveTimeout = 0;
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
   // The browser treats localhost and 127.0.0.1 as different sites.
