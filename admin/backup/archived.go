@@ -80,20 +80,34 @@ func (a *archiveCopy) begin(ctx context.Context, groups []Group) error {
 	return nil
 }
 
-// addLate adds the jobs that were archived during the run, and whose messages were deleted before they could
-// be copied. Those messages no longer count as missed.
-func (a *archiveCopy) addLate(ctx context.Context, number uint32, c *partitionCopy) error {
+// latePassesMax limits how often addLate extends a copy that keeps losing messages to retention.
+const latePassesMax = 4
+
+// addLate follows the jobs whose messages were deleted before they could be copied. Such a job may have been
+// archived, and its message then no longer counts as missed. A requeue appends a job to the log before it removes
+// it from the archive, so extend is called after the archive has been read.
+func (a *archiveCopy) addLate(ctx context.Context, number uint32, c *partitionCopy, extend func() error) error {
 	saved := map[int64]bool{}
-	for _, g := range a.groups[number] {
-		if len(c.lost) == 0 || c.lost[len(c.lost)-1].Next <= g.state.Start() {
-			continue
+	for pass, followed := 0, 0; followed < len(c.lost); pass++ {
+		followed = len(c.lost)
+		hadJobs := false
+		for _, g := range a.groups[number] {
+			if c.lost[followed-1].Next <= g.state.Start() {
+				continue
+			}
+			hadJobs = true
+			if err := a.add(ctx, number, g, c.lost.contain); err != nil {
+				return fmt.Errorf("dead jobs of group %q: %w", g.name, err)
+			}
+			for offset := range g.copied {
+				if offset >= c.from && c.lost.contain(offset) {
+					saved[offset] = true
+				}
+			}
 		}
-		if err := a.add(ctx, number, g, c.lost.contain); err != nil {
-			return fmt.Errorf("dead jobs of group %q: %w", g.name, err)
-		}
-		for offset := range g.copied {
-			if offset >= c.from && c.lost.contain(offset) {
-				saved[offset] = true
+		if hadJobs && pass < latePassesMax {
+			if err := extend(); err != nil {
+				return err
 			}
 		}
 	}

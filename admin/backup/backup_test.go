@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -124,48 +125,84 @@ func TestBackupKeepsBothCopiesOfARecreatedTopic(t *testing.T) {
 
 func TestBackupHasJobsThatAreArchivedWhileItRuns(t *testing.T) {
 	s := startBroker(t, "storage.retention-interval=100ms")
-	reject := func(jobs int) {
-		worker, err := s.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueOnDemand())
-		must(t, err)
-		for range jobs {
-			job, err := worker.Poll(s.ctx)
-			must(t, err)
-			must(t, job.Reject("invalid").Wait(s.ctx))
-		}
-		must(t, worker.Close(s.ctx))
-	}
-	archive := func(end int64) {
-		s.alter("jobs", "retention.ms=1s")
-		processtest.Eventually(t, func() bool {
-			d, err := s.DescribeTopic(s.ctx, "jobs")
-			must(t, err)
-			return d.Partitions[0].LogStartOffset == end
-		})
-		s.alter("jobs", "retention.ms=1d")
-	}
 	s.create("events")
 	s.create("jobs")
 	s.produce("jobs", "=archived")
-	reject(1)
-	archive(1)
+	s.reject(1)
+	s.archive(1)
 	s.produce("jobs", "=copied")
 	j := s.job(t.TempDir())
 	s.backUp(j.Dir)
 	s.produce("jobs", "=dead", "=waiting")
-	reject(2)
+	s.reject(2)
 	s.produce("events", "a=1")
 	done, err := s.backUpWhile(j, afterFirstMessage(t, j, func() {
-		reject(1)
-		archive(4)
+		s.reject(1)
+		s.archive(4)
 	}))
 	if must(t, err); done[1].Missed != 0 {
 		t.Errorf("got %+v, want no missed offsets", done[1])
 	}
 	d := restored(t, j.Dir)
-	if n, err := d.RequeueDead(d.ctx, "workers", "jobs", 0, 0, math.MaxInt64); n != 4 || err != nil {
-		t.Fatalf("requeued %d jobs (%v), want 4", n, err)
-	}
+	d.requeue(math.MaxInt64, 4)
 	d.wantMessages("jobs", "=copied =archived =dead =waiting")
+}
+
+func TestBackupHasJobsThatAreArchivedAndRequeuedWhileItRuns(t *testing.T) {
+	t.Parallel()
+	s := startBroker(t, "storage.retention-interval=100ms", "broker.shards=2")
+	s.create("events")
+	s.produce("events", "a=1")
+	s.create("jobs")
+	s.produce("jobs", "=twice", "=requeued", "=archived")
+	s.reject(3)
+	j := s.job(t.TempDir())
+	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() {
+		s.archive(3)
+		s.requeue(1, 1)
+		s.reject(1)
+		s.archive(4)
+		s.requeue(2, 1)
+	}))
+	must(t, err)
+	d := restored(t, j.Dir)
+	d.wantMessages("jobs", "=requeued")
+	if q, err := d.DescribeQueue(d.ctx, "workers"); err != nil || q[0].Ready != 1 {
+		t.Errorf("got %+v (%v), want the requeued job to be ready", q, err)
+	}
+	d.requeue(math.MaxInt64, 2)
+	d.wantMessages("jobs", "=requeued =archived =twice")
+}
+
+func TestRestoreKeepsTheArchivedJobsOfATopicThatDeletesUnfinishedJobs(t *testing.T) {
+	t.Parallel()
+	s, dir := startBroker(t), t.TempDir()
+	s.create("plain", "retention.unfinished=delete")
+	s.create("jobs", "retention.bytes=1MiB")
+	s.produce("jobs", "="+strings.Repeat("x", 600_000)) // over half of the limit, so it is archived but not deleted
+	s.reject(1)
+	processtest.Eventually(t, func() bool {
+		state, err := jobstate.Native(s.Admin, "jobs", 0, processtest.Patience).Export(s.ctx, "workers")
+		must(t, err)
+		return state.Archived == 1
+	})
+	s.alter("jobs", "retention.unfinished=delete")
+	s.backUp(dir)
+	done, err := s.job(dir, "jobs").Verify(s.ctx)
+	if must(t, err); !strings.Contains(done[0].Warning, "retention.unfinished=keep") {
+		t.Errorf("got %+v, want a warning about the changed setting", done)
+	}
+	d := restored(t, dir)
+	for topic, want := range map[string]string{"jobs": "keep", "plain": "delete"} {
+		described, err := d.DescribeTopic(d.ctx, topic)
+		must(t, err)
+		for _, c := range described.Config {
+			if c.Key == "retention.unfinished" && c.Value != want {
+				t.Errorf("topic %s has %s=%s, want %s", topic, c.Key, c.Value, want)
+			}
+		}
+	}
+	d.requeue(math.MaxInt64, 1)
 }
 
 func TestRestoreBringsBackNoDeletedKey(t *testing.T) {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 	}
 	t.Partitions = earlier.Partitions
 	from, archive := m.progress(t), s.archives[d.ID]
+	if s.outdated { // the earlier states of the jobs stay in effect
+		archive = nil
+	}
 	t.Partitions = slices.Clone(from.Partitions)
 	missed := from.Missed
 	for i, p := range d.Partitions {
@@ -47,12 +51,9 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 			file.DeadLetters = earlier.Partitions[i].DeadLetters
 		}
 		resumed := file.Records > 0
-		c, err := j.copyPartition(ctx, t, &p, compacts(cleanupSettings(d)))
+		c, err := j.copyPartition(ctx, t, &p, compacts(cleanupSettings(d)), archive)
 		if err == nil && c.lastGap > 0 && mayMissTombstones(d, &earlier, resumed, s.began) {
 			err = j.addMissedTombstones(ctx, t, p.Number, c.lastGap)
-		}
-		if err == nil && archive != nil && !s.outdated {
-			err = archive.addLate(ctx, p.Number, c)
 		}
 		if err != nil {
 			return nil, Summary{}, fmt.Errorf("partition %d: %w", i, err)
@@ -77,6 +78,8 @@ type partitionCopy struct {
 	missed   int64  // counts the lost offsets from the offset from on
 	lastGap  int64  // the last offset that has no record but comes after one, or 0
 	hasGap   bool   // in the offsets that were copied last
+
+	compacted bool
 }
 
 // lose notes that the offsets [base, next) can't be read.
@@ -95,13 +98,14 @@ func (c *partitionCopy) skipTo(offset int64) {
 	c.Next, c.hasGap = offset, c.hasGap || offset > c.Next
 }
 
-// copyPartition appends a partition's new records to its file.
-func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionDescription, compacted bool) (*partitionCopy, error) {
+// copyPartition appends a partition's new records to its file. The archive may be nil.
+func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionDescription, compacted bool,
+	archive *archiveCopy) (*partitionCopy, error) {
 	w, err := newWriter(t.file(j.Dir, int(p.Number)), &t.Partitions[p.Number])
 	if err != nil {
 		return nil, err
 	}
-	c := &partitionCopy{writer: w, from: w.Next, to: p.HighWatermark}
+	c := &partitionCopy{writer: w, from: w.Next, to: p.HighWatermark, compacted: compacted}
 	switch {
 	case p.Err != nil:
 		err = p.Err
@@ -114,32 +118,64 @@ func (j *Job) copyPartition(ctx context.Context, t *Topic, p *pulsemq.PartitionD
 		if c.lose(c.from, p.LogStartOffset); c.from < c.to {
 			err = j.copyRecords(ctx, c, t.Name, p.Number, max(c.from, p.LogStartOffset))
 		}
-		if c.skipTo(c.to); err == nil && compacted {
+		if c.skipTo(c.to); err == nil {
 			err = j.copyNewerValues(ctx, c, t.Name, p.Number)
+		}
+		if err == nil && archive != nil {
+			err = archive.addLate(ctx, p.Number, c, func() error { return j.copyRequeued(ctx, c, t.Name, p.Number) })
 		}
 	}
 	return c, errors.Join(err, w.close())
 }
 
 // copyNewerValues extends the copy of a compacted partition. Compaction may have removed a key's value in favor of
-// one after the planned end, and the backup would then lack that key. New transactions are left out.
+// one after the planned end, and the backup would then lack that key.
 func (j *Job) copyNewerValues(ctx context.Context, c *partitionCopy, topic string, number uint32) error {
-	for pass := 0; c.hasGap && pass < keyPassesMax; pass++ {
+	for pass := 0; c.compacted && c.hasGap && pass < keyPassesMax; pass++ {
 		d, err := j.describeTopic(ctx, topic)
-		more := cut{topic: topic, id: d.ID, number: number, floor: c.to, end: highWatermark(&d, int(number)), leftOut: c.LeftOut}
-		if err != nil || more.end <= c.to {
+		if err == nil {
+			err = j.extendCopy(ctx, c, &d, number)
+		}
+		if err != nil {
 			return err
 		}
-		if err := more.leaveOutLater(nil, j.cutReader(ctx)); err != nil {
-			return err
-		}
-		c.to, c.LeftOut, c.hasGap = more.end, more.leftOut, false
-		if err := j.copyRecords(ctx, c, topic, number, more.floor); err != nil {
-			return err
-		}
-		c.skipTo(c.to)
 	}
 	return nil
+}
+
+// copyRequeued extends a copy past all jobs that have been requeued so far. An open transaction can hide them.
+func (j *Job) copyRequeued(ctx context.Context, c *partitionCopy, topic string, number uint32) error {
+	describe := func() (pulsemq.TopicDescription, error) { return j.describeTopic(ctx, topic) }
+	d, err := describe()
+	if err != nil || int(number) >= len(d.Partitions) {
+		return err
+	}
+	p := &d.Partitions[number]
+	if err := cmp.Or(p.Err, awaitTransactions(p, j.Timeout, describe)); err != nil {
+		return err
+	}
+	if err := j.extendCopy(ctx, c, &d, number); err != nil {
+		return err
+	}
+	return j.copyNewerValues(ctx, c, topic, number)
+}
+
+// extendCopy continues a copy up to the end in a newer description. New transactions are left out.
+func (j *Job) extendCopy(ctx context.Context, c *partitionCopy, d *pulsemq.TopicDescription, number uint32) error {
+	from, end := c.to, highWatermark(d, int(number))
+	if c.hasGap = false; end <= from {
+		return nil
+	}
+	more := cut{topic: d.Name, id: d.ID, number: number, floor: max(from, d.Partitions[number].LogStartOffset),
+		end: end, leftOut: c.LeftOut}
+	if err := more.leaveOutLater(nil, j.cutReader(ctx)); err != nil {
+		return err
+	}
+	c.to, c.LeftOut = end, more.leftOut
+	c.lose(from, more.floor)
+	err := j.copyRecords(ctx, c, d.Name, number, more.floor)
+	c.skipTo(c.to)
+	return err
 }
 
 func (j *Job) copyRecords(ctx context.Context, c *partitionCopy, topic string, number uint32, from int64) (err error) {

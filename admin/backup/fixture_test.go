@@ -114,6 +114,39 @@ func (b *broker) addQueueGroup(topic, group string) {
 	must(b.t, err)
 }
 
+// reject makes the group "workers" reject the next jobs of the topic "jobs".
+func (b *broker) reject(jobs int) {
+	b.t.Helper()
+	worker, err := b.client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueOnDemand())
+	must(b.t, err)
+	for range jobs {
+		job, err := worker.Poll(b.ctx)
+		must(b.t, err)
+		must(b.t, job.Reject("invalid").Wait(b.ctx))
+	}
+	must(b.t, worker.Close(b.ctx))
+}
+
+// archive lets retention empty the topic "jobs", which moves its dead jobs to the archive.
+func (b *broker) archive(end int64) {
+	b.t.Helper()
+	b.alter("jobs", "retention.ms=1s")
+	processtest.Eventually(b.t, func() bool {
+		d, err := b.DescribeTopic(b.ctx, "jobs")
+		must(b.t, err)
+		return d.Partitions[0].LogStartOffset == end
+	})
+	b.alter("jobs", "retention.ms=1d")
+}
+
+// requeue requeues the dead jobs of the group "workers" below an offset, and checks their number.
+func (b *broker) requeue(below int64, want int) {
+	b.t.Helper()
+	if n, err := b.RequeueDead(b.ctx, "workers", "jobs", 0, 0, below); n != want || err != nil {
+		b.t.Fatalf("requeued %d jobs (%v), want %d", n, err, want)
+	}
+}
+
 func (b *broker) job(dir string, topics ...string) *Job {
 	return &Job{Client: b.client, Dir: dir, Topics: topics, Timeout: processtest.Patience}
 }

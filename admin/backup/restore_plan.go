@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // A backup's topics may come from different runs, so they can contradict each other. A restore and its dry run
@@ -19,9 +21,7 @@ func (m *Manifest) plan() {
 	slices.SortStableFunc(newestFirst, func(a, b *Topic) int { return b.Time.Compare(a.Time) })
 	dropReusedGroups(newestFirst)
 	for _, t := range m.Topics {
-		if len(t.Archived.Jobs) > 0 && t.Settings["retention.unfinished"] == "delete" {
-			t.warn("it has retention.unfinished=delete, so the broker will delete its archived dead jobs after the restore")
-		}
+		t.keepArchivedJobs()
 	}
 	targets := m.deadLetterTargets(newestFirst)
 	depths := map[*Topic]int{}
@@ -50,6 +50,15 @@ func (m *Manifest) plan() {
 		}
 	}
 	slices.SortStableFunc(m.Topics, func(a, b *Topic) int { return cmp.Or(rank[a]-rank[b], depth(a)-depth(b)) })
+}
+
+// keepArchivedJobs changes the setting that would delete a topic's archived jobs right after a restore, because their
+// new offsets are below the log start.
+func (t *Topic) keepArchivedJobs() {
+	if len(t.Archived.Jobs) > 0 && t.Settings[proto.TopicConfigRetentionUnfinished] == "delete" {
+		t.Settings[proto.TopicConfigRetentionUnfinished] = "keep"
+		t.warn("it gets retention.unfinished=keep instead of delete, which would delete its archived dead jobs; retry or discard them before you change it back")
+	}
 }
 
 // deadLetterTargets returns each topic's dead-letter topic in the backup. The result has no cycles.
