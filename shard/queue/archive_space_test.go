@@ -91,6 +91,23 @@ func TestARewriteOfTheArchiveWaitsForABackup(t *testing.T) {
 	wantArchived(n, 81, 81+61)
 }
 
+// An open console asks for the first page again and again.
+func TestARewriteOfTheArchiveWaitsForReadersForAtMostAnHour(t *testing.T) {
+	n, id, w, _ := mixedArchive(t)
+	endDead(w, proto.SettlementDiscard, 30, 50, 20)
+	poll := func(d time.Duration) {
+		for range d / (20 * time.Second) {
+			n.One(mail.Request{Kind: mail.RequestCopyJobs, Partition: id, LeaderEpoch: -1,
+				Body: &proto.ExportJobsRequest{Group: "g", Archive: true}})
+			pass(n, 20*time.Second)
+		}
+	}
+	poll(55 * time.Minute)
+	wantArchived(n, 0, 81)
+	poll(10 * time.Minute)
+	wantArchived(n, 81, 81+61)
+}
+
 func TestTheArchiveIsTrimmedIfARestartFollowsAReset(t *testing.T) {
 	n, id, _, _ := mixedArchive(t)
 	for _, group := range []string{"g", "other"} {

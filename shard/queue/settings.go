@@ -57,6 +57,9 @@ func (m *Shard) RefreshSettings() {
 				q.enqueue() // a full window may be compacted or made sparse now
 			}
 		}
+		if upgraded && p.archiver != nil {
+			p.archiver.logAdvanced() // archived jobs may expire now
+		}
 		if p.awaitsView {
 			p.Start()
 		}

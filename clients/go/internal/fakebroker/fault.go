@@ -17,6 +17,8 @@ type Fault struct {
 	Reject      *proto.Error // return this error without executing it
 	Disown      *proto.Error // execute it, but return this error
 	CorruptCRC  bool         // FETCH and DELIVER: flip a bit in the records
+
+	Respond proto.Message // execute it, but return this response
 }
 
 // SetFault installs f to choose the fault for each request except HELLO, on every node. f is called

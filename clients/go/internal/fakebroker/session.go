@@ -117,6 +117,8 @@ func (s *session) serve(id uint64, request proto.Message) bool {
 	}
 	if fault.Disown != nil {
 		response = fault.Disown
+	} else if fault.Respond != nil {
+		response = fault.Respond
 	}
 	switch {
 	case fault.DropAfter:
