@@ -40,10 +40,22 @@ type NodeSample struct {
 
 	SeedsIncomplete bool `metric:"pulsemq_seeds_incomplete 1 if the cluster has other nodes, but this node's cluster.seeds lists none of them."`
 
+	QueueSettingsNearLimit bool `metric:"pulsemq_queue_settings_near_limit 1 if at least 1,600 queue groups have their own settings or are paused, including deleted groups."`
+
 	ReplicationNanos int64 `metric:"pulsemq_replication_busy_seconds_total Time that the busiest replication thread spent working. 0 on a standalone broker."`
 
 	ShardStalledNanos       int64 `metric:"pulsemq_shard_stalled_seconds Longest time since a shard was last responsive. Up to 1 is normal. A stalled shard's other metrics keep their last values."`
 	ReplicationStalledNanos int64 `metric:"pulsemq_replication_stalled_seconds Longest time since a replication thread was last responsive. 0 on a standalone broker."`
+}
+
+// QueueSettingsNearLimit reports whether queue groups use 80% of the room for their settings.
+func QueueSettingsNearLimit(view core.View) bool {
+	groups := 0
+	view.QueueGroups(func(*core.QueueGroup) bool {
+		groups++
+		return true
+	})
+	return groups >= core.QueueGroupsConfiguredMax/5*4
 }
 
 // SecuritySample holds the security counters that are kept outside the reactors.

@@ -399,6 +399,13 @@ var Table = []*Alert{down, {
 	when:    positive("pulsemq_group_limit_reached"),
 	detail:  func(v []float64) string { return core.GroupLimit(v[0]).String() },
 }, {
+	Name: "GroupSettingsLimit", Severity: Watch, Scope: Cluster, Page: "limits.md",
+	Summary: "The cluster is running out of room for queue group settings",
+	Meaning: "at least 1,600 queue groups have their own settings or are paused, and only 2,000 can have settings",
+	Check:   "Settings are kept when their group is deleted. `pulsectl queue config` lists all of them, and `pulsectl queue list` shows the groups that exist.",
+	Next:    "List the settings with `pulsectl queue config`. Remove those of groups that will not return with `pulsectl queue alter GROUP --unset KEY`.",
+	when:    positive("pulsemq_queue_settings_near_limit"),
+}, {
 	Name: "GroupBlocked", Severity: Watch, Scope: Group, Page: "concepts/transactions.md",
 	Summary: "Group %s is blocked by a transaction",
 	Meaning: "an open transaction has kept messages from the group for more than a minute",

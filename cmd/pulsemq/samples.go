@@ -113,6 +113,7 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level
+	sample.QueueSettingsNearLimit = admin.QueueSettingsNearLimit(s.node.Views.Load())
 	sample.ShardStalledNanos = int64(s.node.Stalled())
 	if s.nodes != nil {
 		sample.ReplicationNanos, sample.ReplicationStalledNanos = int64(s.nodes.Busy()), int64(s.nodes.Stalled())

@@ -342,6 +342,14 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has reached a limit"
           description: "The group had no room for a consumer, a longer subscription or new assignments in the last 5 minutes. Depending on the limit, split the group, finalize the upgrade, delete unused consumer groups or raise memory.limit. Then restart the consumers that were rejected or are missing topics."
+      - alert: PulseMQGroupSettingsLimit
+        expr: |
+          sum by (job) (pulsemq_queue_settings_near_limit) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster is running out of room for queue group settings"
+          description: "At least 1,600 queue groups have their own settings or are paused, and only 2,000 can have settings. List the settings with `pulsectl queue config`. Remove those of groups that will not return with `pulsectl queue alter GROUP --unset KEY`."
       - alert: PulseMQGroupBlocked
         expr: |
           max by (job, group) (pulsemq_group_blocked_seconds{group!~"dlq-replay\\..*"}) > 60

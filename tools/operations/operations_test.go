@@ -125,6 +125,7 @@ var scenarios = map[string][]series{
 	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
 	"MirrorProblem":        {steady("topic_mirror_problem_partitions", "topic=t", 1)},
 	"QueueWithoutGroup":    {steady("topic_partitions_without_queue_group", "topic=t", 1)},
+	"GroupSettingsLimit":   {steady("queue_settings_near_limit", "", 1)},
 	"GroupSkipsTopics":     {steady("group_topics_left_out", "", 1)},
 	"GroupAtLimit":         {steady("group_limit_reached", "group=g", 2)},
 	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
