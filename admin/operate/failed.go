@@ -11,6 +11,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
 // The stores of failed jobs.
@@ -126,10 +127,28 @@ func (f FailedJobs) filtersBy(name string) bool {
 	return slices.ContainsFunc(f.Filters, func(filter DeadLetterFilter) bool { return filter.name == name })
 }
 
+// checkFilters rejects the filters that no failed job can match.
+func (f FailedJobs) checkFilters() error {
+	var reasons []string
+	for r := window.Reason(1); r.Valid(); r++ {
+		reasons = append(reasons, r.String())
+	}
+	for _, filter := range f.Filters {
+		switch {
+		case filter.name == "state":
+			return Inputf("failed jobs have no state filter; for replayed or discarded dead letters, use pulsectl dlq peek")
+		case filter.name == "reason" && !slices.Contains(reasons, filter.value):
+			return Inputf("%.64q is not a reason; it must be one of: %s. To match a worker's error, filter by text",
+				filter.value, strings.Join(reasons, ", "))
+		}
+	}
+	return nil
+}
+
 // locate returns the partitions and the dead-letter topics that may have selected jobs.
 func (f FailedJobs) locate(ctx context.Context, a *pulsemq.Admin) (dead []pulsemq.QueuePartition, topics []string, _ error) {
-	if f.filtersBy("state") {
-		return nil, nil, Inputf("failed jobs have no state filter; for replayed or discarded dead letters, use pulsectl dlq peek")
+	if err := f.checkFilters(); err != nil {
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
