@@ -61,7 +61,7 @@ func TestFailedJobsArePagedAndChangedByGroup(t *testing.T) {
 	fail(operate.StoreDeadLetterTopic)
 	check("g")
 
-	for _, query := range []string{"after=x", "job=t", "filter=state=replayed"} {
+	for _, query := range []string{"after=x", "job=t", "filter=state=replayed", "filter=reason=timeout"} {
 		u.expect("GET /groups/g/failed?"+query, "422")
 	}
 	u.expect("GET /groups/typo/failed", "404")
@@ -97,5 +97,7 @@ func TestRetriedDeadLettersDisplaceNoOtherMessages(t *testing.T) {
 		}
 	}
 	u.expect(`PATCH /topics/t {"set":{"cleanup.policy":"compact,delete"}}`, "200")
+	u.expect(`POST /topics/t/messages {"messages":[{"value":"b","key":"`+strings.Repeat("k", 300_000)+`"}]}`, "200")
+	u.expect(`POST /dead-letters/dead/replay {}`, `200 .*"records":0,.*"blocked":1,"problem":".*newer value`)
 	u.expect(retry, `422 .*newer value.*changed 0 jobs`)
 }

@@ -41,7 +41,7 @@ type ReplayOptions struct {
 	// PassedOver is called for messages that are corrupt or have been deleted. It may be nil.
 	PassedOver func(error)
 
-	guard *retryGuard // may be nil
+	noWait bool // a full queue blocks messages at once, even if it has workers
 }
 
 // Replayed is what a replay has done, or would do.
@@ -62,6 +62,7 @@ type Replayed struct {
 
 	Rejected   []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. They count as blocked."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
+	Problem    string         `json:"problem,omitempty" doc:"Why a message is blocked, if it would make retention or compaction delete other messages. Dry runs only."`
 }
 
 // Replay is one pass over a dead-letter topic.
@@ -79,8 +80,20 @@ type Replay struct {
 	passed      atomic.Int64 // messages processed
 	begun       time.Time
 
-	round      map[int64]*pulsemq.Message // by offset; the messages are nil if they are to be discarded
-	roundBytes int
+	round         []roundLetter // in offset order
+	roundBytes    int64
+	roundBytesMax int64
+
+	keys   map[uint64]bool // the hashes of the keys that are looked for in compacted topics
+	checks int             // counts the calls of admit
+}
+
+// roundLetter is a dead letter that is about to be sent or discarded.
+type roundLetter struct {
+	offset  int64            // in the dead-letter topic
+	message *pulsemq.Message // nil if it is to be discarded
+	job     JobRef           // where it failed
+	repeat  bool             // it has been replayed before
 }
 
 // NewReplay prepares a replay of the messages that are in the topic now.
@@ -89,7 +102,7 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 		return nil, Inputf("cannot replay dead-letter topic %s into itself", o.To)
 	}
 	r := &Replay{options: o, client: client, topics: map[string]int{}, destinations: map[string]*destination{},
-		round: map[int64]*pulsemq.Message{}, done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
+		roundBytesMax: replayRoundBytesMax, done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
 			Targets: []ReplayTarget{}, Executed: o.Execute}}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
@@ -170,18 +183,27 @@ func (r *Replay) runPartition(ctx context.Context, s *DeadLetterStates) (err err
 		r.passed.Add(1)
 		blocked := r.done.Blocked
 		err = r.add(ctx, s, l)
-		if r.done.Blocked > blocked && r.options.Execute && !s.canMark {
-			return false // an offset cannot record progress past a message that is still waiting
-		}
-		if err == nil && (len(r.round) >= size || r.roundBytes >= replayRoundBytesMax) {
+		if err == nil && (len(r.round) >= size || r.roundBytes >= r.roundBytesMax) {
 			err = r.finishRound(ctx, s)
 		}
-		return err == nil
+		return err == nil && (r.done.Blocked == blocked || !r.stopsAtBlocked(s))
 	})
 	if err = cmp.Or(err, readErr); err != nil {
 		return err
 	}
 	return r.finishRound(ctx, s)
+}
+
+// stopsAtBlocked reports whether the progress is stored as an offset, which can't pass a waiting message.
+func (r *Replay) stopsAtBlocked(s *DeadLetterStates) bool { return r.options.Execute && !s.canMark }
+
+// block counts a dead letter that its destination can't take, and returns the reason as an error.
+func (r *Replay) block(destination string, partition uint32, offset int64, why string) error {
+	err := fmt.Errorf("the message at offset %d of partition %d %s", offset, partition, why)
+	r.done.Blocked++
+	r.destinations[destination].blocked++
+	r.blockedBy = cmp.Or(r.blockedBy, err)
+	return err
 }
 
 // add puts a message into the round, or counts why it is skipped.
@@ -199,35 +221,46 @@ func (r *Replay) add(ctx context.Context, s *DeadLetterStates, l *DeadLetter) er
 	case !matches:
 		r.done.Filtered++
 	case o.Discard:
-		r.round[l.Offset] = nil
+		r.round = append(r.round, roundLetter{offset: l.Offset})
 	default:
 		m, err := r.message(ctx, l)
 		if m == nil {
 			return err
 		}
-		if l.State == pulsemq.DeadLetterReplayed {
-			r.done.Repeats++
-		}
-		r.round[l.Offset] = m
-		r.roundBytes += recordBytes(l.Record)
+		p := &l.Provenance
+		r.round = append(r.round, roundLetter{l.Offset, m, JobRef{p.Topic, p.Partition, p.Offset}, l.State == pulsemq.DeadLetterReplayed})
+		r.roundBytes += int64(recordBytes(l.Record))
 	}
 	return nil
 }
 
-// finishRound sends or discards the round's messages. Once it has begun, it ignores cancellation, so that the
-// outcome is known.
+// finishRound sends or discards the round's messages. It splits the round if a destination is short of room.
 func (r *Replay) finishRound(ctx context.Context, s *DeadLetterStates) (err error) {
-	if len(r.round) == 0 {
-		return nil
+	rest := r.round
+	if r.round, r.roundBytes = nil, 0; len(rest) > 0 && r.options.Execute {
+		err = r.pace(ctx)
 	}
-	defer clear(r.round)
-	r.roundBytes = 0
-	o, offsets := &r.options, slices.Sorted(maps.Keys(r.round))
-	if o.Execute {
-		if err := r.pace(ctx); err != nil {
-			return err
+	for err == nil && len(rest) > 0 {
+		letters := rest
+		if rest = nil; !r.options.Discard {
+			letters, rest, err = r.admit(ctx, s, letters)
+		}
+		if len(letters) > 0 {
+			err = r.apply(ctx, s, letters)
 		}
 	}
+	return err
+}
+
+// apply sends or discards some letters. It ignores cancellation, so that the outcome is known.
+func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []roundLetter) (err error) {
+	messages := map[int64]*pulsemq.Message{}
+	for _, l := range letters {
+		if messages[l.offset] = l.message; l.repeat {
+			r.done.Repeats++
+		}
+	}
+	o, offsets := &r.options, slices.Sorted(maps.Keys(messages))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Timeout)
 	defer cancel()
 	switch {
@@ -235,17 +268,17 @@ func (r *Replay) finishRound(ctx context.Context, s *DeadLetterStates) (err erro
 		return r.discard(ctx, s, offsets)
 	case !o.Execute:
 	case s.canMark:
-		offsets, err = r.client.Admin().ReplayDeadLettersAs(ctx, o.Topic, s.partition, r.round, o.Again)
+		offsets, err = r.client.Admin().ReplayDeadLettersAs(ctx, o.Topic, s.partition, messages, o.Again)
 	default:
-		err = r.sendAndCommit(ctx, s, offsets)
+		err = r.sendAndCommit(ctx, s, letters)
 	}
 	if err != nil {
 		return err
 	}
 	r.done.Records += int64(len(offsets))
-	r.done.Before += int64(len(r.round) - len(offsets)) // another replay was faster
+	r.done.Before += int64(len(letters) - len(offsets)) // another replay was faster
 	for _, offset := range offsets {
-		r.destinations[r.round[offset].Topic].records++
+		r.destinations[messages[offset].Topic].records++
 	}
 	return nil
 }
@@ -266,14 +299,14 @@ func (r *Replay) discard(ctx context.Context, s *DeadLetterStates, offsets []int
 
 // sendAndCommit sends a round below feature level 9, and then commits its end as the offset of the replay's
 // group. A replay that is killed in between sends the round again.
-func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, offsets []int64) error {
+func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, letters []roundLetter) error {
 	producer, err := r.client.NewProducer()
 	if err != nil {
 		return err
 	}
-	errs := make([]error, len(offsets))
-	for i := 0; i < len(offsets) && err == nil; i++ {
-		err = producer.SendAsync(ctx, r.round[offsets[i]], func(_ pulsemq.Result, err error) { errs[i] = err })
+	errs := make([]error, len(letters))
+	for i := 0; i < len(letters) && err == nil; i++ {
+		err = producer.SendAsync(ctx, letters[i].message, func(_ pulsemq.Result, err error) { errs[i] = err })
 	}
 	if err := errors.Join(err, producer.Close(ctx)); err != nil {
 		return err
@@ -281,7 +314,7 @@ func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, offsets
 	if err := cmp.Or(errs...); err != nil || r.options.Again {
 		return err
 	}
-	next := map[uint32]int64{s.partition: offsets[len(offsets)-1] + 1}
+	next := map[uint32]int64{s.partition: letters[len(letters)-1].offset + 1}
 	if err := r.client.Admin().SeekGroup(ctx, r.done.Group, s.topic, next, false); err != nil {
 		return fmt.Errorf("save the replay's progress: %w", err)
 	}
@@ -292,10 +325,15 @@ func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, offsets
 func (r *Replay) pace(ctx context.Context) error {
 	if r.options.Rate > 0 {
 		due := time.Duration(float64(r.done.Records) / float64(r.options.Rate) * float64(time.Second))
-		select {
-		case <-time.After(time.Until(r.begun.Add(due))):
-		case <-ctx.Done():
-		}
+		return sleep(ctx, time.Until(r.begun.Add(due)))
+	}
+	return ctx.Err()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 	return ctx.Err()
 }

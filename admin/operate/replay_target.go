@@ -35,7 +35,15 @@ type destination struct {
 	bytesMax  core.Size // its max.message.bytes
 	allGroups bool
 	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
+
+	compacted bool
+	sizeLimit int64
+	guards    map[uint32]*partitionGuard // by partition
+	groups    []pulsemq.GroupListing     // its queue groups; nil until a guard needs them
 }
+
+// guarded reports whether a write to the topic can delete other messages.
+func (d *destination) guarded() bool { return d.compacted || d.sizeLimit > 0 }
 
 // message returns the message that replays a dead letter, or nil if it is blocked.
 func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, error) {
@@ -47,10 +55,7 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 		return nil, err
 	}
 	block := func(format string, args ...any) (*pulsemq.Message, error) {
-		r.done.Blocked++
-		to.blocked++
-		r.blockedBy = cmp.Or(r.blockedBy,
-			fmt.Errorf("the message at offset %d of partition %d %s", l.Offset, l.Partition, fmt.Sprintf(format, args...)))
+		_ = r.block(m.Topic, l.Partition, l.Offset, fmt.Sprintf(format, args...))
 		return nil, nil
 	}
 	trusted := !to.foreign
@@ -95,15 +100,14 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 			m.ID = l.ID()
 		}
 	}
-	if o.guard != nil {
-		if objection, err := o.guard.admit(ctx, m, p.Partition); err != nil {
-			return nil, err
-		} else if objection != "" {
-			return block("%s", objection)
-		}
-	}
-	if o.To == "" && int64(p.Partition) < int64(partitions) {
+	switch {
+	case o.To == "" && int64(p.Partition) < int64(partitions):
 		m.Partition = pulsemq.PartitionNumber(p.Partition)
+	case !to.guarded(): // only a guard has to know the partition in advance
+	case m.Key != nil:
+		m.Partition = pulsemq.PartitionNumber(proto.PartitionForKey(m.Key, uint32(partitions)))
+	default:
+		m.Partition = pulsemq.PartitionNumber(uint32(l.Offset % int64(partitions)))
 	}
 	return m, nil
 }
@@ -165,7 +169,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 		defer cancel()
 		d, err := r.client.Admin().DescribeTopic(ctx, topic)
-		if err != nil && r.options.To != "" { // only the size limit is missing, and the broker enforces it
+		if err != nil && r.options.To != "" { // the caller may be allowed only to write to it
 			r.destinations[topic] = to
 			return to, nil
 		} else if err != nil {
@@ -174,6 +178,10 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		if to.bytesMax, err = core.ParseSize(settingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
 			return nil, fmt.Errorf("read max.message.bytes of topic %s: %w", topic, err)
 		}
+		if limit := retentionBytes(&d); limit > 0 { // a transaction that fills the queue by itself could never commit
+			r.roundBytesMax = min(r.roundBytesMax, limit/4)
+		}
+		to.compacted, to.sizeLimit, to.guards = isCompacted(&d), sizeLimit(&d), map[uint32]*partitionGuard{}
 		if r.options.To == "" {
 			to.foreign = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)

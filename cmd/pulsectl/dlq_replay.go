@@ -37,6 +37,10 @@ whole topic, so they receive it too. A message stays waiting if its topic or que
 is gone, or if neither of them uses this dead-letter topic. The replay sends the other
 messages, and then exits with an error.
 
+A message also stays waiting if it would replace a newer value or an unfinished job in a
+compacted topic, or if retention.bytes could delete unfinished jobs. In a full queue, the
+replay waits for the workers, until they have made no progress for --timeout.
+
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,
 every queue group receives them and their IDs are removed. Below feature level 5, this
 always happens.
@@ -171,6 +175,9 @@ func replaySummary(done *operate.Replayed) string {
 	if done.Blocked > 0 {
 		fmt.Fprintf(&b, "Skipped %s whose topic or queue group cannot take them. They stay waiting.\n",
 			counted(done.Blocked, "message"))
+	}
+	if done.Problem != "" {
+		fmt.Fprintf(&b, "Warning: %s\n", printable(done.Problem))
 	}
 	if done.Filtered > 0 {
 		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",

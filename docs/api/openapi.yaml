@@ -3298,6 +3298,9 @@ components:
         incomplete:
           description: Why some groups may be missing from targets.
           type: string
+        problem:
+          description: Why a message is blocked, if it would make retention or compaction delete other messages. Dry runs only.
+          type: string
         records:
           format: int64
           type: integer

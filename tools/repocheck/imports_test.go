@@ -146,7 +146,7 @@ var dirRules = []dirRule{
 	{"admin/words", nil, nil},
 	{"admin/console", nil, nil},
 	{"admin/alert", []string{"core", "admin/history", "admin/report", "admin/words"}, nil},
-	{"admin/operate", []string{"core", "proto", "clients/go", "shard/queue/deadletter", "shard/queue/window",
+	{"admin/operate", []string{"core", "proto", "clients/go", "admin/jobstate", "shard/queue/deadletter", "shard/queue/window",
 		"admin/alert", "admin/report", "admin/words"}, nil},
 	{"admin/jobstate", []string{"core", "proto", "clients/go", "shard/queue/deadletter"}, nil},
 	{"admin/backup", []string{"core", "proto", "clients/go", "admin/jobstate", "admin/operate",

@@ -1018,6 +1018,7 @@ export interface Replayed {
   foreign: number;
   group: string;
   incomplete?: string;
+  problem?: string;
   records: number;
   refused?: ReplayTarget[];
   repeats?: number;

@@ -1,0 +1,189 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/jobstate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// transactionPollTime is how often a replay checks whether a transaction has ended.
+const transactionPollTime = 20 * time.Millisecond
+
+// partitionGuard keeps a replay from deleting other messages in one partition of its destination. The broker checks
+// that for archived jobs, but it treats a replay like any other write (ADR 147).
+type partitionGuard struct {
+	replay *Replay
+	to     *destination
+	topic  string
+	number uint32
+	room   partitionRoom
+	keys   partitionKeys
+}
+
+// guardOf returns the guard of a message's partition, or nil if the topic needs none.
+func (r *Replay) guardOf(m *pulsemq.Message) *partitionGuard {
+	to := r.destinations[m.Topic]
+	if !to.guarded() {
+		return nil
+	}
+	number, _ := m.Partition.Number()
+	if to.guards[number] == nil {
+		to.guards[number] = &partitionGuard{replay: r, to: to, topic: m.Topic, number: number}
+	}
+	return to.guards[number]
+}
+
+// admit returns the first letters of a round that are safe to send together, and those that it has not checked.
+// It counts the others as blocked.
+func (r *Replay) admit(ctx context.Context, s *DeadLetterStates, round []roundLetter) (admitted, rest []roundLetter, _ error) {
+	if err := r.collectKeys(ctx, s, round); err != nil {
+		return nil, nil, err
+	}
+	r.checks++
+	for i, l := range round {
+		objection, err := "", error(nil)
+		if g := r.guardOf(l.message); g != nil {
+			// A measurement has to include the admitted letters, and a long read would make their checks outdated.
+			if len(admitted) > 0 && (g.mustMeasure(l.message) || g.to.compacted && l.message.Key != nil && g.keys.values == nil) {
+				return admitted, round[i:], nil
+			}
+			if objection, err = g.admit(ctx, &l); err != nil {
+				return nil, nil, fmt.Errorf("check partition %d of topic %s: %w", g.number, g.topic, err)
+			}
+		}
+		if objection == "" {
+			admitted = append(admitted, l)
+			continue
+		}
+		if why := r.block(l.message.Topic, s.partition, l.offset, objection); r.done.Problem == "" && !r.options.Execute {
+			r.done.Problem = why.Error()
+		}
+		if r.stopsAtBlocked(s) {
+			break
+		}
+	}
+	return admitted, nil, nil
+}
+
+// admit counts a letter as sent, or returns why it must not be.
+func (g *partitionGuard) admit(ctx context.Context, l *roundLetter) (objection string, err error) {
+	if objection, err = g.checkRoom(ctx, l.message); objection == "" && err == nil {
+		objection, err = g.claimKey(ctx, l)
+	}
+	if objection == "" && g.to.sizeLimit > 0 {
+		g.room.backlog += int64(batchBytes(l.message))
+	}
+	return objection, err
+}
+
+// describe returns the partition once its open transactions have ended, which include the replay's last round.
+func (g *partitionGuard) describe(ctx context.Context) (*pulsemq.PartitionDescription, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
+	defer cancel()
+	for end := int64(math.MaxInt64); ; {
+		partitions, err := partitionsOf(ctx, g.replay.client.Admin(), g.topic, int64(g.number))
+		if err != nil {
+			return nil, err
+		}
+		p := &partitions[0]
+		if end = min(end, p.ActualHighWatermark); p.Err != nil || p.HighWatermark >= end {
+			return p, p.Err
+		}
+		if err := sleep(ctx, transactionPollTime); err != nil {
+			return nil, fmt.Errorf("wait for the open transaction at offset %d: %w", p.HighWatermark, err)
+		}
+	}
+}
+
+// groupProgress is how far a queue group has come in a partition.
+type groupProgress struct {
+	pulsemq.GroupListing
+	oldest int64           // no earlier message is an unfinished job
+	state  *jobstate.State // nil if it is not needed or can't be read
+}
+
+// mayNeed reports whether the group has a job at an offset, or has yet to reach it.
+func (p *groupProgress) mayNeed(offset int64) bool {
+	if p.state == nil {
+		return offset >= p.oldest
+	}
+	for _, l := range p.state.Levels {
+		if offset >= l.Next {
+			return true
+		}
+	}
+	return p.state.Lists(offset, offset+1)
+}
+
+// groups returns the partition's queue groups that the caller may see.
+func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err error) {
+	a, timeout := g.replay.client.Admin(), g.replay.options.Timeout
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if g.to.groups == nil {
+		if g.to.groups, err = QueueGroups(ctx, a); err != nil {
+			return nil, err
+		}
+	}
+	described, errs := inParallel(g.to.groups, func(l pulsemq.GroupListing) ([]pulsemq.QueuePartition, error) {
+		return a.DescribeQueueIn(ctx, l.Group, g.topic)
+	})
+	consuming := []pulsemq.GroupListing{}
+	for i, l := range g.to.groups {
+		if errs[i] != nil && !errors.Is(errs[i], pulsemq.ErrUnknownGroup) && !errors.Is(errs[i], pulsemq.ErrNotAllowed) {
+			return nil, errs[i]
+		}
+		if len(described[i]) > 0 {
+			consuming = append(consuming, l)
+		}
+		for _, q := range described[i] {
+			if q.Partition != g.number {
+				continue
+			}
+			p, err := groupProgress{GroupListing: l, oldest: q.LowOffset}, q.Err
+			if err == nil && (q.Dead > 0 || g.to.compacted) {
+				p.state, err = jobstate.Native(a, g.topic, g.number, timeout).Export(ctx, l.Group)
+			}
+			if p.state != nil {
+				p.oldest = p.state.Start() // LowOffset also covers archived jobs, which retention can't delete
+			} else if err != nil && !errors.Is(err, pulsemq.ErrNotAllowed) && !errors.Is(err, pulsemq.ErrUnknownCommand) {
+				return nil, err
+			}
+			all = append(all, p)
+		}
+	}
+	g.to.groups = consuming
+	return all, nil
+}
+
+func isCompacted(d *pulsemq.TopicDescription) bool {
+	return strings.Contains(settingOf(d, proto.TopicConfigCleanupPolicy), "compact")
+}
+
+// retentionBytes returns 0 if a topic has no size limit.
+func retentionBytes(d *pulsemq.TopicDescription) int64 {
+	size, err := core.ParseSize(settingOf(d, proto.TopicConfigRetentionBytes))
+	if err != nil || size < 0 || size == math.MaxInt64 {
+		return 0
+	}
+	return int64(size)
+}
+
+// RequeueCaveat returns why the broker might not requeue all of a topic's archived jobs, or "".
+func RequeueCaveat(d *pulsemq.TopicDescription) string {
+	switch {
+	case isCompacted(d):
+		return fmt.Sprintf("topic %s is compacted, so an archived job stays dead if its key has a newer value", d.Name)
+	case retentionBytes(d) > 0:
+		return fmt.Sprintf("topic %s has retention.bytes, so archived jobs that don't fit stay dead until you try again", d.Name)
+	}
+	return ""
+}

@@ -1,0 +1,222 @@
+package operate
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// guardedQueue is the queue "jobs" on a real broker. It has one partition and the dead-letter topic "jobs.dead".
+type guardedQueue struct {
+	t      *testing.T
+	ctx    context.Context
+	node   *processtest.Node
+	client *pulsemq.Client
+}
+
+func newGuardedQueue(t *testing.T) *guardedQueue {
+	t.Parallel()
+	n := processtest.Start(t, "broker.shards=2", "storage.retention-interval=100ms")
+	q := &guardedQueue{t, processtest.Context(t), n, n.Connect()}
+	_, err := q.client.Admin().CreateQueue(q.ctx, pulsemq.QueueSpec{Name: "jobs", Partitions: 1})
+	processtest.Must(t, err)
+	q.set("retention.unfinished", "keep")
+	return q
+}
+
+func (q *guardedQueue) set(key, value string) {
+	_, err := q.client.Admin().AlterTopic(q.ctx, "jobs", pulsemq.TopicChange{Set: map[string]string{key: value}})
+	processtest.Must(q.t, err)
+}
+
+// send stores messages of the form KEY=VALUE. A key alone is a tombstone.
+func (q *guardedQueue) send(topic string, messages ...string) {
+	producer, err := q.client.NewProducer()
+	processtest.Must(q.t, err)
+	for _, m := range messages {
+		key, value, _ := strings.Cut(m, "=")
+		_, err := producer.Send(q.ctx, &pulsemq.Message{Topic: topic, Key: []byte(key), Value: append([]byte(nil), value...)})
+		processtest.Must(q.t, err)
+	}
+	processtest.Must(q.t, producer.Close(q.ctx))
+}
+
+// sendLarge stores jobs of which two fit in three quarters of a MiB.
+func (q *guardedQueue) sendLarge(jobs int) {
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 300_000)
+	for range jobs {
+		_, _ = random.Read(value)
+		q.send("jobs", "k="+string(value))
+	}
+}
+
+func (q *guardedQueue) worker(group string) *pulsemq.QueueConsumer {
+	worker, err := q.client.NewQueueConsumer(group, pulsemq.QueueTopics("jobs"), pulsemq.QueueOnDemand())
+	processtest.Must(q.t, err)
+	return worker
+}
+
+// work rejects a group's next jobs, and then acks some. It returns the keys of the acked ones.
+func (q *guardedQueue) work(group string, rejects, acks int) (keys string) {
+	worker := q.worker(group)
+	for i := range rejects + acks {
+		job, err := worker.Poll(q.ctx)
+		if processtest.Must(q.t, err); i < rejects {
+			processtest.Must(q.t, job.Reject("no").Wait(q.ctx))
+		} else {
+			keys += string(job.Key)
+			processtest.Must(q.t, job.Ack().Wait(q.ctx))
+		}
+	}
+	processtest.Must(q.t, worker.Close(q.ctx))
+	processtest.Eventually(q.t, func() bool {
+		partitions, err := q.client.Admin().DescribeQueue(q.ctx, group)
+		processtest.Must(q.t, err)
+		return partitions[0].Dying == 0
+	})
+	return keys
+}
+
+// empty lets retention delete all messages, which moves dead jobs to the archive.
+func (q *guardedQueue) empty() {
+	q.set("retention.ms", "1s")
+	processtest.Eventually(q.t, func() bool {
+		p, err := partitionsOf(q.ctx, q.client.Admin(), "jobs", 0)
+		processtest.Must(q.t, err)
+		return p[0].LogStartOffset == p[0].HighWatermark
+	})
+	q.set("retention.ms", "1d")
+}
+
+func (q *guardedQueue) replay(flags, want string) {
+	q.t.Helper()
+	q.node.Ctl.Expect("dlq replay jobs.dead "+flags, want)
+}
+
+func TestAReplayStopsBeforeRetentionWouldDeleteJobs(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(5)
+	q.send("jobs", strings.Fields(strings.Repeat("small=1 ", 20))...) // these lower the average size
+	q.work("jobs", 5, 20)
+	q.set("retention.bytes", "1MiB")
+	q.replay("", `0 (?s).*Would replay 2 .*Skipped 3 .*Warning: .*retention.bytes`)
+	q.replay("--execute", `1 (?s).*retention.bytes.*group "jobs".*2 messages replayed so far`)
+	q.replay("--execute", `1 (?s).*retention.bytes.*0 messages replayed so far`)
+	q.replay("--execute --to jobs", `1 (?s).*retention.bytes.*0 messages replayed so far`)
+	q.work("jobs", 0, 2)
+	q.replay("--execute", `1 (?s).*2 messages replayed so far`)
+
+	q.node.Ctl.Expect("topic create review --partitions 1 --config retention.bytes=1MiB", "0")
+	q.replay("--execute --again --to review", `0 (?s).*Replayed 5 `) // that topic has no jobs
+}
+
+func TestAReplayWaitsForWorkersThatMakeProgress(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(5)
+	q.work("jobs", 5, 0)
+	q.set("retention.bytes", "1MiB")
+	q.send("jobs", "first=1")
+	worker := q.worker("jobs")
+	job, err := worker.Poll(q.ctx)
+	processtest.Must(t, err)
+	q.replay("", `0 (?s).*Would replay 5 `)
+	cmd := q.node.Ctl.Command("dlq", "replay", "jobs.dead", "--execute", "--timeout", processtest.Patience.String())
+	processtest.Must(t, cmd.Start())
+	processtest.Eventually(t, func() bool { return countDeadLetters(t, q.client, pulsemq.DeadLetterReplayed) >= 2 })
+	for i := range 5 {
+		if sent := countDeadLetters(t, q.client, pulsemq.DeadLetterReplayed); sent > max(2, i+1) {
+			t.Errorf("%d jobs were replayed before ack %d, want at most 2 unfinished ones", sent, i)
+		}
+		processtest.Must(t, job.Ack().Wait(q.ctx))
+		job, err = worker.Poll(q.ctx)
+		processtest.Must(t, err)
+	}
+	processtest.Must(t, job.Ack().Wait(q.ctx))
+	processtest.Must(t, cmd.Wait())
+	processtest.Must(t, worker.Close(q.ctx))
+}
+
+func TestAReplayFitsItsTransactionsInAQueueThatRejectsProducers(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(6)
+	q.work("jobs", 6, 0)
+	q.set("retention.unfinished", "reject-producers")
+	q.set("retention.bytes", "1MiB")
+	cmd := q.node.Ctl.Command("dlq", "replay", "jobs.dead", "--execute", "--timeout", processtest.Patience.String())
+	processtest.Must(t, cmd.Start())
+	q.work("jobs", 0, 6)
+	processtest.Must(t, cmd.Wait())
+}
+
+func TestAReplayLeavesRoomForDeadJobsUnlessTheyAreArchived(t *testing.T) {
+	for store, want := range map[string]string{StoreQueue: `1 (?s).*retention.bytes`, StoreArchive: `0 (?s).*Replayed 2 `} {
+		t.Run(store, func(t *testing.T) {
+			q := newGuardedQueue(t)
+			q.set("dead.letter.topic", "")
+			q.send("jobs", "dead=1")
+			if q.work("jobs", 1, 0); store == StoreArchive {
+				q.empty()
+			} else {
+				q.set("retention.unfinished", "delete") // this keeps the job out of the archive
+			}
+			q.set("dead.letter.topic", "jobs.dead")
+			q.sendLarge(2)
+			q.work("jobs", 2, 0)
+			q.set("retention.bytes", "1MiB")
+			q.replay("--execute", want)
+		})
+	}
+}
+
+func TestAReplayDoesNotReplaceANewerValue(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact,delete")
+	q.send("jobs", "a=1", "a=2")
+	q.work("jobs", 2, 0)
+	q.empty()
+	q.send("jobs", "b=1", "c=1", "d=1", "b=2", "d")
+	q.work("jobs", 3, 2)
+	q.replay("", `0 (?s).*Would replay 3 .*Skipped 2 .*Warning: .*newer value`)
+	q.replay("--execute --rate 19", `1 (?s).*newer value.*3 messages replayed so far`) // in rounds of one
+	if keys := q.work("jobs", 0, 3); keys != "aac" {
+		t.Errorf("the replayed jobs have the keys %q, want a twice and then c", keys)
+	}
+	q.node.Ctl.Expect("topic create table --partitions 3 --config cleanup.policy=compact", "0")
+	q.send("table", "b=3")
+	q.replay("--execute --to table", `1 (?s).*newer value.*1 message replayed so far`)
+}
+
+func TestAReplayNoticesAValueThatArrivesBetweenRounds(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact")
+	q.send("jobs", "a=1", "b=1")
+	q.work("jobs", 2, 0)
+	r, err := NewReplay(q.ctx, q.client, ReplayOptions{Topic: "jobs.dead", Execute: true, Timeout: processtest.Patience})
+	processtest.Must(t, err)
+	s := r.states[0]
+	processtest.Must(t, s.read(q.ctx, q.client, true, nil, func(l *DeadLetter) bool {
+		processtest.Must(t, r.add(q.ctx, s, l))
+		processtest.Must(t, r.finishRound(q.ctx, s))
+		q.send("jobs", "b=2")
+		return true
+	}))
+	if r.done.Records != 1 || r.done.Blocked != 1 {
+		t.Errorf("got %+v, want a to be replayed and b to be blocked", r.done)
+	}
+}
+
+func TestAReplayDoesNotReplaceAnotherGroupsJob(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact")
+	q.node.Ctl.Expect("queue create jobs --group audit", "0")
+	q.send("jobs", "a=1")
+	q.work("jobs", 1, 0)
+	q.replay("--execute", `1 (?s).*unfinished job.*group "audit"`)
+	q.replay("--all-groups", `0 (?s).*Would replay 1 `)
+	q.work("audit", 0, 1)
+	q.replay("--execute", `0 (?s).*Replayed 1 `)
+}
