@@ -125,7 +125,7 @@ type StorageConfig struct {
 	RetentionInterval  time.Duration
 	CompactionInterval time.Duration
 	ClockJumpMax       time.Duration
-	ScrubRate          Size          // per second, total for all shards
+	ScrubRate          Size          // per second, total for all shards; 0 is auto
 	ScrubInterval      time.Duration // if unlimited, scrub only on request
 	QueueDelayMax      time.Duration
 }

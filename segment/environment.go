@@ -55,6 +55,14 @@ func newWorkerFS(p Ports) workerFS {
 		compaction: view(background.Compaction), scrubbing: view(background.Scrubbing), copies: view(background.Copy)}
 }
 
+// awaitedFS returns the view of the file system for one job that a request waits for.
+func (s *environment) awaitedFS(class background.Class) core.FS {
+	return s.ports.Scheduler.AwaitedFiles(s.ports.FS, class)
+}
+
+// paced reports whether writeback has to yield to small producers.
+func (s *environment) paced() bool { return s.ports.Scheduler.Limited(background.Writeback, s.mono) }
+
 // age returns the age of something stamped with a wall clock time.
 func (s *environment) age(wall int64) int64 { return s.steady.Age(wall, s.mono) }
 

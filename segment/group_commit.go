@@ -26,9 +26,11 @@ func (j *journal) measureCommit() {
 // rareGroupNanos is the time between groups from which each one moves their average size further.
 const rareGroupNanos = 4e6
 
-// measureGroup records the size of the group that is being issued. A saturated disk commits few groups,
+// measureGroup records the size of the group that is being issued, together with the commits that other
+// shards have in flight, because they all saturate the same disk. A saturated disk commits few groups,
 // so each of them counts for more. Their size is capped, so that one stall doesn't look like saturation.
 func (j *journal) measureGroup(bytes int) {
+	bytes += int(j.ports.Scheduler.JournalBytes())
 	step := (bytes - j.groupBytes) / 32
 	if j.mono-j.issuedAt >= rareGroupNanos {
 		step = max(step, (min(bytes, 2*directBytesMin)-j.groupBytes)/4)

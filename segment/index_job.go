@@ -3,6 +3,8 @@ package segment
 import (
 	"errors"
 
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -21,6 +23,7 @@ type indexWaiter interface {
 // indexJob loads or rebuilds the index of one segment on a worker.
 type indexJob struct {
 	indexes *indexLoader
+	files   core.FS
 	segment *segment
 	header  format.FileHeader
 	stem    string
@@ -66,7 +69,7 @@ func (s *indexLoader) await(g *segment, w indexWaiter) {
 
 func (s *indexLoader) newJob(g *segment, waiters ...indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
-		transactional: g.log.transactional(), waiters: waiters}
+		files: s.awaitedFS(background.Read), transactional: g.log.transactional(), waiters: waiters}
 	if g == g.log.active() {
 		j.active, j.upTo = true, g.indexStart()
 	}
@@ -78,7 +81,7 @@ func (j *indexJob) Run() {
 	var sc format.Scanner
 	defer func() { j.unreadable = sc.Window.Unreadable > 0 }()
 	if !j.active {
-		j.index, j.rebuilt, j.err = format.OpenIndex(j.indexes.ports.FS, j.stem, &j.header,
+		j.index, j.rebuilt, j.err = format.OpenIndex(j.files, j.stem, &j.header,
 			j.sealed, j.transactional, &sc)
 		j.holes = sc.Holes
 		if j.index != nil {
@@ -86,7 +89,7 @@ func (j *indexJob) Run() {
 		}
 		return
 	}
-	f, err := j.indexes.ports.FS.OpenRead(j.stem + format.LogExtension)
+	f, err := j.files.OpenRead(j.stem + format.LogExtension)
 	if err != nil {
 		j.err = err
 		return

@@ -5,7 +5,7 @@ import "github.com/pulsemq/pulsemq/core"
 // fileJob is a job that blocks on files. The worker pool has separate workers for the awaited ones.
 //
 // Background jobs start in the order in which they were submitted, and awaited jobs overtake them.
-// An awaited job must therefore not depend on a background job, and must never be throttled.
+// An awaited job must therefore not depend on a background job, and it uses awaitedFS, which bounds its delay.
 type fileJob interface {
 	core.Job
 	// Awaited reports whether a request may be waiting for the job.

@@ -112,7 +112,7 @@ type journal struct {
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
 	load        groupLoad
-	groupBytes  int   // the moving average of the groups' sizes
+	groupBytes  int   // the moving average of the bytes that all journals have at the disk
 	commitNanos int64 // the moving average of the time that a group with an fsync takes
 
 	spareGroups    []*journalGroup // idle groups, for reuse
@@ -534,9 +534,9 @@ func (j *journal) issue(g *journalGroup) {
 const smallGroupBytesMax = 128 << 10
 
 // protectSmall limits the node's background work if small producers are waiting for a group. A journal
-// directory is assumed to be on its own drive, so nothing is limited then.
+// on its own drive needs no protection.
 func (j *journal) protectSmall(g *journalGroup) {
-	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" {
+	if !g.sync || !j.smallWaiting || j.dataDir.JournalDir() != "" && !j.options.JournalSharesDrive {
 		return
 	}
 	// Under a heavy, even load, every log has backlogs now and then. If those had to wait for the
@@ -561,7 +561,7 @@ func (j *journal) submit(g *journalGroup) bool {
 	j.inFlight++
 	j.inFlightGroups = append(j.inFlightGroups, g)
 	if g.sync {
-		j.queue.CommitStarted()
+		j.queue.CommitStarted(int64(len(g.write.Buf)))
 		j.times.commits.start(j.mono)
 		j.syncing = true
 		j.logs.journalSync = false

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/lookup"
 )
@@ -189,7 +190,7 @@ func (u *timeLookup) run(g *segment, sources []lookup.Source) {
 	if g != nil {
 		u.pin(g)
 	}
-	u.lookups.jobs.submit(&lookup.Job{Files: u.lookups.ports.FS, Query: u.query, Sources: sources,
+	u.lookups.jobs.submit(&lookup.Job{Files: u.lookups.awaitedFS(background.Read), Query: u.query, Sources: sources,
 		Decompress: u.lookups.options.Decompress, OnDone: u.searchDone})
 }
 

@@ -55,9 +55,12 @@ type Options struct {
 	// Appends return core.ErrDiskFull once free space falls below FreeBytesLow, and are accepted
 	// again above FreeBytesHigh.
 	FreeBytesLow, FreeBytesHigh int64
+	// JournalSharesDrive says that the journal directory, if there is one, is on the data directory's drive.
+	JournalSharesDrive bool
 	// IdleNanos is how long a partition must be unused before it releases its memory and files.
 	IdleNanos int64
-	// ScrubBytesPerSecond limits how fast a shard rereads its sealed segments to find corruption.
+	// ScrubBytesPerSecond limits how fast a shard rereads its sealed segments to find corruption. By
+	// default, the rate depends on the stored bytes.
 	ScrubBytesPerSecond int64
 	// ScrubNanos is the minimum time between the starts of two scrubber passes. -1 disables
 	// automatic passes.
@@ -107,8 +110,6 @@ const (
 	compactNanosDefault   = 15e9
 	clockJumpDefault      = 3600e9
 	scrubNanosDefault     = 24 * 3600e9
-	// scrubBytesPerSecondDefault is the default scrubber read rate per shard.
-	scrubBytesPerSecondDefault = 4 << 20
 
 	// logDirtyBytesMax limits the data that one partition may buffer before it reaches its segment.
 	logDirtyBytesMax = 32 << 20
@@ -129,9 +130,6 @@ func (o Options) withDefaults() Options {
 	}
 	if o.IdleNanos <= 0 {
 		o.IdleNanos = idleNanosDefault
-	}
-	if o.ScrubBytesPerSecond <= 0 {
-		o.ScrubBytesPerSecond = scrubBytesPerSecondDefault
 	}
 	if o.ScrubNanos == 0 {
 		o.ScrubNanos = scrubNanosDefault

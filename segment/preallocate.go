@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -63,8 +64,9 @@ func (e *preallocator) submit() {
 
 // Run truncates the files.
 func (e *preallocator) Run() {
+	files := e.awaitedFS(background.Deletion)
 	for i, name := range e.paths {
-		f, err := e.ports.FS.Open(name)
+		f, err := files.Open(name)
 		if err == nil {
 			err = errors.Join(f.Truncate(e.ends[i]), f.Close())
 		}

@@ -55,7 +55,7 @@ func (s *environment) logPressure(l *Log) background.Pressure {
 // overloads reports whether a log must wait for its segment writes, to leave the rest of the journal
 // and the cache to lighter producers. Its limit falls as the pressure rises.
 func (s *Store) overloads(l *Log) bool {
-	if s.queue.Pressure <= overloadPressure || !s.ports.Scheduler.Limited(background.Writeback, s.mono) {
+	if s.queue.Pressure <= overloadPressure || !s.paced() {
 		return false
 	}
 	if s.full || l.writing.createFailed || l.writing.retryAt != 0 { // waiting wouldn't help

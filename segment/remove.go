@@ -74,7 +74,7 @@ func (s *removals) newJob(g *segment) *removeFilesJob {
 // Run unlinks the files. A missing file is not an error.
 func (j *removeFilesJob) Run() {
 	for _, name := range j.names {
-		if err := j.environment.ports.FS.Remove(name); err != nil &&
+		if err := j.environment.workerFS.deletion.Remove(name); err != nil &&
 			!errors.Is(err, fs.ErrNotExist) {
 			j.err = errors.Join(j.err, err)
 		}

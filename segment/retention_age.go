@@ -164,7 +164,7 @@ const linearScanBytes = 64 << 10
 
 // Run searches the segment.
 func (j *expiryScan) Run() {
-	f, err := j.retention.ports.FS.OpenRead(j.path)
+	f, err := j.retention.workerFS.deletion.OpenRead(j.path)
 	if err != nil {
 		j.err = err
 		return

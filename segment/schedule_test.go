@@ -144,6 +144,18 @@ func TestJournalDirectoryTurnsSchedulingOff(t *testing.T) {
 	}
 }
 
+func TestJournalDirectoryOnTheSameDriveIsProtected(t *testing.T) {
+	r, _ := slowFixture(t, 400*time.Microsecond, 16<<20)
+	r.fs, r.options.store.JournalSharesDrive = mem.New(), true
+	r.options.dataDir.JournalDir, r.options.dataDir.Path = "/journal", "/data"
+	r.options.dataDir.OpenJournalDir = func(string) (core.FS, error) { return journalView{r.fs}, nil }
+	r.start()
+	logs := r.serve(2, 3, 4)
+	if p50 := r.smallLatency(logs[0], bulkWriter(t, logs[1:])); p50 > time.Millisecond {
+		t.Errorf("the small producer's p50 is %v, want at most 1ms", p50)
+	}
+}
+
 func TestShutdownDoesNotWaitForTheWindow(t *testing.T) {
 	r, device := slowFixture(t, 400*time.Microsecond, 1<<20)
 	write := bulkWriter(t, r.serve(2, 3, 4, 5))

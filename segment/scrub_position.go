@@ -22,6 +22,7 @@ const scrubSaveNanos = 60e9
 func (c *scrubber) resume() {
 	slices.Sort(c.ids)
 	c.savedAt = c.mono
+	c.countStored()
 	c.loadCorruption()
 	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPositionPath(c.shard))
 	if err != nil || h.DirectoryID != c.dataDir.DirectoryID || h.Layout != c.dataDir.Layout() ||
@@ -71,9 +72,9 @@ type saveScrubPositionJob struct {
 }
 
 func (j *saveScrubPositionJob) Run() {
-	d := j.scrubber.dataDir // the file is only a hint, so it has no backup copy
-	j.err = d.PutFile(format.ScrubPositionPath(j.scrubber.shard),
-		format.MakeMetaFile(d.DirectoryID, d.Layout(), j.body))
+	c := j.scrubber // the file is only a hint, so it has no backup copy
+	j.err = c.dataDir.PutFile(format.ScrubPositionPath(c.shard),
+		format.MakeMetaFile(c.dataDir.DirectoryID, c.dataDir.Layout(), j.body))
 }
 
 func (j *saveScrubPositionJob) Done() {

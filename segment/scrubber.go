@@ -15,6 +15,8 @@ const (
 	scrubRangeBytes = 1 << 20
 	// scrubLogsMax bounds how many logs one Tick looks at for the next segment.
 	scrubLogsMax = 64
+	// scrubBytesPerSecondMin is the lowest automatic rate of all shards together.
+	scrubBytesPerSecondMin = 8 << 20
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
@@ -38,6 +40,7 @@ type scrubber struct {
 	passStart     int64 // wall clock
 	readsFrom     int64 // monotonic; staggered, so that the shards don't all read at the same moments
 	passBytesLeft int64 // estimated bytes left of those sealed when the pass began
+	storedBytes   int64 // sealed when the pass began, or at startup
 	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
 	request scrubCursor
@@ -94,6 +97,24 @@ func (c *scrubber) bytesLeft() int64 {
 	return max(c.passBytesLeft, 0)
 }
 
+func (c *scrubber) countStored() {
+	c.storedBytes = 0
+	for _, l := range c.logs.byID {
+		c.storedBytes += l.sealedBytes()
+	}
+}
+
+// bytesPerSecond returns the shard's rate limit. The automatic one reads the stored data in three quarters
+// of the interval, which leaves time for new data. An interval below the default doesn't raise it, or the
+// scrubber could take the whole disk.
+func (c *scrubber) bytesPerSecond() int64 {
+	if rate := c.options.ScrubBytesPerSecond; rate > 0 {
+		return rate
+	}
+	seconds := max(c.options.ScrubNanos, scrubNanosDefault) / 1e9
+	return max(c.storedBytes/(seconds*3/4), scrubBytesPerSecondMin/int64(c.dataDir.Shards()))
+}
+
 // tick starts scrubbing the next range, if there is one and the rate limit allows it.
 func (c *scrubber) tick() {
 	c.saveCorruption()
@@ -109,8 +130,7 @@ func (c *scrubber) tick() {
 		}
 		return
 	}
-	c.budget.BytesPerSecond, c.budget.RangeBytes = c.options.ScrubBytesPerSecond,
-		scrubRangeBytes
+	c.budget.BytesPerSecond, c.budget.RangeBytes = c.bytesPerSecond(), scrubRangeBytes
 	if c.mono < c.readsFrom && len(c.requested) == 0 || c.budget.Take(c.mono) == 0 {
 		return
 	}
@@ -132,12 +152,10 @@ func (c *scrubber) maybeStartPass() bool {
 		c.lastPassStart != 0 && c.wall >= c.lastPassStart && c.wall-c.lastPassStart < wait {
 		return false
 	}
-	c.pass, c.passStart, c.passBytesLeft = scrubCursor{}, c.wall, 0
-	interval := scrubRangeBytes * 1e9 / c.options.ScrubBytesPerSecond
+	c.countStored()
+	c.pass, c.passStart, c.passBytesLeft = scrubCursor{}, c.wall, c.storedBytes
+	interval := scrubRangeBytes * 1e9 / c.bytesPerSecond()
 	c.readsFrom = c.mono + interval/int64(c.dataDir.Shards())*int64(c.shard)
-	for _, l := range c.logs.byID {
-		c.passBytesLeft += l.sealedBytes()
-	}
 	return true
 }
 

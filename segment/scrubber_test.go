@@ -102,3 +102,27 @@ func TestStoreScrubCanBeDisabled(t *testing.T) {
 		t.Fatal("it reads although it is off")
 	}
 }
+
+func TestScrubRateFollowsTheStoredBytesUnlessItIsSet(t *testing.T) {
+	const day = 24 * 3600e9
+	r := newFixture(t, nil)
+	o := r.serve(16)[0]
+	for range 3 {
+		o.append(1, 300<<10)
+		r.settle()
+	}
+	scrubber := &r.store.scrubber
+	for _, c := range []struct{ stored, set, interval, wantMB int64 }{
+		{1e9, 0, day, 8},
+		{7.68e12, 0, day, 118},
+		{7.68e12, 0, 7 * day, 16},
+		{7.68e12, 0, 60e9, 118},
+		{7.68e12, 8 << 20, day, 8},
+	} {
+		r.store.options.ScrubBytesPerSecond, r.store.options.ScrubNanos = c.set, c.interval
+		o.log.sealed.Position, scrubber.lastPassStart = c.stored, 0
+		if !scrubber.maybeStartPass() || scrubber.bytesPerSecond()/1e6 != c.wantMB {
+			t.Errorf("%+v: got %d bytes per second", c, scrubber.bytesPerSecond())
+		}
+	}
+}

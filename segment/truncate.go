@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -113,7 +114,7 @@ type truncateJob struct {
 }
 
 // Run removes the files and fsyncs the directory.
-func (j *truncateJob) Run() { j.err = j.remove(j.store.ports.FS, j.log.id.dir()) }
+func (j *truncateJob) Run() { j.err = j.remove(j.store.awaitedFS(background.Deletion), j.log.id.dir()) }
 
 func (j *truncateJob) remove(files core.FS, dir string) error {
 	entries, err := files.List(dir)

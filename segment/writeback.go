@@ -82,7 +82,7 @@ func (s *Store) rotateWriteback() {
 			continue
 		}
 		w.rotation.Push(l)
-		if s.full || w.rotation.Len() < rotationLogsMin || !s.ports.Scheduler.Limited(background.Writeback, s.mono) {
+		if s.full || w.rotation.Len() < rotationLogsMin || !s.paced() {
 			continue
 		}
 		if bytes, _ := l.unsealedBytes(l.placed); bytes >= little {
@@ -109,7 +109,7 @@ func (s *writers) mayWriteBack(p background.Pressure) bool {
 	if p = max(p, s.queue.Pressure); p >= 1 {
 		return true
 	}
-	if s.ports.Scheduler.Limited(background.Writeback, s.mono) {
+	if s.paced() {
 		return running < writebacksMax && (p > s.queue.Pressure ||
 			s.queue.Waiting(background.Writeback) == 0 && s.opening < writebackOpensMax)
 	}
@@ -153,7 +153,7 @@ func (w *writeback) done(l *Log) {
 // scheduler. Such a chunk is left for a later turn, unless the journal may have no room for it.
 func (s *writers) journaledChunks(l *Log, n int) int {
 	if s.queue.Pressure >= 1 || l.writeClass() != background.Writeback ||
-		!s.ports.Scheduler.Limited(background.Writeback, s.mono) {
+		!s.paced() {
 		return n
 	}
 	for i := range n {

@@ -338,6 +338,9 @@ func (s *writers) writeChunks(w *writer) {
 		s.stats.SegmentWrites++
 		s.stats.SegmentBytes += uint64(c.bytes())
 	}
+	if w.sync {
+		s.ports.Scheduler.ProtectLarge(s.mono)
+	}
 	// Attach any requested fsync to this chain, because the writes may never pause.
 	asked := l.writing.syncIndex > l.sealed.Index && !s.defersSync(l)
 	// A limited chain has to flush the disk's cache anyway.

@@ -18,6 +18,7 @@ type chain struct {
 
 	ticket    ticket
 	startedAs Class // the chain's class when the piece was submitted
+	startedAt int64 // monotonic
 	bytes     int64 // that the piece transfers, at most
 	piece     [pieceOpsMax + 1]core.DiskOp
 	copies    int  // operations of the piece that are the caller's
@@ -26,9 +27,10 @@ type chain struct {
 }
 
 // bytesLeft returns how much the chain has left to read or write.
-func (c *chain) bytesLeft() int64 {
-	bytes := -int64(c.done)
-	for op := c.op; op != nil; op = op.Next {
+func (c *chain) bytesLeft() int64 { return chainBytes(c.op) - int64(c.done) }
+
+func chainBytes(op *core.DiskOp) (bytes int64) {
+	for ; op != nil; op = op.Next {
 		bytes += int64(len(op.Buf))
 	}
 	return bytes

@@ -11,7 +11,7 @@ const (
 	Backlog
 	// Writeback is for segment writes of data that the journal has, and for the rolls that they cause.
 	Writeback
-	// Read is for consumers and replicas that read from disk.
+	// Read is for consumers and replicas that read from disk, and for the jobs that find their offsets.
 	Read
 	// Zeroing is for preparing journal files.
 	Zeroing

@@ -21,10 +21,18 @@ func (s *Scheduler) Files(files core.FS, class Class) core.FS {
 	return &workerFS{FS: files, scheduler: s, class: class}
 }
 
+// AwaitedFiles is like Files, for one job that a request waits for from now on. The job becomes overdue like a
+// shard's reads, so the scheduler delays it by about a second at most.
+func (s *Scheduler) AwaitedFiles(files core.FS, class Class) core.FS {
+	return &workerFS{FS: files, scheduler: s, class: class, awaited: true, since: s.clock.Monotonic()}
+}
+
 type workerFS struct {
 	core.FS
 	scheduler *Scheduler
 	class     Class
+	awaited   bool
+	since     int64     // monotonic
 	closed    sync.Pool // of *workerFile; see Close
 }
 
@@ -55,12 +63,19 @@ func (s *workerFS) wrap(f core.File, err error) (core.File, error) {
 }
 
 func (s *workerFS) do(bytes int, work func() error) error {
-	return s.scheduler.Do(s.class, int64(bytes), work)
+	return s.scheduler.do(s.class, s.pressure(), int64(bytes), work)
+}
+
+func (s *workerFS) pressure() Pressure {
+	if !s.awaited {
+		return 0
+	}
+	return overdue(s.scheduler.clock.Monotonic() - s.since)
 }
 
 // pieceBytes returns how many of some bytes may be read at once, or written between two fsyncs.
 func (s *workerFS) pieceBytes(bytes int) int {
-	window := s.scheduler.windowFor(s.class, 0, s.scheduler.clock.Monotonic())
+	window := s.scheduler.windowFor(s.class, s.pressure(), 0, s.scheduler.clock.Monotonic())
 	if window == unlimited {
 		return min(bytes, dirtyBytesMax)
 	}
@@ -120,11 +135,23 @@ func (f *workerFile) Close() error {
 	return err
 }
 
-// Truncate sets the file's length.
+// Truncate sets the file's length. It frees space in pieces, each with an fsync as in Free, unless a request
+// is waiting.
 func (f *workerFile) Truncate(size int64) error {
 	before, err := f.Size()
 	if err != nil {
 		return err
+	}
+	for !f.files.awaited && f.files.scheduler.Limited(f.files.class, f.files.scheduler.clock.Monotonic()) {
+		left := int(max(before-size, 0) / discardRatio)
+		cost := f.files.pieceBytes(left)
+		if cost >= left {
+			break
+		}
+		before -= int64(cost) * discardRatio
+		if err := f.files.do(cost, func() error { return shrink(f.File, before) }); err != nil {
+			return err
+		}
 	}
 	return f.files.do(int(max(before-size, 0)/discardRatio), func() error { return f.File.Truncate(size) })
 }

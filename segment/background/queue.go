@@ -19,6 +19,9 @@ const sharedPieceBytes = 512 << 10
 // so a long backlog never makes a cluster node report its disk as stalled.
 const overdueNanos = int64(250 * time.Millisecond)
 
+// overdue returns the pressure of work of some age.
+func overdue(nanos int64) Pressure { return Ramp(nanos, overdueNanos, 4*overdueNanos) }
+
 // Queue holds a shard's background I/O until there is room for it in the window. It keeps the contract
 // of core.Disk: a chain's operations run in order, each completes once, and a failure cancels the
 // rest.
@@ -32,6 +35,7 @@ type Queue struct {
 	scheduler *Scheduler
 	disk      core.Disk
 	commits   commits
+	demand    int64 // its part of Scheduler.demand
 
 	classes [len(prices)]class
 	waiting int      // chains in the classes
@@ -66,7 +70,10 @@ func (s *Scheduler) NewQueue(disk core.Disk) *Queue { return &Queue{scheduler: s
 // Submit is like core.Disk.Submit. The pressure applies to this chain alone.
 func (q *Queue) Submit(kind Class, pressure Pressure, op *core.DiskOp) bool {
 	s, now := q.scheduler, q.scheduler.clock.Monotonic()
-	if !s.Limited(kind, now) {
+	if kind <= Writeback {
+		s.written.Add(chainBytes(op))
+	}
+	if !s.waits(kind, now) {
 		s.active[kind].renew(now, activeNanos)
 		return q.disk.Submit(op)
 	}
@@ -127,6 +134,7 @@ func (q *Queue) Due() int64 {
 
 // Flush submits waiting work while the window has room. The shard calls it once per turn.
 func (q *Queue) Flush() {
+	q.publishDemand()
 	if q.next == nil && q.waiting == 0 {
 		return
 	}
@@ -158,18 +166,18 @@ func (q *Queue) Flush() {
 			q.due = now + wait
 			return
 		}
-		c.startedAs = c.class
+		c.startedAs, c.startedAt = c.class, now
 		s.working[c.class].Add(1)
 		q.running, q.next = append(q.running, c), nil
 	}
 }
 
 func (q *Queue) window(c *chain, now int64) int64 {
-	p := max(c.pressure, Ramp(now-c.queuedAt, overdueNanos, 4*overdueNanos))
+	p, others := max(c.pressure, overdue(now-c.queuedAt)), int64(0)
 	if c.class != Read {
-		p = max(p, q.Pressure)
+		p, others = max(p, q.Pressure), q.scheduler.demand.Load()-q.demand
 	}
-	return q.scheduler.windowFor(c.class, p, now)
+	return q.scheduler.windowFor(c.class, p, others, now)
 }
 
 // prepare takes the chain whose turn it is, and gets its next piece in line. It returns nil if all
@@ -216,8 +224,11 @@ func (s *Scheduler) pieceBytes(left, window int64) int64 {
 
 // pieceDone frees the window of a chain's piece, and queues the chain again if it has more to do.
 func (q *Queue) pieceDone(c *chain) {
-	q.scheduler.finish(c.ticket)
 	now := q.scheduler.endWork(c.startedAs)
+	if c.class == Read {
+		q.scheduler.readEnded(c.bytes, c.startedAt, now)
+	}
+	q.scheduler.finish(c.ticket)
 	i := slices.Index(q.running, c)
 	q.running = slices.Delete(q.running, i, i+1)
 	if q.commits.inFlight && !q.commits.delayed && len(q.running) == 0 && bulkClasses&(1<<c.class) != 0 {

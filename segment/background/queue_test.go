@@ -164,10 +164,10 @@ func TestPressureWidensTheWindowGradually(t *testing.T) {
 
 func TestReadsRestAfterStallsButWritesDoNot(t *testing.T) {
 	f := newFixture(mem.DriverOptions{}, mib)
-	f.queue.CommitStarted()
+	f.queue.CommitStarted(4 * kib)
 	f.queue.CommitEnded(0, 200e3)
 	for range 2 {
-		f.queue.CommitStarted()
+		f.queue.CommitStarted(4 * kib)
 		f.run(fsync)
 		f.now += restPeriod / 2
 		f.queue.CommitEnded(f.now-restPeriod/2, f.now)

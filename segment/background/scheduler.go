@@ -22,6 +22,7 @@ type Scheduler struct {
 	sleep    func(nanos int64)
 
 	limited [Writeback + 1]lease // by class; the last is for all background work
+	large   lease                // large batches wait for their fsync
 	stalled lease                // see rest
 	pressed lease                // pressure has widened the window
 	active  [len(classNames)]lease
@@ -31,6 +32,12 @@ type Scheduler struct {
 	widened atomic.Int64  // the window of work under pressure, while pressed holds
 	filled  atomic.Int64  // the window when it last held work back; it grows only while it does
 	line    atomic.Uint64 // see line
+	reads   readWindow
+
+	// These are sums over all shards.
+	journalBytes atomic.Int64 // of the commits in flight
+	demand       atomic.Int64 // see Queue.publishDemand
+	written      atomic.Int64 // bytes submitted to segments so far
 }
 
 // NewScheduler returns a scheduler whose bulk work should delay a commit by about delayMax. With
@@ -55,7 +62,20 @@ func (s *Scheduler) Protect(now int64, heavy Classes) {
 	}
 }
 
-// Limited reports whether a class has to wait for the window at a monotonic time.
+// ProtectLarge reports that a batch is waiting for the fsync of its segment, at a monotonic time. That
+// limits reads, which are the only work that can queue up at the disk in any amount.
+func (s *Scheduler) ProtectLarge(now int64) {
+	if s.delayMax > 0 {
+		s.large.renew(now, protectNanos)
+	}
+}
+
+// waits reports whether a class has to get in line, for the sake of small or large batches.
+func (s *Scheduler) waits(class Class, now int64) bool {
+	return s.Limited(class, now) || (class == Read || class == Scrubbing) && s.large.holds(now)
+}
+
+// Limited reports whether a class has to yield to small producers at a monotonic time.
 func (s *Scheduler) Limited(class Class, now int64) bool {
 	return s.limited[min(class, Writeback)].holds(now)
 }

@@ -118,7 +118,7 @@ func (n *node) produce() {
 	measured := !n.committing // a journal has one commit in flight
 	if measured {
 		n.committing = true
-		n.queues[0].CommitStarted()
+		n.queues[0].CommitStarted(4 * kib)
 	}
 	n.Submit(link(func() {
 		if n.latencies = append(n.latencies, n.now-start); measured {

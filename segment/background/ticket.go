@@ -41,6 +41,9 @@ func (l line) pack() uint64 {
 
 func (l line) empty() bool { return l.issued == l.served }
 
+// cost returns the cost of the pieces that wait or are at the disk.
+func (l line) cost() int64 { return int64((l.issued-l.served)&sumMask) * costUnit }
+
 // ticket is a piece's place in the line. The zero ticket is for a piece that is not limited.
 type ticket struct {
 	epoch   uint16

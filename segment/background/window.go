@@ -43,12 +43,18 @@ func Ramp(value, low, high int64) Pressure {
 // Scale returns 1 without pressure, and doubles evenly as the pressure rises.
 func (p Pressure) Scale() float64 { return math.Exp2(pressureDoublings * float64(p)) }
 
-// windowFor returns the window for work of a class.
-func (s *Scheduler) windowFor(class Class, p Pressure, now int64) int64 {
-	if p >= 1 || !s.Limited(class, now) {
+// window returns the smallest window of work under this pressure.
+func (p Pressure) window() int64 { return int64(windowMin * p.Scale()) }
+
+// windowFor returns the window for work of a class. others is what the pressure of other shards adds.
+func (s *Scheduler) windowFor(class Class, p Pressure, others, now int64) int64 {
+	if p >= 1 || !s.waits(class, now) {
 		return unlimited
 	}
-	window, least := s.window.Load(), int64(windowMin*p.Scale())
+	if !s.Limited(class, now) {
+		return max(s.reads.bytes(), p.window())
+	}
+	window, least := s.window.Load(), min(p.window()+others, windowMax)
 	if least > 2*window {
 		s.pressed.renew(now, activeNanos)
 		s.widened.Store(least)
@@ -82,13 +88,17 @@ type commits struct {
 	line   line
 	window int64
 
+	bytes int64 // of the commit in flight
+
 	late     bool // the last commit that met background work missed its target
 	inFlight bool
 	delayed  bool // it has waited for a piece of this shard, and the next piece waits for it
 }
 
 // CommitStarted reports that the shard has submitted a journal write that ends with an fsync.
-func (q *Queue) CommitStarted() {
+func (q *Queue) CommitStarted(bytes int64) {
+	q.commits.bytes = bytes
+	q.scheduler.journalBytes.Add(bytes)
 	q.commits.line, q.commits.window = unpack(q.scheduler.line.Load()), q.scheduler.window.Load()
 	q.commits.inFlight = true
 }
@@ -97,7 +107,8 @@ func (q *Queue) CommitStarted() {
 func (q *Queue) CommitEnded(began, now int64) {
 	s, c, took := q.scheduler, &q.commits, now-began
 	c.inFlight, c.delayed = false, false
-	alone := c.line.empty() && c.line == unpack(s.line.Load())
+	s.journalBytes.Add(-c.bytes)
+	alone := c.line.empty() && c.line == unpack(s.line.Load()) || !s.Limited(Writeback, began)
 	base := c.base
 	c.updateBase(took, now, alone || c.window == windowMin && !s.pressed.holds(began))
 	rare := now-c.endedAt >= rareCommitNanos
@@ -107,14 +118,9 @@ func (q *Queue) CommitEnded(began, now int64) {
 	// Writeback gains nothing from finishing early, so only bulk work may use all of delayMax.
 	target, growth := 2*c.base, c.window/64
 	if s.Active(began)&bulkClasses != 0 {
-		target, growth = max(target, c.base+s.delayMax), c.window/32
+		target, growth = s.bulkTarget(c.base), c.window/32
 	}
-	if took > max(4*target, stallNanosMin) {
-		if now < c.stalledUntil {
-			s.stalled.renew(now, restingNanos)
-		}
-		c.stalledUntil = now + restingNanos
-	}
+	q.detectStall(took, target, now)
 	// A disk that is slow now and then, for reasons of its own, must not starve heavy producers.
 	outlier := took > target && !c.late
 	c.late = took > target
@@ -140,6 +146,9 @@ func (q *Queue) CommitEnded(began, now int64) {
 	}
 	s.window.Store(min(max(window, windowMin), windowMax))
 }
+
+// bulkTarget returns the latency to which bulk work may raise a base latency.
+func (s *Scheduler) bulkTarget(base int64) int64 { return base + max(base, s.delayMax) }
 
 // updateBase moves the base latency toward that of a commit, if background work can't explain it.
 func (c *commits) updateBase(took, now int64, undisturbed bool) {

@@ -24,6 +24,8 @@ const (
 
 	// flowControlBytes stands for the windows of a load's connections. Batches beyond it wait in the client.
 	flowControlBytes = 64 * mib
+	// partitionFlowBytes replaces it for each partition of a full-size node.
+	partitionFlowBytes = 200 * mib / 128
 )
 
 // setup describes a node. The sizes that are not named here have their default ratios to the journal.
@@ -32,6 +34,9 @@ type setup struct {
 	shards       int
 	journalBytes int64 // of all shards together
 	unscheduled  bool
+	idleShards   int // get no partitions
+	// fullSize selects the broker's default sizes and a timingDisk. Loads then pick partitions at random.
+	fullSize bool
 }
 
 type node struct {
@@ -45,14 +50,17 @@ type node struct {
 	pool      pool
 	slabs     slabs
 	logs      int
+	keepData  bool // see timingDisk
+	fetched   int  // bytes that readers have received
 }
 
 type shard struct {
-	node   *node
-	store  *segment.Store
-	driver *mem.Driver
-	due    int64        // of its next turn
-	behind []*partition // have batches that the store has not accepted yet
+	node    *node
+	store   *segment.Store
+	driver  driver
+	readers []*reader
+	due     int64        // of its next turn
+	behind  []*partition // have batches that the store has not accepted yet
 }
 
 func (n *node) Now() int64       { return 1_700_000_000e9 + n.now }
@@ -87,10 +95,14 @@ func start(t *testing.T, s setup) *node {
 	n.check(err)
 	for id := range s.shards {
 		h := &shard{node: n, driver: files.Driver(mem.DriverOptions{Clock: n, Device: &n.disk})}
+		options := segment.Options{CacheBytes: journal, FlushBytes: mib, StateBytes: s.journalBytes / 8, SpacingNanos: 250e3,
+			RetainNanos: 100e6, ScrubBytesPerSecond: 8 * mib / int64(s.shards)}
+		if s.fullSize {
+			h.driver = &timingDisk{node: n, files: files.Driver(mem.DriverOptions{})}
+			options = segment.Options{CacheBytes: 4096 * mib / int64(s.shards), FlushBytes: mib, SpacingNanos: 250e3, ScrubNanos: -1}
+		}
 		h.store, err = segment.OpenStore(dir, core.ShardID(id), segment.Ports{Disk: h.driver, FS: timedFS{files, n},
-			Clock: n, Workers: h, Slabs: n.slabs, Replicas: n, Scheduler: n.scheduler},
-			segment.Options{CacheBytes: journal, FlushBytes: mib, StateBytes: s.journalBytes / 8, SpacingNanos: 250e3,
-				RetainNanos: 100e6, ScrubBytesPerSecond: 8 * mib / int64(s.shards)})
+			Clock: n, Workers: h, Slabs: n.slabs, Replicas: n, Scheduler: n.scheduler}, options)
 		n.check(err)
 		h.store.Start()
 		n.shards = append(n.shards, h)
@@ -139,6 +151,9 @@ func (h *shard) turn() {
 	for _, op := range ops[:h.driver.Reap(ops[:])] {
 		op.Owner.Complete(op)
 	}
+	for _, r := range h.readers {
+		r.fetch()
+	}
 	h.store.Flush(now)
 	h.node.check(h.store.Err())
 	h.due = min(now+2e6, h.store.FlushDue())
@@ -152,6 +167,7 @@ type load struct {
 	node       *node
 	partitions []*partition
 	entry      segment.Entry
+	batchBytes int
 	gap        float64 // mean nanoseconds between batches
 	due        int64
 	sent       int
@@ -165,13 +181,16 @@ func (n *node) produce(partitions, batchBytes int, bytesPerSecond int64, options
 	n.check(b.Append(&proto.Record{Value: make([]byte, batchBytes)}))
 	batch, err := b.Build()
 	n.check(err)
-	l := &load{node: n, gap: 1e9 * float64(batchBytes) / float64(bytesPerSecond), due: n.now,
+	l := &load{node: n, batchBytes: batchBytes, gap: 1e9 * float64(batchBytes) / float64(bytesPerSecond), due: n.now,
 		entry: segment.Entry{Slab: n.slabs.Get(core.BatchRoomBytes + len(batch)), Start: core.BatchRoomBytes,
 			Bytes: uint32(len(batch)), Span: 1, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync}}
 	copy(l.entry.Slab.Bytes[core.BatchRoomBytes:], batch)
 	options.Durability = core.DurabilitySync
 	for range partitions {
 		n.logs++
+		for int(core.ShardOf(core.PartitionIDStriped+core.PartitionID(n.logs), len(n.shards))) < n.idleShards {
+			n.logs++
+		}
 		id := core.PartitionIDStriped + core.PartitionID(n.logs)
 		p := &partition{load: l, shard: n.shards[core.ShardOf(id, len(n.shards))]}
 		p.log = p.shard.store.CreateLog(segment.LogIdentity{Partition: id, Topic: core.TopicID{1, byte(n.logs / 100)},
@@ -186,6 +205,9 @@ func (n *node) produce(partitions, batchBytes int, bytesPerSecond int64, options
 func (l *load) send() int64 {
 	for ; l.due <= l.node.now; l.due += int64(l.node.random.ExpFloat64() * l.gap) {
 		p := l.partitions[l.sent%len(l.partitions)]
+		if l.node.fullSize {
+			p = l.partitions[l.node.random.IntN(len(l.partitions))]
+		}
 		l.sent++
 		p.sentAt.Push(l.due)
 		if p.unsent++; p.unsent == 1 {
@@ -213,10 +235,17 @@ type partition struct {
 	acked  core.Offset
 }
 
+func (p *partition) windowFull() bool {
+	if p.load.node.fullSize {
+		return (p.sentAt.Len()-p.unsent)*int(p.load.entry.Bytes) >= partitionFlowBytes
+	}
+	return (p.load.appended-len(p.load.latencies))*int(p.load.entry.Bytes) >= flowControlBytes
+}
+
 // append reports whether the store has accepted all of the partition's batches.
 func (p *partition) append() bool {
 	for ; p.unsent > 0; p.unsent-- {
-		if (p.load.appended-len(p.load.latencies))*int(p.load.entry.Bytes) >= flowControlBytes {
+		if p.windowFull() {
 			return false
 		}
 		e := p.load.entry
@@ -224,7 +253,12 @@ func (p *partition) append() bool {
 		batch := proto.Batch(e.Slab.Bytes[e.Start:])
 		batch.SetBaseOffset(int64(e.BaseOffset))
 		batch.SetLeaderEpoch(int32(p.log.Term()))
-		e.Slab.Retain() // the store copies a small batch
+		if e.Bytes < core.DirectWriteBytesMin {
+			e.Slab.Retain() // the store copies a small batch
+		} else { // nothing reads a large one back, so its header is enough
+			e.Slab = p.load.node.slabs.Get(len(e.Slab.Bytes))
+			copy(e.Slab.Bytes[:512], p.load.entry.Slab.Bytes)
+		}
 		err := p.shard.store.Append(p.log, &e)
 		if err == segment.ErrStoreBusy {
 			e.Slab.Release()

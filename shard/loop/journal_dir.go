@@ -2,10 +2,12 @@ package loop
 
 import (
 	"io"
+	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/blockdev"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -37,6 +39,13 @@ func (n *Node) openDirs(random io.Reader) (*datadir.Dir, error) {
 		return nil, err
 	}
 	return dataDir, local.Dir.UseJournalDir(dataDir.JournalDir(), format.LayoutDir(dataDir.Layout()))
+}
+
+// journalSharesDrive reports whether the node has a journal directory on the drive of its data directory.
+func (n *Node) journalSharesDrive() bool {
+	storage := &n.options.Config.Storage
+	return storage.JournalDir != "" &&
+		blockdev.ShareDrive(os.DirFS("/"), blockdev.Of(storage.JournalDir), blockdev.Of(storage.DataDir))
 }
 
 // A running node keeps replacing the token that ties its journal directory to its data directory. After a

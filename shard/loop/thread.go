@@ -172,7 +172,8 @@ func (n *Node) storeOptions() segment.Options {
 		scrub = -1
 	}
 	return segment.Options{
-		ScrubBytesPerSecond: max(int64(storage.ScrubRate)/int64(n.options.Config.Broker.Shards), 1),
+		ScrubBytesPerSecond: int64(storage.ScrubRate) / int64(n.options.Config.Broker.Shards),
+		JournalSharesDrive:  n.journalSharesDrive(),
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),

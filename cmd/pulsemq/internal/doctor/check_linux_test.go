@@ -108,6 +108,10 @@ func TestAdvice(t *testing.T) {
 			`"a\x1b[2J"`},
 
 		{"server", withJournal(disk{dir: "/data/pulsemq2", exists: true}), "journal-dir", OK, "xfs"},
+		{"server", func(h *host) {
+			h.disk.device = "259:0"
+			withJournal(disk{dir: "/data/pulsemq2", exists: true, device: "259:0"})(h)
+		}, "journal-dir", Warning, "on the same drive"},
 		{"server", withJournal(disk{dir: "/wal"}), "journal-dir", Failed, "does not exist"},
 		{"server", withJournal(disk{dir: "/wal", exists: true, err: syscall.EROFS}), "journal-dir",
 			Failed, "read-only"},

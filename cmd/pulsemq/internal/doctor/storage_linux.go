@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/blockdev"
 )
 
 const (
@@ -84,6 +85,10 @@ func (h *host) checkJournalDir() Check {
 	result := h.checkMount(d.dir, "journal")
 	if result.Status == Skipped {
 		result = ok("unknown file system")
+	}
+	if result.Status == OK && blockdev.ShareDrive(h.root, d.device, h.disk.device) {
+		result = warning(result.Detail+", on the same drive as the data directory",
+			"For lower latency, set storage.journal-dir to a directory on another drive.")
 	}
 	result.Detail = fmt.Sprintf("%q, %s free, %s", path, size(d.free), result.Detail)
 	return result
