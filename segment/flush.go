@@ -25,7 +25,7 @@ func (s *Store) Flush(now int64) {
 	if len(s.lookups.waiting) > 0 {
 		s.lookups.step()
 	}
-	s.queue.Pressure = s.pressure()
+	s.queue.Pressure, s.queue.Saturated = s.pressure(), s.journal.saturated()
 	s.rotateWriteback()
 	s.queue.Flush() // first, because the writers start only as much as the queue can take
 	s.writers.start()

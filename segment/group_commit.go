@@ -26,8 +26,8 @@ func (j *journal) measureCommit() {
 // rareGroupNanos is the time between groups from which each one moves their average size further.
 const rareGroupNanos = 4e6
 
-// measureGroup records the size of the group that is being issued, together with the commits that other
-// shards have in flight, because they all saturate the same disk. A saturated disk commits few groups,
+// measureGroup records the size of the group that is being issued, together with the backlog in other
+// shards' commits, because they all use the same disk. A saturated disk commits few groups,
 // so each of them counts for more. Their size is capped, so that one stall doesn't look like saturation.
 func (j *journal) measureGroup(bytes int) {
 	bytes += int(j.ports.Scheduler.JournalBytes())
@@ -37,6 +37,9 @@ func (j *journal) measureGroup(bytes int) {
 	}
 	j.groupBytes += step
 }
+
+// saturated reports whether batches pile up for the journals, because the disk is busy all the time.
+func (j *journal) saturated() bool { return j.groupBytes >= directBytesMin }
 
 func (j *journal) spacing() int64 { return min(spacingCommits*j.commitNanos, j.options.SpacingNanos) }
 

@@ -112,7 +112,7 @@ type journal struct {
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
 	load        groupLoad
-	groupBytes  int   // the moving average of the bytes that all journals have at the disk
+	groupBytes  int   // a moving average; see measureGroup
 	commitNanos int64 // the moving average of the time that a group with an fsync takes
 
 	spareGroups    []*journalGroup // idle groups, for reuse

@@ -32,7 +32,7 @@ func (s *Store) hasDirectBacklog(l *Log) bool {
 	// The acks would also wait for the writeback of all earlier data. Unless the journal is busy all the
 	// time, a backlog must therefore be most of what the log has to write.
 	bytes, least := 0, directBytesMin
-	if s.journal.groupBytes < directBytesMin && s.paced() {
+	if !s.journal.saturated() && s.paced() {
 		unsealed, _ := l.unsealedBytes(l.index)
 		least = max(least, int(unsealed/4*3))
 	}

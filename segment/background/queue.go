@@ -31,6 +31,9 @@ func overdue(nanos int64) Pressure { return Ramp(nanos, overdueNanos, 4*overdueN
 type Queue struct {
 	// Pressure applies to all of the shard's writes. The shard sets it in each turn.
 	Pressure Pressure
+	// Saturated says that the journals have saturated the disk. The pressure then also widens the window for
+	// other shards, because throughput matters more than latency.
+	Saturated bool
 
 	scheduler *Scheduler
 	disk      core.Disk

@@ -3,6 +3,8 @@ package background
 import (
 	"math"
 	"time"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
@@ -88,7 +90,7 @@ type commits struct {
 	line   line
 	window int64
 
-	bytes int64 // of the commit in flight
+	bytes int64 // the commit's part of Scheduler.journalBytes
 
 	late     bool // the last commit that met background work missed its target
 	inFlight bool
@@ -97,6 +99,7 @@ type commits struct {
 
 // CommitStarted reports that the shard has submitted a journal write that ends with an fsync.
 func (q *Queue) CommitStarted(bytes int64) {
+	bytes = max(bytes-core.DirectWriteBytesMin, 0) // one small batch on each shard is not a backlog
 	q.commits.bytes = bytes
 	q.scheduler.journalBytes.Add(bytes)
 	q.commits.line, q.commits.window = unpack(q.scheduler.line.Load()), q.scheduler.window.Load()
