@@ -18,6 +18,7 @@ type cache struct {
 	history chunkList
 	// origins lists, for each reactor, the chunks that are in its slabs.
 	origins [core.ReactorsMax + 1]chunkList
+	packer  packer
 
 	bytes       int64 // in closed chunks and open tails
 	tailBytes   int64 // the part of bytes that is in open tails

@@ -86,14 +86,19 @@ func (s *tails) evictExcess() {
 }
 
 // evictOrigin frees about n bytes of one reactor's slabs, oldest first. It requests a flush of the
-// chunks among them that are not sealed yet, and frees newer ones in the meantime.
+// chunks among them that are not sealed yet, and frees newer ones in the meantime. The first few become
+// history if there are readers. It then stops, because the reactor asks again with its next large batch.
 func (s *tails) evictOrigin(origin uint8, n int64) {
 	c, flushing := s.cache.origins[origin].oldest, int64(0)
-	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax; scanned++ {
+	var packed int64
+	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax && packed < packBytesMax; scanned++ {
 		newer := c.links[byOrigin].newer
 		if c.state == chunkSealed {
-			n -= c.charged
-			s.dropThrough(c)
+			if n -= c.charged; s.pack(c) {
+				packed += c.charged
+			} else {
+				s.dropThrough(c)
+			}
 		} else if flushing < n {
 			flushing += c.charged
 			s.logs.requestFlush(c.log, c.lastIndex)
@@ -121,6 +126,7 @@ func (s *tails) evictRecent(n int64, keep bool) {
 			s.logs.requestFlush(c.log, c.lastIndex)
 		case keep:
 			k.move(c, &k.history)
+			s.pack(c)
 		default:
 			s.dropThrough(c)
 		}
