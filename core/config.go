@@ -163,6 +163,8 @@ type ClusterConfig struct {
 	CopyRate        Size // per second
 	ForceController int  // a metadata epoch; 0 is none
 
+	ReplicationThreads int // 0 is auto; Config.LinkThreads returns the number that run
+
 	// The files for mutual TLS between nodes. They are empty if not set.
 	CertFile, KeyFile, CAFile, CRLFile string
 	TLSMode                            TLSMode
@@ -270,37 +272,42 @@ var logFormats = []string{"auto", "text", "json"}
 type Machine struct {
 	CPUs        int
 	MemoryBytes Size // the smaller of the cgroup's limit and the machine's memory
+	// StoredShards is the shard count of the data directory, or 0 if the directory is new.
+	StoredShards int
 }
 
-// resolve replaces "auto" settings with their values for this machine.
+// resolve replaces "auto" settings with their values for this machine. The data directory keeps its
+// shard count, unless the memory can't pay for that many.
 func (c *Config) resolve(m Machine) {
+	kept := *c
+	c.resolveFor(Machine{CPUs: m.CPUs, MemoryBytes: m.MemoryBytes})
+	if kept.Broker.Shards != 0 || m.StoredShards == 0 || m.StoredShards == c.Broker.Shards {
+		return
+	}
+	kept.resolveFor(m)
+	if MemoryLimitNeeded(kept) <= c.Memory.Limit && kept.Broker.Shards <= kept.tieringShardsMax() &&
+		kept.relationErrors(func(string) bool { return true }) == nil {
+		*c = kept
+	}
+}
+
+// resolveFor is like resolve, but uses m.StoredShards even if they don't fit.
+func (c *Config) resolveFor(m Machine) {
 	Assert(m.CPUs > 0 && m.MemoryBytes > 0, "a machine must have CPUs and memory")
 	limit := c.Memory.Limit
 	if limit == 0 {
 		// Round down to whole mebibytes, which are easier to read in logs.
 		limit = max(memoryLimitMin, m.MemoryBytes/2/MiB*MiB)
 	}
-	// Use fewer threads if there are many CPUs but little memory, as is common in a cgroup.
-	threads := min(m.CPUs, 2+int(max(0, limit-memoryLimitMin)/memoryPerThreadMin))
 	autoShards, autoReactors, autoLimit := c.Broker.Shards == 0, c.Broker.Reactors == 0, c.Memory.Limit == 0
-	switch {
-	case c.Broker.Shards == 0 && c.Broker.Reactors == 0:
-		c.Broker.Shards = max(1, threads/2)
-	case c.Broker.Shards == 0:
-		c.Broker.Shards = max(1, threads-c.Broker.Reactors)
-	}
-	c.Broker.Shards = min(c.Broker.Shards, ShardsMax)
-	if c.Broker.Reactors == 0 {
-		c.Broker.Reactors = max(1, min(threads, m.CPUs-c.reservedCPUs(m.CPUs))-c.Broker.Shards)
-	}
-	c.Broker.Reactors = min(c.Broker.Reactors, ReactorsMax)
+	c.chooseThreads(m, limit)
 	if autoLimit {
 		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))
 	}
 	if c.Storage.TailCache == 0 {
 		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
 	}
-	c.fitThreads(autoShards, autoReactors)
+	c.fitThreads(autoShards && m.StoredShards == 0, autoReactors)
 	if needed := MemoryLimitNeeded(*c); autoLimit && needed <= m.MemoryBytes/10*9 {
 		c.Memory.Limit = needed
 	}
@@ -342,26 +349,6 @@ func (c *Config) resolve(m Machine) {
 	}
 	if c.Kafka.AdvertisedPort == 0 && c.Kafka.Port != KafkaOff {
 		c.Kafka.AdvertisedPort = c.Kafka.Port
-	}
-}
-
-// fitThreads lowers the automatic thread counts until memory.limit pays for them. It drops reactors first,
-// because a change in the number of shards copies the journals.
-func (c *Config) fitThreads(autoShards, autoReactors bool) {
-	b := &c.Broker
-	if autoShards && c.Remote.URL != "" {
-		b.Shards = max(1, min(b.Shards, int(tieringMax(c.Memory.Limit)/RemoteMemoryPerShardMin)))
-	}
-	for planMemory(c.withSmallBudgets(usualConnections), 2).Total() > int(c.Memory.Limit) {
-		fewerShards := autoShards && b.Shards > 1
-		switch {
-		case autoReactors && b.Reactors > 1 && (2*b.Reactors > b.Shards || !fewerShards):
-			b.Reactors--
-		case fewerShards:
-			b.Shards--
-		default:
-			return
-		}
 	}
 }
 

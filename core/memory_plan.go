@@ -39,6 +39,10 @@ type MemoryPlan struct {
 	// Heap is the garbage collector's limit while the arenas lend nothing.
 	Heap int
 
+	// Rings is the heap that is set aside for the rings between threads. It is less than they need only if the
+	// shards have little memory. The arenas then shrink to pay for the rest.
+	Rings int
+
 	memory.Plan
 
 	// Limits on state, which the pool and IngestLendable pay for.
@@ -65,8 +69,10 @@ type MemoryPlan struct {
 const (
 	// programBytes covers the executable's pages, which the garbage collector does not count.
 	programBytes = 24 << 20
-	// runtimeBytes covers the runtime, the rings and the API's routes.
-	runtimeBytes = 6 << 20
+	// runtimeBytes covers the runtime and the API's routes.
+	runtimeBytes = 3 << 20
+	// ringBytesMin covers the rings of one shard and one reactor.
+	ringBytesMin = 3 << 20
 	// apiBytesMin lets the API read its largest body while a few connections are open.
 	apiBytesMin = 34 << 20
 
@@ -131,6 +137,7 @@ const (
 	ingestMinShare        = 8 // of Ingest, which it keeps in any shortage
 	tlsShare              = 4 // of the heap, for TLS connections
 	poolKeptShare         = 4 // of the pool, which state takes only after the arenas' loan
+	ringsInLocalShare     = 2 // of what Local has beyond its cache and its minimum, the most that rings take
 	stateKeptShare        = 2 // of State, which tiered storage leaves unless it lacks its minimum
 	tieringInStateThirds  = 2 // of State, the most that tiered storage takes
 
@@ -147,7 +154,7 @@ const (
 
 // Total returns the most memory that the broker uses if every budget is full, and none overdraws.
 func (p *MemoryPlan) Total() int {
-	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Guaranteed(p.process) + p.Pool
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Rings + p.Guaranteed(p.process) + p.Pool
 }
 
 // Split returns the plan's division between the heap and the arenas.
@@ -188,7 +195,7 @@ func (c Config) withSmallBudgets(connections int) *Config {
 
 func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 	const mib = 1 << 20
-	p := &MemoryPlan{largestBatches: largestBatches, process: memory.Process{
+	p := &MemoryPlan{Rings: ringBytesMin, largestBatches: largestBatches, process: memory.Process{
 		Limit: int(c.Memory.Limit), SendBuffer: int(c.Network.SendBufferMax),
 		Shards: max(1, c.Broker.Shards), Reactors: max(1, c.Broker.Reactors)}}
 	p.planArenas(c)
@@ -204,7 +211,8 @@ func planMemory(c *Config, largestBatches int64) *MemoryPlan {
 	p.Scheduled, p.Recovery = max(4*mib, shard/scheduledShare), shard/recoveryShare
 
 	p.Guarantee(p.process, p.Heap)
-	if p.planPool(c); p.Total() <= limit {
+	p.planPool(c)
+	if p.planRings(c); p.Total() <= limit {
 		p.Heap = limit - programBytes - p.arenas() // the minimum is only for a plan that does not fit
 	}
 	// The pool's overdraft gets what the other overdrafts leave of the 10% that the manual allows above the limit.
@@ -261,6 +269,16 @@ func (p *MemoryPlan) planPool(c *Config) {
 	p.Tiering = min(int(min(c.Remote.Memory, tieringMax(c.Memory.Limit))), p.Pool-needed-p.State/stateKeptShare)
 	p.Tiering = max(p.Tiering, p.process.Shards*tieringMin)
 	p.TieringInState = min(max(0, needed+p.State+p.Tiering-p.Pool), p.State/3*tieringInStateThirds)
+}
+
+// planRings moves memory from the shards' own arenas to the heap, for the rings of further threads. It changes
+// neither the total nor the limits on state, which existing data must fit.
+func (p *MemoryPlan) planRings(c *Config) {
+	shards := p.process.Shards
+	wanted := (max(0, ringBytes(c)-p.Rings) + shards - 1) / shards
+	each := min(wanted, int(p.Local-p.LocalYield-localMin)/ringsInLocalShare)
+	p.Local -= int64(each)
+	p.Rings += each * shards
 }
 
 // tieringMax returns the most of a limit that tiered storage can have.

@@ -53,7 +53,7 @@ func mostGrantedLate(p *MemoryPlan, first memory.Use) int {
 }
 
 func (p *MemoryPlan) outsideBudgets() int {
-	return programBytes + p.arenas() + p.garbage + runtimeBytes + memory.StateOverdrafts(p.State)
+	return programBytes + p.arenas() + p.garbage + runtimeBytes + p.Rings + memory.StateOverdrafts(p.State)
 }
 
 // drainBudgets takes all that it can from every budget, and returns the total.

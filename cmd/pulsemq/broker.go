@@ -153,7 +153,7 @@ func (b *broker) start(ctx context.Context) error {
 	options := loop.Options{
 		Config: b.config, Disks: loop.NewDirDisks(b.dir, b.log), Clock: b.clock,
 		Log: b.log, Lost: b.operators.losses.Add, CPUs: b.layout.shards, SpareCPUs: b.layout.spare, Spin: b.layout.spin,
-		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
+		Workers: b.layout.workers, Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool, StateMemory: b.memory.state,
 		DecompressBudget: b.memory.pool.Shared(memory.Decompression),
 	}

@@ -9,12 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
-// This file keeps the garbage collector, the worker pool and all other unpinned threads on the spare
-// CPUs, as long as those have time for them. See ADR 108.
+// This file keeps the worker pool on the spare CPUs, as long as those have time for it. The Go runtime's threads may
+// use every CPU, because the event loops wait for them. See ADR 150.
 
 const (
 	isolationCheckEvery = 250 * time.Millisecond
@@ -29,7 +27,7 @@ const (
 	statTick = 10 * time.Millisecond
 )
 
-// isolation decides whether unpinned threads stay on the spare CPUs. They do at first.
+// isolation decides whether the workers stay on the spare CPUs. They do at first.
 type isolation struct{ checksToWait int }
 
 // update takes the load of the spare CPUs, where 1 means that all are busy.
@@ -42,30 +40,30 @@ func (i *isolation) update(load float64) (isolated bool) {
 	return i.checksToWait == 0
 }
 
-// isolate places the unpinned threads until ctx ends.
+// isolate places the workers until ctx ends.
 func (l layout) isolate(ctx context.Context, log *slog.Logger) {
 	if len(l.spare) == 0 {
 		return
 	}
 	all := slices.Concat(l.spare, l.shards, l.reactors, l.links)
-	defer thread.PlaceUnpinned(all) // a shutdown uses every CPU
+	defer l.workers.Place(all) // a shutdown uses every CPU
 	ticker := time.NewTicker(isolationCheckEvery)
 	defer ticker.Stop()
 	var state isolation
-	isolated, last := true, readSpareUse(l.spare)
-	err := thread.PlaceUnpinned(l.spare)
+	isolated, last := true, l.readSpareUse()
+	err := l.workers.Place(l.spare)
 	for err == nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		use, was := readSpareUse(l.spare), isolated
+		use, was := l.readSpareUse(), isolated
 		isolated, last = state.update(use.since(last)/float64(len(l.spare))), use
 		if isolated && !was {
-			err = thread.PlaceUnpinned(l.spare)
+			err = l.workers.Place(l.spare)
 		} else if was && !isolated {
-			err = thread.PlaceUnpinned(all)
+			err = l.workers.Place(all)
 		}
 	}
 	if !errors.Is(err, errors.ErrUnsupported) {
@@ -75,19 +73,19 @@ func (l layout) isolate(ctx context.Context, log *slog.Logger) {
 
 // spareUse has two measures of the demand for the spare CPUs.
 type spareUse struct {
-	at       time.Time
-	busy     time.Duration // of the spare CPUs, including other processes
-	unpinned time.Duration // of the broker's unpinned threads, wherever they ran
+	at      time.Time
+	busy    time.Duration // of the spare CPUs, including other processes
+	workers time.Duration // of the broker's workers, wherever they ran
 }
 
-func readSpareUse(cpus []int) spareUse {
-	stat, _ := os.ReadFile("/proc/stat") // if a sandbox hides it, only the broker's own threads count
-	return spareUse{time.Now(), busyTime(string(stat), cpus), thread.UnpinnedTime()}
+func (l layout) readSpareUse() spareUse {
+	stat, _ := os.ReadFile("/proc/stat") // if a sandbox hides it, only the workers count
+	return spareUse{time.Now(), busyTime(string(stat), l.spare), l.workers.Time()}
 }
 
 // since returns the average number of CPUs that were needed since an earlier reading.
 func (u spareUse) since(earlier spareUse) float64 {
-	return float64(max(u.busy-earlier.busy, u.unpinned-earlier.unpinned)) / float64(u.at.Sub(earlier.at))
+	return float64(max(u.busy-earlier.busy, u.workers-earlier.workers)) / float64(u.at.Sub(earlier.at))
 }
 
 // busyTime returns how long some CPUs have worked, according to the contents of /proc/stat.

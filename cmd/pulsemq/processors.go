@@ -16,7 +16,8 @@ import (
 type layout struct {
 	// These hold the CPU of each thread, or nil if the kernel decides.
 	shards, reactors, links []int
-	spare                   []int // the remaining CPUs, if threads are pinned
+	spare                   []int         // the remaining CPUs, if threads are pinned
+	workers                 *thread.Group // the worker pool, if there are spare CPUs for it
 	spin                    loop.Spin
 	ample                   bool // there is no quota, and there are more CPUs than event loops
 }
@@ -55,6 +56,7 @@ func planLayout(c *core.Config, topology config.Topology, quota bool) layout {
 	cpus := topology.Place(b.Shards, links, b.Reactors)
 	l := layout{shards: cpus[0], links: cpus[1], reactors: cpus[2], ample: ample}
 	if free > 0 {
+		l.workers = new(thread.Group)
 		pinned := slices.Concat(cpus...)
 		l.spare = slices.DeleteFunc(slices.Concat(slices.Concat(topology...)...),
 			func(cpu int) bool { return slices.Contains(pinned, cpu) })

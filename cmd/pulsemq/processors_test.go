@@ -40,7 +40,7 @@ func TestThreadLayout(t *testing.T) {
 		{32, "broker.shards=31", false, "31+1+0", "31+1+0", loop.SpinNever, 64},
 		// The number of shards is the same as in 0.2, so that an upgrade migrates no journals.
 		{32, cluster + " broker.reactors=8", false, "24+8+6", "24+8+0", loop.SpinNever, 74},
-		{32, "memory.limit=192MiB", false, "2+2+0", "2+2+0", loop.SpinAdaptive, 27},
+		{32, "memory.limit=192MiB", false, "1+1+0", "1+1+0", loop.SpinAdaptive, 24},
 	} {
 		var settings []core.Setting
 		for setting := range strings.FieldsSeq(c.settings) {
@@ -89,6 +89,9 @@ func TestThreadLayoutFitsEveryCPUCount(t *testing.T) {
 			if b.Shards != min(max(1, c.shards), core.ShardsMax) || b.Reactors > max(1, c.reactors) {
 				t.Errorf("%d CPUs, %+v: got %d shards and %d reactors", cpus, c, b.Shards, b.Reactors)
 			}
+			if collectors := maxProcs(&cfg, cpus) / 4; l.workers != nil && collectors+1 > cpus {
+				t.Errorf("%d CPUs, %+v: %d garbage collection workers leave no CPU to resume a loop", cpus, c, collectors)
+			}
 			pinned := slices.Concat(l.shards, l.reactors, l.links)
 			slices.Sort(pinned)
 			if all := slices.Sorted(slices.Values(slices.Concat(pinned, l.spare))); l.spin != loop.SpinNever && !slices.Equal(all, allowed) {
@@ -123,6 +126,25 @@ func TestCPUIsAmpleWithASpareCPUAndNoQuota(t *testing.T) {
 		topology := config.ReadTopology(fstest.MapFS{}, []int{0, 1, 2, 3, 4, 5, 6, 7}[:c.cpus])
 		if got := planLayout(&cfg, topology, c.quota).ample; got != c.ample {
 			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestTLSDoublesTheCoresForReplication(t *testing.T) {
+	topology := make(config.Topology, 1)
+	for cpu := range 16 {
+		topology[0] = append(topology[0], []int{cpu, cpu + 16})
+	}
+	for threads, want := range map[string]int{"4": 2, "auto": 4} {
+		cfg, errs := core.ParseConfig([]core.Setting{{Key: "cluster.listen", Value: "127.0.0.1:9190"},
+			{Key: "cluster.cert-file", Value: "c"}, {Key: "cluster.key-file", Value: "k"}, {Key: "cluster.ca-file", Value: "a"},
+			{Key: "cluster.replication-threads", Value: threads}}, core.Machine{CPUs: 32, MemoryBytes: 128 * core.GiB})
+		l, cores := planLayout(&cfg, topology, false), map[int]bool{}
+		for _, cpu := range l.links {
+			cores[cpu%16] = true
+		}
+		if errs != nil || len(cores) != want || len(l.spare) != 3 {
+			t.Errorf("%s replication threads: got the layout %+v (%v), want %d cores for them and 3 spare CPUs", threads, l, errs, want)
 		}
 	}
 }

@@ -66,7 +66,8 @@ remote:
 # An existing ServiceAccount for the pods. They need one only for remote.iam.
 serviceAccount: ""
 
-# The broker derives memory.limit and its thread count from these limits.
+# The broker derives memory.limit and its thread count from these limits. Without a CPU limit, it uses
+# the CPU request. An existing volume keeps its number of shards until you set broker.shards.
 resources:
   requests: {cpu: "2", memory: 2Gi}
   limits: {cpu: "2", memory: 2Gi}

@@ -1,6 +1,7 @@
 package thread
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -20,33 +21,40 @@ func cpusOf(t *testing.T, thread int) (cpus []int) {
 	return cpus
 }
 
-func TestPinnedThreadsAreNeitherMovedNorCounted(t *testing.T) {
+func TestAGroupMovesAndCountsOnlyItsOwnThreads(t *testing.T) {
 	all := cpusOf(t, 0)
 	if len(all) < 2 {
 		t.Skip("needs two CPUs")
 	}
 	const work = 20 * time.Millisecond
-	started := make(chan int)
-	go func() {
+	start := func(prepare func()) int {
+		started := make(chan int)
+		go func() {
+			for prepare(); cpuTime(currentID()) < work; {
+			}
+			started <- currentID()
+			<-t.Context().Done()
+		}()
+		return <-started
+	}
+	var g Group
+	early, shard := start(g.Join), start(func() {
 		Own(Shard, 0)
 		if err := Pin(all[1]); err != nil {
 			t.Error(err)
 		}
-		for cpuTime(unix.CLOCK_THREAD_CPUTIME_ID) < work {
-		}
-		started <- unix.Gettid()
-		<-t.Context().Done()
-	}()
-	shard := <-started
-	defer PlaceUnpinned(all)
-	if err := PlaceUnpinned(all[:1]); err != nil {
+	})
+	if err := g.Place(all[:1]); err != nil {
 		t.Fatal(err)
 	}
-	if own, other := cpusOf(t, shard), cpusOf(t, 0); own[0] != all[1] || len(other) != 1 || other[0] != all[0] {
-		t.Errorf("the pinned thread runs on %v and this one on %v, want %d and %d", own, other, all[1], all[0])
+	late := start(g.Join)
+	for thread, want := range map[int][]int{early: all[:1], late: all[:1], shard: all[1:2], 0: all} {
+		if got := cpusOf(t, thread); !slices.Equal(got, want) {
+			t.Errorf("thread %d runs on %v, want %v", thread, got, want)
+		}
 	}
-	if unpinned, total := UnpinnedTime(), cpuTime(unix.CLOCK_PROCESS_CPUTIME_ID); unpinned > total-work {
-		t.Errorf("%v of %v count as unpinned, although a pinned thread used %v", unpinned, total, work)
+	if got, most := g.Time(), cpuTime(early)+cpuTime(late); got < 2*work || got > most {
+		t.Errorf("the group has used %v, want %v to %v", got, 2*work, most)
 	}
 }
 

@@ -13,8 +13,8 @@ const CanPin = false
 // Pin fails where threads cannot be pinned.
 func Pin(int) error { return errors.ErrUnsupported }
 
-// PlaceUnpinned fails where threads cannot be pinned.
-func PlaceUnpinned([]int) error { return errors.ErrUnsupported }
+func currentID() int { return 0 }
 
-// UnpinnedTime returns 0 where threads cannot be pinned.
-func UnpinnedTime() time.Duration { return 0 }
+func place(int, []int) error { return errors.ErrUnsupported }
+
+func cpuTime(int) time.Duration { return 0 }

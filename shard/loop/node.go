@@ -39,15 +39,13 @@ type Node struct {
 	spacing  int64 // between journal groups
 	renewing sync.WaitGroup
 	budget   budget
-	slots    slots
+	slots    core.RingSlots
 	pool     *Pool
 	wakers   []waker
 	nodes    *mail.Nodes                  // nil without a cluster
 	messages [][]*ring.SPSC[mail.Message] // [from][to]
 	// intercept receives messages between shards. It is nil outside simulations.
 	intercept func(mail.Message)
-	// linkThreads replaces core.LinkThreads in a simulation, unless it is 0.
-	linkThreads int
 	// adjust changes the options of each shard. It is nil outside simulations.
 	adjust func(*port.Options)
 	// Each shard's thread sets its own element of loops. Until startup has finished, mu guards

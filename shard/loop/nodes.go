@@ -1,7 +1,6 @@
 package loop
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -10,14 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// otherThreadSlots limits a shard's rings to link threads other than its own. They carry only
-// responses to nodes with a different shard count, and a backlog absorbs any overflow.
-const otherThreadSlots = 128
-
 // wireNodes creates the rings and arenas between the shards and the connections to other nodes.
 func (n *Node) wireNodes() error {
 	shards := n.options.Config.Broker.Shards
-	threads := cmp.Or(n.linkThreads, core.LinkThreads(shards))
+	threads := max(1, n.options.Config.LinkThreads())
 	jumpMax := int64(n.options.Config.Storage.ClockJumpMax)
 	latest := n.dataDir.LatestTime(n.clock, jumpMax)
 	n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
@@ -30,16 +25,16 @@ func (n *Node) wireNodes() error {
 		}
 		n.arenas = append(n.arenas, memory)
 		link := mail.NodesLink{
-			Out:      ring.NewSPSC[mail.Message](n.slots.messages),
-			In:       ring.NewSPSC[mail.Message](n.slots.messages),
-			Received: mail.NewPackets(n.slots.messages),
+			Out:      ring.NewSPSC[mail.Message](n.slots.Nodes),
+			In:       ring.NewSPSC[mail.Message](n.slots.Nodes),
+			Received: mail.NewPackets(n.slots.Nodes),
 			Arena:    memory,
 			Waker:    n.wakers[i],
 		}
 		for thread := range threads {
-			slots := n.slots.messages
+			slots := n.slots.Nodes
 			if thread != core.LinkThreadOf(core.ShardID(i), threads) {
-				slots = min(slots, otherThreadSlots)
+				slots = min(slots, n.slots.OtherLinks)
 			}
 			link.Sent = append(link.Sent, mail.NewPackets(slots))
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/ring/thread"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/ledger"
@@ -39,6 +40,8 @@ type Options struct {
 	CPUs []int
 	// SpareCPUs are the CPUs that have no pinned thread. It is empty if nothing is pinned.
 	SpareCPUs []int
+	// Workers is the group that the threads of the worker pool join. If it is nil, they run anywhere.
+	Workers *thread.Group
 	// Spin says how idle shards wait for work.
 	Spin Spin
 	// Progress receives startup progress, from several threads. It may be nil.
@@ -98,8 +101,6 @@ type Progress struct {
 	Total      int
 }
 
-const messageRingSlots = 1024
-
 // Start recovers the data directory and returns once the node is serving: every partition that can
 // be opened is open, and the first view is published.
 func Start(o Options) (*Node, error) {
@@ -129,7 +130,7 @@ func start(o Options) (*Node, error) {
 		n.release()
 		return nil, err
 	}
-	n.pool = NewPool(WorkersFor(runtime.NumCPU()))
+	n.pool = NewPool(WorkersFor(runtime.NumCPU()), o.Workers)
 	if err := n.launch(); err != nil {
 		return nil, err
 	}
@@ -155,7 +156,7 @@ func newNode(o Options) *Node {
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
 		pauses:   latency.NewPauseDetector(o.Clock), slowAcks: latency.NewReporter(o.Log),
-		budget: planBudget(o.Config), slots: planSlots(o.Config),
+		budget: planBudget(o.Config), slots: core.PlanRings(o.Config),
 		topicIDs: randomTopicID, spacing: spacing,
 	}
 }
@@ -191,8 +192,8 @@ func (n *Node) wire() error {
 		links := make([]*mail.Link, shards)
 		for i := range links {
 			links[i] = &mail.Link{
-				Requests:  ring.NewSPSC[mail.Request](n.slots.requests),
-				Responses: ring.NewSPSC[mail.Response](n.slots.responses),
+				Requests:  ring.NewSPSC[mail.Request](n.slots.Requests),
+				Responses: ring.NewSPSC[mail.Response](n.slots.Responses),
 				Arena:     shares[i],
 			}
 			links[i].Shard = inlineKicker{n.wakers[i], &n.loops[i], links[i].Requests}
@@ -204,7 +205,7 @@ func (n *Node) wire() error {
 		n.messages[from] = make([]*ring.SPSC[mail.Message], shards)
 		for to := range shards {
 			if from != to {
-				n.messages[from][to] = ring.NewSPSC[mail.Message](n.slots.betweenShards)
+				n.messages[from][to] = ring.NewSPSC[mail.Message](n.slots.BetweenShards)
 			}
 		}
 	}

@@ -536,7 +536,7 @@ func TestIdleShardReturnsMemory(t *testing.T) {
 }
 
 func TestPoolIsBounded(t *testing.T) {
-	pool := NewPool(1)
+	pool := NewPool(1, nil)
 	waker := &countingWaker{}
 	w := pool.Workers(waker)
 	gate := make(chan struct{})

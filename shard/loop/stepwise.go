@@ -31,8 +31,6 @@ type StepOptions struct {
 	HoldBytes, CacheBytes                     int64
 	ScheduleBytes                             int64
 	Credit                                    uint32 // of a link
-	// LinkThreads is the number of link threads, at most one per shard.
-	LinkThreads int
 	// Spaced keeps a loaded shard's journal groups apart, as in a node with threads. It needs a clock
 	// that advances.
 	Spaced bool
@@ -67,9 +65,8 @@ type Stepwise struct {
 func StartStepwise(o StepOptions) (*Stepwise, error) {
 	o.Scheduler = background.NewScheduler(o.Config.Storage.QueueDelayMax, o.Clock, nil) // jobs must not sleep
 	n := newNode(o.Options)
-	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
-		cmp.Or(o.ResponseSlots, n.slots.responses), cmp.Or(o.MessageSlots, n.slots.messages),
-		cmp.Or(o.MessageSlots, n.slots.betweenShards)}
+	n.slots.Requests, n.slots.Responses = cmp.Or(o.RequestSlots, n.slots.Requests), cmp.Or(o.ResponseSlots, n.slots.Responses)
+	n.slots.Nodes, n.slots.BetweenShards = cmp.Or(o.MessageSlots, n.slots.Nodes), cmp.Or(o.MessageSlots, n.slots.BetweenShards)
 	planned := n.budget
 	n.budget = budget{
 		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
@@ -99,7 +96,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	}
 	shards := o.Config.Broker.Shards
 	s := &Stepwise{Node: n, noPoison: o.NoPoison, inline: o.Inline}
-	n.intercept, n.linkThreads = o.Intercept, o.LinkThreads
+	n.intercept = o.Intercept
 	n.adjust, n.prepareArena = o.Adjust, s.prepare
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})

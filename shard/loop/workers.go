@@ -68,8 +68,8 @@ type shardJob struct {
 // WorkersFor returns the size of the worker pool for a number of CPUs.
 func WorkersFor(cpus int) int { return max(1, cpus/2) }
 
-// NewPool starts the workers of each class.
-func NewPool(size int) *Pool {
+// NewPool starts the workers of each class. They join the group, unless it is nil.
+func NewPool(size int, group *thread.Group) *Pool {
 	p := newPool(jobsMax)
 	for class, workers := range [jobClasses]int{
 		classCompute:    size,
@@ -78,7 +78,7 @@ func NewPool(size int) *Pool {
 		classLong:       max(size/4, 1),
 	} {
 		for range workers {
-			p.waiting.Go(func() { work(p.queues[class]) })
+			p.waiting.Go(func() { work(p.queues[class], group) })
 		}
 	}
 	return p
@@ -93,8 +93,12 @@ func newPool(queueMax int) *Pool {
 	return p
 }
 
-func work(queue chan shardJob) {
+func work(queue chan shardJob, group *thread.Group) {
 	defer thread.ReportPanic()
+	if group != nil {
+		group.Join()
+		defer group.Leave()
+	}
 	for j := range queue {
 		j.run()
 	}

@@ -32,7 +32,7 @@ func TestJobRunsWhileAllOtherClassesAreFull(t *testing.T) {
 	}
 	for name, newJob := range classes {
 		t.Run(name, func(t *testing.T) {
-			pool := NewPool(1)
+			pool := NewPool(1, nil)
 			workers := pool.Workers(&countingWaker{})
 			release, ran := make(chan struct{}), make(chan struct{})
 			defer pool.Close()

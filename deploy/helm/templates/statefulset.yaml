@@ -82,6 +82,10 @@ spec:
             {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- if and ((.Values.resources).requests).cpu (not ((.Values.resources).limits).cpu) }}
+            # Without a CPU limit, the broker would start threads for all of the host's CPUs.
+            - {name: GOMAXPROCS, valueFrom: {resourceFieldRef: {resource: requests.cpu, divisor: "1"}}}
+            {{- end }}
             {{- if $external }}
             - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
             {{- end }}

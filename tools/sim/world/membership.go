@@ -79,7 +79,7 @@ func (n *Node) join(o *loop.StepOptions) {
 	n.Config.Cluster.ClockSkewMax = 3 * SkewMax // only a wrong date is corrected
 	n.Config.Cluster.ForceController = int(n.Force)
 	if c.Seed%4 < 2 { // simulated nodes have too few shards to get several threads by default
-		o.LinkThreads = min(n.Config.Broker.Shards, 2)
+		n.Config.Cluster.ReplicationThreads = 2
 	}
 	o.Credit, o.BootID = c.Plan.Credit, fmt.Sprint("boot ", n.Boots)
 	o.Cluster = &loop.Cluster{Connect: n.connect, RenewInterval: time.Second, Listeners: []core.Listener{

@@ -53,10 +53,11 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
 	gather(nil, nodeIDFromHost(l.Settings, host))
 
 	var wrong core.ConfigErrors
-	if l.Config, wrong = core.ParseConfig(l.Settings, machine); wrong != nil {
-		faults = append(faults, wrong...)
+	l.Config, wrong = core.ParseConfig(l.Settings, machine)
+	if machine.StoredShards = storedShards(l.Config.Storage.DataDir); machine.StoredShards > 0 {
+		l.Config, wrong = core.ParseConfig(l.Settings, machine)
 	}
-	if faults != nil {
+	if faults = append(faults, wrong...); faults != nil {
 		return nil, faults
 	}
 	return &l, nil
