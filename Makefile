@@ -272,6 +272,10 @@ sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=p
 	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
 		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
 
+.PHONY: sim-reference
+sim-reference: ## Check that three simulated nodes with 32 CPUs acknowledge 10 million messages a second; needs 7 GB
+	@cd "$(ROOT)" && go run ./tools/sim -reference
+
 .PHONY: console
 console: ## Rebuild the web console; needs Node
 	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent format && npm run --silent build

@@ -47,11 +47,15 @@ func main() {
 	}
 	loaded := flag.Bool("load", false, "run producers at full speed without faults, and print counts per message")
 	scale := flag.Bool("scale-out", false, "grow a cluster from 3 to 12 nodes under a skewed load, and print its throughput")
+	reference := flag.Bool("reference", false, "check that three nodes with 32 CPUs acknowledge 10 million messages a second")
 	settings := load.Flags()
 	flag.Parse()
 	if err := r.validate(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(2)
+	}
+	if *reference {
+		os.Exit(load.Reference(max(r.first, 1), os.Stdout))
 	}
 	if *scale {
 		os.Exit(load.ScaleOut(max(r.first, 1), os.Stdout))

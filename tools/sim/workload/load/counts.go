@@ -105,9 +105,9 @@ func Flags() *load {
 
 // Simulate runs a load from the command line, and returns the exit code.
 func Simulate(l *load, seed uint64, out io.Writer) int {
-	if l.threads < 1 || l.threads > 64 || l.records < 1 || l.records > 500 || l.partitions < 1 ||
+	if l.threads < 1 || l.threads > 64 || l.records < 1 || l.records > loadRecordsMax || l.partitions < 1 ||
 		l.connections < l.Nodes || l.inFlight < 1 || l.bandwidth < 1 || l.duration <= 0 {
-		fmt.Fprintln(out, "-load needs 1 to 64 -threads, 1 to 500 -batch-records, a connection for each node, and positive values for its other flags")
+		fmt.Fprintf(out, "-load needs 1 to 64 -threads, 1 to %d -batch-records, a connection for each node, and positive values for its other flags\n", loadRecordsMax)
 		return 2
 	}
 	counts, err := l.run(seed)

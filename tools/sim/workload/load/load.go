@@ -28,11 +28,13 @@ type load struct {
 	bandwidth   int64
 	syncDelay   int64 // nanoseconds, in addition to loadSyncLatency
 	duration    time.Duration
+	reference   bool // the nodes have the settings of referenceMachine
 }
 
 const (
 	loadTopic       = "load"
 	loadRecordBytes = 256
+	loadRecordsMax  = 3900 // fit in the default producer.max-batch-bytes
 
 	// A small write with an fsync takes about 100 µs.
 	loadWriteLatency = 40e3
@@ -81,6 +83,9 @@ func (r *loadRun) configure() {
 		IngestBytes: 16 << 20, LocalBytes: 128 << 20, HoldBytes: 64 << 20, CacheBytes: 16 << 20,
 		SegmentBytes: 1 << 30, FlushBytes: 1 << 20, Credit: 32 << 20}
 	w.Network.DelayMax = 50e3
+	if r.reference {
+		r.configureReference()
+	}
 }
 
 func (r *loadRun) start(n *world.Node) {
@@ -95,6 +100,7 @@ func configureLoad(n *world.Node, o *loop.StepOptions) {
 	c.Storage.JournalFileSize, c.Storage.JournalSize = 4*core.MiB, 16*core.MiB
 	c.Storage.RetentionInterval, c.Storage.SegmentTime = time.Second, time.Hour
 	c.Network.WindowBytes, c.Network.WindowRequests = 16*core.MiB, 1024
+	c.Producer.MaxBatchBytes = core.MiB
 	o.Inline, o.NoPoison = false, true // on a large machine, shards run their own turns
 }
 
@@ -125,6 +131,9 @@ func (r *loadRun) newBatch(records int) proto.Batch {
 func (r *loadRun) warmUp() {
 	if r.prepare(); r.Failed != nil {
 		return
+	}
+	if r.reference {
+		r.Sleep(referenceIdle)
 	}
 	for i := range r.connections {
 		r.produce(r.World.Nodes[i%len(r.World.Nodes)])

@@ -57,3 +57,12 @@ func TestSaturatedDiskWritesMostDataOnce(t *testing.T) {
 		t.Errorf("%.0f bytes a second were appended, want at least 80%% of the disk's bandwidth", got)
 	}
 }
+
+func TestTheLargestBatchesAreAccepted(t *testing.T) {
+	var out strings.Builder
+	l := load{Nodes: 1, threads: 1, partitions: 1, connections: 1, inFlight: 1, records: loadRecordsMax,
+		bandwidth: 3e9, duration: 4 * time.Millisecond}
+	if code := Simulate(&l, 1, &out); code != 0 || !strings.Contains(out.String(), " 0 errors") {
+		t.Errorf("got exit code %d and %q, want no errors", code, &out)
+	}
+}
