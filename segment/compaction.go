@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -229,13 +230,17 @@ func (c *compactor) passDone(job *compact.Pass) {
 	if job.Err == nil {
 		c.stats.CompactRemoved += uint64(job.Stats.RecordsRead - job.Stats.RecordsKept)
 	}
-	if job.Err != nil && !errors.Is(job.Err, compact.ErrStopped) {
+	// Retention and the deletion of a topic remove segments without waiting for a pass.
+	overtaken := l.state == logDropped || len(job.Segments) > 0 && !slices.ContainsFunc(l.segments, func(g *segment) bool {
+		return g.header.Segment == job.Segments[0].Header.Segment
+	})
+	if job.Err != nil && !errors.Is(job.Err, compact.ErrStopped) && !(overtaken && errors.Is(job.Err, fs.ErrNotExist)) {
 		// A broker shutdown is not a failure.
 		c.stats.CompactFailures++
 		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
 	}
-	if errors.Is(job.Err, format.ErrNoMemory) {
+	if overtaken || errors.Is(job.Err, format.ErrNoMemory) {
 		l.compaction.dropped = 0 // so that expired tombstones cause another pass
 	}
 	for _, number := range job.Skipped {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -279,5 +280,37 @@ func TestOffsetsAreNotReusedAfterACompactedSegmentIsCut(t *testing.T) {
 	})
 	if got := after.open(16).log.EndOffset(); got != end {
 		t.Errorf("the log ends at offset %d, want %d", got, end)
+	}
+}
+
+func TestCompactionThatRetentionOvertakesIsNoFailure(t *testing.T) {
+	r := newFixture(t, func(o *storeFixtureOptions) {
+		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10, Compact: true, AlsoDelete: true}
+		o.store.StateBytes = 16 << 10
+	})
+	o := r.serve(16)[0]
+	for i := 0; r.store.compactor.job == nil; i++ {
+		if i > 10_000 {
+			t.Fatal("no compaction begins")
+		}
+		o.appendKeyed(fmt.Sprint("key-", i%10), make([]byte, 400))
+		r.turn()
+		r.clock.advance(1e9)
+		r.store.Tick(r.clock.mono)
+	}
+	pass := r.store.compactor.job
+	r.workers.jobs = slices.DeleteFunc(r.workers.jobs, func(j core.Job) bool { return j == pass })
+	if err := r.store.Trim(o.log, pass.Segments[0].End.NextOffset); err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		r.tick(1e9)
+	}
+	r.workers.Submit(pass)
+	if r.settle(); pass.Err == nil {
+		t.Fatal("the pass has found all of its segments")
+	}
+	if failures := r.store.Stats().CompactFailures; failures != 0 {
+		t.Errorf("%d passes have failed, want none: %v", failures, pass.Err)
 	}
 }
