@@ -105,6 +105,15 @@ func (l *Log) BytesFrom(offset core.Offset) int64 {
 	return after + bytesFrom(offset, unwritten, l.end, n)
 }
 
+// PinnedBytes estimates how much space a trim to an offset can't free, because it is in that offset's segment.
+func (l *Log) PinnedBytes(offset core.Offset) int64 {
+	g := l.segmentAt(offset)
+	if g == nil {
+		return 0
+	}
+	return g.bytes() - bytesFrom(offset, g.header.BaseOffset, g.next, g.bytes())
+}
+
 // bytesFrom returns the part of n bytes that is at or after an offset, if they are spread evenly over
 // the offsets [base, next).
 func bytesFrom(offset, base, next core.Offset, n int64) int64 {

@@ -66,6 +66,9 @@ func (r *Replica) TotalBytes() int64 { return r.log.TotalBytes() }
 // TotalBytesFrom estimates how much of TotalBytes is at or after an offset.
 func (r *Replica) TotalBytesFrom(offset core.Offset) int64 { return r.log.TotalBytesFrom(offset) }
 
+// PinnedBytes estimates how much space a trim to an offset can't free.
+func (r *Replica) PinnedBytes(offset core.Offset) int64 { return r.log.PinnedBytes(offset) }
+
 // RecordBytesFrom is like TotalBytesFrom, without state frames. See segment.Store.RecordBytesFrom.
 func (r *Replica) RecordBytesFrom(offset core.Offset) int64 {
 	return r.store.RecordBytesFrom(r.log, offset)

@@ -119,7 +119,8 @@ const (
 	// u64. The response has them in Body, and the offset after them in Owner.
 	MessageReadArchive MessageKind = 0x44
 	// MessageTrimArchive asks such a partition to delete its records below the offset in Body. The
-	// response has the end of the log in Owner, and the remaining bytes in Time. Release 0.5 sets neither.
+	// response has the end of the log in Owner, and the remaining bytes in Time. Its Body is a u64 with the
+	// deleted bytes that stay on disk. Release 0.5 sets none of them.
 	MessageTrimArchive MessageKind = 0x45
 	// MessageCreateArchive asks this node's metadata shard to create or grow the archive of Topic.
 	MessageCreateArchive MessageKind = 0x8182

@@ -102,12 +102,21 @@ func (a *archiver) number(batch proto.Batch) proto.Batch {
 	return batch
 }
 
-// trim is a step that deletes the archive's records below an offset. It calls next with the archive's end and
-// its remaining size.
-func (a *archiver) trim(before int64, next func(end, bytes int64)) {
+// archiveSize describes an archive after a trim.
+type archiveSize struct {
+	end, bytes int64
+	pinned     int64 // the deleted bytes that share a segment with the first record
+}
+
+// trim is a step that deletes the archive's records below an offset.
+func (a *archiver) trim(before int64, next func(archiveSize)) {
 	a.ask(mail.Message{Kind: mail.MessageTrimArchive, Body: binary.BigEndian.AppendUint64(nil, uint64(before))},
 		func(response *mail.Message) {
 			a.trimmed = before
-			next(response.Owner, response.Time)
+			size := archiveSize{end: response.Owner, bytes: response.Time}
+			if len(response.Body) == 8 {
+				size.pinned = int64(binary.BigEndian.Uint64(response.Body))
+			}
+			next(size)
 		})
 }

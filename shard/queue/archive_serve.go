@@ -51,7 +51,8 @@ func (r *archiveRequest) trim(before core.Offset) {
 			return
 		}
 	}
-	r.respond(mail.Message{Owner: int64(p.StableOffset()), Time: p.Replica.TotalBytesFrom(before)})
+	r.respond(mail.Message{Owner: int64(p.StableOffset()), Time: p.Replica.TotalBytesFrom(before),
+		Body: binary.BigEndian.AppendUint64(nil, uint64(p.Replica.PinnedBytes(before)))})
 }
 
 // ReadDone responds with the batches.

@@ -100,9 +100,9 @@ func (a *archiver) spaceTaskDone(err *proto.Error) {
 // archiveSurvey is a task that finds the obsolete records at the archive's end, and decides on a rewrite.
 type archiveSurvey struct {
 	*archiver
-	end, bytes int64 // of the archive
-	jobs       int64
-	liveBytes  int64 // the estimated size of the jobs that the pages so far stand for
+	archiveSize
+	jobs      int64
+	liveBytes int64 // the estimated size of the jobs that the pages so far stand for
 }
 
 func (a *archiver) survey() {
@@ -112,7 +112,7 @@ func (a *archiver) survey() {
 		a.finish(nil)
 		return
 	}
-	a.trim(a.trimmed, func(end, bytes int64) { p.Confirm(0, &archiveSurvey{archiver: a, end: end, bytes: bytes}) })
+	a.trim(a.trimmed, func(size archiveSize) { p.Confirm(0, &archiveSurvey{archiver: a, archiveSize: size}) })
 }
 
 // Failed ends the task, because the partition has lost its leadership.
@@ -126,8 +126,9 @@ func (t *archiveSurvey) Committed() {
 	for _, q := range t.partition.list {
 		t.jobs += q.spans().Jobs()
 	}
+	dense := t.jobs >= t.end-t.trimmed && t.pinned < t.bytes
 	// An archive that ends before its spans was restored to an earlier point.
-	if t.spansEnd = max(t.spansEnd, t.end); t.end < t.spansEnd || t.jobs == 0 || t.jobs >= t.end-t.trimmed {
+	if t.spansEnd = max(t.spansEnd, t.end); t.end < t.spansEnd || t.jobs == 0 || dense {
 		t.finish(nil)
 		return
 	}
@@ -138,10 +139,11 @@ func (t *archiveSurvey) Committed() {
 func (t *archiveSurvey) sample(i int64) {
 	pages := min(surveyPages, t.jobs)
 	switch page := t.pageAt((2*i + 1) * t.jobs / (2 * pages)); {
-	case t.bytes < 2*t.liveBytes+wastedBytesMin:
+	case t.pinned+t.bytes < 2*t.liveBytes+wastedBytesMin:
 		t.finish(nil)
 	case i == pages:
 		t.space.rewriteBelow, t.clean.Base = t.end, t.clean.Next // the copies must not extend an old span
+		t.surveyLater()                                          // they may share a segment with the obsolete records
 		t.finish(nil)
 	case page == nil: // a group was reset, so another survey follows
 		t.finish(nil)

@@ -49,6 +49,25 @@ func TestTheArchiveIsRewrittenOnceMostOfItsBytesAreObsolete(t *testing.T) {
 	endDead(w, proto.SettlementRequeue, 0, 51, 31)
 }
 
+func TestOneArchivedJobDoesNotKeepItsSegment(t *testing.T) {
+	for _, discarded := range [][2]int64{{0, 29}, {1, 30}} {
+		n := shardtest.New(t, 2)
+		id := n.Create("jobs", 1, "retention.ms", "10s").Partitions[0].ID
+		shardtest.ProduceN(n, id, 30, 1, 130_000)
+		w := failJobs(n, id, 0, 30, offsetsIn(0, 30)...)
+		passSlowly(n, 2*time.Minute)
+		wantArchived(n, 0, 30)
+		endDead(w, proto.SettlementDiscard, discarded[0], discarded[1], 29)
+		passSlowly(n, 2*time.Minute)
+		archive := archiveOf(n).Partitions[0].ID
+		if r := n.Owner(archive).Parts(archive).Replica; r.TotalBytes() > 1<<20 || r.LogEndOffset() > 32 {
+			t.Errorf("%v: the archive has %d bytes after %d rewrites, want less than 1 MiB after at most two",
+				discarded, r.TotalBytes(), r.LogEndOffset()-30)
+		}
+		wantDead(w, discarded[1]%30)
+	}
+}
+
 func TestARewriteOfTheArchiveSurvivesAPowerLossInAnyTurn(t *testing.T) {
 	interrupted := false
 	for turns := 0; turns < 150; turns += 7 {

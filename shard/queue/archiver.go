@@ -187,7 +187,7 @@ func (a *archiver) plan() bool {
 		a.checkAfter(archiveCheckInterval)
 	}
 	if before > a.trimmed {
-		a.tasks = append(a.tasks, archiveTask{run: func() { a.trim(before, func(_, _ int64) { a.finish(nil) }) },
+		a.tasks = append(a.tasks, archiveTask{run: func() { a.trim(before, func(archiveSize) { a.finish(nil) }) },
 			done: a.backOff})
 		return true
 	}
