@@ -239,6 +239,28 @@ func TestRecoveryKeepsDeadLettersAndSchedules(t *testing.T) {
 	})
 }
 
+// The copied messages have the producer IDs of the source's scheduler, which the destination's may use too.
+func TestCronAndDelayedMessagesArriveAfterARecovery(t *testing.T) {
+	deliver := func(s *fixture, name string) {
+		_, err := s.admin.SetSchedule(s.ctx, pulsemq.Schedule{Name: name, Cron: "* * * * * *",
+			Message: pulsemq.Message{Topic: "jobs", Value: []byte(name + " run")}})
+		must(s.t, err)
+		s.send(delayed(name+" delay", 100*time.Millisecond))
+		for seen := map[string]bool{}; !seen[name+" run"] || !seen[name+" delay"]; {
+			s.work(1, func(job *pulsemq.QueueMessage) *pulsemq.QueueOutcome {
+				seen[string(job.Value)] = true
+				return job.Ack()
+			})
+		}
+		_, err = s.admin.DeleteSchedule(s.ctx, "jobs", name)
+		must(s.t, err)
+	}
+	eachRecovery(t, func(s *fixture) {
+		s.create("jobs", 1)
+		deliver(s, "source")
+	}, func(d *fixture) { deliver(d, "destination") })
+}
+
 func TestStandbyFollowsRequeuesAndResets(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
 	source.create("jobs", 1)

@@ -58,6 +58,30 @@ func TestCronRunsOnTimeWhileDeduplicationMemoryIsFull(t *testing.T) {
 	same(t, "delivered", delayed, want)
 }
 
+// Backups and mirrors wait for the messages that are in transit, because they would otherwise miss them.
+func TestDelayedMessageStaysInTransitWhileCronRunsOvertakeIt(t *testing.T) {
+	n := newNodeWithoutIDMemory(t)
+	n.schedule(record("", "late", proto.Attributes{ID: []byte("id"), Delay: 800}))
+	n.pass(900 * time.Millisecond)
+	transit := func() *proto.ScheduledTransit {
+		return n.must(n.command(&proto.DescribeScheduledRequest{})).(*proto.DescribeScheduledResponse).InTransit
+	}
+	end, due := n.summary().TransitEnd, transit().ToMs
+	for _, wantWait := range []bool{true, false} {
+		for range 3 {
+			n.pass(time.Second)
+		}
+		if runs, delayed := n.deliveredByLane(); len(runs) < 3 || (len(delayed) == 0) != wantWait {
+			t.Fatalf("got %d cron runs and the messages %q, want the runs first", len(runs), delayed)
+		}
+		now := transit()
+		if mirror, backup := n.summary().TransitFrom < end, now != nil && now.FromMs <= due; mirror != wantWait || backup != wantWait {
+			t.Errorf("a mirror waits: %v, and a backup waits: %v; want %v", mirror, backup, wantWait)
+		}
+		n.crash(1, 0) // this also resets the memory limit
+	}
+}
+
 // levelWithoutLanes is the metadata of a cluster that can still roll back to a release without lanes.
 type levelWithoutLanes struct{ core.View }
 
