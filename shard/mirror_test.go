@@ -203,3 +203,41 @@ func TestMirrorRemembersMessageIDsWithoutDroppingAny(t *testing.T) {
 		wantRecordsAt(n, id, 0, 1)
 	}
 }
+
+func TestMirrorAppliesOnlyItsOwnRetention(t *testing.T) {
+	const running = " mirror.selection * "
+	for settings, wantDeleted := range map[string]bool{
+		"retention.ms 10s" + running:                                         false,
+		"retention.ms 10s mirror.caught.up 2026-01-01T00:00:00Z":             false,
+		"retention.bytes 1MiB" + running:                                     false,
+		"message.ttl.ms 10s queue.ack.timeout.ms 1s" + running:               false,
+		"retention.ms 10s" + running + "mirror.own.settings retention.bytes": false,
+
+		"retention.ms 10s": true,
+		"retention.ms 10s" + running + "mirror.keep.history true":                                     true,
+		"retention.ms 10s" + running + "mirror.own.settings cleanup.policy,retention.ms":              true,
+		"retention.bytes 1MiB" + running + "mirror.own.settings retention.bytes":                      true,
+		"message.ttl.ms 10s queue.ack.timeout.ms 1s" + running + "mirror.own.settings message.ttl.ms": true,
+	} {
+		n := shardtest.New(t, 1)
+		id := n.Create("t", 1, strings.Fields("mirror true "+settings)...).Partitions[0].ID
+		for offset := range int64(25) {
+			b := n.Batch(shardtest.BatchSpec{Records: 1, Value: 100_000, Producer: -1})
+			b.SetBaseOffset(offset)
+			mustMirror(n, id, b)
+		}
+		deletes := func() bool {
+			for range 30 {
+				n.Clock.Advance(5 * time.Second)
+				n.RunUntilIdle()
+			}
+			return n.Owner(id).Parts(id).Replica.LogStartOffset() > 0
+		}
+		if got := deletes(); got != wantDeleted {
+			t.Errorf("%s: the mirror has deleted messages: %v, want %v", settings, got, wantDeleted)
+		}
+		if promote(n, "t"); !deletes() {
+			t.Errorf("%s: the promoted topic has deleted nothing", settings)
+		}
+	}
+}

@@ -53,14 +53,15 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		}
 		return n
 	}
+	limits := withoutCopiedRetention(c)
 	return segment.LogOptions{
 		Durability:     c.Durability,
 		FlushNanos:     int64(c.FlushTime),
 		FlushBytes:     int64(c.FlushBytes),
-		RetentionNanos: bound(int64(c.EffectiveRetention())),
+		RetentionNanos: bound(int64(limits.EffectiveRetention())),
 		TTLNanos:       int64(c.TTL()),
-		RetentionBytes: bound(int64(c.RetentionBytes)),
-		SegmentBytes:   int64(c.SegmentBytes),
+		RetentionBytes: bound(int64(limits.RetentionBytes)),
+		SegmentBytes:   int64(limits.SegmentBytes),
 		SegmentNanos:   int64(c.SegmentTime),
 		Compact:        c.Cleanup.Compacts(),
 		AlsoDelete:     c.Cleanup == core.CleanupCompactDelete,
