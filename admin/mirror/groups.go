@@ -180,6 +180,7 @@ func (m *Mirror) copyOffsets(ctx context.Context, c *checkpoint, all bool) ([]Gr
 		}
 		return nil
 	})
+	err = cmp.Or(err, m.copyDepartures(ctx, c, confirm))
 	if !c.partial {
 		m.allowTrims(c)
 	}

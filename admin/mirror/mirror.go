@@ -61,6 +61,7 @@ type Mirror struct {
 	// Only the goroutine that runs the rounds uses these.
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
+	seen    map[string]seenOffsets             // by group
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
 	renewal     renewal

@@ -1,0 +1,39 @@
+package mirror
+
+import "testing"
+
+func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	for _, topic := range []string{"jobs", "other", "deleted"} {
+		source.create(topic, 1)
+		source.produce(topic, 0, "done", "dead", "ready")
+		source.commit("readers", topic, 1)
+	}
+	source.work(2, byName)
+	source.commit("ahead", "jobs", 1)
+	source.commit("active", "jobs", 1)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	destination.commit("ahead", "jobs", 2)
+	destination.join("active", "jobs")
+	for _, group := range []string{"workers", "readers", "ahead", "active"} {
+		must(t, source.admin.DeleteGroupOffsets(source.ctx, group, "jobs"))
+	}
+	_, err := source.admin.DeleteTopic(source.ctx, "deleted")
+	must(t, err)
+	m.awaitCheckpoint()
+	for _, want := range []struct {
+		group, topic string
+		offset       int64
+	}{{"workers", "jobs", -1}, {"readers", "jobs", -1}, {"readers", "other", 1}, {"readers", "deleted", 1},
+		{"ahead", "jobs", 2}, {"active", "jobs", 1}} {
+		if got, _ := destination.committed(want.group, want.topic); got != want.offset {
+			t.Errorf("got offset %d, want %+v", got, want)
+		}
+	}
+
+	source.work(1, byName) // the group starts again
+	m.awaitCheckpoint()
+	destination.force()
+	destination.wantRun("dead/1", "ready/1")
+}
