@@ -31,11 +31,12 @@ jobs:
           - console-check
           - deploy-check
           - upgrade-check
+          - recovery
           - install-check
           - cross-build
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # the upgrade check builds earlier releases
+        with: {fetch-depth: 0} # the upgrade and recovery tests build earlier releases
       - uses: actions/setup-go@v5
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/toolchains

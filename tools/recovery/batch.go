@@ -13,8 +13,13 @@ import (
 	"github.com/pulsemq/pulsemq/bench/fakes3"
 )
 
-// batchTimeMax ends a batch that hangs.
-const batchTimeMax = 10 * time.Minute
+const (
+	// batchMax keeps a batch's histories below the 64 metadata changes that a broker accepts at once.
+	batchMax = 56
+
+	// batchTimeMax ends a batch that hangs.
+	batchTimeMax = 20 * time.Minute
+)
 
 // A batch is histories of one route that share their brokers and their recovery, so that their waits overlap.
 type batch struct {

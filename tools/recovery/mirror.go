@@ -58,8 +58,8 @@ func (b *batch) promoteMirror() *broker {
 	return standby
 }
 
-// awaitCopy waits until the standby has all topics. It also waits for a compacted topic's messages, so that
-// any divergence is known before the promotion.
+// awaitCopy waits until the standby has all topics, and has deleted the messages that the source has. It also
+// waits for a compacted topic's messages, so that any divergence is known before the promotion.
 func (a *application) awaitCopy(source *pulsemq.Admin) {
 	a.doing = "waiting for the mirror"
 	for name, f := range a.facts {
@@ -70,6 +70,11 @@ func (a *application) awaitCopy(source *pulsemq.Admin) {
 				complete := slices.EqualFunc(d.Partitions, original.Partitions, func(p, q pulsemq.PartitionDescription) bool {
 					return p.HighWatermark == q.HighWatermark
 				})
+				for i, p := range d.Partitions {
+					if start := original.Partitions[i].LogStartOffset; p.LogStartOffset < start {
+						return process.Want(false, "partition %d of topic %s starts at %d, want %d", i, topic, p.LogStartOffset, start)
+					}
+				}
 				return process.Want(exists && (complete || !a.compacts), "topic %s has not been copied", topic)
 			})
 		}
