@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"runtime/metrics"
 	"sync"
 	"time"
 
@@ -63,6 +65,7 @@ func (s *session) runMirror(ctx context.Context, m *mirror.Mirror, metrics strin
 		mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 			_ = m.WriteMetrics(w) // fails only if the client has gone
+			writeRuntimeMetrics(w)
 		})
 		server := &http.Server{Handler: mux, ReadTimeout: s.timeout, WriteTimeout: s.timeout}
 		defer server.Close()
@@ -88,6 +91,15 @@ func (s *session) runMirror(ctx context.Context, m *mirror.Mirror, metrics strin
 	}
 	s.logMirrorProgress(m, "exiting")
 	return nil
+}
+
+// writeRuntimeMetrics writes the gauges that reveal a leak in a long-running mirror.
+func writeRuntimeMetrics(w io.Writer) {
+	samples := []metrics.Sample{{Name: "/sched/goroutines:goroutines"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	for i, name := range []string{"go_goroutines", "go_gc_heap_live_bytes"} {
+		fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, samples[i].Value.Uint64())
+	}
 }
 
 func (s *session) logMirrorProgress(m *mirror.Mirror, message string) {
