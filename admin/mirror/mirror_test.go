@@ -210,6 +210,27 @@ func TestRecreatedSourceStopsTheTopic(t *testing.T) {
 	awaitCopy(source, destination, "t", 1)
 }
 
+func TestTopicThatBothClustersHaveDeletedIsForgotten(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("gone", 1)
+	source.create("kept", 1)
+	m := runMirror(source, destination, Options{})
+	for _, topic := range []string{"gone", "kept"} {
+		source.produce(topic, 0, "a")
+		awaitCopy(source, destination, topic, 1)
+		_, err := source.admin.DeleteTopic(source.ctx, topic)
+		must(t, err)
+		m.awaitState(topic, StateStopped, "the source has no such topic")
+	}
+	m.stop()
+	_, err := destination.admin.DeleteTopic(destination.ctx, "gone")
+	must(t, err)
+	must(t, m.updateTopics(source.ctx, true))
+	if topics, _ := m.Status(); len(topics) != 1 || topics[0].Topic != "kept" || topics[0].Problem == "" {
+		t.Errorf("want a problem only for the topic that the destination still has, got %+v", topics)
+	}
+}
+
 func TestTruncatedSourceStopsThePartition(t *testing.T) {
 	broker, backup := processtest.Start(t, "kafka.port=0"), processtest.NewNode(t, "kafka.port=0")
 	source := connect(t, broker)

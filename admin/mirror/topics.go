@@ -83,6 +83,9 @@ func (m *Mirror) updateTopics(ctx context.Context, all bool) error {
 	if vanished := m.dropUnlisted(listed); all || vanished {
 		failure = m.findHidden(ctx)
 	}
+	if all && m.mode == modeRun {
+		m.forgetDeleted(ctx, listed)
+	}
 	return cmp.Or(failure, inParallel(parallelMax, sources, func(s sourceTopic) error {
 		err := s.err
 		if err == nil && (all || m.changed(s)) {
@@ -117,6 +120,25 @@ func (m *Mirror) dropUnlisted(listed map[string]bool) (vanished bool) {
 		m.mu.Unlock()
 	}
 	return vanished
+}
+
+// forgetDeleted drops the topics that neither cluster has anymore, along with their problems and metrics. After an
+// error, the next check of all topics tries again.
+func (m *Mirror) forgetDeleted(ctx context.Context, listed map[string]bool) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	unlisted := slices.DeleteFunc(m.sortedTopics(), func(t *topic) bool { return listed[t.name] })
+	_ = inParallel(parallelMax, unlisted, func(t *topic) error {
+		if _, err := m.admin.DescribeTopic(ctx, t.name); !errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return err
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.topics, t.name)
+		delete(m.standby.deadLetterTopics, t.name)
+		m.compressed.Delete(t.name)
+		return nil
+	})
 }
 
 // noteFailure records the result of a topic's check. After a failure, the next round checks it again.
