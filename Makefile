@@ -99,6 +99,10 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) fuzz mutants
 	$(MAKE) recovery SEED=$(SEED) RUNS=1000
 
+.PHONY: endurance
+endurance: ## Run a churning load for 90 minutes, and check that nothing grows: make endurance DURATION=3h
+	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/endurance $(if $(DURATION),-duration $(DURATION))
+
 # The values of memory.limit to test, in MiB.
 LIMITS ?= 256 1024
 # The shards and reactors of each broker, such as 4x2. By default, a broker has one of each.
