@@ -33,6 +33,9 @@ func (l *load) useTemporaryTopic(ctx context.Context, n int) error {
 	}
 	defer worker.Close(ctx)
 	messages := []*pulsemq.Message{{Topic: name, ID: name, Value: payload(200)}}
+	if n%3 == 1 { // a large batch bypasses the journal, so the topic gets files
+		messages[0].Value = payload(200 << 10)
+	}
 	if n%4 == 0 {
 		messages = append(messages, &pulsemq.Message{Topic: name, Value: payload(200), Delay: time.Hour})
 	}
@@ -113,6 +116,9 @@ func (l *load) useTemporaryGroup(ctx context.Context, n int) error {
 		return err
 	}
 	if _, err := producer.Send(ctx, &pulsemq.Message{Topic: "events", Value: payload(200)}); err != nil {
+		return err
+	}
+	if err := client.Transact(ctx, sendToTwoTopics); err != nil {
 		return err
 	}
 	consumer, err := client.NewGroupConsumer(name, pulsemq.GroupTopics("events"), pulsemq.GroupStart(pulsemq.StartLatest()))

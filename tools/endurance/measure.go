@@ -32,7 +32,7 @@ var (
 
 	topicFiles    = &measure{"files", level(30, 0), 0}
 	topicBytes    = &measure{"topic MiB", level(4, 0.1), 0}
-	internalFiles = &measure{"int. files", level(30, 0), 0}
+	internalFiles = &measure{"int. files", level(60, 0), 0}
 	internalBytes = &measure{"int. MiB", level(4, 0.1), 0}
 	metadataBytes = &measure{"meta MiB", below(80), 0} // the log keeps 64 MiB, plus a segment
 	otherFiles    = &measure{"other files", level(6, 0), 0}

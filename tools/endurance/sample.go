@@ -19,11 +19,12 @@ import (
 )
 
 // brokerWork lists the counters that prove that the brokers' background work runs.
-var brokerWork = []struct{ name, metric string }{
-	{"segments removed", "pulsemq_segments_removed_total"},
-	{"messages compacted", "pulsemq_compaction_removed_total"},
-	{"bytes offloaded", "pulsemq_remote_offloaded_bytes_total"},
-	{"bucket reads", "pulsemq_remote_cache_misses_total"},
+var brokerWork = []struct{ name, metric, label string }{
+	{"segments removed", "pulsemq_segments_removed_total", ""},
+	{"messages compacted", "pulsemq_compaction_removed_total", ""},
+	{"bytes offloaded", "pulsemq_remote_offloaded_bytes_total", ""},
+	{"bucket reads", "pulsemq_remote_cache_misses_total", ""},
+	{"transactions aborted", "pulsemq_transactions_total", `outcome="aborted"`},
 }
 
 type sampler struct {
@@ -67,7 +68,7 @@ func (s *sampler) sample(ctx context.Context) {
 	for _, w := range brokerWork {
 		var total float64
 		for _, page := range s.pages {
-			value, _ := page.Sum(w.metric) // a counter that no server has fails as stalled
+			value, _ := page.Sum(w.metric, w.label) // a counter that no server has fails as stalled
 			total += value
 		}
 		s.record("work", work(w.name), total, nil)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,15 +34,20 @@ func (l *load) writeTable(ctx context.Context, n int) error {
 	return err
 }
 
+func sendToTwoTopics(tx *pulsemq.Tx) error {
+	return errors.Join(tx.Send(&pulsemq.Message{Topic: "events", Value: payload(200)}),
+		tx.Send(&pulsemq.Message{Topic: "tiered", Value: payload(200)}))
+}
+
 var errAbort = errors.New("aborted on purpose")
 
-// transact writes to two topics, and aborts every fourth transaction.
+// transact writes to two topics, and aborts every eighth transaction.
 func (l *load) transact(ctx context.Context, n int) error {
 	err := l.source.Transact(ctx, func(tx *pulsemq.Tx) error {
-		err := errors.Join(tx.Send(&pulsemq.Message{Topic: "events", Value: payload(200)}),
-			tx.Send(&pulsemq.Message{Topic: "tiered", Value: payload(200)}))
-		if err == nil && n%4 == 0 {
-			return errAbort
+		err := sendToTwoTopics(tx)
+		if err == nil && n%8 == 0 { // only a full batch reaches the broker before the transaction ends
+			large := &pulsemq.Message{Topic: "tiered", Value: payload(130 << 10)}
+			return cmp.Or(tx.Send(large), tx.Send(large), errAbort)
 		}
 		return err
 	})

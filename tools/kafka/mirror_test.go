@@ -116,8 +116,8 @@ func TestMirrorWithTLSAndPasswords(t *testing.T) {
 	must(t, err)
 	defer response.Body.Close()
 	if metrics, _ := io.ReadAll(response.Body); !strings.Contains(string(metrics),
-		`pulsectl_mirror_lag_offsets{topic="orders",partition="0"} 0`) {
-		t.Errorf("the metrics lack the lag:\n%s", metrics)
+		`pulsectl_mirror_lag_offsets{topic="orders",partition="0"} 0`) || !strings.Contains(string(metrics), "\ngo_goroutines ") {
+		t.Errorf("the metrics lack the lag or the goroutines:\n%s", metrics)
 	}
 	mirror("promote", restricted("--topic", "orders", "--interval", "20ms", "--execute")...).
 		expect(1, `may hide groups that match "*"`, "Nothing was promoted")
