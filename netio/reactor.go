@@ -68,6 +68,8 @@ type Reactor struct {
 	buffers bufferPool
 	trimmer idleTrimmer
 
+	buffersTrimmedAt int64
+
 	// Stats is updated by the reactor and its sessions. Other threads use Server.Stats.
 	Stats     Stats
 	snapshots statsSnapshots

@@ -263,3 +263,20 @@ func TestShareSessionKeepsItsPartitionsWhileThePoolIsEmpty(t *testing.T) {
 		}
 	}
 }
+
+func TestReactorKeepsLargeBuffersOnlyForAWhile(t *testing.T) {
+	const small, large = 8 << 10, 200 << 10
+	b := newBench(t)
+	b.tickFor(netio.TrimInterval)
+	b.reactor.PutBuffer(make([]byte, small))
+	b.reactor.PutBuffer(make([]byte, large))
+	b.reactor.Tick()
+	buffer := b.reactor.GetBuffer()
+	if cap(buffer) != large {
+		t.Fatalf("got a buffer of %d bytes, want to reuse the large one", cap(buffer))
+	}
+	b.reactor.PutBuffer(buffer)
+	if b.tickFor(60e9); cap(b.reactor.GetBuffer()) != small {
+		t.Error("want only the small buffer to be left after a minute")
+	}
+}
