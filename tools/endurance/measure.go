@@ -6,7 +6,7 @@ const (
 	mib = 1 << 20
 
 	// afterAnHour is the warmup of measures that include something which the broker always keeps for an hour:
-	// the charts and objects of deleted topics, metadata snapshots in the bucket, and unused transactional IDs.
+	// the objects of deleted topics, metadata snapshots in the bucket, and unused transactional IDs.
 	afterAnHour = 65 * time.Minute
 )
 
@@ -18,7 +18,10 @@ type measure struct {
 }
 
 var (
-	heap        = &measure{"heap MiB", level(1, 0), afterAnHour}
+	// The charts of deleted topics and groups make the heap a sawtooth of 2.5 MiB and about 20 minutes. That needs
+	// the longest windows.
+	heap        = &measure{"heap MiB", level(2.5, 0), 0}
+	mirrorHeap  = &measure{heap.name, level(0.5, 0), 0}
 	stateMemory = &measure{"state MiB", level(0.1, 0.1), afterAnHour}
 	payloads    = &measure{"arena MiB", level(4, 0.1), 0}
 	resident    = &measure{"RSS MiB", level(8, 0.05), afterAnHour}

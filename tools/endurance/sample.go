@@ -129,7 +129,7 @@ func (s *sampler) sampleMetrics(ctx context.Context, p server) {
 	}
 	metric(p.name, goroutines, "go_goroutines", 1)
 	if p.client == nil {
-		metric(p.name, heap, "go_gc_heap_live_bytes", mib)
+		metric(p.name, mirrorHeap, "go_gc_heap_live_bytes", mib)
 		metric("work", work("messages mirrored"), "pulsectl_mirror_messages_total", 1)
 		copiedAt, err := page.Sum("pulsectl_mirror_group_offsets_timestamp_seconds")
 		s.record("work", work("seconds of offsets mirrored"), max(0, copiedAt-float64(s.began.Unix())), err)

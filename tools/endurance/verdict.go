@@ -9,7 +9,7 @@ const (
 	passed   = "ok"
 	tooShort = "not judged: the run is too short"
 
-	// windowMin is longer than every cycle of retention, compaction and sweeps in this test.
+	// windowMin covers a cycle of retention, compaction and sweeps.
 	windowMin = 4 * time.Minute
 	// windowSamplesMin is the fewest samples that represent a window.
 	windowSamplesMin = 3

@@ -38,8 +38,10 @@ func TestVerdicts(t *testing.T) {
 		{"one step", goroutines, func(m float64) float64 { return during(m, 50, 99, 100) }, passed},
 		{"burst at the end", goroutines, func(m float64) float64 { return m/5 + during(m, 80, 99, 500) }, passed},
 		{"cache that fills", payloads, func(m float64) float64 { return min(m, 20) }, passed},
-		{"expiry after an hour", heap, func(m float64) float64 { return min(m, 62) }, passed},
-		{"leak after an hour", heap, func(m float64) float64 { return min(m, 62) + m/10 }, "GROWS"},
+		{"expiry after an hour", resident, func(m float64) float64 { return min(m, 62) }, passed},
+		{"leak after an hour", resident, func(m float64) float64 { return min(m, 62) + m }, "GROWS"},
+		{"charts", heap, func(m float64) float64 { return math.Mod(m, 25) / 10 }, passed},
+		{"leak under charts", heap, func(m float64) float64 { return (m + math.Mod(m, 25)) / 10 }, "GROWS"},
 		{"within a limit", metadataBytes, func(m float64) float64 { return m / 2 }, passed},
 		{"over a limit", metadataBytes, func(m float64) float64 { return m }, "OVER ITS LIMIT"},
 		{"brief alert", alerts, func(m float64) float64 { return during(m, 85, 99, 1) }, passed},
@@ -73,7 +75,7 @@ func TestSawtoothPassesUnlessItRises(t *testing.T) {
 }
 
 func TestShortRunDoesNotPass(t *testing.T) {
-	if sampled(heap, func(float64) float64 { return 1 }).report(io.Discard, time.Hour) == nil {
+	if sampled(resident, func(float64) float64 { return 1 }).report(io.Discard, time.Hour) == nil {
 		t.Error("want an error for a run that ends during the warmup")
 	}
 }
