@@ -56,11 +56,11 @@ func (p *packer) get(blocks core.SlabSource, n int) *core.Slab {
 }
 
 // pack copies a leader's sealed chunk out of a reactor's slab, and makes it the newest history. It returns false
-// if nobody would read the copy, or if there is no memory for it. Current readers keep the old slab.
+// if nobody would read the copy, or if no memory is ready for it. Current readers keep the old slab.
 func (s *tails) pack(c *chunk) bool {
 	k, bytes := &s.cache, c.start+c.bytes()
 	if c.origin == 0 || c.log.following || s.options.HistoryBytes == 0 || s.mono >= k.readUntil ||
-		bytes > core.SlabClassBytesMax {
+		bytes > core.SlabClassBytesMax || s.cold() {
 		return false
 	}
 	slab := k.packer.get(s.ports.Slabs, bytes)

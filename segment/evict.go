@@ -85,10 +85,15 @@ func (s *tails) evictExcess() {
 	}
 }
 
+func (s *tails) cold() bool {
+	slabs, ok := s.ports.Slabs.(interface{ Cold() bool })
+	return ok && slabs.Cold()
+}
+
 // evictWhileCold makes room for n bytes if the arena's next blocks have not been prefaulted yet. The cache then
 // reuses its oldest memory instead of growing, so that no append waits for a page fault.
 func (s *tails) evictWhileCold(n int64) {
-	if slabs, ok := s.ports.Slabs.(interface{ Cold() bool }); !ok || !slabs.Cold() {
+	if !s.cold() {
 		return
 	}
 	k := &s.cache
