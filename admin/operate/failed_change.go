@@ -112,7 +112,7 @@ func (c *failedChange) result() (FailedChange, error) {
 
 func (c *failedChange) changeDeadLetters(ctx context.Context, topic string) error {
 	r, err := NewReplay(ctx, c.Client, ReplayOptions{Topic: topic, Filters: c.filters(), Discard: c.discard,
-		Execute: c.execute, Timeout: c.Timeout, noWait: true})
+		Execute: c.execute, Timeout: c.Timeout, noWait: true, mustCheckKeys: true})
 	if err != nil {
 		return err
 	}

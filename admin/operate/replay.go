@@ -42,6 +42,9 @@ type ReplayOptions struct {
 	PassedOver func(error)
 
 	noWait bool // a full queue blocks messages at once, even if it has workers
+	// mustCheckKeys blocks messages for a compacted topic that the caller can't read. A plain replay needs only the
+	// produce permission.
+	mustCheckKeys bool
 }
 
 // Replayed is what a replay has done, or would do.

@@ -122,6 +122,9 @@ func (g *partitionGuard) claimKey(ctx context.Context, l *roundLetter) (objectio
 	if err := g.updateKeys(ctx); err != nil {
 		return "", err
 	}
+	if k.denied && !g.replay.options.mustCheckKeys {
+		return "", nil
+	}
 	if k.denied {
 		return fmt.Sprintf("could replace a newer value of its key in the compacted topic %s; to check that, the replay needs the consume permission on that topic", g.topic), nil
 	}
