@@ -114,7 +114,7 @@ func (q *queueGroup) countRemoved(unsettled, dead uint64) {
 	if c.AgesOutOnlyDroppedJobs() && c.RetentionUnfinished != core.UnfinishedDelete {
 		lost = max(lost, dead)
 	}
-	if lost > 0 && !q.passive() { // the other cluster may have finished them, and reports its own losses
+	if lost > 0 && q.runsJobsHere() { // the other cluster may have finished them, and reports its own losses
 		q.count(progress.QueueCounts{Trimmed: lost})
 		q.shard().ReportLoss(port.LossOfJobs, q.name, lost)
 		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",

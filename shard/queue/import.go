@@ -28,6 +28,15 @@ func (q *queueGroup) passive() bool {
 	return q.importing || q.partition.Topic.Config.Mirror && len(q.consumers) == 0
 }
 
+// runsJobsHere is like !passive, but ignores workers that have had no job. A mirror starts a group with one of those.
+func (q *queueGroup) runsJobsHere() bool {
+	runs := !q.partition.Topic.Config.Mirror
+	for _, c := range q.consumers {
+		runs = runs || c.leaseDeadline != 0
+	}
+	return runs && !q.importing
+}
+
 // jobImport is an IMPORT_JOBS whose entry is being written.
 type jobImport struct {
 	progress.Write

@@ -39,3 +39,19 @@ func TestAMirroredTrimThatOvertakesTheAcksLosesNoJobs(t *testing.T) {
 		t.Errorf("got %+v and the alerts %v, want 5 ready jobs and no lost ones", g, n.Alerts)
 	}
 }
+
+func TestAStandbyReportsLostJobsOnlyOnceItsWorkersRunJobs(t *testing.T) {
+	n, id := sevenOfTwentyAcked(t)
+	alterTopic(n, proto.TopicConfigMirror, "true")
+	w := n.Worker(id, 2)
+	w.Lease(0)
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 10})
+	if g := queueMetrics(n, id); g.Trimmed != 0 || g.Ready != 10 {
+		t.Errorf("with a worker that has only joined: %+v", g)
+	}
+	w.Credit(1)
+	n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 15})
+	if g := queueMetrics(n, id); g.Trimmed == 0 {
+		t.Errorf("with a worker that has a job: %+v", g)
+	}
+}
