@@ -112,11 +112,14 @@ func (s *tails) evictWhileCold(n int64) {
 
 // evictOrigin frees about n bytes of one reactor's slabs, oldest first. It requests a flush of the
 // chunks among them that are not sealed yet, and frees newer ones in the meantime. The first few become
-// history if there are readers. It then stops, because the reactor asks again with its next large batch.
-func (s *tails) evictOrigin(origin uint8, n int64) {
+// history if there are readers. It then stops, to keep the turn short, and returns the bytes that it has postponed.
+func (s *tails) evictOrigin(origin uint8, n int64) (postponed int64) {
 	c, flushing := s.cache.origins[origin].oldest, int64(0)
 	var packed int64
-	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax && packed < packBytesMax; scanned++ {
+	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax; scanned++ {
+		if packed >= packBytesMax {
+			return n
+		}
 		newer := c.links[byOrigin].newer
 		if c.state == chunkSealed {
 			if n -= c.charged; s.pack(c) {
@@ -130,6 +133,7 @@ func (s *tails) evictOrigin(origin uint8, n int64) {
 		}
 		c = newer
 	}
+	return 0
 }
 
 // evictRecent removes about n bytes of sealed chunks from the recent list, oldest first, and

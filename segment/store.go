@@ -104,5 +104,5 @@ func (s *Store) Full() bool { return s.full }
 func (s *Store) EvictCache() { s.tails.evict(evictBatchBytes) }
 
 // EvictBatches is like EvictCache, but frees about n bytes of the large batches that are cached in
-// slabs of one core.Slab.Origin.
-func (s *Store) EvictBatches(origin uint8, n int64) { s.tails.evictOrigin(origin, n) }
+// slabs of one core.Slab.Origin. It returns the bytes that the caller should ask for in its next turn.
+func (s *Store) EvictBatches(origin uint8, n int64) int64 { return s.tails.evictOrigin(origin, n) }

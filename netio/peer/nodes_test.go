@@ -56,7 +56,7 @@ func nodeCertificates(t *testing.T, dir string) (stores [2]*secure.Store) {
 
 // startSocketNode starts a member of a cluster of two nodes whose addresses are not known yet.
 func startSocketNode(t *testing.T, id core.NodeID, shards int, store *secure.Store) *socketNode {
-	threads, clock := core.LinkThreads(shards), core.NewSystemClock()
+	threads, clock := max(1, shards/4), core.NewSystemClock()
 	n := &socketNode{t: t, dialed: map[core.ShardID]uint64{}, batches: make([]int, threads)}
 	n.mail.Credit, n.mail.LinkThreads = 64<<20, make([]mail.Kicker, threads)
 	n.mail.Clock = &core.ClusterClock{Machine: clock, SkewMax: time.Hour}

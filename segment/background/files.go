@@ -135,23 +135,11 @@ func (f *workerFile) Close() error {
 	return err
 }
 
-// Truncate sets the file's length. It frees space in pieces, each with an fsync as in Free, unless a request
-// is waiting.
+// Truncate sets the file's length.
 func (f *workerFile) Truncate(size int64) error {
 	before, err := f.Size()
 	if err != nil {
 		return err
-	}
-	for !f.files.awaited && f.files.scheduler.Limited(f.files.class, f.files.scheduler.clock.Monotonic()) {
-		left := int(max(before-size, 0) / discardRatio)
-		cost := f.files.pieceBytes(left)
-		if cost >= left {
-			break
-		}
-		before -= int64(cost) * discardRatio
-		if err := f.files.do(cost, func() error { return shrink(f.File, before) }); err != nil {
-			return err
-		}
 	}
 	return f.files.do(int(max(before-size, 0)/discardRatio), func() error { return f.File.Truncate(size) })
 }

@@ -146,7 +146,8 @@ func (l *Loop) turn() (worked bool, err error) {
 	l.handleTransferRequest()
 	for reactor, link := range l.links {
 		if link.Evict.Load() > 0 {
-			m.Store.EvictBatches(slabOrigin(reactor), link.Evict.Swap(0))
+			postponed := m.Store.EvictBatches(slabOrigin(reactor), link.Evict.Swap(0))
+			link.Evict.CompareAndSwap(0, postponed) // a newer request replaces it
 		}
 	}
 	requests, polls := l.receiveRequests()

@@ -63,7 +63,7 @@ func TestEveryKeyIsUsed(t *testing.T) {
 			// In core only what others ask counts: resolve reads fields to fill them.
 			if f, ok := declaration.(*ast.FuncDecl); inCore &&
 				(!ok || !slices.Contains([]string{"TopicDefaults", "Confidential",
-					"AdminProtected", "NamedListeners", "planArenas"},
+					"AdminProtected", "NamedListeners", "planArenas", "LinkThreads"},
 					f.Name.Name)) {
 				continue
 			}
