@@ -57,6 +57,9 @@ func (it *RecordIterator) Reset(b Batch, recordBytesMax int) error {
 	return nil
 }
 
+// IgnoreAppendTime makes the current batch's records have the timestamps that they were sent with.
+func (it *RecordIterator) IgnoreAppendTime() { it.origin.appendTime = -1 }
+
 // ResetDecompressed is like Reset for a batch whose records the caller has already decompressed.
 func (it *RecordIterator) ResetDecompressed(b Batch, records []byte) {
 	it.index, it.left, it.err = 0, int(b.Count()), nil

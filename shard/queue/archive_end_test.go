@@ -123,6 +123,21 @@ func TestARequeueDoesNotReplaceAJobThatWasRequeuedBefore(t *testing.T) {
 	wantDead(w, 0)
 }
 
+func TestARequeueReplacesAnOlderJobDespiteItsAppendTime(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "retention.ms", "1m", "cleanup.policy", "compact,delete", "message.timestamp.type", "append")
+	for _, value := range []string{"a=1", "a=2", "a=3"} {
+		n.One(valuesRequest(n, id, value))
+		n.Clock.Advance(time.Second)
+	}
+	w := failJobs(n, id, 0, 3, 0, 1, 2)
+	passSlowly(n, 3*time.Minute)
+	wantLogStart(n, id, "past the retention", 3)
+	endDead(w, proto.SettlementRequeue, 1, 2, 1)
+	failJobs(n, id, 3, 4)
+	tryRequeue(w, 0, 3)
+	wantDead(w, 0)
+}
+
 func TestARequeueNoticesAValueThatArrivesInAnyTurn(t *testing.T) {
 	outcomes := map[uint32]bool{}
 	for arrival := range 8 {

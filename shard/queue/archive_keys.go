@@ -189,6 +189,7 @@ func (c *keyCheck) scan() (failure *proto.Error) {
 			return
 		}
 		err := records.Reset(b, core.DecompressedBytesMax)
+		records.IgnoreAppendTime() // a requeued job is sent with its original timestamp
 		for err == nil && records.Next() {
 			r := records.Record()
 			key := fieldHash(r.Key)
