@@ -158,8 +158,27 @@ func (j *Job) reserveOffsets(ctx context.Context, t *Topic) error {
 	return cmp.Or(err, j.setMirror(ctx, t, false))
 }
 
+// archivedOffsets returns the sorted original offsets of each partition's archived jobs.
+func (j *Job) archivedOffsets(t *Topic) (map[uint32][]int64, error) {
+	offsets := map[uint32][]int64{}
+	err := readRecords(t.Archived.file(j.Dir, t.ID), &t.Archived.File, func(r *proto.Record) error {
+		job, err := deadletter.ParseProvenance(r.Headers)
+		offsets[job.Partition] = append(offsets[job.Partition], job.Offset)
+		return err
+	})
+	for _, list := range offsets {
+		slices.Sort(list)
+	}
+	return offsets, err
+}
+
+// restoreArchived keeps the jobs' offsets in order, because a requeue uses them to find a key's newer value.
 func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
-	w, next := new(jobstate.ArchiveWriter), map[uint32]int64{}
+	offsets, err := j.archivedOffsets(t)
+	if err != nil {
+		return err
+	}
+	w := new(jobstate.ArchiveWriter)
 	add := func(r *proto.Record) error {
 		job, err := deadletter.ParseProvenance(r.Headers)
 		if err != nil || !slices.ContainsFunc(t.Groups, func(g Group) bool { return g.Name == job.Group }) {
@@ -172,12 +191,12 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 			}
 			w = &jobstate.ArchiveWriter{Partition: p, Group: job.Group, Stored: *stored}
 		}
+		offset, _ := slices.BinarySearch(offsets[job.Partition], job.Offset)
 		for i, h := range r.Headers {
 			if string(h.Key) == deadletter.HeaderOffset {
-				r.Headers[i].Value = strconv.AppendInt(nil, next[job.Partition], 10)
+				r.Headers[i].Value = strconv.AppendInt(nil, int64(offset), 10)
 			}
 		}
-		next[job.Partition]++
 		return w.Add(ctx, r)
 	}
 	if err := readRecords(t.Archived.file(j.Dir, t.ID), &t.Archived.File, add); err != nil {

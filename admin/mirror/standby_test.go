@@ -385,6 +385,21 @@ func TestRecoveryKeepsArchivedJobs(t *testing.T) {
 	}, quickRetention)
 }
 
+func TestRecoveryKeepsTheOrderOfArchivedJobs(t *testing.T) {
+	eachRecovery(t, func(s *fixture) {
+		s.create("jobs", 1, "queue.priorities=3")
+		for i, priority := range []uint8{1, 0, 2} { // they are archived by priority
+			s.send(pulsemq.Message{Value: fmt.Append(nil, "dead ", i), Priority: priority})
+		}
+		s.work(3, byName)
+		s.archiveAll(3)
+	}, func(d *fixture) {
+		_, err := d.admin.RequeueDead(d.ctx, "workers", "jobs", 0, 0, 1)
+		must(d.t, err)
+		d.wantRun("dead 0/1")
+	}, quickRetention)
+}
+
 func TestStandbyFollowsTheArchive(t *testing.T) {
 	for _, safe := range []bool{true, false} {
 		source, destination := startFixture(t, quickRetention), startFixture(t)
