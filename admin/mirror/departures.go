@@ -31,11 +31,14 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 			m.seen[g.name] = seenOffsets{}
 		}
 	}
+	usedErr := m.noteUsedGroups(ctx)
 	return inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) error {
 		seen := m.seen[g.name]
 		left := seen.update(g)
-		if c.provisional || g.err != nil {
+		if c.provisional || g.err != nil || m.used[g.name] || len(left) == 0 {
 			return nil
+		} else if usedErr != nil {
+			return fmt.Errorf("group %s: cannot check whether it is in use at the destination: %w", core.Quote(g.name), usedErr)
 		}
 		for topic, offsets := range left {
 			switch err := m.leaveTopic(ctx, c, g, topic, offsets, confirm); {
@@ -51,6 +54,26 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 		}
 		return nil
 	})
+}
+
+// noteUsedGroups remembers which of the source's groups have members at the destination. On a quiet topic, their
+// offsets don't show that they have moved. It must not run while groups are copied, because CreateQueue joins them.
+func (m *Mirror) noteUsedGroups(ctx context.Context) error {
+	maps.DeleteFunc(m.used, func(group string, _ bool) bool { return m.seen[group] == nil })
+	if len(m.seen) == 0 {
+		return nil
+	}
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	for g, err := range m.admin.ListGroups(ctx) {
+		if err != nil {
+			return err
+		}
+		if g.Members > 0 {
+			m.used[g.Group] = true
+		}
+	}
+	return nil
 }
 
 // update adds a group's offsets, and returns the topics in which it no longer has any.

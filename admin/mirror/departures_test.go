@@ -37,3 +37,20 @@ func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 	destination.force()
 	destination.wantRun("dead/1", "ready/1")
 }
+
+func TestAGroupThatHasMovedKeepsItsOffsetsWhileItIsDisconnected(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("quiet", 1)
+	source.produce("quiet", 0, "done")
+	source.commit("moved", "quiet", 1)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	consumer := destination.join("moved", "quiet")
+	m.awaitCheckpoint()
+	consumer.Close()
+	must(t, source.admin.DeleteGroupOffsets(source.ctx, "moved", "quiet"))
+	m.awaitCheckpoint()
+	if got, _ := destination.committed("moved", "quiet"); got != 1 {
+		t.Errorf("got offset %d, want 1", got)
+	}
+}

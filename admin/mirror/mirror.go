@@ -62,6 +62,7 @@ type Mirror struct {
 	pending *checkpoint                        // waits for the partitions to reach its watermarks
 	copied  map[string]map[partitionKey]commit // by group: the source's offsets when they were last copied
 	seen    map[string]seenOffsets             // by group
+	used    map[string]bool                    // the groups that have had members at the destination
 	// checkGroups makes the next checkpoint compare all groups with the destination.
 	checkGroups bool
 	renewal     renewal
@@ -88,7 +89,7 @@ type Mirror struct {
 
 // New returns a mirror from source to the cluster of admin.
 func New(source *Source, admin *pulsemq.Admin, o Options) *Mirror {
-	return &Mirror{source: source, admin: admin, options: o,
+	return &Mirror{source: source, admin: admin, options: o, used: map[string]bool{},
 		writers: make(chan struct{}, writersMax), positioners: make(chan struct{}, positionersMax),
 		topics: map[string]*topic{}, fetchers: map[int32]*fetcher{}, warned: map[string]bool{},
 		standby: standby{deadLetterTopics: map[string]bool{}, oldBrokers: map[int32]bool{}}}
