@@ -32,6 +32,7 @@ type NewReplay struct {
 
 	AllGroups bool `json:"all_groups,omitempty" doc:"Deliver each message to every queue group. By default, only the queue group in which it failed receives it."`
 	Again     bool `json:"again,omitempty" doc:"Also send messages that are already replayed or discarded."`
+	Force     bool `json:"force,omitempty" doc:"Skip the checks of full and compacted topics. The replay can then delete unfinished jobs and replace newer values."`
 }
 
 // NewDiscard selects the waiting messages to discard.
@@ -191,7 +192,8 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		return nil, err
 	}
 	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Filters: filters, Rate: in.Body.Rate,
-		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups, Again: in.Body.Again}
+		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups, Again: in.Body.Again,
+		Force: in.Body.Force}
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return nil, err
 	}

@@ -100,4 +100,5 @@ func TestRetriedDeadLettersDisplaceNoOtherMessages(t *testing.T) {
 	u.expect(`POST /topics/t/messages {"messages":[{"value":"b","key":"`+strings.Repeat("k", 300_000)+`"}]}`, "200")
 	u.expect(`POST /dead-letters/dead/replay {}`, `200 .*"records":0,.*"blocked":1,"problem":".*newer value`)
 	u.expect(retry, `422 .*newer value.*changed 0 jobs`)
+	u.expect(`POST /dead-letters/dead/replay {"force":true}`, `200 .*"records":1,`)
 }

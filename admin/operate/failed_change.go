@@ -122,6 +122,7 @@ func (c *failedChange) changeDeadLetters(ctx context.Context, topic string) erro
 	done, err := r.Run(ctx)
 	c.selected[StoreDeadLetterTopic] += done.Records
 	c.jobs += done.Records
+	c.caveat = cmp.Or(c.caveat, done.Unchecked)
 	if r.blockedBy != nil && (err == nil || errors.Is(err, r.blockedBy)) {
 		return Inputf("%s can't be retried: %w", words.Counted(int(done.Blocked), "job"), r.blockedBy)
 	}

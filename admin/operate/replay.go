@@ -35,6 +35,8 @@ type ReplayOptions struct {
 	AllGroups bool
 	// Again also selects the messages that are replayed or discarded.
 	Again bool
+	// Force sends messages even if retention or compaction may then delete others.
+	Force bool
 	// Discard marks the messages as discarded instead of sending them.
 	Discard bool
 
@@ -66,6 +68,10 @@ type Replayed struct {
 	Rejected   []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. They count as blocked."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 	Problem    string         `json:"problem,omitempty" doc:"Why a message is blocked, if it would make retention or compaction delete other messages. Dry runs only."`
+	Unchecked  string         `json:"unchecked,omitempty" doc:"Why the dry run is incomplete, so that the replay may block more messages."`
+
+	// UnsafeToRepeat is set if the replay has filled a queue whose backlog the caller can't see.
+	UnsafeToRepeat bool `json:"-"`
 }
 
 // Replay is one pass over a dead-letter topic.
@@ -87,8 +93,9 @@ type Replay struct {
 	roundBytes    int64
 	roundBytesMax int64
 
-	keys   map[uint64]bool // the hashes of the keys that are looked for in compacted topics
-	checks int             // counts the calls of admit
+	keys         map[uint64]bool // the hashes of the keys that are looked for in compacted topics
+	checks       int             // counts the calls of admit
+	keysDeadline time.Time       // when a dry run stops checking keys; zero if it never does
 }
 
 // roundLetter is a dead letter that is about to be sent or discarded.
@@ -167,6 +174,9 @@ func (r *Replay) Progress() (passed, deadLetters int64) { return r.passed.Load()
 // Run sends the messages, or counts them in a dry run. It returns its progress even on error.
 func (r *Replay) Run(ctx context.Context) (_ *Replayed, err error) {
 	r.begun = time.Now()
+	if deadline, has := ctx.Deadline(); has && !r.options.Execute {
+		r.keysDeadline = r.begun.Add(deadline.Sub(r.begun) / 3)
+	}
 	for i := 0; i < len(r.states) && err == nil; i++ {
 		err = r.runPartition(ctx, r.states[i])
 	}

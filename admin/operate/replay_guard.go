@@ -17,6 +17,9 @@ import (
 // transactionPollTime is how often a replay checks whether a transaction has ended.
 const transactionPollTime = 20 * time.Millisecond
 
+// forceHint follows the reason why a check has stopped a message.
+const forceHint = ` (dlq replay --force, or "force" in the replay API, skips this check at the risk of deleting messages)`
+
 // partitionGuard keeps a replay from deleting other messages in one partition of its destination. The broker checks
 // that for archived jobs, but it treats a replay like any other write (ADR 147).
 type partitionGuard struct {
@@ -56,14 +59,14 @@ func (r *Replay) admit(ctx context.Context, s *DeadLetterStates, round []roundLe
 				return admitted, round[i:], nil
 			}
 			if objection, err = g.admit(ctx, &l); err != nil {
-				return nil, nil, fmt.Errorf("check partition %d of topic %s: %w", g.number, g.topic, err)
+				return nil, nil, fmt.Errorf("check partition %d of topic %s: %w%s", g.number, g.topic, err, forceHint)
 			}
 		}
 		if objection == "" {
 			admitted = append(admitted, l)
 			continue
 		}
-		if why := r.block(l.message.Topic, s.partition, l.offset, objection); r.done.Problem == "" && !r.options.Execute {
+		if why := r.block(l.message.Topic, s.partition, l.offset, objection+forceHint); r.done.Problem == "" && !r.options.Execute {
 			r.done.Problem = why.Error()
 		}
 		if r.stopsAtBlocked(s) {
@@ -85,6 +88,7 @@ func (g *partitionGuard) admit(ctx context.Context, l *roundLetter) (objection s
 }
 
 // describe returns the partition once its open transactions have ended, which include the replay's last round.
+// A dry run doesn't wait for them.
 func (g *partitionGuard) describe(ctx context.Context) (*pulsemq.PartitionDescription, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
 	defer cancel()
@@ -97,6 +101,10 @@ func (g *partitionGuard) describe(ctx context.Context) (*pulsemq.PartitionDescri
 		if end = min(end, p.ActualHighWatermark); p.Err != nil || p.HighWatermark >= end {
 			return p, p.Err
 		}
+		if !g.replay.options.Execute {
+			g.replay.done.Unchecked = fmt.Sprintf("topic %s has an open transaction, so its newest messages were not checked", g.topic)
+			return p, nil
+		}
 		if err := sleep(ctx, transactionPollTime); err != nil {
 			return nil, fmt.Errorf("wait for the open transaction at offset %d: %w", p.HighWatermark, err)
 		}
@@ -108,6 +116,8 @@ type groupProgress struct {
 	pulsemq.GroupListing
 	oldest int64           // no earlier message is an unfinished job
 	state  *jobstate.State // nil if it is not needed or can't be read
+	next   int64           // no job from this offset on has been leased
+	busy   bool            // some jobs are running or waiting for a retry
 }
 
 // mayNeed reports whether the group has a job at an offset, or has yet to reach it.
@@ -148,7 +158,7 @@ func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err e
 			if q.Partition != g.number {
 				continue
 			}
-			p, err := groupProgress{GroupListing: l, oldest: q.LowOffset}, q.Err
+			p, err := groupProgress{GroupListing: l, oldest: q.LowOffset, next: q.HighOffset, busy: q.Leased+q.Delayed > 0}, q.Err
 			if err == nil && (q.Dead > 0 || g.to.compacted) {
 				p.state, err = jobstate.Native(a, g.topic, g.number, timeout).Export(ctx, l.Group)
 			}

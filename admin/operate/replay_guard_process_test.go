@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -219,4 +220,102 @@ func TestAReplayDoesNotReplaceAnotherGroupsJob(t *testing.T) {
 	q.replay("--all-groups", `0 (?s).*Would replay 1 `)
 	q.work("audit", 0, 1)
 	q.replay("--execute", `0 (?s).*Replayed 1 `)
+}
+
+func TestAForcedReplaySkipsBothChecks(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(3)
+	q.send("jobs", "k=newer")
+	q.work("jobs", 3, 1)
+	q.set("retention.bytes", "1MiB")
+	q.set("cleanup.policy", "compact,delete")
+	q.replay("--execute", `1 (?s).*newer value.*--force.*0 messages replayed so far`)
+	q.replay("--execute --force", `0 (?s).*Replayed 3 `)
+}
+
+// user enables authentication. It returns pulsectl for a user who may replay, and has the given grants too.
+func (q *guardedQueue) user(grants ...string) processtest.CLI {
+	root, dir := processtest.Pulsectl(q.t, "unix:"+q.node.Data+"/admin.sock"), q.t.TempDir()
+	root.Run("user create ops --admin --save " + dir + "/ops")
+	root.Run("user create shop --save " + dir + "/shop")
+	for _, grant := range append(grants, "consume jobs.dead", "manage dlq-replay.* --on group", "produce jobs") {
+		root.Run("grant " + grant + " --to shop")
+	}
+	return q.node.Ctl.With("--user", "shop", "--secret-file", dir+"/shop")
+}
+
+func TestOnlyQueueFailedNeedsToReadACompactedTopic(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact")
+	q.send("jobs", "a=1")
+	q.work("jobs", 1, 0)
+	shop := q.user("join jobs")
+	shop.Expect("queue failed jobs --all --retry --execute", `[12] (?s).*needs the consume permission.*changed 0 jobs`)
+	shop.Expect("dlq replay jobs.dead --execute", `0 (?s).*Replayed 1 `)
+}
+
+func TestAReplayThatSeesNoGroupDoesNotSuggestAnotherRun(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(3)
+	q.work("jobs", 3, 0)
+	q.set("retention.bytes", "1MiB")
+	r := q.user().Try("dlq replay jobs.dead --execute")
+	if !r.Matches(`1 (?s).*needs the see permission.*can delete jobs.*2 messages replayed so far`) ||
+		strings.Contains(r.Stderr, "try again") || strings.Contains(r.Stderr, "resume") {
+		t.Errorf("got %+v, want only a warning against another run", r)
+	}
+}
+
+func TestADryRunDoesNotWaitForAnOpenTransaction(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.send("jobs", "a=1")
+	q.work("jobs", 1, 0)
+	q.set("retention.bytes", "1GiB")
+	processtest.Must(t, q.client.Transact(q.ctx, func(tx *pulsemq.Tx) error {
+		for range 3 { // more than one batch, so that some are written before the commit
+			processtest.Must(t, tx.Send(&pulsemq.Message{Topic: "jobs", Value: make([]byte, 600_000)}))
+		}
+		q.replay("", `0 (?s).*Would replay 1 .*incomplete: topic jobs has an open transaction`)
+		return nil
+	}, pulsemq.TxTimeout(processtest.Patience)))
+}
+
+func TestADryRunStopsCheckingKeysBeforeItsDeadline(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.set("cleanup.policy", "compact")
+	q.send("jobs", "a=1")
+	q.work("jobs", 1, 0)
+	q.send("jobs", "a=2")
+	for _, execute := range []bool{false, true} {
+		o := ReplayOptions{Topic: "jobs.dead", Execute: execute, Timeout: processtest.Patience}
+		r, err := NewReplay(q.ctx, q.client, o)
+		processtest.Must(t, err)
+		if done, _ := r.Run(q.ctx); done.Blocked != 1 || r.keysDeadline.IsZero() != execute {
+			t.Errorf("got %+v and the deadline %v, want a blocked message, and a deadline only in a dry run", done, r.keysDeadline)
+		}
+	}
+	r, err := NewReplay(q.ctx, q.client, ReplayOptions{Topic: "jobs.dead", Timeout: processtest.Patience})
+	processtest.Must(t, err)
+	r.keysDeadline = time.Unix(1, 0)
+	processtest.Must(t, r.runPartition(q.ctx, r.states[0]))
+	if r.done.Records != 1 || r.done.Unchecked == "" {
+		t.Errorf("got %+v, want one unchecked message", r.done)
+	}
+}
+
+func TestAReplayNoticesAWorkerThatStartsLater(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.send("jobs", "a=1")
+	r, err := NewReplay(q.ctx, q.client, ReplayOptions{Topic: "jobs.dead", Timeout: processtest.Patience})
+	processtest.Must(t, err)
+	g := &partitionGuard{replay: r, to: &destination{}, topic: "jobs"}
+	processtest.Must(t, g.measure(q.ctx))
+	worker := q.worker("jobs")
+	job, err := worker.Poll(q.ctx)
+	processtest.Must(t, err)
+	if processtest.Must(t, g.measure(q.ctx)); !g.room.hadWorkers || !g.room.slowest.busy {
+		t.Errorf("got %+v, want a busy worker", g.room)
+	}
+	processtest.Must(t, job.Ack().Wait(q.ctx))
+	processtest.Must(t, worker.Close(q.ctx))
 }

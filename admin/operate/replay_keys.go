@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -43,6 +44,11 @@ type keyValue struct {
 	group     string // if own is set, the only queue group that runs it, or ""
 }
 
+// outOfTime reports whether a dry run has used up its time for checking keys.
+func (r *Replay) outOfTime() bool {
+	return !r.keysDeadline.IsZero() && time.Now().After(r.keysDeadline)
+}
+
 // collectKeys makes sure that r.keys has the keys of a round. It adds those of the following dead letters, so that
 // a destination is not read again for every round.
 func (r *Replay) collectKeys(ctx context.Context, s *DeadLetterStates, round []roundLetter) error {
@@ -66,12 +72,15 @@ func (r *Replay) collectKeys(ctx context.Context, s *DeadLetterStates, round []r
 		if AllHold(r.options.Filters, l) {
 			r.keys[fieldHash(l.Key)] = true
 		}
-		return len(r.keys) < replayKeysMax
+		return len(r.keys) < replayKeysMax && !r.outOfTime()
 	})
 }
 
 // readKeys reads the messages that the partition has received since the last call.
 func (g *partitionGuard) readKeys(ctx context.Context) (err error) {
+	if g.replay.outOfTime() {
+		return nil
+	}
 	k := &g.keys
 	if k.groups, err = g.groups(ctx); err != nil {
 		return err
@@ -90,7 +99,7 @@ func (g *partitionGuard) readKeys(ctx context.Context) (err error) {
 				k.values[key] = v
 			}
 		}
-		return true
+		return !g.replay.outOfTime()
 	})
 }
 
@@ -127,6 +136,10 @@ func (g *partitionGuard) claimKey(ctx context.Context, l *roundLetter) (objectio
 	}
 	if k.denied {
 		return fmt.Sprintf("could replace a newer value of its key in the compacted topic %s; to check that, the replay needs the consume permission on that topic", g.topic), nil
+	}
+	if g.replay.outOfTime() {
+		g.replay.done.Unchecked = fmt.Sprintf("there was not enough time to check all keys in the compacted topic %s", g.topic)
+		return "", nil
 	}
 	key := fieldHash(m.Key)
 	claim := keyValue{offset: l.job.Offset, timestamp: m.Timestamp.UnixMilli(), hash: fieldHash(m.Value),

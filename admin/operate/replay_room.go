@@ -19,14 +19,35 @@ const (
 	batchOverheadBytes = 64
 	// backlogPollTime is how often a replay measures a backlog while it waits for workers.
 	backlogPollTime = 500 * time.Millisecond
+	// slowJobWaitMax is how long a replay waits for the oldest job of a group whose workers are busy.
+	slowJobWaitMax = 10 * time.Minute
 )
 
 // partitionRoom compares a partition's backlog with retention.bytes.
 type partitionRoom struct {
-	backlog  int64 // the estimated bytes from the oldest unfinished job on, including the admitted messages
-	measured time.Time
-	slowest  groupProgress // the group that has that job; its name is empty if the caller sees no group
-	full     bool          // it admits no more messages, so that they stay in order
+	backlog    int64 // the estimated bytes from the oldest unfinished job on, including the admitted messages
+	measured   time.Time
+	slowest    groupProgress // the group that has that job; its name is empty if the caller sees no group
+	full       bool          // it admits no more messages, so that they stay in order
+	hadWorkers bool          // the slowest group had workers at some measurement, so they may only be restarting
+}
+
+// stallWatch decides when a replay stops waiting for a group.
+type stallWatch struct {
+	last     groupProgress
+	advanced time.Time // when the oldest job last finished
+	active   time.Time // when the workers last had any job
+}
+
+// stalled records a measurement, and reports whether to stop waiting.
+func (w *stallWatch) stalled(p groupProgress, now time.Time, timeout time.Duration) bool {
+	if w.advanced.IsZero() || p.oldest > w.last.oldest {
+		w.advanced, w.active = now, now
+	} else if p.next > w.last.next || p.busy && p.Members > 0 {
+		w.active = now
+	}
+	w.last = p
+	return now.Sub(w.active) > timeout || now.Sub(w.advanced) > max(timeout, slowJobWaitMax)
 }
 
 // sizeLimit returns the size at which retention deletes a partition's unfinished jobs, or 0 if it never does.
@@ -50,35 +71,45 @@ func (g *partitionGuard) mustMeasure(m *pulsemq.Message) bool {
 		g.replay.options.Execute && (!g.fits(m) || time.Since(g.room.measured) > backlogAgeMax))
 }
 
-// checkRoom returns why a message doesn't fit, or "". It waits for as long as workers are shortening the backlog.
+// checkRoom returns why a message doesn't fit, or "". It waits while workers are busy with the backlog.
 func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (objection string, err error) {
 	o, room := &g.replay.options, &g.room
 	if g.mustMeasure(m) {
 		err = g.measure(ctx)
 	}
-	for advanced := time.Now(); err == nil && !room.full && g.to.sizeLimit > 0 && !g.fits(m); {
-		room.full = o.noWait || room.slowest.Members == 0 || time.Since(advanced) > o.Timeout
+	var watch stallWatch
+	for err == nil && !room.full && g.to.sizeLimit > 0 && !g.fits(m) {
+		room.full = o.noWait || !room.hadWorkers || watch.stalled(room.slowest, time.Now(), o.Timeout)
 		if room.full || !o.Execute {
 			break
 		}
-		oldest := room.slowest.oldest
 		g.keys.check = 0 // new values may arrive meanwhile
 		if err = sleep(ctx, backlogPollTime); err == nil {
 			err = g.measure(ctx)
-		}
-		if room.slowest.oldest > oldest {
-			advanced = time.Now()
 		}
 	}
 	if !room.full {
 		return "", err
 	}
-	workers := "its workers"
+	objection = fmt.Sprintf("would bring topic %s close to retention.bytes, which deletes unfinished jobs; ", g.topic)
 	if room.slowest.Group != "" {
-		workers = fmt.Sprintf("the workers of group %q", room.slowest.Group)
+		return objection + fmt.Sprintf("try again when the workers of group %q have caught up, or raise that limit", room.slowest.Group), nil
 	}
-	return fmt.Sprintf("would bring topic %s close to retention.bytes, which deletes unfinished jobs; try again when %s have caught up, or raise that limit",
-		g.topic, workers), nil
+	if r := g.replay; !r.done.UnsafeToRepeat { // this reason replaces any other, which may suggest another run
+		r.done.UnsafeToRepeat, r.done.Problem, r.blockedBy = true, "", nil
+	}
+	return objection + "measuring the backlog needs the see permission on the topic's queue groups, and repeating the replay without it can delete jobs", nil
+}
+
+// countWorkers updates the slowest group's member count, because the list of groups is read only once.
+func (g *partitionGuard) countWorkers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
+	defer cancel()
+	room := &g.room
+	if d, err := g.replay.client.Admin().DescribeGroup(ctx, room.slowest.Group); err == nil { // otherwise the list's count applies
+		room.slowest.Members = len(d.Members)
+	}
+	room.hadWorkers = room.hadWorkers || room.slowest.Members > 0
 }
 
 // measure updates the backlog. If the caller sees no group, all of the replay's messages keep counting.
@@ -93,6 +124,7 @@ func (g *partitionGuard) measure(ctx context.Context) error {
 			g.room.slowest = group
 		}
 	}
+	g.countWorkers(ctx)
 	p, err := g.describe(ctx)
 	if err != nil {
 		return err

@@ -181,7 +181,9 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		if limit := retentionBytes(&d); limit > 0 { // a transaction that fills the queue by itself could never commit
 			r.roundBytesMax = min(r.roundBytesMax, limit/4)
 		}
-		to.compacted, to.sizeLimit, to.guards = isCompacted(&d), sizeLimit(&d), map[uint32]*partitionGuard{}
+		if !r.options.Force {
+			to.compacted, to.sizeLimit, to.guards = isCompacted(&d), sizeLimit(&d), map[uint32]*partitionGuard{}
+		}
 		if r.options.To == "" {
 			to.foreign = settingOf(&d, proto.TopicConfigDeadLetterTopic) != r.options.Topic
 			to.allGroups = r.options.AllGroups || !hasSafeguards(&d)

@@ -20,6 +20,7 @@ type replayFlags struct {
 	rate      int
 	allGroups bool
 	again     bool
+	force     bool
 	change
 }
 
@@ -39,7 +40,8 @@ messages, and then exits with an error.
 
 A message also stays waiting if it would replace a newer value or an unfinished job in a
 compacted topic, or if retention.bytes could delete unfinished jobs. In a full queue, the
-replay waits for the workers, until they have made no progress for --timeout.
+replay waits for the workers, until they have been idle for --timeout or one job has held
+it up for 10 minutes. --force skips these checks.
 
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,
 every queue group receives them and their IDs are removed. Below feature level 5, this
@@ -78,6 +80,7 @@ is killed or runs alongside another can send messages twice.
 	flags.BoolVar(&f.allGroups, "all-groups", false,
 		"deliver to every queue group, including those that already acked the message")
 	flags.BoolVar(&f.again, "again", false, "also send messages that are already replayed or discarded")
+	flags.BoolVar(&f.force, "force", false, "replay even if that can delete unfinished jobs or replace newer values")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "to", allTopics)
 	return cmd
@@ -85,14 +88,14 @@ is killed or runs alongside another can send messages twice.
 
 func (s *session) replay(ctx context.Context, f *replayFlags) error {
 	done, err := s.runReplay(ctx, f.filters, operate.ReplayOptions{Topic: f.topic, To: f.to, Rate: f.rate,
-		Execute: f.execute, AllGroups: f.allGroups, Again: f.again})
+		Execute: f.execute, AllGroups: f.allGroups, Again: f.again, Force: f.force})
 	if done == nil {
 		return err
 	}
 	switch err = cmp.Or(err, s.printReplayed(done)); {
 	case err == nil || !f.execute:
 		return err
-	case f.again:
+	case f.again || done.UnsafeToRepeat:
 		return fmt.Errorf("%w; %s replayed so far", err, counted(done.Records, "message"))
 	}
 	return fmt.Errorf("%w; %s replayed so far, run the same command to resume", err, counted(done.Records, "message"))
@@ -178,6 +181,9 @@ func replaySummary(done *operate.Replayed) string {
 	}
 	if done.Problem != "" {
 		fmt.Fprintf(&b, "Warning: %s\n", printable(done.Problem))
+	}
+	if done.Unchecked != "" {
+		fmt.Fprintf(&b, "This preview is incomplete: %s. The replay may skip more messages.\n", printable(done.Unchecked))
 	}
 	if done.Filtered > 0 {
 		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",

@@ -2115,6 +2115,9 @@ components:
             type: string
           description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, shape, attempts, key, id, state and header.NAME.
           type: object
+        force:
+          description: Skip the checks of full and compacted topics. The replay can then delete unfinished jobs and replace newer values.
+          type: boolean
         rate:
           description: The maximum number of messages per second.
           format: int64
@@ -3323,6 +3326,9 @@ components:
             $ref: "#/components/schemas/ReplayTarget"
           type: array
         topic:
+          type: string
+        unchecked:
+          description: Why the dry run is incomplete, so that the replay may block more messages.
           type: string
       required:
         - topic

@@ -686,6 +686,7 @@ export interface NewReplay {
   all_groups?: boolean;
   execute?: boolean;
   filters?: Record<string, string>;
+  force?: boolean;
   rate?: number;
   to?: string;
 }
@@ -1025,6 +1026,7 @@ export interface Replayed {
   singles?: number;
   targets: ReplayTarget[];
   topic: string;
+  unchecked?: string;
 }
 
 export interface ResumeConfirmation {

@@ -45,6 +45,7 @@ function plan({ result }: Replay): TemplateResult {
     ${result?.refused?.map((t) => html`<p>${t.topic} does not use this dead-letter topic.</p>`)}
     ${result?.blocked ? html`<p class="act">${counted(result.blocked, "message")} can't be replayed and will keep waiting.</p>` : nothing}
     ${result?.problem ? html`<p>Reason: ${result.problem}.</p>` : nothing}
+    ${result?.unchecked ? html`<p>This preview is incomplete: ${result.unchecked}. The replay may skip more messages.</p>` : nothing}
     ${result?.repeats ? html`<p class="act">This job was already replayed, and will run again.</p>` : nothing}`;
 }
 
