@@ -132,6 +132,7 @@ func (j *indexJob) Done() {
 			g.indexDoubted = max(s.mono, 1)
 		}
 		g.cacheIndexStats()
+		g.measure()
 		if g.log.state != logDropped {
 			// Tick drops the index again once it has been unused for a while.
 			s.logs.activate(g.log)

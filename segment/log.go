@@ -196,7 +196,7 @@ func (l *Log) SizeBytes() int64 {
 		n += int64(c.used - c.start)
 	}
 	for _, g := range l.segments {
-		n += g.position - format.FileHeaderBytes
+		n += g.bytes()
 	}
 	return n
 }

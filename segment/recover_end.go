@@ -33,6 +33,9 @@ func (r *recovery) endSegments() error {
 	if r.log.active() == nil {
 		return nil
 	}
+	for _, g := range r.log.segments {
+		g.unmeasured = g != r.log.active()
+	}
 	if err := r.endActive(e); err != nil {
 		return err
 	}
@@ -118,6 +121,7 @@ func (r *recovery) endActive(e *segmentEnds) error {
 		r.store.indexes.drop(g)
 	case r.corruptAfter(max(g.lastIndex, e.last)):
 		l.writing.rollWanted = true
+		g.unmeasured = true
 		if g.empty() {
 			g.position = format.FileHeaderBytes + core.DiskAlignment
 		}

@@ -35,20 +35,17 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		return start
 	}
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
-	size := int64(0) // size of the segments from g on; stateFrames is the part in state frames
-	for _, g := range l.segments {
-		size += g.bytes()
-	}
+	size := s.measuredSize(l) // size of the segments from g on; stateFrames is the part in state frames
 	stateFrames, counted, known := int64(0), false, false
 	first, sizeHold := 0, l.sizeHold()
 	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
 		next := l.segments[i+1].header.BaseOffset
 		if next <= l.start { // about to be removed, or waiting for a state file
-			size, first = size-g.bytes(), i+1
+			size, first = size-g.measuredBytes(), i+1
 			continue
 		}
 		tooLarge := false
-		if left := size - g.bytes(); limit >= 0 && left >= limit && next <= sizeHold {
+		if left := size - g.measuredBytes(); limit >= 0 && left >= limit && next <= sizeHold {
 			if !counted {
 				stateFrames, known = s.stateFrameBytes(l.segments[i:])
 				counted = true
@@ -61,9 +58,9 @@ func (s *retention) targetStart(l *Log) core.Offset {
 			break
 		}
 		start, first = next, i+1
-		size, stateFrames = size-g.bytes(), stateFrames-g.stateFrameSize()
+		size, stateFrames = size-g.measuredBytes(), stateFrames-g.stateFrameSize()
 	}
-	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit &&
+	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].measuredBytes() > limit &&
 		l.segments[first].next <= sizeHold {
 		// The segment is far larger than the limit, because it was written before the limit was
 		// set.
@@ -73,6 +70,23 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		return hold // all earlier records have expired, so no search is needed
 	}
 	return min(s.startWithinSegment(l, start, first, 0), hold)
+}
+
+// measuredSize returns a lower bound for the size of a log's segments. If the log may exceed its size
+// limit, it starts loading the indexes of the unmeasured segments, so that a later call is exact.
+func (s *retention) measuredSize(l *Log) int64 {
+	var least, most int64
+	for _, g := range l.segments {
+		least, most = least+g.measuredBytes(), most+g.bytes()
+	}
+	if limit := l.options.RetentionBytes; limit >= 0 && most > limit {
+		for _, g := range l.segments {
+			if g.unmeasured && g.indexJob == nil && g.next > l.start {
+				s.indexes.load(g, noopIndexWaiter{})
+			}
+		}
+	}
+	return least
 }
 
 // stateFrameBytes returns how many bytes of the segments are state frames, the entries that store

@@ -51,6 +51,9 @@ func (s *retention) recordBytesFrom(l *Log, offset core.Offset) int64 {
 	for first > 0 && l.segments[first-1].next >= offset {
 		first--
 	}
+	for _, g := range l.segments[first:] {
+		all = max(all-(g.bytes()-g.measuredBytes()), 0)
+	}
 	stateFrames, known := s.stateFrameBytes(l.segments[first:])
 	if !known {
 		stateFrames = all

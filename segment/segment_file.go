@@ -29,6 +29,11 @@ type segment struct {
 	next      core.Offset // the offset after its last frame
 	rollAt    int64       // monotonic time of the roll by age; 0 if unknown
 
+	// unmeasured is set if position is the file's size at startup. After a crash, that size can include
+	// preallocated space. Loading the index measures that space as unusedBytes.
+	unmeasured  bool
+	unusedBytes int64
+
 	index *format.Index // nil while it is not loaded
 	// indexFrom is the position in the active segment below which the index has not been built.
 	indexFrom int64

@@ -65,8 +65,24 @@ func (g *segment) maxTime() int64 {
 	return g.maxTimestamp
 }
 
-// bytes returns the segment's size without its header.
-func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
+// bytes returns the segment's size without its header. It is an upper bound if the segment is unmeasured.
+func (g *segment) bytes() int64 { return g.position - g.unusedBytes - format.FileHeaderBytes }
+
+// measuredBytes returns a lower bound for the segment's size, for decisions that delete records.
+func (g *segment) measuredBytes() int64 {
+	if g.unmeasured {
+		return 0
+	}
+	return g.bytes()
+}
+
+// measure takes an unmeasured segment's size from its complete index.
+func (g *segment) measure() {
+	if g.unmeasured {
+		end := max(format.AlignUp(g.index.End), format.FileHeaderBytes)
+		g.unmeasured, g.unusedBytes = false, max(g.position-end, 0)
+	}
+}
 
 // stateFrameSize returns the size of the segment's state frames, if known.
 func (g *segment) stateFrameSize() int64 {
