@@ -92,8 +92,17 @@ func (s *Store) sweep(l *Log) {
 	size := l.SizeBytes()
 	s.retention.removeTrimmed(l)
 	s.space.trimmedBytes += size - l.SizeBytes()
+	if l.trimAwaitsState() {
+		s.saveState(l)
+	}
 	s.rollTrimmed(l)
 	s.offload(l)
+}
+
+// trimAwaitsState reports whether the first segment is before the log start, but recovery still needs it.
+// Every roll requests a state file, but a crash loses that request.
+func (l *Log) trimAwaitsState() bool {
+	return l.start > 0 && len(l.segments) > 1 && l.segments[1].header.BaseOffset <= l.start && !l.restorable(0)
 }
 
 // rollTrimmed rolls the active segment when most of its records are before the log start, so that
@@ -116,6 +125,9 @@ func (s *Store) rollNow(l *Log) {
 	g := l.active()
 	if g.ended {
 		return
+	}
+	if l.openNeeded { // only an append opens the term, and an idle log may never get one
+		_ = s.ports.Replicas.Retain(s, l, l.start) // the next sweep tries again
 	}
 	busy := l.openNeeded || l.opening != 0 || len(l.trims) > 0 || l.writing.writer != nil ||
 		g.releasingExtent

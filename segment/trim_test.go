@@ -116,3 +116,40 @@ func TestStateFileIncludesATrimInItsChunk(t *testing.T) {
 		t.Fatalf("after a crash the log starts at %d", start)
 	}
 }
+
+// Freeing a trimmed segment takes a roll and then a state file. A crash can interrupt either, and the log
+// may never get another append.
+func TestTrimmedSegmentIsRemovedAfterACrashInAnyTurn(t *testing.T) {
+	for turns, finished := 0, false; !finished; turns++ {
+		if turns == 100 {
+			t.Fatal("the segment is not removed even without a crash")
+		}
+		r := newFixture(t, nil)
+		o := r.serve(1)[0]
+		o.append(1, 200<<10)
+		r.settle()
+		if err := r.store.Trim(o.log, 1); err != nil {
+			t.Fatal(err)
+		}
+		r.settle()
+		for range turns {
+			r.clock.advance(1e6)
+			r.store.Tick(r.clock.mono)
+			r.turn()
+		}
+		finished = o.log.segments[0].header.BaseOffset == 1
+		r.kill(1)
+		l := r.open(1).log
+		r.store.Start()
+		for range 20 {
+			r.tick(1e9)
+		}
+		if base := l.segments[0].header.BaseOffset; base != 1 {
+			t.Errorf("crash in turn %d: the first of %d segments starts at %d, want 1", turns, len(l.segments), base)
+		}
+		index := l.LastIndex()
+		if r.tick(1e9); l.LastIndex() != index {
+			t.Errorf("crash in turn %d: the idle log keeps growing", turns)
+		}
+	}
+}
