@@ -111,7 +111,10 @@ func (a *application) checkDiskUse() {
 		}
 		var reported, files, reserved int64
 		for _, topic := range topics {
-			d, _ := a.lookUp(topic)
+			d, exists := a.lookUp(topic)
+			if !exists {
+				continue // its zero ID would match the metadata log
+			}
 			for _, p := range d.Partitions {
 				reported, reserved = reported+int64(p.SizeBytes), reserved+preallocatedBytes
 			}
