@@ -247,6 +247,38 @@ func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
 	restored(t, j.Dir).wantMessages("users", "b=1 a=2")
 }
 
+// A restore loads a topic with cleanup.policy=delete, so a retention limit would delete its keys.
+func TestRestoreNeverAppliesRetentionToACompactedTopic(t *testing.T) {
+	s, d, dir := startBroker(t), startBroker(t), t.TempDir()
+	s.create("users", "retention.bytes=1MiB")
+	s.produce("users", "a=1")
+	s.schedule("users", []byte("later"))
+	s.alter("users", "cleanup.policy=compact")
+	s.backUp(dir)
+	j, steps := d.job(dir), 0
+	_, err := d.stepThrough(j, j.Restore, func() {
+		topic, err := d.DescribeTopic(d.ctx, "users")
+		if errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return
+		}
+		must(t, err)
+		steps++
+		settings := map[string]string{}
+		for _, c := range topic.Config {
+			settings[c.Key] = c.Value
+		}
+		for _, key := range []string{"retention.ms", "retention.bytes"} {
+			if settings[cleanupKey] != "compact" && settings[key] != "unlimited" {
+				t.Errorf("step %d: the topic has cleanup.policy=%s and %s=%s", steps, settings[cleanupKey], key, settings[key])
+			}
+		}
+	})
+	if must(t, err); steps == 0 {
+		t.Fatal("the topic was never checked during the restore")
+	}
+	d.wantMessages("users", "a=1")
+}
+
 func TestRestorePassesIfItsDryRunDoes(t *testing.T) {
 	for name, history := range map[string]func(s *broker, dir string){
 		"chain of dead-letter topics": func(s *broker, _ string) {

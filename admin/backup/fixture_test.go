@@ -169,7 +169,12 @@ func restored(t *testing.T, dir string) *broker {
 }
 
 // backUpWhile runs a backup, and calls between on the test's goroutine before each write to the broker.
-func (b *broker) backUpWhile(j *Job, between func()) (done []Summary, err error) {
+func (b *broker) backUpWhile(j *Job, between func()) ([]Summary, error) {
+	return b.stepThrough(j, j.Backup, between)
+}
+
+// stepThrough calls run, which is a method of j, and calls between before each write to the broker.
+func (b *broker) stepThrough(j *Job, run func(context.Context) ([]Summary, error), between func()) (done []Summary, err error) {
 	turns, finished := make(chan func()), make(chan struct{})
 	j.Client = b.node.Connect(pulsemq.ClientLazy(), pulsemq.ClientLogger(slog.New(slog.DiscardHandler)),
 		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -182,7 +187,7 @@ func (b *broker) backUpWhile(j *Job, between func()) (done []Summary, err error)
 	defer finish()
 	go func() {
 		defer finish()
-		done, err = j.Backup(ctx)
+		done, err = run(ctx)
 	}()
 	for {
 		select {

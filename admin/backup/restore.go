@@ -26,6 +26,10 @@ const (
 	scheduledHeadersBytes = 1024
 )
 
+// lateKeys are the settings that take effect after the scheduled messages are restored. The retention limits must
+// change together with the cleanup policy, or retention would delete a compacted topic's keys in between.
+var lateKeys = []string{sizeKey, cleanupKey, tieredKey, "retention.ms", "retention.bytes"}
+
 // Verify checks all backup files of the job's topics. It needs no client.
 func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
 	m, err := j.verified(ctx)
@@ -225,7 +229,7 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	}
 	for key, value := range loading {
 		change := &final
-		if t.Scheduled.Run > 0 && (key == sizeKey || key == cleanupKey || key == tieredKey) {
+		if t.Scheduled.Run > 0 && slices.Contains(lateKeys, key) {
 			change = &limits
 		}
 		if own, has := t.Settings[key]; has {
