@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -41,10 +42,11 @@ type archiveCopy struct {
 
 // groupArchive is the progress in one group's archive in one partition.
 type groupArchive struct {
-	name   string
-	state  *jobstate.State
-	next   int64          // the jobs below this position in the archive have been copied
-	copied map[int64]bool // by offset
+	name    string
+	state   *jobstate.State
+	encoded map[uint32][]byte // the group's Jobs in the manifest
+	next    int64             // the jobs below this position in the archive have been copied
+	copied  map[int64]bool    // by offset
 }
 
 // backUpArchived copies the archived jobs, except those that the groups' states still have as dead.
@@ -68,7 +70,7 @@ func (j *Job) backUpArchived(ctx context.Context, m *Manifest, groups map[pulsem
 func (a *archiveCopy) begin(ctx context.Context, groups []Group) error {
 	for _, group := range groups {
 		for number, s := range group.states {
-			g := &groupArchive{name: group.Name, state: s, copied: map[int64]bool{}}
+			g := &groupArchive{name: group.Name, state: s, encoded: group.Jobs, copied: map[int64]bool{}}
 			if a.groups[number] = append(a.groups[number], g); s.Archived == 0 {
 				continue
 			}
@@ -112,6 +114,31 @@ func (a *archiveCopy) addLate(ctx context.Context, number uint32, c *partitionCo
 		}
 	}
 	c.missed -= int64(len(saved))
+	return nil
+}
+
+// addSuperseded takes the sorted offsets of messages that get a tombstone, and which compaction therefore removes
+// after a restore. If the source has archived their jobs during the run, the backup archives them too.
+func (a *archiveCopy) addSuperseded(ctx context.Context, number uint32, offsets []int64) error {
+	superseded := func(offset int64) bool {
+		_, found := slices.BinarySearch(offsets, offset)
+		return found
+	}
+	for _, g := range a.groups[number] {
+		if offsets[len(offsets)-1] < g.state.Start() {
+			continue
+		}
+		if err := a.add(ctx, number, g, superseded); err != nil {
+			return fmt.Errorf("dead jobs of group %q: %w", g.name, err)
+		}
+		for _, offset := range slices.Sorted(maps.Keys(g.copied)) {
+			// A tombstone would inherit the state of a dead job in its gap.
+			if superseded(offset) || g.state.IsDead(offset) {
+				g.state.Finish(offset)
+			}
+		}
+		g.encoded[number] = g.state.Encode()
+	}
 	return nil
 }
 

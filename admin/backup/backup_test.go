@@ -232,6 +232,29 @@ func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
 	}
 }
 
+// The backup adds a tombstone for the job's key, so only the archive protects the job from compaction.
+func TestBackupArchivesADeadJobWhoseKeyExpiresWhileItRuns(t *testing.T) {
+	t.Parallel()
+	s := startBroker(t, "storage.retention-interval=100ms")
+	s.create("events")
+	s.create("jobs", "cleanup.policy=compact,delete")
+	s.produce("jobs", "a=1")
+	s.reject(1)
+	j := s.job(t.TempDir())
+	s.backUp(j.Dir)
+	s.produce("jobs", "b=1", "c=1")
+	s.reject(2)
+	s.produce("events", "a=1")
+	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() { s.archive(3) }))
+	must(t, err)
+	d := restored(t, j.Dir)
+	d.wantMessages("jobs", "a=1 a=")
+	state, err := jobstate.Native(d.Admin, "jobs", 0, processtest.Patience).Export(d.ctx, "workers")
+	if must(t, err); state.Archived != 3 || state.Start() != state.Committed() {
+		t.Errorf("got %+v, want 3 dead jobs in the archive and none in the log", state)
+	}
+}
+
 func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {
 	s := startBroker(t, "storage.compaction-interval=1s", "storage.retention-interval=100ms")
 	s.create("events")

@@ -53,7 +53,7 @@ func (j *Job) copyTopic(ctx context.Context, m *Manifest, s *snapshot, d *pulsem
 		resumed := file.Records > 0
 		c, err := j.copyPartition(ctx, t, &p, compacts(cleanupSettings(d)), archive)
 		if err == nil && c.lastGap > 0 && mayMissTombstones(d, &earlier, resumed, s.began) {
-			err = j.addMissedTombstones(ctx, t, p.Number, c.lastGap)
+			err = j.addMissedTombstones(ctx, t, p.Number, c.lastGap, archive)
 		}
 		if err != nil {
 			return nil, Summary{}, fmt.Errorf("partition %d: %w", i, err)

@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,7 +98,7 @@ func (j *Job) dropExisting(ctx context.Context, p partitionName, keys map[keyHas
 }
 
 // addMissedTombstones writes tombstones for the keys that the source has deleted at or before a gap.
-func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, gap int64) error {
+func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, gap int64, archive *archiveCopy) error {
 	keys, err := j.liveKeys(t, number, gap)
 	if err != nil {
 		return err
@@ -108,6 +110,11 @@ func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, 
 	}
 	if err != nil || len(keys) == 0 {
 		return err
+	}
+	if archive != nil {
+		if err := archive.addSuperseded(ctx, number, slices.Sorted(maps.Values(keys))); err != nil {
+			return err
+		}
 	}
 	p, file := &t.Partitions[number], new(Partition)
 	if p.Tombstones != nil {

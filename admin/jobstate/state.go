@@ -68,6 +68,21 @@ func (s *State) IsDead(offset int64) bool {
 	return slices.ContainsFunc(s.Levels, func(l Level) bool { return l.rangeAt(offset).State == proto.JobRangeStateDead })
 }
 
+// Finish marks a job as finished, if a level lists it.
+func (s *State) Finish(offset int64) {
+	for i := range s.Levels {
+		l := &s.Levels[i]
+		rest := l.from(offset)
+		if len(rest) == 0 || rest[0].BaseOffset > offset {
+			continue
+		}
+		parts, at := []proto.JobRange{rest[0], rest[0]}, len(l.Jobs)-len(rest)
+		parts[0].NextOffset, parts[1].BaseOffset = offset, offset+1
+		parts = slices.DeleteFunc(parts, func(r proto.JobRange) bool { return r.BaseOffset == r.NextOffset })
+		l.Jobs = slices.Replace(l.Jobs, at, at+1, parts...)
+	}
+}
+
 // Accepts reports whether a group in this state can import another state without a reset.
 func (s *State) Accepts(other *State) bool {
 	return len(s.Levels) <= len(other.Levels) && slices.Equal(s.Layout.Levels, other.Layout.Levels[:len(s.Levels)])
