@@ -134,3 +134,31 @@ func TestACorruptStateIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestFinishRemovesOneJobFromEveryLevel(t *testing.T) {
+	state := func(ranges [][2]int64) *State {
+		s := &State{Levels: []Level{{Next: 10}, {Next: 10}, {Next: 10}}} // the first level lists no jobs
+		for _, r := range ranges {
+			job := proto.JobRange{BaseOffset: r[0], NextOffset: r[1], State: proto.JobRangeStateDead, Attempts: 3}
+			s.Levels[1].Jobs = append(s.Levels[1].Jobs, job)
+			job.State = proto.JobRangeStateWaiting
+			s.Levels[2].Jobs = append(s.Levels[2].Jobs, job)
+		}
+		return s
+	}
+	before := [][2]int64{{2, 5}, {7, 8}}
+	for offset, after := range map[int64][][2]int64{
+		1:  before,
+		2:  {{3, 5}, {7, 8}},
+		3:  {{2, 3}, {4, 5}, {7, 8}},
+		4:  {{2, 4}, {7, 8}},
+		5:  before,
+		7:  {{2, 5}},
+		10: before,
+	} {
+		got, want := state(before), state(after)
+		if got.Finish(offset); !reflect.DeepEqual(got, want) {
+			t.Errorf("after Finish(%d), got %+v, want %+v", offset, got.Levels, want.Levels)
+		}
+	}
+}
