@@ -117,8 +117,8 @@ func (a *archiveCopy) addLate(ctx context.Context, number uint32, c *partitionCo
 	return nil
 }
 
-// addSuperseded takes the sorted offsets of messages that get a tombstone, and which compaction therefore removes
-// after a restore. If the source has archived their jobs during the run, the backup archives them too.
+// addSuperseded takes the sorted offsets of the messages whose keys get a tombstone. A restored log doesn't keep
+// them. If the source has archived their jobs during the run, the backup archives them too.
 func (a *archiveCopy) addSuperseded(ctx context.Context, number uint32, offsets []int64) error {
 	superseded := func(offset int64) bool {
 		_, found := slices.BinarySearch(offsets, offset)

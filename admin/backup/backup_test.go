@@ -232,27 +232,62 @@ func TestRestoreBringsBackNoDeletedKey(t *testing.T) {
 	}
 }
 
-// The backup adds a tombstone for the job's key, so only the archive protects the job from compaction.
+// The job's key has left the source, so a restore has the job only in the archive.
 func TestBackupArchivesADeadJobWhoseKeyExpiresWhileItRuns(t *testing.T) {
 	t.Parallel()
 	s := startBroker(t, "storage.retention-interval=100ms")
 	s.create("events")
 	s.create("jobs", "cleanup.policy=compact,delete")
-	s.produce("jobs", "a=1")
-	s.reject(1)
+	s.produce("jobs", "a=1", "a=2")
+	s.reject(2)
 	j := s.job(t.TempDir())
 	s.backUp(j.Dir)
 	s.produce("jobs", "b=1", "c=1")
 	s.reject(2)
 	s.produce("events", "a=1")
-	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() { s.archive(3) }))
+	_, err := s.backUpWhile(j, afterFirstMessage(t, j, func() { s.archive(4) }))
 	must(t, err)
 	d := restored(t, j.Dir)
-	d.wantMessages("jobs", "a=1 a=")
 	state, err := jobstate.Native(d.Admin, "jobs", 0, processtest.Patience).Export(d.ctx, "workers")
-	if must(t, err); state.Archived != 3 || state.Start() != state.Committed() {
-		t.Errorf("got %+v, want 3 dead jobs in the archive and none in the log", state)
+	if must(t, err); state.Archived != 4 || state.Start() != state.Committed() {
+		t.Errorf("got %+v, want 4 dead jobs in the archive and none in the log", state)
 	}
+	s.requeue(4, 4)
+	d.requeue(4, 4)
+	d.wantMessages("jobs", "b=1 c=1 a=1 a=2") // in the order in which the backup found the jobs
+}
+
+func TestRestoreCanRequeueAJobThatWasArchivedBetweenBackups(t *testing.T) {
+	t.Parallel()
+	s, dir := startBroker(t, "storage.retention-interval=100ms"), t.TempDir()
+	s.create("jobs", "cleanup.policy=compact,delete")
+	s.produce("jobs", "older=1", "deleted=1")
+	s.addQueueGroup("jobs", "workers")
+	must(t, s.SeekGroup(s.ctx, "workers", "jobs", map[uint32]int64{0: 2}, false))
+	s.produce("jobs", "same=1", "newer=1")
+	s.backUp(dir)
+	s.produce("jobs", "older=2")
+	s.reject(3)
+	s.archive(5)
+	s.backUp(dir)
+	d := restored(t, dir)
+	d.requeue(3, 3)
+	d.wantMessages("jobs", "deleted=1 deleted= same=1 newer=1 older=2")
+
+	// A later value is restored as the only waiting job, and a requeue doesn't replace it.
+	s.produce("jobs", "newer=2")
+	s.backUp(dir)
+	d = restored(t, dir)
+	state, err := jobstate.Native(d.Admin, "jobs", 0, processtest.Patience).Export(d.ctx, "workers")
+	if must(t, err); state.Start() != 5 {
+		t.Errorf("got %+v, want the group to start after 3 archived jobs and 2 messages", state)
+	}
+	for _, b := range []*broker{s, d} {
+		if n, err := b.RequeueDead(b.ctx, "workers", "jobs", 0, 0, 5); n != 2 || !errors.Is(err, pulsemq.ErrInvalidRequest) {
+			t.Errorf("requeued %d jobs (%v), want 2 and an error for the third", n, err)
+		}
+	}
+	d.wantMessages("jobs", "deleted=1 deleted= newer=2 same=1 older=2")
 }
 
 func TestBackupHasAKeyThatIsUpdatedAndCompactedWhileItRuns(t *testing.T) {

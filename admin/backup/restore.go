@@ -286,7 +286,11 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 	next := t.Archived.Jobs[number]
 	moved := renumbering{{to: next}}
 	states := restoredStates{left: t.Partitions[number].DeadLetters}
-	tombstones, err := j.missedTombstones(t, number)
+	omitted, err := j.omittedKeys(t, number)
+	if err != nil {
+		return err
+	}
+	tombstones, err := j.missedTombstones(t, number, omitted)
 	if err != nil {
 		return err
 	}
@@ -303,8 +307,15 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 		if err != nil || t.Partitions[number].LeftOut.contain(b.BaseOffset()) {
 			return err
 		}
-		moved.add(b.BaseOffset(), next, int64(b.Count()))
-		states.add(b.BaseOffset(), next, int64(b.Count()))
+		to := next
+		b, err = omitted.filter(b, func(from, count int64) {
+			moved.add(from, to, count)
+			states.add(from, to, count)
+			to += count
+		})
+		if err != nil || b == nil {
+			return err
+		}
 		next, err = j.restoreBatch(ctx, t, number, b, next)
 		return err
 	})

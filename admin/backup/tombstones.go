@@ -5,9 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -111,11 +109,6 @@ func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, 
 	if err != nil || len(keys) == 0 {
 		return err
 	}
-	if archive != nil {
-		if err := archive.addSuperseded(ctx, number, slices.Sorted(maps.Values(keys))); err != nil {
-			return err
-		}
-	}
 	p, file := &t.Partitions[number], new(Partition)
 	if p.Tombstones != nil {
 		*file = *p.Tombstones // the manifest still refers to the original
@@ -125,17 +118,25 @@ func (j *Job) addMissedTombstones(ctx context.Context, t *Topic, number uint32, 
 		return err
 	}
 	p.Tombstones = file
+	var superseded []int64
 	err = readRecords(t.file(j.Dir, int(number)), p, func(r *proto.Record) error {
-		if offset, deleted := keys[hashKey(r.Key)]; !deleted || offset != r.Offset {
+		last, deleted := keys[hashKey(r.Key)]
+		if !deleted || r.Key == nil {
+			return nil
+		}
+		if superseded = append(superseded, r.Offset); r.Offset != last {
 			return nil
 		}
 		return w.add(&pulsemq.Record{Offset: gap, Timestamp: time.UnixMilli(r.Timestamp), Key: r.Key}, false)
 	})
-	return errors.Join(err, w.close())
+	if err = errors.Join(err, w.close()); err != nil || archive == nil {
+		return err
+	}
+	return archive.addSuperseded(ctx, number, superseded)
 }
 
 // missedTombstones returns a partition's missed tombstones as batches. Each has the offset of its gap.
-func (j *Job) missedTombstones(t *Topic, number uint32) (batches []proto.Batch, _ error) {
+func (j *Job) missedTombstones(t *Topic, number uint32, omitted omittedKeys) (batches []proto.Batch, _ error) {
 	file := t.Partitions[number].Tombstones
 	if file == nil {
 		return nil, nil
@@ -151,6 +152,9 @@ func (j *Job) missedTombstones(t *Topic, number uint32) (batches []proto.Batch, 
 		return err
 	}
 	err := readRecords(t.tombstoneFile(j.Dir, number), file, func(r *proto.Record) error {
+		if omitted.omits(r) {
+			return nil
+		}
 		if n := builder.Count(); n > 0 && (r.Offset != gap || n == batchRecords || builder.BytesWith(r) > batchBytes) {
 			if err := flush(); err != nil {
 				return err
@@ -159,7 +163,7 @@ func (j *Job) missedTombstones(t *Topic, number uint32) (batches []proto.Batch, 
 		gap = r.Offset
 		return builder.Append(r)
 	})
-	if err == nil {
+	if err == nil && builder.Count() > 0 {
 		err = flush()
 	}
 	return batches, err
