@@ -65,8 +65,8 @@ func (r *stateReader) readJobs(ctx context.Context) {
 			if p == nil {
 				delete(g.commits, key)
 			} else if s := p.jobs[g.name]; s != nil && committed.offset == p.watermark && s.Committed() == p.watermark &&
-				s.Start() >= p.skippedTo { // otherwise, the destination needs its dead jobs from the archive
-				g.jobs[key] = s // the group is idle
+				s.Start() >= max(p.watermark, p.skippedTo) && s.Archived == 0 {
+				g.jobs[key] = s // the group is idle, and has no dead jobs that could have been requeued or discarded
 			} else {
 				tasks = append(tasks, task{g, p})
 			}

@@ -427,6 +427,24 @@ func TestStandbyFollowsTheArchive(t *testing.T) {
 	}
 }
 
+func TestStandbyFollowsADiscardInAnIdleQueue(t *testing.T) {
+	for _, archived := range []bool{true, false} {
+		source, destination := startFixture(t, quickRetention), startFixture(t)
+		source.create("jobs", 1)
+		source.produce("jobs", 0, "dead 0", "dead 1")
+		if source.work(2, byName); archived {
+			source.archiveAll(2)
+		}
+		m := runMirror(source, destination, Options{})
+		m.awaitCheckpoint()
+		_, err := source.admin.DiscardDead(source.ctx, "workers", "jobs", 0, 0, 1)
+		must(t, err)
+		m.awaitCheckpoint()
+		destination.force()
+		destination.wantEnded(1, destination.admin.RequeueDead)
+	}
+}
+
 func TestArchivedJobsNeedThePermissionsForMessages(t *testing.T) {
 	node := processtest.Start(t, "kafka.port=0")
 	s := connect(t, node)
