@@ -20,7 +20,7 @@ var zeros = func() []byte {
 // writeZeros fills [offset, offset+length).
 func writeZeros(file *File, offset, length int64) error {
 	for length > 0 {
-		n, err := write(unix.Pwrite, file.fd, zeros[:min(length, int64(len(zeros)))], offset)
+		n, err := write(pwrite, file.fd, zeros[:min(length, int64(len(zeros)))], offset)
 		if err != nil {
 			return file.wrapError("write", err)
 		}

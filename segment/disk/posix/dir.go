@@ -93,7 +93,7 @@ func OpenDir(dir string, options DirOptions) (*Dir, error) {
 		f.writeFD = int(f.writeLock.Fd())
 	}
 	if f.direct && f.lock != nil {
-		f.directErr = directProblem(f.lock)
+		f.directErr = directProblem(root, lockName)
 		f.direct = f.directErr == nil
 	}
 	return f, nil

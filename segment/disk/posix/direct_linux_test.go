@@ -30,6 +30,29 @@ func TestDirectIOIsUnsupported(t *testing.T) {
 	}
 }
 
+func TestAFileSystemWithoutDirectIOIsDetected(t *testing.T) {
+	root, err := os.OpenRoot("/proc/self") // procfs has no O_DIRECT, and statx doesn't say so
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer root.Close()
+	if err := directProblem(root, "status"); !errors.Is(err, unix.EINVAL) {
+		t.Errorf("got %v, want EINVAL", err)
+	}
+}
+
+func TestWritingZerosFallsBackToThePageCache(t *testing.T) {
+	file := &File{fd: int(sized(t, filepath.Join(t.TempDir(), "a"), 0).Fd())}
+	setDirect(file)
+	const length = 100 // direct I/O rejects an unaligned write
+	if err := writeZeros(file, 0, length); err != nil {
+		t.Fatal(err)
+	}
+	if size, err := file.size(); err != nil || size != length {
+		t.Errorf("size %d, error %v, want %d bytes", size, err, length)
+	}
+}
+
 // Opening a journal file evicts it from the page cache. Segments stay cached for the next startup.
 func TestOnlyOverwrittenFilesBypassThePageCache(t *testing.T) {
 	dir, err := OpenDir(t.TempDir(), DirOptions{Direct: true})

@@ -22,9 +22,16 @@ func setDirect(file *File) {
 // uncache drops the beginning of a file from the page cache.
 func uncache(file *File, length int64) { file.Uncache(0, length) }
 
-// directProblem returns the reason files alongside the given one can't use direct I/O, as far as
+// directProblem returns the reason files alongside the named one can't use direct I/O, as far as
 // the kernel reports it in advance.
-func directProblem(file *os.File) error {
+func directProblem(root *os.Root, name string) error {
+	// Only an open reaches the file system below an overlay. The overlay accepts the flag from setDirect
+	// in any case, and then fails every operation on the file.
+	file, err := root.OpenFile(name, os.O_RDONLY|unix.O_DIRECT, 0)
+	if err != nil {
+		return fmt.Errorf("the file system of %q rejects O_DIRECT: %w", root.Name(), err)
+	}
+	defer file.Close()
 	var stat unix.Statx_t
 	if err := unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN,
 		&stat); err != nil {

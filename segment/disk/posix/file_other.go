@@ -17,7 +17,7 @@ func setDirect(*File) {}
 func uncache(*File, int64) {}
 
 // directProblem always returns nil.
-func directProblem(*os.File) error { return nil }
+func directProblem(*os.Root, string) error { return nil }
 
 // disableReadahead does nothing: readahead advice is not portable.
 func disableReadahead(*File) {}
