@@ -20,19 +20,25 @@ const unavailableEnv = "PULSEMQ_TEST_IOURING_REFUSED"
 // When a seccomp filter blocks io_uring, as in containers, "auto" falls back to working worker
 // threads and reports why, and "uring" returns an error.
 func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
+	t.Run("setup", func(t *testing.T) { testFallback(t, unix.SYS_IO_URING_SETUP) })
+	t.Run("enter", func(t *testing.T) { testFallback(t, unix.SYS_IO_URING_ENTER) })
+	t.Run("register", func(t *testing.T) { testFallback(t, unix.SYS_IO_URING_REGISTER) })
+}
+
+func testFallback(t *testing.T, blocked uint32) {
 	if os.Getenv(unavailableEnv) == "" {
-		test := exec.Command(os.Args[0], "-test.run=^TestFallsBackWhenIOUringIsBlocked$", "-test.v")
+		test := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 		test.Env = append(os.Environ(), unavailableEnv+"=1")
 		out, err := test.CombinedOutput()
 		if strings.Contains(string(out), "--- SKIP") {
 			t.Skip("the process without io_uring could not be made: no seccomp here")
 		}
-		if err != nil || !strings.Contains(string(out), "--- PASS: TestFallsBackWhenIOUringIsBlocked") {
+		if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		return
 	}
-	blockUring(t)
+	blockSyscall(t, blocked)
 	dir := t.TempDir()
 	if _, err := Open(dir, Options{Driver: core.DiskUring}); !errors.Is(err, unix.EPERM) ||
 		!strings.Contains(err.Error(), "seccomp") {
@@ -80,12 +86,11 @@ type ignore struct{}
 
 func (ignore) Complete(*core.DiskOp) {}
 
-// blockUring permanently makes io_uring_setup fail with EPERM in the whole process.
-func blockUring(t *testing.T) {
-	const setup = 425
+// blockSyscall permanently makes a system call fail with EPERM in the whole process.
+func blockSyscall(t *testing.T, number uint32) {
 	filter := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // the system call's number
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: setup, Jt: 0, Jf: 1},
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: number, Jt: 0, Jf: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
 	}

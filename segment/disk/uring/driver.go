@@ -73,7 +73,10 @@ func New(dir *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 		return nil, explainUnavailable(err, "")
 	}
 	if fd, locked := dir.WriteLockFD(); locked {
-		k.holdOpen(fd)
+		if err := k.holdOpen(fd); err != nil {
+			_ = k.close()
+			return nil, explainUnavailable(err, "")
+		}
 	}
 	return &Driver{
 		kernel:        k,

@@ -122,12 +122,15 @@ func (k *kernel) mapQueues(params *iouring.IOURingParams) error {
 	return nil
 }
 
-// holdOpen keeps a file open until the ring has been closed and all its requests have completed. It does nothing
-// in a sandbox that allows rings but not io_uring_register.
-func (k *kernel) holdOpen(fd int) {
+// holdOpen keeps a file open until the ring has been closed and all its requests have completed.
+func (k *kernel) holdOpen(fd int) error {
 	files := [...]int32{int32(fd)}
-	_, _, _ = unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(k.fd), uintptr(iouring.IORING_REGISTER_FILES),
+	_, _, errno := unix.Syscall6(unix.SYS_IO_URING_REGISTER, uintptr(k.fd), uintptr(iouring.IORING_REGISTER_FILES),
 		uintptr(unsafe.Pointer(&files)), uintptr(len(files)), 0, 0)
+	if errno != 0 {
+		return fmt.Errorf("io_uring_register: %w", errno)
+	}
+	return nil
 }
 
 // releaseFiles undoes holdOpen. The kernel frees a closed ring in the background, and its file system could not be

@@ -24,6 +24,9 @@ func Probe() error {
 		return explainUnavailable(err, strings.TrimSpace(string(disabled)))
 	}
 	defer k.close()
+	if err := k.holdOpen(-1); err != nil { // -1 registers an empty slot
+		return explainUnavailable(err, "")
+	}
 	entry := k.prepare()
 	entry.PrepOperation(iouring.IORING_OP_NOP, -1, 0, 0, 0)
 	entry.SetUserData(1)
