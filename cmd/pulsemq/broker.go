@@ -229,6 +229,10 @@ func (b *broker) start(ctx context.Context) error {
 	if len(b.kafka) > 0 {
 		fields = append(fields, "kafka", addressOf(server.AddressesOf(core.ListenerKafka)))
 	}
+	if err := b.dir.JournalDirectErr(); err != nil {
+		b.log.Warn("direct I/O is unavailable; using the page cache, which is slower",
+			"reason", "storage.journal-dir: "+err.Error())
+	}
 	b.log.Info("ready", append(append(fields, "admin",
 		admin.Address().String(), "version", core.Version,
 		"node", int(b.config.Broker.NodeID), "cluster", node.Views.Load().ClusterID(), "data_dir",

@@ -70,6 +70,14 @@ func (f *Dir) UseJournalDir(path, subdir string) error {
 	return f.closeJournalDirs(path)
 }
 
+// JournalDirectErr returns the reason a separate journal directory uses the page cache, or nil.
+func (f *Dir) JournalDirectErr() (err error) {
+	for _, dir := range f.journalDirs {
+		err = errors.Join(err, dir.DirectErr())
+	}
+	return err
+}
+
 func (f *Dir) closeJournalDirs(except string) (err error) {
 	for path, dir := range f.journalDirs {
 		if path != except {
