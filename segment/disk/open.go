@@ -57,7 +57,7 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 	case core.DiskPosix:
 		return Choice{Driver: core.DiskPosix}, nil
 	case core.DiskAuto, core.DiskUring:
-		err := probeUring()
+		err := probeUring(wanted)
 		switch {
 		case err == nil:
 			return Choice{Driver: core.DiskUring}, nil

@@ -11,7 +11,7 @@ import (
 
 var errUringLinux = errors.New("io_uring: available only on Linux")
 
-func probeUring() error { return errUringLinux }
+func probeUring(core.DiskChoice) error { return errUringLinux }
 
 func newUring(*posix.Dir, core.Waker, Limits) (core.DiskDriver, error) {
 	return nil, errUringLinux

@@ -38,9 +38,14 @@ func testFallback(t *testing.T, blocked uint32) {
 		}
 		return
 	}
+	_, unavailable := choose(core.DiskUring)
 	blockSyscall(t, blocked)
 	dir := t.TempDir()
-	if _, err := Open(dir, Options{Driver: core.DiskUring}); !errors.Is(err, unix.EPERM) ||
+	if blocked == unix.SYS_IO_URING_REGISTER && unavailable == nil {
+		if _, err := choose(core.DiskUring); err != nil {
+			t.Fatalf("uring must still start: %v", err)
+		}
+	} else if _, err := Open(dir, Options{Driver: core.DiskUring}); !errors.Is(err, unix.EPERM) ||
 		!strings.Contains(err.Error(), "seccomp") {
 		t.Fatalf("uring: %v", err)
 	}

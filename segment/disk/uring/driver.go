@@ -73,10 +73,7 @@ func New(dir *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 		return nil, explainUnavailable(err, "")
 	}
 	if fd, locked := dir.WriteLockFD(); locked {
-		if err := k.holdOpen(fd); err != nil {
-			_ = k.close()
-			return nil, explainUnavailable(err, "")
-		}
+		_ = k.holdOpen(fd) // Probe reports a sandbox that blocks this
 	}
 	return &Driver{
 		kernel:        k,

@@ -13,6 +13,9 @@ import (
 	iouring "github.com/iceber/iouring-go/syscall"
 )
 
+// ErrNoLock means that rings work, but a restarted broker can't wait for the last writes of a crashed one.
+var ErrNoLock = errors.New("a ring can't hold the data directory's lock")
+
 // Probe returns nil if io_uring is usable, or an error that identifies what blocks it. It creates a
 // small ring and runs one operation, because some sandboxes reject only at that point.
 func Probe() error {
@@ -24,9 +27,6 @@ func Probe() error {
 		return explainUnavailable(err, strings.TrimSpace(string(disabled)))
 	}
 	defer k.close()
-	if err := k.holdOpen(-1); err != nil { // -1 registers an empty slot
-		return explainUnavailable(err, "")
-	}
 	entry := k.prepare()
 	entry.PrepOperation(iouring.IORING_OP_NOP, -1, 0, 0, 0)
 	entry.SetUserData(1)
@@ -37,6 +37,9 @@ func Probe() error {
 		if _, result, ok := k.popCompletion(); ok {
 			if result != 0 {
 				return explainUnavailable(syscall.Errno(-result), "")
+			}
+			if err := k.holdOpen(-1); err != nil { // -1 registers an empty slot
+				return explainUnavailable(fmt.Errorf("%w: %w", ErrNoLock, err), "")
 			}
 			return nil
 		}
