@@ -110,6 +110,8 @@ func (r *fixtureReplica) RetentionHold() core.Offset {
 	return *r.hold
 }
 
+func (r *fixtureReplica) JobHold() core.Offset { return r.RetentionHold() }
+
 func (r *fixtureReplica) Restore(state []byte) error {
 	if r.applied, r.sum = 0, 0; state != nil {
 		r.applied = core.Index(binary.BigEndian.Uint64(state))

@@ -29,15 +29,15 @@ type retention struct {
 // targetStart returns the offset at which the log should start. The size limit counts only records,
 // so that frequent offset commits do not push out the records that a group is reading. Once the log
 // reaches twice the limit, the entries that store those commits (state frames) count too, to keep
-// disk usage bounded.
+// disk usage bounded. They never count against records from the owner's JobHold on.
 func (s *retention) targetStart(l *Log) core.Offset {
 	if start := s.remoteStart(l); start > l.start {
 		return start
 	}
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
-	size := s.measuredSize(l) // size of the segments from g on; stateFrames is the part in state frames
-	stateFrames, counted, known := int64(0), false, false
-	first, sizeHold := 0, l.sizeHold()
+	size := s.measuredSize(l) // size of the segments from g on; records is the part in records
+	records, counted := int64(0), false
+	first, sizeHold, jobHold := 0, l.sizeHold(), l.jobHold()
 	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
 		next := l.segments[i+1].header.BaseOffset
 		if next <= l.start { // about to be removed, or waiting for a state file
@@ -47,10 +47,9 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		tooLarge := false
 		if left := size - g.measuredBytes(); limit >= 0 && left >= limit && next <= sizeHold {
 			if !counted {
-				stateFrames, known = s.stateFrameBytes(l.segments[i:])
-				counted = true
+				records, counted = s.measuredRecordBytes(l.segments[i:], 0), true
 			}
-			tooLarge = left-limit >= limit || known && left-(stateFrames-g.stateFrameSize()) >= limit
+			tooLarge = left-limit >= limit && next <= jobHold || records-g.measuredRecordBytes() >= limit
 		}
 		tooOld := l.options.RetentionNanos >= 0 && g.appendLast != 0 && next <= hold &&
 			s.age(g.appendLast) > l.options.RetentionNanos
@@ -58,7 +57,10 @@ func (s *retention) targetStart(l *Log) core.Offset {
 			break
 		}
 		start, first = next, i+1
-		size, stateFrames = size-g.measuredBytes(), stateFrames-g.stateFrameSize()
+		size, records = size-g.measuredBytes(), records-g.measuredRecordBytes()
+	}
+	if limit >= 0 && size-limit > limit && l.segments[first].next > jobHold {
+		size = s.measuredRecordBytes(l.segments[first:], 0)
 	}
 	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].measuredBytes() > limit &&
 		l.segments[first].next <= sizeHold {
@@ -87,6 +89,30 @@ func (s *retention) measuredSize(l *Log) int64 {
 		}
 	}
 	return least
+}
+
+// measuredRecordBytes returns the size of the segments' records from an offset on. It leaves out the segments whose
+// indexes it needs, and starts loading those indexes.
+func (s *retention) measuredRecordBytes(segments []*segment, from core.Offset) (bytes int64) {
+	for _, g := range segments {
+		if g.next <= max(from, g.header.BaseOffset) {
+			continue
+		}
+		if !g.statsKnown && !g.indexComplete() && g.indexJob == nil {
+			s.indexes.load(g, noopIndexWaiter{})
+		}
+		bytes += bytesFrom(from, g.header.BaseOffset, g.next, g.measuredRecordBytes())
+	}
+	return bytes
+}
+
+// measuredRecordBytes returns the segment's size without state frames, or 0 if that is unknown. A segment without
+// records counts as 0 too, because the padding of many such segments would add up to any limit.
+func (g *segment) measuredRecordBytes() int64 {
+	if g.next == g.header.BaseOffset || !g.statsKnown && !g.indexComplete() {
+		return 0
+	}
+	return max(g.measuredBytes()-g.stateFrameSize(), 0)
 }
 
 // stateFrameBytes returns how many bytes of the segments are state frames, the entries that store

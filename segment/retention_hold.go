@@ -36,6 +36,19 @@ func (l *Log) sizeHold() core.Offset {
 	return NoHold
 }
 
+// JobHolder is a LogOwner with records that only newer records may push out of the log.
+type JobHolder interface {
+	// JobHold returns the first offset that retention by size must not remove because of state frames, or NoHold.
+	JobHold() core.Offset
+}
+
+func (l *Log) jobHold() core.Offset {
+	if holder, ok := l.owner.(JobHolder); ok {
+		return holder.JobHold()
+	}
+	return NoHold
+}
+
 // CopyOwner is a LogOwner whose oldest records were first stored in another cluster.
 type CopyOwner interface {
 	// ExpiredCopies returns the offset below which the original records have expired. firstAppended is the

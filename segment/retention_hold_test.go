@@ -13,6 +13,7 @@ type holdingOwner struct {
 }
 
 func (o holdingOwner) RetentionHold() core.Offset { return o.hold }
+func (o holdingOwner) JobHold() core.Offset       { return o.hold }
 
 // A segment exceeds the size limit on its own, and the log's owner still needs its records
 // (RetentionHold). Retention removes only enough of them to meet the size limit, even if it found

@@ -97,3 +97,48 @@ func TestOffsetCommitsCannotFillTheDisk(t *testing.T) {
 		t.Fatalf("the log takes %d bytes", size)
 	}
 }
+
+func TestStateFramesDoNotRemoveJobs(t *testing.T) {
+	for name, segmentBytes := range map[string]int64{"many segments": 16 << 10, "one oversized segment": 4 << 20} {
+		t.Run(name, func(t *testing.T) {
+			r := newFixture(t, func(o *storeFixtureOptions) {
+				o.log.SegmentBytes, o.store.StateBytes, o.store.FlushBytes = segmentBytes, 16<<10, 8<<10
+			})
+			o := r.serve(16)[0]
+			o.log.owner = holdingOwner{o, 0}
+			o.append(5, 100)
+			o.commits(600 << 10)
+			options := o.log.options
+			options.SegmentBytes, options.RetentionBytes = 16<<10, 32<<10
+			r.store.SetOptions(o.log, options)
+			if o.commits(64 << 10); o.log.StartOffset() != 0 {
+				t.Fatalf("the log starts at %d: state frames have removed jobs", o.log.StartOffset())
+			}
+			for range 60 {
+				o.append(1, 2<<10)
+				r.settle()
+				r.tick(1e6)
+			}
+			if o.log.StartOffset() == 0 {
+				t.Fatal("records beyond the limit have removed nothing")
+			}
+		})
+	}
+}
+
+func TestStateFramesDoNotRemoveJobsFromTheBucket(t *testing.T) {
+	r := offloadedLeader(t)
+	hold := core.Offset(3)
+	r.hold = &hold
+	r.configure(func(o *LogOptions) { o.RetentionBytes = 17 * tieredRecordBytes })
+	for range 40 {
+		if err := r.store.AppendControl(r.log, format.FrameState, make([]byte, tieredRecordBytes), core.DurabilitySync,
+			true); err != nil {
+			t.Fatal(err)
+		}
+		r.commitAll()
+	}
+	if r.idle(); r.log.StartOffset() != hold {
+		t.Fatalf("the log starts at %d, want %d, the oldest job", r.log.StartOffset(), hold)
+	}
+}

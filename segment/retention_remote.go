@@ -20,13 +20,18 @@ func (s *retention) remoteStart(l *Log) core.Offset {
 	m, start, hold, sizeHold := l.manifest(), l.start, l.retentionHold(), l.sizeHold()
 	entries := m.Entries.From(start)
 	size := entries.RecordBytes() // from the first of entries to the end of the log
+	// overhead is the part of size that doesn't count against jobs.
+	jobHold, overhead := l.jobHold(), int64(0)
 	if o.RetentionBytes >= 0 {
-		size += s.recordBytesFrom(l, m.Next)
+		local := s.recordBytesFrom(l, m.Next)
+		size += local
+		overhead = local - s.measuredRecordBytes(l.segments, m.Next)
 	}
 	for len(entries) > 0 {
 		e := &entries[0]
 		after := size - e.RecordBytes
-		tooLarge := o.RetentionBytes >= 0 && after >= o.RetentionBytes && e.Next <= sizeHold
+		tooLarge := o.RetentionBytes >= 0 && after >= o.RetentionBytes && e.Next <= sizeHold &&
+			(e.Next <= jobHold || after-overhead >= o.RetentionBytes)
 		tooOld := o.RetentionNanos >= 0 && e.Next <= hold && s.age(e.LastAppendTime) > o.RetentionNanos
 		if tooLarge || tooOld {
 			start, size, entries = e.Next, after, entries[1:]

@@ -27,6 +27,14 @@ func (s *partitionState) SizeHold() core.Offset {
 	if s.kind != kindData || !s.Topic.Config.RejectsProducers() {
 		return segment.NoHold
 	}
+	return s.JobHold()
+}
+
+// JobHold returns the offset of the oldest unfinished job, unless the topic lets retention delete such jobs.
+func (s *partitionState) JobHold() core.Offset {
+	if s.kind != kindData || s.Topic.Config.RetentionUnfinished == core.UnfinishedDelete {
+		return segment.NoHold
+	}
 	if s.awaitsQueueGroup() {
 		return 0
 	}

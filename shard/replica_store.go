@@ -26,6 +26,9 @@ func (r *localReplica) RetentionHold() core.Offset {
 // SizeHold implements segment.SizeHolder.
 func (r *localReplica) SizeHold() core.Offset { return min(r.applied.SizeHold(), r.transactionHold()) }
 
+// JobHold implements segment.JobHolder.
+func (r *localReplica) JobHold() core.Offset { return r.applied.JobHold() }
+
 // ExpiredCopies implements segment.CopyOwner. It ignores the topic's TTL, which counts from the copy.
 func (r *localReplica) ExpiredCopies(firstAppended int64) core.Offset {
 	p := &r.applied.Partition

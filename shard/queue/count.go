@@ -47,6 +47,9 @@ func (q *queueGroup) stats() progress.QueueStats {
 		}
 	}
 	g.Ready += unread
+	if q.measureThrottle() > 0 {
+		g.Throttled = 1
+	}
 	switch q.holdReason() {
 	case proto.QueueHoldNone:
 	case proto.QueueHoldPaused:
