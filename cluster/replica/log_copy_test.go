@@ -55,6 +55,7 @@ func (n *storedNode) Advanced(*segment.Log)                       {}
 func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) {}
 func (n *storedNode) ExpiredCopies(int64) core.Offset             { return 0 }
 func (n *storedNode) SizeHold() core.Offset                       { return segment.NoHold }
+func (n *storedNode) JobHold() core.Offset                        { return segment.NoHold }
 func (n *storedNode) RetentionHold() core.Offset                  { return segment.NoHold }
 func (n *storedNode) Transactions() (*aborted.Table, core.Offset) { return nil, 0 }
 func (n *storedNode) Replay(h *format.FrameHeader, excerpt []byte) {

@@ -15,6 +15,7 @@ type StateMachine interface {
 	segment.LogOwner
 	segment.RetentionHolder
 	segment.SizeHolder
+	segment.JobHolder
 	segment.CopyOwner
 	segment.TransactionOwner
 	segment.TieredOwner

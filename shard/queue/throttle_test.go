@@ -10,12 +10,12 @@ import (
 )
 
 func TestEndlessRetriesAreThrottledAndDeleteNoJob(t *testing.T) {
-	const jobs = 100
+	const jobs = 200
 	for _, setting := range []string{"retention.unfinished=keep", "retention.unfinished=reject-producers", "message.ttl.ms=48h"} {
 		t.Run(setting, func(t *testing.T) {
 			key, value, _ := strings.Cut(setting, "=")
 			n, id := shardtest.NewQueue(t, jobs, key, value, "retention.bytes", "1MiB",
-				"queue.max.deliveries", "unlimited", "queue.backoff.ms", "0s", "queue.error.max.bytes", "1024")
+				"queue.max.deliveries", "unlimited", "queue.backoff.ms", "0s")
 			w := n.Worker(id, 1)
 			w.Lease(0)
 			// fail nacks every job, and returns how many of them are delayed after the wait.
@@ -25,7 +25,7 @@ func TestEndlessRetriesAreThrottledAndDeleteNoJob(t *testing.T) {
 					t.Fatalf("got %d jobs, want all %d", len(nacks), jobs)
 				}
 				for i := range nacks {
-					nacks[i].Outcome, nacks[i].Reason = proto.SettlementNack, strings.Repeat("x", 900+i)
+					nacks[i].Outcome, nacks[i].Reason = proto.SettlementNack, strings.Repeat("x", 250+i%2)
 				}
 				w.MustSettle(nacks...)
 				w.Wait(wait)
