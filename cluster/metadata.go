@@ -276,6 +276,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 		return err
 	}
 	m.partitionsAdd(topic, int(c.Partitions), c.Leader, c.Placement)
+	m.rotateShardsAfter(topic)
 	m.topicPut(topic, "")
 	if topic.Replicas > core.FactorAuto || core.IsCoordinatorTopic(topic.Name) {
 		m.adjustCoordinatorTopics()

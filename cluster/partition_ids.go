@@ -30,3 +30,22 @@ func (ids partitionIDs) assigned(id core.PartitionID) bool {
 	skipped := ids.striped() && ids.hashedEnd <= id && id < ids.hashedEnd+core.PartitionIDStriped
 	return core.PartitionIDFirst <= id && id < ids.next && !skipped
 }
+
+// rotateShardsAfter skips an ID after a new topic that has equally many partitions on all shards. The next topic's
+// partition 0, which is often the busiest, then gets another shard. The skipped ID counts as a deleted partition.
+func (m *Metadata) rotateShardsAfter(topic *core.Topic) {
+	if m.featureLevel < core.LevelRecovery || core.IsCoordinatorTopic(topic.Name) {
+		return
+	}
+	several := false
+	for i := range m.nodes {
+		if shards := int(m.nodes[i].Shards); shards > 1 {
+			if several = true; len(topic.Partitions)%shards != 0 {
+				return
+			}
+		}
+	}
+	if several {
+		m.ids.next++
+	}
+}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -68,6 +70,45 @@ func TestShardOfIsStable(t *testing.T) {
 	} {
 		if got := core.ShardOf(id, 24); got != want {
 			t.Errorf("partition %d is on shard %d of 24, want %d", id, got, want)
+		}
+	}
+}
+
+func TestFirstPartitionsOfTopicsAreSpreadOverTheShards(t *testing.T) {
+	const shards = 16
+	for _, c := range []struct {
+		level      core.Level
+		partitions uint32
+		want       int // shards that have a partition 0
+	}{
+		{core.LevelRecovery - 1, 16, 1}, // as on the nodes of earlier releases
+		{core.LevelRecovery, 16, 16}, {core.LevelRecovery, 128, 16}, {core.LevelRecovery, 1, 16},
+		{core.LevelRecovery, 15, 16}, {core.LevelRecovery, 8, 2},
+	} {
+		m := newTestCluster(t, 0)
+		for node := range byte(3) {
+			applyAll(t, m, &NodeStart{Node: core.NodeID(node + 1), DirectoryID: [16]byte{node + 1}, Start: 1,
+				Level: core.LevelNewest, Shards: shards})
+		}
+		applyAll(t, m, &FeatureFinalize{c.level})
+		first, all := map[core.ShardID]bool{}, make([]int, shards)
+		for i := range byte(shards) {
+			topic := createPlaced(t, m, fmt.Sprint("t", i), i+1, c.partitions, 3)
+			first[core.ShardOf(topic.Partitions[0].ID, shards)] = true
+			for _, p := range topic.Partitions {
+				all[core.ShardOf(p.ID, shards)]++
+			}
+			if slices.Max(all) > slices.Min(all)+1 {
+				t.Fatalf("%+v: the shards have %v partitions, want an even spread", c, all)
+			}
+			snapshot := m.AppendSnapshot(nil)
+			m = NewMetadata(m.options)
+			if err := m.Restore(snapshot); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if len(first) != c.want {
+			t.Errorf("%+v: partition 0 is on %d shards", c, len(first))
 		}
 	}
 }
