@@ -170,6 +170,7 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 	ctx, release := untilStopped(cmd.Context(), log, hasTerminal())
 	defer release()
 	defer queueOf(log).flush(logFlushWait)
+	loaded.LogKeptShards(log)
 	if err := run(ctx, loaded.Config, log); err != nil {
 		if errors.Is(err, syscall.EROFS) && newNotifier().socket != "" {
 			err = fmt.Errorf("%w; if systemd's sandbox protects this directory, add it to ReadWritePaths= with: systemctl edit pulsemq", err)

@@ -25,6 +25,8 @@ type Sources struct {
 type Loaded struct {
 	Config   core.Config
 	Settings []core.Setting // in rising precedence
+
+	newShards int // the shard count that a new data directory would get
 }
 
 // List describes every key with its effective value and source.
@@ -54,6 +56,7 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
 
 	var wrong core.ConfigErrors
 	l.Config, wrong = core.ParseConfig(l.Settings, machine)
+	l.newShards = l.Config.Broker.Shards
 	if machine.StoredShards = storedShards(l.Config.Storage.DataDir); machine.StoredShards > 0 {
 		l.Config, wrong = core.ParseConfig(l.Settings, machine)
 	}

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"log/slog"
+
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -22,4 +24,12 @@ func storedShards(path string) int {
 		return 0
 	}
 	return len(layout.Journals)
+}
+
+// LogKeptShards tells the operator if broker.shards=auto would give a new data directory more shards.
+func (l *Loaded) LogKeptShards(log *slog.Logger) {
+	if l.Config.Broker.Shards < l.newShards {
+		log.Info("the data directory keeps its shard count, although this machine can run more; set broker.shards to raise it",
+			"shards", l.Config.Broker.Shards, "suggested", l.newShards)
+	}
 }

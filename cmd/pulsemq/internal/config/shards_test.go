@@ -2,8 +2,10 @@ package config
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
@@ -32,4 +34,20 @@ func TestADataDirectoryKeepsItsShardCount(t *testing.T) {
 	}
 	check("auto", 3)
 	check("1", 1)
+
+	for _, c := range []struct {
+		cpus         int
+		shards, want string
+	}{{16, "auto", "shards=3 suggested=8\n"}, {16, "3", ""}, {6, "auto", ""}, {4, "auto", ""}} {
+		l, errs := Load(Sources{DataDir: &path, Sets: []string{"broker.shards=" + c.shards}},
+			core.Machine{CPUs: c.cpus, MemoryBytes: 32 * core.GiB})
+		if errs != nil {
+			t.Fatal(errs)
+		}
+		var logged strings.Builder
+		l.LogKeptShards(slog.New(slog.NewTextHandler(&logged, nil)))
+		if _, got, _ := strings.Cut(logged.String(), `" `); got != c.want {
+			t.Errorf("broker.shards=%s with %d CPUs logs %q, want %q", c.shards, c.cpus, got, c.want)
+		}
+	}
 }
