@@ -421,12 +421,12 @@ var Table = []*Alert{down, {
 	Next:    "Start its workers. Retention frees the space once they have finished the jobs.",
 	when:    []condition{{lowest, "pulsemq_group_queue_abandoned_partitions", 1, ">", 0}, notMirrored},
 }, {
-	Name: "RetriesThrottled", Severity: Watch, Scope: Group, Page: "operations/retention.md",
-	Summary: "The retries of queue group %s are slowed to save disk space",
-	Meaning: "the group's unfinished jobs keep more than twice retention.bytes of attempts and commits on disk, so jobs that keep failing wait between a minute and an hour",
+	Name: "RetriesUseUpDisk", Severity: Watch, Scope: Group, Page: "operations/retention.md",
+	Summary: "The retries of queue group %s are using up disk space",
+	Meaning: "the group's unfinished jobs keep more than twice retention.bytes of attempts and commits on disk",
 	Check:   "`pulsectl queue describe GROUP` shows the unfinished jobs. The topic keeps growing until the oldest ones are finished.",
-	Next:    "Start or fix the group's workers, or raise the topic's retention.bytes. Then run the waiting jobs with `pulsectl queue retry`.",
-	when:    positive("pulsemq_group_queue_throttled_partitions"),
+	Next:    "Start or fix the group's workers. Until then, a longer backoff or `pulsectl queue pause GROUP` slows the growth.",
+	when:    positive("pulsemq_group_queue_oversized_partitions"),
 }, {
 	Name: "QueueWithoutGroup", Severity: Watch, Scope: Topic, Page: "concepts/queue-is-a-log.md",
 	Summary: "Queue %s has jobs but no queue group",

@@ -367,14 +367,14 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
           description: "The group has no workers on a topic, so its unfinished jobs there are being kept past retention.ms. Start its workers. Retention frees the space once they have finished the jobs."
-      - alert: PulseMQRetriesThrottled
+      - alert: PulseMQRetriesUseUpDisk
         expr: |
-          sum by (job, group) (pulsemq_group_queue_throttled_partitions{group!~"dlq-replay\\..*"}) > 0
+          sum by (job, group) (pulsemq_group_queue_oversized_partitions{group!~"dlq-replay\\..*"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "The retries of queue group {{ $labels.group }} are slowed to save disk space"
-          description: "The group's unfinished jobs keep more than twice retention.bytes of attempts and commits on disk, so jobs that keep failing wait between a minute and an hour. Start or fix the group's workers, or raise the topic's retention.bytes. Then run the waiting jobs with `pulsectl queue retry`."
+          summary: "The retries of queue group {{ $labels.group }} are using up disk space"
+          description: "The group's unfinished jobs keep more than twice retention.bytes of attempts and commits on disk. Start or fix the group's workers. Until then, a longer backoff or `pulsectl queue pause GROUP` slows the growth."
       - alert: PulseMQQueueWithoutGroup
         expr: |
           sum by (job, topic) (min_over_time(pulsemq_topic_partitions_without_queue_group[5m]) and pulsemq_topic_partitions_without_queue_group offset 5m) > 0

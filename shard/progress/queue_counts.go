@@ -49,7 +49,7 @@ type QueueStats struct {
 	Limited          int   `group:"pulsemq_group_queue_limited_partitions Partitions that are held back by the queue group's in-flight limit or rate limit."`
 	Retaining        int   `group:"pulsemq_group_queue_retaining_partitions Partitions that keep messages past retention.ms because a queue group has not finished them."`
 	Abandoned        int   `group:"pulsemq_group_queue_abandoned_partitions Partitions that keep messages past retention.ms for a queue group that has no worker on them. Mirrors are not counted."`
-	Throttled        int   `group:"pulsemq_group_queue_throttled_partitions Partitions that slow a queue group's retries, because its unfinished jobs keep more than twice retention.bytes of attempts and commits on disk."`
+	Oversized        int   `group:"pulsemq_group_queue_oversized_partitions Partitions in which a queue group's unfinished jobs keep more than twice retention.bytes of attempts and commits on disk."`
 	AtRisk           int   `group:"pulsemq_group_queue_at_risk_partitions Partitions in which a queue group's unfinished jobs have reached 75% of a retention limit that will delete them."`
 }
 
@@ -70,6 +70,6 @@ func (g *QueueStats) add(o *QueueStats) {
 	g.Limited += o.Limited
 	g.Retaining += o.Retaining
 	g.Abandoned += o.Abandoned
-	g.Throttled += o.Throttled
+	g.Oversized += o.Oversized
 	g.AtRisk += o.AtRisk
 }

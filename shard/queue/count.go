@@ -47,8 +47,8 @@ func (q *queueGroup) stats() progress.QueueStats {
 		}
 	}
 	g.Ready += unread
-	if q.measureThrottle() > 0 {
-		g.Throttled = 1
+	if q.keepsTooMuchOverhead() {
+		g.Oversized = 1
 	}
 	switch q.holdReason() {
 	case proto.QueueHoldNone:

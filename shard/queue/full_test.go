@@ -114,7 +114,7 @@ func TestRetriesDoNotFillTheQueue(t *testing.T) {
 			nacks[i].Outcome, nacks[i].Reason = proto.SettlementNack, strings.Repeat("x", 900+i)
 		}
 		w.MustSettle(nacks...)
-		w.Wait(2 * time.Minute) // the later retries are throttled
+		w.Wait(100 * time.Millisecond)
 	}
 	w.Disconnect()
 	if g, stored := queueMetrics(n, id), fillQueue(n, id); stored < 18 || stored > 22 || g.AtRisk != 0 {

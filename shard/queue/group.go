@@ -110,8 +110,6 @@ type queueGroup struct {
 
 	membersPeak int // see core.ShrinkMap
 	pruneAt     int // length of departed at which pruneDeparted scans the window
-
-	throttle throttle
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.
@@ -176,7 +174,7 @@ func (q *queueGroup) attemptsMax() uint16 {
 
 // backoff returns the backoff after a failed delivery, in nanoseconds.
 func (q *queueGroup) backoff(attempts uint16) int64 {
-	return int64(max(q.settings.Retry.Backoff(q.config()).After(int(attempts)), q.retryDelayMin(attempts)))
+	return int64(q.settings.Retry.Backoff(q.config()).After(int(attempts)))
 }
 
 // hasDeadLetterTopic reports whether the group's failed jobs have a topic to go to.

@@ -23,7 +23,6 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 		delay = policy.Backoff(topic).After(int(r.Attempt)).Milliseconds()
 		jitter = max(0, min(delay*int64(policy.JitterPercent(topic))/100, jitteredMax-delay))
 	}
-	delay = max(delay, v.queue.retryDelayMin(uint16(r.Attempt)).Milliseconds())
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
 	if v.window.Sparse || (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
 		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > topic.ErrorBytesMax {
@@ -44,7 +43,7 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 func (v *level) snooze(base, end int64, r *proto.SettledRange) {
 	for offset := base; offset < end; offset++ {
 		v.postpone(window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt) - 1}, offset,
-			max(int64(r.DelayMs), v.queue.throttleDelay().Milliseconds()))
+			int64(r.DelayMs))
 	}
 }
 

@@ -135,7 +135,7 @@ var scenarios = map[string][]series{
 	"ages are not added up":     group("g", 2, 40, 5),
 	"a replay has no members":   group(alert.ReplayGroupPrefix+"t.1", 0, 300, 5),
 	"the disk lasts five hours": {{1, "disk_free_bytes", "", 2220, -1, samples}},
-	"RetriesThrottled":          {{1, "group_queue_throttled_partitions", "group=g", 1, 0, samples}},
+	"RetriesUseUpDisk":          {{1, "group_queue_oversized_partitions", "group=g", 1, 0, samples}},
 	"JobsAtRisk":                {{1, "group_queue_at_risk_partitions", "group=g", 1, 0, samples}},
 	"JobsDeleted":               {steady("group_unacknowledged_deleted_jobs", "group=g", 20)},
 	"QueueHoldsData": {{1, "group_queue_abandoned_partitions", "group=g", 1, 0, samples},
