@@ -212,6 +212,10 @@ func (b *broker) start(ctx context.Context) error {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
 	}
+	if err := b.dir.JournalDirectErr(); err != nil {
+		b.log.Warn("direct I/O is unavailable; using the page cache, which is slower",
+			"reason", "storage.journal-dir: "+err.Error())
+	}
 	b.warnOfWildcards()
 	b.logNamedListeners()
 	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
@@ -228,10 +232,6 @@ func (b *broker) start(ctx context.Context) error {
 	fields := []any{"address", addressOf(server.Addresses())}
 	if len(b.kafka) > 0 {
 		fields = append(fields, "kafka", addressOf(server.AddressesOf(core.ListenerKafka)))
-	}
-	if err := b.dir.JournalDirectErr(); err != nil {
-		b.log.Warn("direct I/O is unavailable; using the page cache, which is slower",
-			"reason", "storage.journal-dir: "+err.Error())
 	}
 	b.log.Info("ready", append(append(fields, "admin",
 		admin.Address().String(), "version", core.Version,
