@@ -19,6 +19,7 @@
     <module>spring-boot</module>
     <module>starter</module>
     <module>test</module>
+    <module>kotlin-test</module>
     <module>samples/orders</module>
     <module>samples/mail</module>
     <module>boot3-test</module>

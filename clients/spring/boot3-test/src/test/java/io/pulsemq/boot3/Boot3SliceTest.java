@@ -14,6 +14,7 @@ class Boot3SliceTest {
   @Test
   void theSliceHasOnlyListenersAndJson(@Autowired ApplicationContext context) {
     assertThat(context.getBeanNamesForType(ShopApplication.Orders.class)).hasSize(1);
+    assertThat(context.getBeanNamesForType(Refunds.class)).hasSize(1);
     assertThat(context.getBeanNamesForType(Unrelated.class)).isEmpty();
     assertThat(context.getBean(MqTemplate.class).toRecord("orders", new Order(1, null)).value())
         .asString()

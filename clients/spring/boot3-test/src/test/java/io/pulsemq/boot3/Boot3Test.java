@@ -21,6 +21,7 @@ import org.springframework.util.ClassUtils;
       "spring.jackson.property-naming-strategy=SNAKE_CASE",
       "mq.listener.retry.max-attempts=2",
       "mq.listener.retry.delay=1ms",
+      "mq.template.type-header=true",
       "mq.topics.orders=orders"
     })
 @AutoConfigureTestBroker
@@ -29,6 +30,15 @@ class Boot3Test {
   void thisIsSpringBoot3WithoutJackson3() {
     assertThat(SpringBootVersion.getVersion()).startsWith("3.5.");
     assertThat(ClassUtils.isPresent("tools.jackson.databind.ObjectMapper", null)).isFalse();
+  }
+
+  @Test
+  void handlersAndFuturesNeedNeitherReactorNorKotlin(
+      @Autowired MqTemplate template, @Autowired Refunds refunds) throws Exception {
+    assertThat(ClassUtils.isPresent("reactor.core.publisher.Mono", null)).isFalse();
+    assertThat(ClassUtils.isPresent("kotlin.Unit", null)).isFalse();
+    template.send("refunds", new Refunds.Refund(5));
+    assertThat(refunds.received.get()).isEqualTo(new Refunds.Refund(5));
   }
 
   @Test

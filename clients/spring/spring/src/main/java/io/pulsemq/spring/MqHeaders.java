@@ -44,5 +44,8 @@ public final class MqHeaders {
   /** The attempt number, starting at 1, as an {@code Integer}. */
   public static final String DELIVERY_ATTEMPT = "mq_deliveryAttempt";
 
+  /** The type name that selects an {@link MqHandler}. It is sent as an ordinary header. */
+  public static final String TYPE = "message-type";
+
   private MqHeaders() {}
 }

@@ -3,6 +3,7 @@ package io.pulsemq.spring;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.spring.listener.MqErrorHandler;
 import io.pulsemq.spring.listener.MqListenerContainerFactory;
+import io.pulsemq.spring.listener.MqRecordFilter;
 import java.lang.annotation.Documented;
 import java.lang.annotation.ElementType;
 import java.lang.annotation.Retention;
@@ -19,11 +20,15 @@ import org.springframework.aot.hint.annotation.Reflective;
  * {@code @Payload}), {@code Message<T>}, {@link ConsumerRecord}, {@code @Header}, {@code @Headers}
  * and {@link Acknowledgment}. A payload with {@code @Valid} is validated.
  *
- * <p>The method returns {@code void}, or has {@code @SendTo} with the topics for its result.
+ * <p>The method returns {@code void}, or has {@code @SendTo} with the topics for its result. It can
+ * also return a future or a {@code Mono}, or be a Kotlin {@code suspend} function. The message is
+ * then acknowledged when the work completes.
  *
- * <p>An {@code @Async} listener must take an {@link Acknowledgment}, or startup fails.
+ * <p>On a class, this annotation passes each message to one of its {@link MqHandler} methods.
+ *
+ * <p>An {@code @Async} listener must return a future or take an {@link Acknowledgment}.
  */
-@Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
+@Target({ElementType.METHOD, ElementType.TYPE, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)
 @Documented
 @Reflective(MqListenerReflectiveProcessor.class)
@@ -48,7 +53,8 @@ public @interface MqListener {
 
   /**
    * The container's ID in the registry. The default is {@code beanName.methodName}, followed by
-   * {@code -2}, {@code -3} and so on for more overloads or bean instances.
+   * {@code -2}, {@code -3} and so on for more overloads or bean instances. On a class, the default
+   * is the bean name.
    */
   String id() default "";
 
@@ -64,6 +70,36 @@ public @interface MqListener {
 
   /** Whether the listener starts with the application. */
   String autoStartup() default "";
+
+  /** The maximum number of messages per poll or batch. */
+  String maxPollRecords() default "";
+
+  /** In a queue group, the maximum number of unacknowledged jobs from each broker. */
+  String prefetch() default "";
+
+  /** In a queue group, the lease duration, such as {@code 30s}. */
+  String ackTimeout() default "";
+
+  /** In a consumer group, the maximum time between polls, such as {@code 10m}. */
+  String maxPollInterval() default "";
+
+  /** Where a new group starts: {@code earliest} or {@code latest}. */
+  String start() default "";
+
+  /** How long to wait for running calls at shutdown, such as {@code 1m}. */
+  String shutdownTimeout() default "";
+
+  /** Whether to skip messages that can be neither read nor dead-lettered. */
+  String skipUndecodable() default "";
+
+  /** The name of an {@link MqRecordFilter} bean. */
+  String filter() default "";
+
+  /**
+   * On a class, the header that selects an {@link MqHandler}. The default is {@link
+   * MqHeaders#TYPE}, followed by spring-kafka's {@code __TypeId__}.
+   */
+  String typeHeader() default "";
 
   /** The name of an {@link MqErrorHandler} bean. */
   String errorHandler() default "";

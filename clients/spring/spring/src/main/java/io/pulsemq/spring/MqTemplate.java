@@ -23,6 +23,7 @@ public class MqTemplate {
   private final MqMessageConverter converter;
   private ObservationRegistry observations = ObservationRegistry.NOOP;
   private @Nullable String defaultTopic;
+  private boolean typeHeader;
 
   /** Creates a template. The caller remains responsible for closing the producer. */
   public MqTemplate(Producer producer, MqMessageConverter converter) {
@@ -33,6 +34,14 @@ public class MqTemplate {
   /** Sets the topic for {@link #sendDefault} and for messages that do not specify one. */
   public void setDefaultTopic(@Nullable String topic) {
     defaultTopic = topic;
+  }
+
+  /**
+   * Sets whether messages get an {@link MqHeaders#TYPE} header with the payload's Jackson type name
+   * or simple class name. The default is false.
+   */
+  public void setTypeHeader(boolean enabled) {
+    typeHeader = enabled;
   }
 
   /** Sets the registry used to time sends and propagate traces in message headers. */
@@ -95,6 +104,7 @@ public class MqTemplate {
           }
         };
     deferring.setDefaultTopic(defaultTopic);
+    deferring.setTypeHeader(typeHeader);
     return deferring;
   }
 
@@ -108,6 +118,11 @@ public class MqTemplate {
    * or priority: {@code template.send(template.toRecord("emails", email).withDelay(delay))}.
    */
   public ProducerRecord toRecord(String topic, @Nullable Object payload) {
+    ProducerRecord record = convert(topic, payload);
+    return typeHeader ? OutboundHeaders.withType(record, payload) : record;
+  }
+
+  private ProducerRecord convert(String topic, @Nullable Object payload) {
     if (payload instanceof Message<?> message) {
       return OutboundHeaders.apply(message.getHeaders(), toRecord(topic, message.getPayload()));
     }

@@ -3,12 +3,15 @@ package io.pulsemq.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.convert.TypeNames;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.messaging.Message;
 import org.springframework.messaging.MessageHeaders;
 import org.springframework.util.Assert;
 
@@ -85,6 +88,25 @@ final class OutboundHeaders {
         && !name.equals(MqHeaders.KEY)
         && headers.containsKey(MqHeaders.RECEIVED_TOPIC)
         && headers.get(name) instanceof byte[];
+  }
+
+  /**
+   * Sets the type header. A string in the message's headers takes precedence. Bytes don't, because
+   * they were copied from a received message, whose payload may have had another type.
+   */
+  static ProducerRecord withType(ProducerRecord record, @Nullable Object payload) {
+    if (payload instanceof Message<?> message) {
+      return message.getHeaders().get(MqHeaders.TYPE) instanceof String name
+          ? record.withoutHeader(MqHeaders.TYPE).withHeader(MqHeaders.TYPE, name)
+          : withType(record, message.getPayload());
+    }
+    if (payload == null || payload instanceof ProducerRecord) {
+      return record;
+    }
+    List<String> names = TypeNames.of(payload.getClass());
+    return names.isEmpty()
+        ? record
+        : record.withoutHeader(MqHeaders.TYPE).withHeader(MqHeaders.TYPE, names.get(0));
   }
 
   private static void requireAtMostOne(MessageHeaders headers, String... names) {

@@ -10,7 +10,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -25,6 +24,7 @@ import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.messaging.support.MessageBuilder;
 import org.springframework.scheduling.annotation.Async;
+import reactor.core.publisher.Flux;
 
 class ArgumentsTest extends BrokerFixture {
   @Test
@@ -149,12 +149,12 @@ class ArgumentsTest extends BrokerFixture {
     return Stream.of(
         Arguments.of("with @Async", new ProxyFactory(new Asynchronous()).getProxy()),
         Arguments.of(
-            "must not return a future",
+            "Flux is not supported",
             new Object() {
               @MqListener(topic = "t")
               @SendTo("out")
-              CompletableFuture<String> on() {
-                return new CompletableFuture<>();
+              Flux<String> on() {
+                return Flux.empty();
               }
             }),
         Arguments.of(

@@ -73,15 +73,21 @@ abstract class BrokerFixture {
 
   /** Starts an application with one bean, whose listener is its method {@code on}. */
   MqListenerContainer listen(Object bean) {
+    context.registerBean("bean", Object.class, () -> bean);
+    return start().getListenerContainer("bean.on");
+  }
+
+  /** Starts an application with these components. */
+  MqListenerRegistry start(Class<?>... components) {
     TestPropertyValues.of("t=" + topic).applyTo(context);
     context.register(Enabled.class);
     context.registerBean(
         MqListenerContainerFactory.DEFAULT_BEAN_NAME,
         MqListenerContainerFactory.class,
         () -> factory);
-    context.registerBean("bean", Object.class, () -> bean);
+    Stream.of(components).forEach(context::register);
     context.refresh();
-    return context.getBean(MqListenerRegistry.class).getListenerContainer("bean.on");
+    return context.getBean(MqListenerRegistry.class);
   }
 
   /** Starts a listener for the texts of records, in either kind of group. */

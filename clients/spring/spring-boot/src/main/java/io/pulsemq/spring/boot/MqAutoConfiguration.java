@@ -61,8 +61,7 @@ public final class MqAutoConfiguration {
   /** Nobody asks for a listener's bean, so a lazy one would never listen. */
   @Bean
   static LazyInitializationExcludeFilter eagerMqListeners() {
-    return (name, definition, type) ->
-        !MqListenerAnnotationBeanPostProcessor.listenersOf(type).isEmpty();
+    return (name, definition, type) -> MqListenerAnnotationBeanPostProcessor.hasListeners(type);
   }
 
   @Bean
@@ -118,6 +117,7 @@ public final class MqAutoConfiguration {
   MqTemplate mqTemplate(Producer producer, MqMessageConverter converter) {
     var template = new MqTemplate(producer, converter);
     template.setDefaultTopic(properties.template().defaultTopic());
+    template.setTypeHeader(properties.template().typeHeader());
     if (properties.template().observationEnabled()) {
       observations.ifUnique(template::setObservationRegistry);
     }
@@ -135,24 +135,34 @@ public final class MqAutoConfiguration {
   MqListenerContainerFactory mqListenerContainerFactory(
       MqClient client,
       MqMessageConverter converter,
+      MqListenerContainerFactoryConfigurer configurer) {
+    var factory = new MqListenerContainerFactory(client, converter);
+    configurer.configure(factory);
+    return factory;
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqListenerContainerFactoryConfigurer mqListenerContainerFactoryConfigurer(
+      MqClient client,
       Environment environment,
       ObjectProvider<MqErrorHandler> errorHandler,
       ObjectProvider<RebalanceListener> rebalanceListener) {
-    var factory = new MqListenerContainerFactory(client, converter);
-    ContainerProperties containers = factory.getContainerProperties();
-    MqPropertiesMapper.consumer(properties.consumer(), containers, client);
-    MqPropertiesMapper.listener(properties.listener(), containers);
-    if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)
-        && Runtime.version().feature() >= 21) {
-      containers.setTaskExecutor(new VirtualThreadTaskExecutor("mq-listener-"));
-    }
-    errorHandler.ifUnique(containers::setErrorHandler);
-    rebalanceListener.ifAvailable(containers::setRebalanceListener);
-    if (properties.listener().observationEnabled()) {
-      observations.ifUnique(containers::setObservationRegistry);
-    }
-    customizers.orderedStream().forEach(each -> each.customize(containers));
-    return factory;
+    return factory -> {
+      ContainerProperties containers = factory.getContainerProperties();
+      MqPropertiesMapper.consumer(properties.consumer(), containers, client);
+      MqPropertiesMapper.listener(properties.listener(), containers);
+      if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)
+          && Runtime.version().feature() >= 21) {
+        containers.setTaskExecutor(new VirtualThreadTaskExecutor("mq-listener-"));
+      }
+      errorHandler.ifUnique(containers::setErrorHandler);
+      rebalanceListener.ifAvailable(containers::setRebalanceListener);
+      if (properties.listener().observationEnabled()) {
+        observations.ifUnique(containers::setObservationRegistry);
+      }
+      customizers.orderedStream().forEach(each -> each.customize(containers));
+    };
   }
 
   @Configuration(proxyBeanMethods = false)

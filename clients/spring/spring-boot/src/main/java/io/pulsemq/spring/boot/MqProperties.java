@@ -153,9 +153,21 @@ public record MqProperties(
    *
    * @param defaultTopic Topic for messages that do not specify one.
    * @param observationEnabled Whether sends are timed and traced.
+   * @param typeHeader Whether to send the payload's type name in the message-type header.
    */
   public record Template(
-      @Nullable String defaultTopic, @DefaultValue("true") boolean observationEnabled) {}
+      @Nullable String defaultTopic,
+      @DefaultValue("true") boolean observationEnabled,
+      boolean typeHeader) {
+    /** Creates the properties. */
+    @ConstructorBinding
+    public Template {}
+
+    /** Creates properties that do not send a type header. */
+    public Template(@Nullable String defaultTopic, boolean observationEnabled) {
+      this(defaultTopic, observationEnabled, false);
+    }
+  }
 
   /**
    * The authentication properties.

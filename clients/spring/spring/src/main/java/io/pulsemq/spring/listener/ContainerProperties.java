@@ -34,6 +34,7 @@ public final class ContainerProperties implements Cloneable {
   boolean skipUndecodable;
   List<HandlerMethodArgumentResolver> argumentResolvers = List.of();
   @Nullable Executor taskExecutor;
+  @Nullable MqRecordFilter recordFilter;
   @Nullable Validator validator;
   @Nullable MqTemplate replyTemplate;
 
@@ -121,6 +122,11 @@ public final class ContainerProperties implements Cloneable {
    */
   public void addArgumentResolver(HandlerMethodArgumentResolver resolver) {
     argumentResolvers = Stream.concat(argumentResolvers.stream(), Stream.of(resolver)).toList();
+  }
+
+  /** Sets a filter for the messages that listeners receive. By default, they receive all. */
+  public void setRecordFilter(MqRecordFilter filter) {
+    recordFilter = filter;
   }
 
   /** Sets the validator for {@code @Valid} payloads. The default is the primary validator bean. */

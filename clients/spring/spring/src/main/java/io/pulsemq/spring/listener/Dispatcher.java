@@ -31,6 +31,7 @@ final class Dispatcher {
   final LongAdder rejections = new LongAdder();
   private final MqListenerEndpoint endpoint;
   private final ContainerProperties properties;
+  private final FilteredDeliveries filtered = new FilteredDeliveries();
 
   Dispatcher(MqListenerEndpoint endpoint, ContainerProperties properties) {
     this.endpoint = endpoint;
@@ -40,7 +41,7 @@ final class Dispatcher {
   /** Deliveries whose turn comes when {@code proceed} no longer holds are given back. */
   void dispatch(List<? extends OpenDelivery> polled, BooleanSupplier proceed) {
     if (endpoint.batch() && polled.size() > 1 && proceed.getAsBoolean()) {
-      Exception failure = invoke(polled);
+      Exception failure = deliver(polled);
       if (failure == null) {
         return;
       }
@@ -52,7 +53,7 @@ final class Dispatcher {
     }
     for (OpenDelivery delivery : polled) {
       if (delivery.isOpen() && proceed.getAsBoolean()) {
-        Exception failure = invoke(List.of(delivery));
+        Exception failure = deliver(List.of(delivery));
         if (failure != null) {
           recover(delivery, failure);
         }
@@ -60,6 +61,11 @@ final class Dispatcher {
         delivery.release();
       }
     }
+  }
+
+  private @Nullable Exception deliver(List<? extends OpenDelivery> deliveries) {
+    MqRecordFilter filter = properties.recordFilter;
+    return filter == null ? invoke(deliveries) : filtered.deliver(deliveries, filter, this::invoke);
   }
 
   private @Nullable Exception invoke(List<? extends OpenDelivery> deliveries) {

@@ -43,7 +43,12 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
   private final MqMessageConverter converter;
   private final Supplier<@Nullable Validator> validator;
   private final Map<Integer, Argument> arguments = new HashMap<>();
+
+  /** The Kotlin value classes of the parameters that have the underlying type on the JVM. */
+  private final Map<MethodParameter, ValueClass> unboxed = new HashMap<>();
+
   private boolean hasPayload;
+  private Class<?> payloadClass = Object.class;
 
   private interface Argument {
     @Nullable Object of(List<? extends Delivery> deliveries, Acknowledgment acknowledgment);
@@ -65,10 +70,22 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
   }
 
   /** Decides how to resolve a parameter, and throws if it is invalid. */
-  void add(MethodParameter parameter) {
+  void add(MethodParameter parameter, @Nullable ValueClass valueClass) {
+    if (parameter.getParameterType().getName().equals("kotlin.coroutines.Continuation")) {
+      // KotlinFunction supplies it.
+      arguments.put(parameter.getParameterIndex(), (deliveries, acknowledgment) -> null);
+      return;
+    }
+    if (!batch && valueClass != null && valueClass.type() != parameter.getParameterType()) {
+      unboxed.put(parameter, valueClass);
+    }
     parameter.initParameterNameDiscovery(new DefaultParameterNameDiscoverer());
     Type type = GenericTypeResolver.resolveType(parameter.getGenericParameterType(), beanClass);
     arguments.put(parameter.getParameterIndex(), argument(parameter, ResolvableType.forType(type)));
+  }
+
+  Class<?> payloadClass() {
+    return payloadClass;
   }
 
   @Override
@@ -108,9 +125,12 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
           "header '" + name + "'",
           type,
           header.required() && !parameter.isOptional(),
-          delivery -> header(delivery, name, header.defaultValue(), type));
+          headerPart(parameter, name, header.defaultValue(), type));
     }
     if (parameter.hasParameterAnnotation(Headers.class) || type.toClass() == MessageHeaders.class) {
+      Assert.isTrue(
+          type.toClass().isAssignableFrom(MessageHeaders.class),
+          "a @Headers parameter must be a Map or MessageHeaders, not " + type);
       return delivery -> new ReceivedHeaders(ReceivedHeaders.of(delivery));
     }
     if (type.toClass() == ConsumerRecord.class) {
@@ -127,6 +147,7 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
           new GenericMessage<>(
               payload.of(delivery), new ReceivedHeaders(ReceivedHeaders.of(delivery)));
     }
+    UnsupportedTypes.checkPayload(type, converter);
     Assert.isTrue(!hasPayload, "the method has two payload parameters: is a @Header missing?");
     hasPayload = true;
     Payload payload = parameter.getParameterAnnotation(Payload.class);
@@ -141,6 +162,10 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
       Part content = payload(parameter, type.getGeneric(), false);
       return delivery -> Optional.ofNullable(content.of(delivery));
     }
+    ValueClass valueClass = unboxed.get(parameter);
+    if (payloadClass == Object.class || payloadClass == byte[].class) {
+      payloadClass = valueClass == null ? type.toClass() : valueClass.type();
+    }
     UnaryOperator<Object> validate = PayloadValidation.of(parameter, validator);
     return decoding(
         "the value",
@@ -149,7 +174,34 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
         delivery ->
             delivery.record().value() == null
                 ? null
-                : validate.apply(converter.fromRecord(delivery.record(), type.getType())));
+                : validate.apply(read(delivery.record(), type, valueClass)));
+  }
+
+  private @Nullable Object read(
+      ConsumerRecord record, ResolvableType type, @Nullable ValueClass valueClass) {
+    Object value = converter.fromRecord(record, type.getType());
+    if (valueClass == null) {
+      return value;
+    }
+    // A String is sent as plain text, but a value class that wraps one is sent as a JSON string.
+    if (value instanceof String text && text.startsWith("\"") && text.endsWith("\"")) {
+      value = converter.fromRecord(record, CharSequence.class);
+    }
+    return valueClass.validate(value);
+  }
+
+  private Part headerPart(
+      MethodParameter parameter, String name, String otherwise, ResolvableType type) {
+    ValueClass valueClass = unboxed.get(parameter);
+    if (valueClass != null) {
+      return delivery -> valueClass.validate(header(delivery, name, otherwise, type));
+    }
+    ValueClass boxed = ValueClass.of(type.toClass());
+    if (boxed != null) {
+      return delivery ->
+          boxed.box(boxed.validate(header(delivery, name, otherwise, boxed.underlyingType())));
+    }
+    return delivery -> header(delivery, name, otherwise, type);
   }
 
   /** Turns every failure into a conversion failure, which is not retried. */

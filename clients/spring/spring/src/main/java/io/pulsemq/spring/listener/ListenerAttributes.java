@@ -1,5 +1,6 @@
 package io.pulsemq.spring.listener;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -16,6 +17,7 @@ import org.springframework.context.support.SimpleThreadScope;
 import org.springframework.core.convert.ConversionException;
 import org.springframework.core.convert.support.DefaultConversionService;
 import org.springframework.core.env.Environment;
+import org.springframework.format.datetime.standard.DurationFormatterUtils;
 import org.springframework.util.StringUtils;
 
 /** Resolves the placeholders and expressions in the annotations of one listener bean. */
@@ -65,6 +67,9 @@ final class ListenerAttributes {
     return resolve(text)
         .map(
             value -> {
+              if (type == Duration.class) {
+                return type.cast(duration(name, value));
+              }
               try {
                 return DefaultConversionService.getSharedInstance()
                     .convert(value.toUpperCase(Locale.ROOT).replace('-', '_'), type);
@@ -75,6 +80,15 @@ final class ListenerAttributes {
                     name + " is '" + value + "': expected " + allowed, e);
               }
             });
+  }
+
+  private static Duration duration(String name, String value) {
+    try {
+      return DurationFormatterUtils.detectAndParse(value);
+    } catch (IllegalArgumentException e) {
+      throw new IllegalArgumentException(
+          name + " is '" + value + "': expected a duration such as 30s", e);
+    }
   }
 
   /** Lists and arrays that an expression gives are joined with commas. */

@@ -19,14 +19,37 @@ public class MqListenerRegistry implements SmartLifecycle, DisposableBean {
    * Adds a container. If the application is running and auto-startup is enabled, it also starts the
    * container.
    */
-  public synchronized void register(MqListenerContainer container) {
+  public void register(MqListenerContainer container) {
+    register(container, container.isAutoStartup());
+  }
+
+  synchronized void register(MqListenerContainer container, boolean start) {
+    containers.values().forEach(other -> requireSameKind(container, other));
     String id = container.getEndpoint().id();
     Assert.isNull(
         containers.putIfAbsent(id, container), "another listener has the ID '" + id + "'");
     watchers.forEach(watcher -> watcher.accept(container));
-    if (running && container.isAutoStartup()) {
+    if (running && start) {
       container.start();
     }
+  }
+
+  /** Listeners that don't start together, or that may use different clusters, can't conflict. */
+  private static void requireSameKind(MqListenerContainer added, MqListenerContainer other) {
+    if (added.isAutoStartup()
+        && other.isAutoStartup()
+        && added.client == other.client
+        && added.endpoint.group().equals(other.endpoint.group())
+        && added.endpoint.queue() != other.endpoint.queue()) {
+      throw new IllegalArgumentException(
+          "listeners '%s' and '%s' use '%s' as both a consumer group and a queue group: "
+                  .formatted(other.endpoint.id(), added.endpoint.id(), added.endpoint.group())
+              + "give one its own group attribute, which overrides mq.consumer.group");
+    }
+  }
+
+  void remove(MqListenerContainer container) {
+    containers.remove(container.endpoint.id(), container);
   }
 
   /** Returns the container with this ID, so that you can pause, resume, stop or start it. */

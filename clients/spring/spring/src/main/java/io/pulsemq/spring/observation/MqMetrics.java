@@ -8,6 +8,7 @@ import io.pulsemq.producer.Producer;
 import io.pulsemq.spring.listener.MqListenerContainer;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import io.pulsemq.spring.listener.StreamListenerContainer;
+import java.util.List;
 
 /**
  * Gauges and counters that complement the observations. This class requires {@code
@@ -34,6 +35,10 @@ public class MqMetrics implements MeterBinder {
 
   private static void bind(MqListenerContainer container, MeterRegistry meters) {
     String id = container.getEndpoint().id();
+    // After a refresh, meters with this ID would keep reading the previous container.
+    for (String name : List.of("retries", "rejections", "lag")) {
+      meters.find("mq.listener." + name).tag("listener", id).meters().forEach(meters::remove);
+    }
     FunctionCounter.builder("mq.listener.retries", container, MqListenerContainer::getRetries)
         .description("Messages that failed and were retried")
         .tag("listener", id)

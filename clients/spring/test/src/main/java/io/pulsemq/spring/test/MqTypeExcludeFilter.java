@@ -24,6 +24,9 @@ final class MqTypeExcludeFilter extends TypeExcludeFilter {
 
   @Override
   public boolean match(MetadataReader component, MetadataReaderFactory readers) throws IOException {
+    if (component.getAnnotationMetadata().isAnnotated(MqListener.class.getName())) {
+      return false;
+    }
     for (Class<?> type : KEPT) {
       if (new AssignableTypeFilter(type).match(component, readers)) {
         return false;
