@@ -166,6 +166,7 @@ public class MqClient implements AutoCloseable {
     private @Nullable Credentials credentials;
     private Interceptor interceptor = new Interceptor() {};
     private Serializer serializer = Serializer.json();
+    private boolean portMapped;
 
     private Builder(String brokers) {
       seeds = Address.parseSeeds(brokers);
@@ -221,6 +222,15 @@ public class MqClient implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether the bootstrap addresses are mapped ports that each lead to one broker. If so,
+     * the client ignores the advertised address of a broker that it has reached through one.
+     */
+    public Builder portMapped(boolean mapped) {
+      portMapped = mapped;
+      return this;
+    }
+
     /** Sets the credentials to authenticate with. */
     public Builder credentials(Credentials credentials) {
       this.credentials = credentials;
@@ -245,6 +255,7 @@ public class MqClient implements AutoCloseable {
           new Cluster(
               new ClientSettings(
                   seeds.addresses(),
+                  portMapped,
                   name,
                   connectTimeout,
                   requestTimeout,

@@ -11,6 +11,7 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Declarations;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
@@ -107,8 +108,19 @@ public class Admin {
 
   /** Returns the cluster ID and the addresses of its brokers. */
   public ClusterInfo describeCluster() {
-    MetadataResponse answer =
-        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE));
+    return clusterInfo(
+        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE)));
+  }
+
+  /**
+   * Works like {@link #describeCluster}, but fails unless at least half of the brokers respond. It
+   * needs no permission, so any application can use it as a health check.
+   */
+  public ClusterInfo checkCluster() {
+    return clusterInfo(cluster.probeBrokers(deadline()));
+  }
+
+  private static ClusterInfo clusterInfo(MetadataResponse answer) {
     Map<Long, String> brokers = new TreeMap<>();
     answer
         .brokers()
@@ -144,7 +156,7 @@ public class Admin {
    * topic}, it logs a warning and leaves the topic unchanged.
    */
   public void createQueue(NewTopic topic, String group) {
-    new QueueCreation(cluster, this, topic, group).run(false);
+    new QueueCreation(cluster, this, topic, group, Map.of()).run(false);
   }
 
   /**
@@ -152,7 +164,21 @@ public class Admin {
    * existing topic. That needs the {@code manage} permission if a setting differs.
    */
   public void createOrUpdateQueue(NewTopic topic, String group) {
-    new QueueCreation(cluster, this, topic, group).run(true);
+    new QueueCreation(cluster, this, topic, group, Map.of()).run(true);
+  }
+
+  /**
+   * Works like {@link #createQueue(NewTopic, String)}, and applies the queue group's settings
+   * before the group starts. An existing group gets them too, and keeps its other settings. That
+   * needs the {@code manage} permission on the group if a setting differs.
+   */
+  public void declareQueue(NewQueue queue) {
+    new QueueCreation(cluster, this, queue.topic(), queue.group(), queue.settings()).run(false);
+  }
+
+  /** For internal use by the Spring integration. */
+  public Declarations declarations() {
+    return cluster.declarations();
   }
 
   void createTopic(NewTopic topic, boolean validateOnly) {
@@ -246,6 +272,7 @@ public class Admin {
 
   /** Returns the API for a topic's delayed messages and cron schedules. */
   public Scheduler scheduler(String topic) {
+    cluster.declarations().beforeUse(topic);
     return new Scheduler(cluster, this, topic);
   }
 
@@ -642,6 +669,7 @@ public class Admin {
   }
 
   private Topic lookUp(String name) {
+    cluster.declarations().beforeUse(name);
     return ask(() -> cluster.metadata().refresh(name));
   }
 

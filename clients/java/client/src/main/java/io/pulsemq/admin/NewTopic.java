@@ -59,13 +59,16 @@ public record NewTopic(String name, int partitions, int replicas, Map<String, St
   }
 
   Map<String, String> changedSettings(TopicInfo topic) {
-    Map<String, String> changed = new TreeMap<>(settings);
-    topic
-        .settings()
-        .forEach(
-            (key, current) ->
-                changed.computeIfPresent(
-                    key, (k, v) -> normalize(key, v).equals(normalize(key, current)) ? null : v));
+    return changedSettings(settings, topic.settings());
+  }
+
+  static Map<String, String> changedSettings(
+      Map<String, String> wanted, Map<String, String> existing) {
+    Map<String, String> changed = new TreeMap<>(wanted);
+    existing.forEach(
+        (key, current) ->
+            changed.computeIfPresent(
+                key, (k, v) -> normalize(key, v).equals(normalize(key, current)) ? null : v));
     return changed;
   }
 

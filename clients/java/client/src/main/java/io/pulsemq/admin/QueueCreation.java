@@ -10,7 +10,8 @@ import java.util.HashMap;
 import java.util.Map;
 
 /** The steps of {@link Admin#createQueue}. Each step can be repeated after a failure. */
-record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group) {
+record QueueCreation(
+    Cluster cluster, Admin admin, NewTopic topic, String group, Map<String, String> groupSettings) {
   private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
   private static final Logger LOG = System.getLogger(Admin.class.getName());
 
@@ -34,6 +35,10 @@ record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group)
           "queue '%s' already exists and was not changed: %s; createOrUpdateQueue applies settings"
               .formatted(topic.name(), topic.differencesFrom(existing)));
     }
+    if (!groupSettings.isEmpty()) {
+      configureGroup(existing.replicas());
+    }
+    cluster.declarations().pendingGroups().remove(group);
     int partitions = existing.partitions();
     GroupStarter.start(
         cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
@@ -67,11 +72,34 @@ record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group)
           }
         });
     if (!dead.isEmpty()) {
-      var deadLetters = new NewTopic(dead, 1, topic.replicas(), Map.of("retention.ms", "30d"));
-      tolerate(Code.TOPIC_EXISTS, () -> admin.createTopic(deadLetters));
+      createDeadLetterTopic(dead, topic.replicas());
       settings.put(DEAD_LETTER_TOPIC, dead);
     }
     admin.createTopic(with(settings));
+  }
+
+  private void createDeadLetterTopic(String name, int replicas) {
+    var deadLetters = new NewTopic(name, 1, replicas, Map.of("retention.ms", "30d"));
+    tolerate(Code.TOPIC_EXISTS, () -> admin.createTopic(deadLetters));
+  }
+
+  private void configureGroup(int replicas) {
+    Map<String, String> changed = NewTopic.changedSettings(groupSettings, admin.queueConfig(group));
+    if (changed.isEmpty()) {
+      return;
+    }
+    String dead = changed.getOrDefault(DEAD_LETTER_TOPIC, "");
+    if (!dead.isEmpty()
+        && !dead.equals("@topic")
+        && !tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(dead))) {
+      createDeadLetterTopic(dead, replicas);
+    }
+    if (changed.containsKey("filter")) {
+      // A new filter resets this setting.
+      changed.computeIfAbsent("filter.backlog", groupSettings::get);
+    }
+    admin.alterQueue(group, changed);
+    LOG.log(Level.INFO, "applied the declared settings {0} to queue group {1}", changed, group);
   }
 
   private NewTopic with(Map<String, String> settings) {

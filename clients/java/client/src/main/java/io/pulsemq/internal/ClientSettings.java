@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
 /** What {@link io.pulsemq.MqClient.Builder} has gathered. */
 public record ClientSettings(
     List<Address> seeds,
+    boolean portMapped,
     String name,
     Duration connectTimeout,
     Duration requestTimeout,

@@ -14,6 +14,7 @@ import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.ListOffsetsItem;
 import io.pulsemq.protocol.ListOffsetsRequest;
 import io.pulsemq.protocol.ListOffsetsResponse;
+import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.OffsetKind;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -40,6 +41,7 @@ public final class Cluster {
   private final ClientSettings settings;
   private final ConnectionPool pool;
   private final Metadata metadata;
+  private final Declarations declarations = new Declarations();
   private final TransactionNames transactionNames = new TransactionNames(this);
   private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
   private volatile boolean closed;
@@ -52,7 +54,7 @@ public final class Cluster {
   public Cluster(ClientSettings settings) {
     this.settings = settings;
     pool = new ConnectionPool(settings);
-    metadata = new Metadata(pool);
+    metadata = new Metadata(pool, declarations);
     pool.every(Failover.TICK, new Failover(pool, metadata)::tick);
   }
 
@@ -64,6 +66,16 @@ public final class Cluster {
   /** The cache of topics. */
   public Metadata metadata() {
     return metadata;
+  }
+
+  /** Returns the topics and groups that are about to be created. */
+  public Declarations declarations() {
+    return declarations;
+  }
+
+  /** Returns the list of brokers, or throws unless at least half of them respond. */
+  public MetadataResponse probeBrokers(Deadline deadline) {
+    return new BrokerProbe(pool, metadata).run(deadline);
   }
 
   /** Returns the client's pool of transactional IDs. */
@@ -143,6 +155,9 @@ public final class Cluster {
 
   /** Asks a group's coordinator; any broker as long as there has never been a group. */
   public <T> CompletableFuture<T> callCoordinator(String group, Call<T> call) {
+    if (call.command() == Command.JOIN_GROUP && declarations.pendingGroups().contains(group)) {
+      return failedFuture(Declarations.notCreated("queue group", group));
+    }
     return metadata
         .topic(GROUPS_TOPIC)
         .thenCompose(topic -> leader(coordinator(group), Lane.GROUP))

@@ -76,7 +76,9 @@ final class ConnectionPool {
   }
 
   synchronized void advertise(long node, Address address) {
-    advertised.put(node, address);
+    Address reached = answeredAt.get(node);
+    boolean mapped = settings.portMapped() && reached != null && settings.seeds().contains(reached);
+    advertised.put(node, mapped ? reached : address);
   }
 
   /** Connects to one more broker: the one that is asked may be cut off from the others. */

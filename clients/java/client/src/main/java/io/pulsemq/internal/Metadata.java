@@ -25,12 +25,14 @@ public final class Metadata {
   private static final Duration AGE_MAX = Duration.ofMinutes(1);
 
   private final ConnectionPool pool;
+  private final Declarations declarations;
   private final Map<String, Topic> topics = new ConcurrentHashMap<>();
   private final Map<String, CompletableFuture<Topic>> asking = new ConcurrentHashMap<>();
   private String clusterId = "";
 
-  Metadata(ConnectionPool pool) {
+  Metadata(ConnectionPool pool, Declarations declarations) {
     this.pool = pool;
+    this.declarations = declarations;
   }
 
   /** The topic as far as it is known, without waiting. Old knowledge is renewed meanwhile. */
@@ -66,6 +68,8 @@ public final class Metadata {
     if (running != null) {
       return running;
     }
+    // Check first, because the topic may be created while the response is on its way.
+    boolean pending = declarations.pendingTopics().contains(name);
     ask(TopicSelection.NAMES, List.of(name), ByteBuffer.allocate(0))
         .thenApply(answer -> store(name, answer, answer.topics().get(0)))
         .whenComplete(
@@ -73,6 +77,8 @@ public final class Metadata {
               asking.remove(name, result);
               if (error == null) {
                 result.complete(topic);
+              } else if (pending && Loop.unwrap(error).code() == Code.UNKNOWN_TOPIC) {
+                result.completeExceptionally(Declarations.notCreated("topic", name));
               } else {
                 result.completeExceptionally(error);
               }
@@ -107,7 +113,7 @@ public final class Metadata {
     return pool.any().thenCompose(broker -> ask(broker, selection, names, cursor));
   }
 
-  private CompletableFuture<MetadataResponse> ask(
+  CompletableFuture<MetadataResponse> ask(
       Connection broker, int selection, List<String> names, ByteBuffer cursor) {
     var request = new MetadataRequest(selection, names, List.of(), cursor, 0);
     var call = new Call<>(Command.METADATA, request::write, MetadataResponse::read);

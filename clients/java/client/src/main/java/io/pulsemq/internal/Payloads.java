@@ -10,7 +10,10 @@ import java.lang.invoke.MethodType;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
-/** Passes bytes and strings through, and gives every other type to the serializer. */
+/**
+ * Passes bytes and strings through, and gives every other type to the serializer. A {@link
+ * PayloadConverter} gets strings too.
+ */
 public record Payloads(Serializer serializer) {
   /** Returns the message value for a payload. */
   public byte @Nullable [] encode(@Nullable Object payload) {
@@ -18,7 +21,9 @@ public record Payloads(Serializer serializer) {
       return (byte[]) payload;
     }
     if (payload instanceof CharSequence text) {
-      return text.toString().getBytes(UTF_8);
+      return serializer instanceof PayloadConverter
+          ? serializer.serialize(text.toString())
+          : text.toString().getBytes(UTF_8);
     }
     if (payload instanceof ByteBuffer buffer) {
       byte[] bytes = new byte[buffer.remaining()];
@@ -40,6 +45,8 @@ public record Payloads(Serializer serializer) {
     try {
       if (record.value() == null || type == byte[].class) {
         payload = record.value();
+      } else if (serializer instanceof PayloadConverter converter) {
+        payload = converter.fromRecord(record, type);
       } else if (type == String.class) {
         payload = record.text();
       } else {

@@ -178,6 +178,7 @@ public class Producer implements AutoCloseable {
   }
 
   private CompletableFuture<SendResult> submit(ProducerRecord record, boolean wait) {
+    context.cluster().declarations().beforeUse(record.topic());
     var result = buffer.newFuture();
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     try {

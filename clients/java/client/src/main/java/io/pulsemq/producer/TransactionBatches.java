@@ -81,6 +81,7 @@ public final class TransactionBatches {
 
   /** Buffers a message. If it does not fit, {@code flush} must first send the {@link #writes}. */
   public void add(ProducerRecord original, Runnable flush) {
+    cluster.declarations().beforeUse(original.topic());
     var result = new CompletableFuture<SendResult>();
     try {
       ProducerRecord record = cluster.settings().interceptor().onSend(original, result);
