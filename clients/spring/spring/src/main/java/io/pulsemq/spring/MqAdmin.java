@@ -2,8 +2,13 @@ package io.pulsemq.spring;
 
 import io.pulsemq.MqException;
 import io.pulsemq.admin.Admin;
+import io.pulsemq.admin.NewQueue;
 import io.pulsemq.admin.NewTopic;
+import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Loop;
 import io.pulsemq.protocol.Code;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -12,28 +17,60 @@ import java.util.Set;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.util.Assert;
 
 /**
- * Creates the application's declared topics before listeners start. It never changes an existing
- * topic, but logs a warning if one differs from its declaration.
+ * Creates the application's declared topics and queues before listeners start. It never changes an
+ * existing topic, but logs a warning if one differs from its declaration. It does apply the
+ * declared settings of a queue group.
  */
-public class MqAdmin implements SmartInitializingSingleton {
+public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
   private static final Log LOG = LogFactory.getLog(MqAdmin.class);
+  private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
 
   private final Admin admin;
   private final Map<String, NewTopic> topics = new LinkedHashMap<>();
+  private final List<NewQueue> queues;
   private final boolean failFast;
+  private volatile @Nullable Thread retrying;
+
+  /** Creates an instance without queues. */
+  public MqAdmin(Admin admin, List<NewTopic> topics, boolean failFast) {
+    this(admin, topics, List.of(), failFast);
+  }
 
   /**
-   * Creates an instance. If {@code failFast} is false, an unreachable broker does not fail startup.
+   * Creates an instance. If {@code failFast} is false, an unreachable broker does not fail startup,
+   * and the topics and queues are created in the background once it is up.
    */
-  public MqAdmin(Admin admin, List<NewTopic> topics, boolean failFast) {
+  public MqAdmin(Admin admin, List<NewTopic> topics, List<NewQueue> queues, boolean failFast) {
     this.admin = admin;
+    this.queues = List.copyOf(queues);
     this.failFast = failFast;
     for (NewTopic topic : topics) {
       this.topics.put(topic.name(), topic);
     }
+    Map<String, NewQueue> groups = new HashMap<>();
+    for (NewQueue queue : queues) {
+      this.topics.merge(queue.topic().name(), queue.topic(), MqAdmin::merge);
+      Assert.isTrue(
+          groups.computeIfAbsent(queue.group(), name -> queue).settings().equals(queue.settings()),
+          "queue group '" + queue.group() + "' is declared with different settings: use the same");
+    }
+  }
+
+  /** Lets a queue refer by name to a topic that is defined elsewhere. */
+  private static NewTopic merge(NewTopic first, NewTopic second) {
+    var nameOnly = new NewTopic(first.name(), 0);
+    if (first.equals(nameOnly)) {
+      return second;
+    }
+    Assert.isTrue(
+        second.equals(nameOnly) || second.equals(first),
+        "topic '" + first.name() + "' has two definitions: keep one, and use its name elsewhere");
+    return first;
   }
 
   @Override
@@ -44,16 +81,53 @@ public class MqAdmin implements SmartInitializingSingleton {
       if (failFast || !e.retriable()) {
         throw e;
       }
-      LOG.warn(e.getMessage() + "; cannot create topics " + topics.keySet());
+      LOG.warn(e.getMessage() + "; cannot create topics " + topics.keySet() + " yet");
+      admin.declarations().pendingTopics().addAll(topics.keySet());
+      queues.forEach(queue -> admin.declarations().pendingGroups().add(queue.group()));
+      Thread thread = Loop.threads("declare").newThread(() -> retry(e));
+      retrying = thread;
+      thread.start();
     }
   }
 
-  /** Creates the declared topics that do not exist yet. */
+  /** Retries rejections too, because a new cluster may still lack its nodes or users. */
+  private void retry(MqException first) {
+    Backoff backoff = Backoff.reconnect();
+    MqException last = first;
+    while (retrying != null && last.kind() != MqException.Kind.CLOSED) {
+      try {
+        Deadline.after(backoff.next(last)).sleep();
+        initialize();
+        LOG.info("the declared topics " + topics.keySet() + " are ready");
+        return;
+      } catch (MqException e) {
+        if (retrying != null && !e.retriable() && !e.getMessage().equals(last.getMessage())) {
+          LOG.error(e.getMessage() + "; still trying to create topics " + topics.keySet());
+        }
+        last = e;
+      }
+    }
+  }
+
+  /** Stops creating topics in the background. */
+  @Override
+  public void destroy() {
+    Thread thread = retrying;
+    retrying = null;
+    if (thread != null) {
+      thread.interrupt();
+    }
+  }
+
+  /** Creates the declared topics and queues that do not exist yet, and configures the queues. */
   public void initialize() {
     if (!topics.isEmpty()) {
-      Set<String> done = new HashSet<>(admin.topics());
-      done.stream().filter(topics::containsKey).forEach(this::warnIfDifferent);
-      topics.keySet().forEach(name -> create(name, done));
+      Set<String> existing = new HashSet<>(admin.topics());
+      Set<String> done = new HashSet<>();
+      // Queues come first, because another topic may use one of their dead-letter topics.
+      queues.forEach(queue -> declare(queue.topic().name(), existing, done));
+      topics.keySet().forEach(name -> declare(name, existing, done));
+      admin.declarations().pendingTopics().removeAll(topics.keySet());
     }
   }
 
@@ -64,18 +138,36 @@ public class MqAdmin implements SmartInitializingSingleton {
     }
   }
 
-  private void create(@Nullable String name, Set<String> done) {
+  private void declare(@Nullable String name, Set<String> existing, Set<String> done) {
     NewTopic topic = topics.get(name);
     if (topic == null || !done.add(topic.name())) {
       return;
     }
     // A dead-letter topic has to exist before a topic names it.
-    create(topic.settings().get("dead.letter.topic"), done);
+    declare(topic.settings().get(DEAD_LETTER_TOPIC), existing, done);
+    List<NewQueue> ofTopic = queues.stream().filter(q -> q.topic().name().equals(name)).toList();
+    for (NewQueue queue : ofTopic) {
+      declare(name + ".dead", existing, done);
+      declare(queue.settings().get(DEAD_LETTER_TOPIC), existing, done);
+      try {
+        admin.declareQueue(new NewQueue(topic, queue.group(), queue.settings()));
+      } catch (MqException e) {
+        throw new MqException("cannot declare queue group '" + queue.group() + "'", e);
+      }
+    }
+    if (ofTopic.isEmpty() && existing.contains(name)) {
+      warnIfDifferent(name);
+    } else if (ofTopic.isEmpty()) {
+      create(topic);
+    }
+  }
+
+  private void create(NewTopic topic) {
     try {
       admin.createTopic(topic);
     } catch (MqException e) {
       if (e.code() != Code.TOPIC_EXISTS) {
-        throw new MqException("cannot create topic '" + name + "'", e);
+        throw new MqException("cannot create topic '" + topic.name() + "'", e);
       }
     }
   }

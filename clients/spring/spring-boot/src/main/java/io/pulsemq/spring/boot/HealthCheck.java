@@ -6,12 +6,14 @@ import io.pulsemq.spring.listener.MqListenerContainer;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /** The result of a health check, without the types that differ between Spring Boot 3 and 4. */
 record HealthCheck(String status, Map<String, Object> details) {
   static HealthCheck run(Admin admin, MqListenerRegistry listeners) {
-    ClusterInfo cluster = admin.describeCluster();
+    ClusterInfo cluster = admin.checkCluster();
     boolean up = true;
     Map<String, String> states = new TreeMap<>();
     for (MqListenerContainer container : listeners.getListenerContainers()) {
@@ -21,9 +23,15 @@ record HealthCheck(String status, Map<String, Object> details) {
           container.getEndpoint().id(),
           failure.map(cause -> "failed: " + cause).orElse(state(container)));
     }
-    Map<String, Object> details =
-        Map.of("clusterId", cluster.id(), "brokers", cluster.brokers().size(), "listeners", states);
-    return new HealthCheck(up ? "UP" : "DOWN", new TreeMap<>(details));
+    Map<String, Object> details = new TreeMap<>();
+    details.put("clusterId", cluster.id());
+    details.put("brokers", cluster.brokers().size());
+    details.put("listeners", states);
+    Set<String> pending = new TreeSet<>(admin.declarations().pendingTopics());
+    if (!pending.isEmpty()) {
+      details.put("pendingTopics", pending);
+    }
+    return new HealthCheck(up && pending.isEmpty() ? "UP" : "DOWN", details);
   }
 
   private static String state(MqListenerContainer container) {

@@ -3,6 +3,7 @@ package io.pulsemq.spring.boot;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.observation.ObservationRegistry;
 import io.pulsemq.MqClient;
+import io.pulsemq.admin.NewQueue;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.Producer;
@@ -17,9 +18,13 @@ import io.pulsemq.spring.listener.MqListenerAnnotationBeanPostProcessor;
 import io.pulsemq.spring.listener.MqListenerContainerFactory;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import io.pulsemq.spring.observation.MqMetrics;
+import io.pulsemq.spring.observation.MqObservations;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -35,6 +40,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
 import org.springframework.core.task.VirtualThreadTaskExecutor;
+import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Auto-configuration for the client, template, topics and listeners. Each bean backs off if the
@@ -44,18 +50,34 @@ import org.springframework.core.task.VirtualThreadTaskExecutor;
 @ConditionalOnClass(MqTemplate.class)
 @EnableConfigurationProperties(MqProperties.class)
 @EnableMq
-public final class MqAutoConfiguration {
+public final class MqAutoConfiguration implements SmartInitializingSingleton {
   private final MqProperties properties;
   private final ObjectProvider<MqCustomizer> customizers;
   private final ObjectProvider<ObservationRegistry> observations;
 
+  // The client looks these beans up late, because they may depend on it.
+  private final Supplier<MqMessageConverter> clientConverter;
+  private final Supplier<ObservationRegistry> clientObservations;
+
   MqAutoConfiguration(
       MqProperties properties,
       ObjectProvider<MqCustomizer> customizers,
-      ObjectProvider<ObservationRegistry> observations) {
+      ObjectProvider<ObservationRegistry> observations,
+      ObjectProvider<MqMessageConverter> converters) {
     this.properties = properties;
     this.customizers = customizers;
     this.observations = observations;
+    clientConverter =
+        SingletonSupplier.of(() -> converters.getIfUnique(() -> ConverterSerializer.PLAIN_JSON));
+    clientObservations =
+        SingletonSupplier.of(() -> observations.getIfUnique(() -> ObservationRegistry.NOOP));
+  }
+
+  /** Looks up the client's beans now, because a first send during shutdown no longer could. */
+  @Override
+  public void afterSingletonsInstantiated() {
+    clientConverter.get();
+    clientObservations.get();
   }
 
   /** Nobody asks for a listener's bean, so a lazy one would never listen. */
@@ -72,23 +94,25 @@ public final class MqAutoConfiguration {
 
   @Bean
   @ConditionalOnMissingBean
-  MqConnectionDetails mqConnectionDetails(ObjectProvider<SslBundles> bundles) {
-    return new PropertiesMqConnectionDetails(properties, bundles);
+  MqConnectionDetails mqConnectionDetails(
+      ObjectProvider<SslBundles> bundles, ObjectProvider<MqContainerConnectionDetails> containers) {
+    return new PropertiesMqConnectionDetails(properties, bundles, containers.stream().toList());
   }
 
   @Bean
   @ConditionalOnMissingBean
-  MqClient mqClient(
-      MqConnectionDetails details,
-      Environment environment,
-      ObjectProvider<MqMessageConverter> converter) {
+  MqClient mqClient(MqConnectionDetails details, Environment environment) {
     MqClient.Builder builder =
         MqPropertiesMapper.client(
             properties,
             details.getBootstrapServers(),
             environment.getProperty("spring.application.name"));
     Optional.ofNullable(details.getCredentials()).ifPresent(builder::credentials);
-    builder.serializer(new ConverterSerializer(converter));
+    builder.portMapped(details.isPortMapped());
+    builder.serializer(new ConverterSerializer(clientConverter));
+    if (properties.template().observationEnabled()) {
+      builder.interceptor(MqObservations.interceptor(clientObservations));
+    }
     if (details.getSslBundle() != null) {
       builder.tls(() -> details.getSslBundle().createSslContext());
     }
@@ -125,9 +149,20 @@ public final class MqAutoConfiguration {
   }
 
   @Bean
+  @ConditionalOnMissingBean(MqAdmin.class)
+  static EarlyTopicCreator mqEarlyTopicCreator(ListableBeanFactory beans) {
+    return new EarlyTopicCreator(beans);
+  }
+
+  @Bean
   @ConditionalOnMissingBean
-  MqAdmin mqAdmin(MqClient client, ObjectProvider<NewTopic> topics) {
-    return new MqAdmin(client.admin(), topics.orderedStream().toList(), properties.failFast());
+  MqAdmin mqAdmin(
+      MqClient client, ObjectProvider<NewTopic> topics, ObjectProvider<NewQueue> queues) {
+    return new MqAdmin(
+        client.admin(),
+        topics.orderedStream().toList(),
+        queues.orderedStream().toList(),
+        properties.failFast());
   }
 
   @Bean

@@ -13,6 +13,11 @@ public interface MqConnectionDetails extends ConnectionDetails {
   /** Returns the addresses of the bootstrap brokers. */
   List<String> getBootstrapServers();
 
+  /** Returns the value for {@link io.pulsemq.MqClient.Builder#portMapped}. */
+  default boolean isPortMapped() {
+    return false;
+  }
+
   /** Returns the credentials to authenticate with, or null for none. */
   default @Nullable Credentials getCredentials() {
     return null;

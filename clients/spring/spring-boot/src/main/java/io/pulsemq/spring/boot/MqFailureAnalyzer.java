@@ -29,7 +29,9 @@ final class MqFailureAnalyzer extends AbstractFailureAnalyzer<MqException> {
                 "Create the topic with pulsectl or a NewTopic bean. To make the listener wait for"
                     + " it, set mq.listener.missing-topics-fatal=false.";
             case UNAUTHENTICATED ->
-                "Check mq.security.username and mq.security.password, or mq.security.token-file.";
+                "Check mq.security.username and mq.security.password, or mq.security.token-file."
+                    + " A new container has no users: for development, start it with"
+                    + " PULSEMQ_SECURITY_LOGIN=none.";
             default -> null;
           };
     };

@@ -6,8 +6,8 @@ import org.springframework.boot.health.contributor.AbstractHealthIndicator;
 import org.springframework.boot.health.contributor.Health;
 
 /**
- * A health indicator that is up while a broker responds and no listener has failed. A paused or
- * stopped listener does not count as failed.
+ * A health indicator that is up while at least half of the brokers respond, the declared topics
+ * have been created and no listener has failed. A paused or stopped listener has not failed.
  */
 public class MqHealthIndicator extends AbstractHealthIndicator {
   private final Admin admin;

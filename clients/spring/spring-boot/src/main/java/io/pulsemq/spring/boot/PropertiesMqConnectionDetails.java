@@ -13,12 +13,24 @@ import org.springframework.boot.ssl.SslBundle;
 import org.springframework.boot.ssl.SslBundles;
 import org.springframework.util.StringUtils;
 
-/** The connection details that the properties give. */
-record PropertiesMqConnectionDetails(MqProperties properties, ObjectProvider<SslBundles> bundles)
+/** The connection details from the properties. Containers replace only the addresses. */
+record PropertiesMqConnectionDetails(
+    MqProperties properties,
+    ObjectProvider<SslBundles> bundles,
+    List<MqContainerConnectionDetails> containers)
     implements MqConnectionDetails {
   @Override
   public List<String> getBootstrapServers() {
-    return properties.bootstrapServers();
+    if (containers.isEmpty()) {
+      return properties.bootstrapServers();
+    }
+    boolean tls = properties.bootstrapServers().stream().anyMatch(each -> each.contains("mqs://"));
+    return containers.stream().map(each -> (tls ? "mqs://" : "") + each.getAddress()).toList();
+  }
+
+  @Override
+  public boolean isPortMapped() {
+    return !containers.isEmpty();
   }
 
   @Override

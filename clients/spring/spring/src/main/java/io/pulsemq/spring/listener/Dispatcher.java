@@ -1,5 +1,6 @@
 package io.pulsemq.spring.listener;
 
+import io.micrometer.observation.Observation;
 import io.pulsemq.MqException;
 import io.pulsemq.Transaction;
 import io.pulsemq.internal.Failures;
@@ -45,10 +46,8 @@ final class Dispatcher {
         return;
       }
       // Else the records beside a poisoned one would die with it.
-      LOG.warn(
-          endpoint.id()
-              + ": a batch failed and will be retried one message at a time: "
-              + Failures.printable(failure));
+      String text = endpoint.id() + ": a batch failed and will be retried one message at a time: ";
+      polled.get(0).observation.scoped(() -> LOG.warn(text + Failures.printable(failure)));
     }
     for (OpenDelivery delivery : polled) {
       if (delivery.isOpen() && proceed.getAsBoolean()) {
@@ -65,12 +64,15 @@ final class Dispatcher {
   private @Nullable Exception invoke(List<? extends OpenDelivery> deliveries) {
     var acknowledgment = new Outcomes(deliveries);
     try {
-      MqObservations.process(
+      Observation observation =
+          MqObservations.process(
               properties.observationRegistry,
               deliveries.get(0).record(),
               endpoint.id(),
-              endpoint.group())
-          .observeChecked(() -> endpoint.listener().onDeliveries(deliveries, acknowledgment));
+              endpoint.group());
+      deliveries.forEach(delivery -> delivery.observation = observation);
+      observation.observeChecked(
+          () -> endpoint.listener().onDeliveries(deliveries, acknowledgment));
     } catch (Exception e) {
       return e;
     } catch (StackOverflowError | AssertionError e) {
@@ -106,6 +108,10 @@ final class Dispatcher {
   }
 
   private void recover(OpenDelivery delivery, Exception thrown) {
+    delivery.observation.scoped(() -> handleFailure(delivery, thrown));
+  }
+
+  private void handleFailure(OpenDelivery delivery, Exception thrown) {
     Throwable failure = Failures.printable(thrown);
     String what =
         endpoint.id() + " failed for " + delivery.record() + " on attempt " + delivery.attempt();

@@ -1,5 +1,6 @@
 package io.pulsemq.spring.listener;
 
+import io.micrometer.observation.Observation;
 import io.pulsemq.Transaction;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -7,6 +8,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A delivery as its container sees it. The first outcome counts. */
 abstract class OpenDelivery implements Delivery {
+  /** The observation of the last listener call. Its failure is handled in the same trace. */
+  volatile Observation observation = Observation.NOOP;
+
   private final AtomicBoolean decided = new AtomicBoolean();
 
   /** The last transaction that acknowledged the message. It is replaced only if it aborted. */

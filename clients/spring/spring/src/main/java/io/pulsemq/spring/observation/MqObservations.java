@@ -4,18 +4,28 @@ import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationRegistry;
 import io.micrometer.observation.transport.ReceiverContext;
 import io.micrometer.observation.transport.SenderContext;
+import io.pulsemq.Interceptor;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The {@code mq.template} and {@code mq.listener} observations, which use OpenTelemetry attribute
- * names.
+ * The {@code mq.template}, {@code mq.client} and {@code mq.listener} observations, which use
+ * OpenTelemetry attribute names.
  */
 public final class MqObservations {
+  private static final Set<String> TRACE_HEADERS = Set.of("traceparent", "b3", "X-B3-TraceId");
+
+  /** Whether the current thread is in a send that the template already observes. */
+  private static final ThreadLocal<Boolean> IN_TEMPLATE = ThreadLocal.withInitial(() -> false);
+
   private MqObservations() {}
 
   /** Observes a send until its result arrives. Tracers add their headers to the message. */
@@ -27,25 +37,53 @@ public final class MqObservations {
       return send.apply(record);
     }
     var carrier = new AtomicReference<>(record);
+    Observation observation = startSend("mq.template", registry, carrier);
+    IN_TEMPLATE.set(true);
+    try {
+      return send.apply(carrier.get()).whenComplete((result, error) -> stop(observation, error));
+    } finally {
+      IN_TEMPLATE.set(false);
+    }
+  }
+
+  /**
+   * Returns an interceptor that continues the current trace in sends that bypass the template, such
+   * as requests and transactions. A message that already has a trace header keeps it.
+   */
+  public static Interceptor interceptor(Supplier<ObservationRegistry> registry) {
+    return new Interceptor() {
+      @Override
+      public ProducerRecord onSend(ProducerRecord record, CompletionStage<SendResult> result) {
+        if (IN_TEMPLATE.get()
+            || registry.get().isNoop()
+            || registry.get().getCurrentObservation() == null
+            || record.headers().stream().anyMatch(each -> TRACE_HEADERS.contains(each.name()))) {
+          return record;
+        }
+        var carrier = new AtomicReference<>(record);
+        Observation observation = startSend("mq.client", registry.get(), carrier);
+        result.whenComplete((stored, error) -> stop(observation, error));
+        return carrier.get();
+      }
+    };
+  }
+
+  private static Observation startSend(
+      String meter, ObservationRegistry registry, AtomicReference<ProducerRecord> carrier) {
     var context =
         new SenderContext<AtomicReference<ProducerRecord>>(
             (into, name, value) ->
                 into.set(into.get().withoutHeader(name).withHeader(name, value)));
     context.setCarrier(carrier);
-    Observation observation =
-        describe(
-                Observation.createNotStarted("mq.template", () -> context, registry),
-                "send",
-                record.topic())
-            .start();
-    return send.apply(carrier.get())
-        .whenComplete(
-            (result, error) -> {
-              if (error != null) {
-                observation.error(error);
-              }
-              observation.stop();
-            });
+    Observation observation = Observation.createNotStarted(meter, () -> context, registry);
+    return describe(observation, "send", carrier.get().topic()).start();
+  }
+
+  private static void stop(Observation observation, @Nullable Throwable error) {
+    if (error != null) {
+      observation.error(error);
+    }
+    observation.stop();
   }
 
   /**

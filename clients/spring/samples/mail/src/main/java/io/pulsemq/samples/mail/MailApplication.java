@@ -1,7 +1,9 @@
 package io.pulsemq.samples.mail;
 
 import io.pulsemq.MqClient;
+import io.pulsemq.admin.NewQueue;
 import io.pulsemq.admin.NewTopic;
+import java.time.Duration;
 import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -15,13 +17,10 @@ public class MailApplication {
   }
 
   @Bean
-  NewTopic emails() {
-    return new NewTopic("emails", 2).with("dead.letter.topic", "emails.dead");
-  }
-
-  @Bean
-  NewTopic deadEmails() {
-    return new NewTopic("emails.dead", 1);
+  NewQueue emails() {
+    return new NewQueue(new NewTopic("emails", 2), "senders")
+        .withMaxAttempts(3)
+        .withBackoff(Duration.ofMillis(200), Duration.ofMillis(400));
   }
 
   @Bean
