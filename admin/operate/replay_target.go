@@ -34,13 +34,22 @@ type destination struct {
 	rejected  int64     // blocked messages whose group does not use this dead-letter topic either
 	bytesMax  core.Size // its max.message.bytes
 	allGroups bool
-	failedIn  map[string]bool // the queue groups that the messages are for; false if one is absent
+	failedIn  map[string]groupRole // the groups that the messages are for
 
 	compacted bool
 	sizeLimit int64
 	guards    map[uint32]*partitionGuard // by partition
 	groups    []pulsemq.GroupListing     // its queue groups; nil until a guard needs them
 }
+
+// groupRole is how the group that a dead letter names reads the letter's topic.
+type groupRole uint8
+
+const (
+	roleAbsent groupRole = iota
+	roleQueueGroup
+	roleConsumerGroup
+)
 
 // guarded reports whether a write to the topic can delete other messages.
 func (d *destination) guarded() bool { return d.compacted || d.sizeLimit > 0 }
@@ -78,22 +87,22 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 			batchBytes(m), m.Topic, to.bytesMax)
 	}
 	if to.foreign { // otherwise a forged header could name any topic along with the group
-		if present, err := r.consumes(ctx, p.Group, m.Topic); err != nil {
+		if role, err := r.roleOf(ctx, p.Group, m.Topic); err != nil {
 			return nil, err
-		} else if !present {
+		} else if role != roleQueueGroup {
 			return block("failed in queue group %q, which does not consume topic %s; start its workers, name a destination with --to, or discard the message",
 				p.Group, m.Topic)
 		}
 	}
 	// Only a message for one group is exempt from deduplication. With its ID, any other could be
-	// dropped as a duplicate of its original.
+	// dropped as a duplicate of its original. Every queue group skips a message for a consumer group.
 	if !to.allGroups && p.Group != "" {
-		present, err := r.consumes(ctx, p.Group, m.Topic)
+		role, err := r.roleOf(ctx, p.Group, m.Topic)
 		if err != nil {
 			return nil, err
 		}
-		if !present {
-			return block("failed in queue group %q, which no longer consumes topic %s; start its workers, add --all-groups, or discard the message",
+		if role == roleAbsent {
+			return block("failed in queue group %q, which no longer consumes topic %s; start its workers, add --all-groups to run it in every queue group, or discard the message",
 				p.Group, m.Topic)
 		}
 		if m.ReplayGroup = p.Group; len(l.ID()) <= proto.IDBytesMax {
@@ -140,19 +149,28 @@ func (r *Replay) usedBy(ctx context.Context, group string) (bool, error) {
 	return r.ownedBy[group], nil
 }
 
-// consumes reports whether a queue group would run a job that is replayed to a topic. It assumes so if the
-// caller may not see the group.
-func (r *Replay) consumes(ctx context.Context, group, topic string) (bool, error) {
+// roleOf returns how a group reads a topic. It assumes a queue group if the caller may not see the group.
+func (r *Replay) roleOf(ctx context.Context, group, topic string) (groupRole, error) {
 	failedIn := r.destinations[topic].failedIn
-	if _, known := failedIn[group]; !known {
-		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
-		defer cancel()
-		partitions, err := r.client.Admin().DescribeQueueIn(ctx, group, topic)
-		hidden := errors.Is(err, pulsemq.ErrNotAllowed)
-		if err != nil && !hidden && !errors.Is(err, pulsemq.ErrInvalidName) {
-			return false, err
-		}
-		failedIn[group] = hidden || len(partitions) > 0
+	if role, known := failedIn[group]; known {
+		return role, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
+	defer cancel()
+	var offsets []pulsemq.GroupOffset
+	partitions, err := r.client.Admin().DescribeQueueIn(ctx, group, topic)
+	if err == nil && len(partitions) == 0 {
+		offsets, err = r.client.Admin().GroupOffsetsIn(ctx, group, topic)
+	}
+	switch hidden := errors.Is(err, pulsemq.ErrNotAllowed); {
+	case err != nil && !hidden && !errors.Is(err, pulsemq.ErrInvalidName):
+		return roleAbsent, err
+	case hidden || len(partitions) > 0:
+		failedIn[group] = roleQueueGroup
+	case len(offsets) > 0:
+		failedIn[group] = roleConsumerGroup
+	default:
+		failedIn[group] = roleAbsent
 	}
 	return failedIn[group], nil
 }
@@ -164,7 +182,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 	if to := r.destinations[topic]; to != nil {
 		return to, nil
 	}
-	to := &destination{allGroups: true, bytesMax: core.BatchBytesMax, failedIn: map[string]bool{}}
+	to := &destination{allGroups: true, bytesMax: core.BatchBytesMax, failedIn: map[string]groupRole{}}
 	if _, exists := r.topics[topic]; exists {
 		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 		defer cancel()
@@ -235,7 +253,7 @@ func (r *Replay) summarize(ctx context.Context) {
 }
 
 // listGroups fills in the groups that would receive the messages.
-func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool) {
+func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]groupRole) {
 	for _, r := range readers {
 		switch {
 		case r.topic != t.Topic:
@@ -249,9 +267,12 @@ func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool) {
 	if t.AllGroups {
 		return
 	}
-	t.QueueGroups = slices.Sorted(maps.Keys(failedIn))
-	for _, group := range t.QueueGroups {
-		if !failedIn[group] {
+	t.QueueGroups = nil
+	for _, group := range slices.Sorted(maps.Keys(failedIn)) {
+		if failedIn[group] != roleConsumerGroup {
+			t.QueueGroups = append(t.QueueGroups, group)
+		}
+		if failedIn[group] == roleAbsent {
 			t.AbsentGroups = append(t.AbsentGroups, group)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ReplayDeadLetter sends a waiting message in a dead-letter topic back to the queue group in which it failed,
+// ReplayDeadLetter sends a waiting message in a dead-letter topic back to the group in which it failed,
 // exactly once. It reports false if the message is not waiting. With again, it sends the message whatever its
 // state. The broker must be at feature level 9.
 //
@@ -46,15 +46,23 @@ func (a *Admin) ReplayDeadLetter(ctx context.Context, topic string, partition ui
 	if int64(origin) < int64(len(d.Partitions)) {
 		m.Partition = PartitionNumber(origin)
 	}
-	switch queue, err := a.DescribeQueueIn(ctx, m.ReplayGroup, m.Topic); {
-	case err == nil && len(queue) == 0:
-		return false, ErrUnknownGroup.Errorf("the message failed in queue group %q, which no longer consumes topic %s; start its workers first",
-			m.ReplayGroup, m.Topic)
-	case err != nil && !errors.Is(err, ErrNotAllowed):
+	if err := a.requireGroup(ctx, m.ReplayGroup, m.Topic); err != nil && !errors.Is(err, ErrNotAllowed) {
 		return false, err
 	}
 	sent, err := a.ReplayDeadLettersAs(ctx, topic, partition, map[int64]*Message{offset: m}, again)
 	return len(sent) > 0, err
+}
+
+// requireGroup fails unless a group reads a topic, as a queue group or as a consumer group.
+func (a *Admin) requireGroup(ctx context.Context, group, topic string) error {
+	if queue, err := a.DescribeQueueIn(ctx, group, topic); err != nil || len(queue) > 0 {
+		return err
+	}
+	if offsets, err := a.GroupOffsetsIn(ctx, group, topic); err != nil || len(offsets) > 0 {
+		return err
+	}
+	return ErrUnknownGroup.Errorf("the message failed in group %q, which no longer consumes topic %s; start its workers first",
+		group, topic)
 }
 
 // ReplayDeadLettersAs replays up to 1,000 messages of a dead-letter topic's partition in one transaction. The

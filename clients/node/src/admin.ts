@@ -264,7 +264,7 @@ export class Admin {
   }
 
   /**
-   * Sends a waiting dead letter back to the queue group in which it failed, exactly once. Resolves
+   * Sends a waiting dead letter back to the group in which it failed, exactly once. Resolves
    * to false if it is not waiting. With `again`, it is sent whatever its state.
    */
   async replayDeadLetter(

@@ -88,6 +88,14 @@ void test('a replay that would go astray fails', async () => {
   await assert.rejects(admin.replayDeadLetter('c.dead', 0, 0), /does not use that dead-letter/);
 });
 
+void test("a consumer group's dead letter is replayed", async () => {
+  await failJobs('ledger');
+  await admin.deleteGroup('ledger');
+  await admin.seekGroup('ledger', 'ledger', { 0: 3 });
+  assert.deepEqual(await admin.describeQueue('ledger'), []);
+  assert.equal(await admin.replayDeadLetter('ledger.dead', 0, 0), true);
+});
+
 void test("a message is replayed from its group's own dead-letter topic", async () => {
   await failJobs('own');
   await admin.alterTopic('own', { config: { 'dead.letter.topic': null } });

@@ -95,6 +95,13 @@ async def test_a_replay_that_would_go_astray_fails(client: pulsemq.Client, queue
         await replay(0)
 
 
+async def test_a_consumer_groups_dead_letter(client: pulsemq.Client, queue: str) -> None:
+    await client.admin.delete_group(queue)
+    await client.admin.seek_group(queue, queue, {0: 3})
+    assert not await client.admin.describe_queue(queue)
+    assert await client.admin.replay_dead_letter(f"{queue}.dead", 0, 0)
+
+
 async def test_a_groups_own_dead_letter_topic(client: pulsemq.Client, queue: str) -> None:
     await client.admin.alter_topic(queue, config={"dead.letter.topic": None})
     await client.admin.alter_queue(queue, {"dead.letter.topic": f"{queue}.dead"})

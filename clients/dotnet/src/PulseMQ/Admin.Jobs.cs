@@ -155,7 +155,8 @@ public sealed partial class Admin
 
         var queue = DescribeQueueAsync(group, cancel);
         if (await Tolerate(Code.NotAllowed, queue)
-            && !(await queue).Any(each => each.Partition.Topic == topic))
+            && !(await queue).Any(each => each.Partition.Topic == topic)
+            && !(await GetGroupOffsetsAsync(group, cancel)).Any(each => each.Partition.Topic == topic))
         {
             throw new MqException(
                 Code.UnknownGroup,

@@ -85,6 +85,14 @@ internal static class JobTests
         await admin.AlterQueueAsync("t", new Dictionary<string, string?> { ["dead.letter.topic"] = "t.dead" });
         Assert.True(await admin.ReplayDeadLetterAsync(dead, 1, true), "the group's own topic is trusted");
 
+        await admin.AlterTopicAsync("t", new Dictionary<string, string?> { ["dead.letter.topic"] = "t.dead" });
+        await admin.DeleteGroupAsync("t");
+        var absent = await Assert.Fails<MqException>(admin.ReplayDeadLetterAsync(dead, 1, true));
+        Assert.Equal(Code.UnknownGroup, absent.Code);
+        await admin.SeekGroupAsync("t", jobs, Position.Earliest);
+        Assert.True(await admin.DescribeQueueAsync("t") is [], "wanted a consumer group");
+        Assert.True(await admin.ReplayDeadLetterAsync(dead, 1, true), "wanted a replay to a consumer group");
+
         async Task<ConsumerRecord> Next() => (await reader.PollAsync(1, Assert.Patience))[0];
     }
 

@@ -121,8 +121,10 @@ async function origin(
     }, cluster.settings.requestTimeout);
   } catch (e) {
     const { code } = PulseError.from(e);
-    const text = `queue group "${group}" no longer consumes "${topic}"; start its workers first`;
-    if (code !== 'NOT_ALLOWED') throw code === 'UNKNOWN_GROUP' ? new PulseError(code, text, e) : e;
+    const text = `group "${group}" no longer consumes "${topic}"; start its workers first`;
+    if (code === 'UNKNOWN_GROUP') throw new PulseError(code, text, e);
+    // A mismatch means that it reads the partition as a consumer group.
+    if (code !== 'NOT_ALLOWED' && code !== 'GROUP_KIND_MISMATCH') throw e;
   }
   return [topic, options];
 }

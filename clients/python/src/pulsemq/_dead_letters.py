@@ -129,9 +129,10 @@ async def _origin(admin: Admin, record: Record) -> tuple[str, int | None, int]:
         await retry(check, admin._cluster.settings.request_timeout)
     except Refused as e:
         if e.code == Code.UNKNOWN_GROUP:
-            text = f"queue group {group!r} no longer consumes {topic!r}; start its workers first"
+            text = f"group {group!r} no longer consumes {topic!r}; start its workers first"
             raise Refused.of(e.code, text) from e
-        if e.code != Code.NOT_ALLOWED:
+        # A mismatch means that it reads the partition as a consumer group.
+        if e.code not in (Code.NOT_ALLOWED, Code.GROUP_KIND_MISMATCH):
             raise
     return topic, partition, int(time)
 

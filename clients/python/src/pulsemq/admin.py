@@ -322,7 +322,7 @@ class Admin:
     async def replay_dead_letter(
         self, topic: str, partition: int, offset: int, *, again: bool = False
     ) -> bool:
-        """Send a waiting dead letter back to the queue group in which it failed, exactly once.
+        """Send a waiting dead letter back to the group in which it failed, exactly once.
 
         Return False if it is not waiting. With again, send it whatever its state.
         """

@@ -122,6 +122,15 @@ async fn a_failed_job_is_found_and_replayed_once() -> Result<()> {
     assert!(foreign.to_string().contains("does not use"), "{foreign}");
     admin.alter_queue("g", &[("dead.letter.topic", "t.dead")], &[]).await?;
     assert!(admin.replay_dead_letter("t.dead", 0, error, true).await?);
+
+    // A consumer group has offsets instead of a queue.
+    admin.alter_topic("t", None, &[("dead.letter.topic", "t.dead")], &[]).await?;
+    admin.delete_group("g").await?;
+    let absent = admin.replay_dead_letter("t.dead", 0, error, true).await.unwrap_err();
+    assert_eq!(absent.code(), Code::UNKNOWN_GROUP);
+    admin.seek_group("g", "t", &[(0, 0)], false).await?;
+    assert!(admin.describe_queue("g").await?.is_empty());
+    assert!(admin.replay_dead_letter("t.dead", 0, error, true).await?);
     Ok(())
 }
 

@@ -139,7 +139,7 @@ public interface IAdmin
         throw new NotSupportedException();
 
     /// <summary>
-    /// Sends one message in a dead-letter topic back to the queue group in which it failed, exactly
+    /// Sends one message in a dead-letter topic back to the group in which it failed, exactly
     /// once. It returns false if the message has been replayed or discarded, unless <c>again</c> is
     /// true. It fails if neither its topic nor its group uses this topic, or if the group no
     /// longer consumes that topic. The broker must be at feature level 9.

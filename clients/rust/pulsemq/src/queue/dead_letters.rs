@@ -9,7 +9,7 @@ use crate::waiting::Backoff;
 use crate::{Admin, Code, Error, ErrorKind, Message, Record, Result, TopicPartition, Transaction};
 
 impl Admin {
-    /// Sends one message in a dead-letter topic back to the queue group in which it failed, exactly
+    /// Sends one message in a dead-letter topic back to the group in which it failed, exactly
     /// once. Returns false if it has been replayed or discarded, unless `again` is true. The broker
     /// must be at feature level 9.
     ///
@@ -97,6 +97,12 @@ impl Admin {
         Err(ErrorKind::Refused(Code::OFFSET_OUT_OF_RANGE).because(text))
     }
 
+    /// Returns whether a group reads a topic, as a queue group or as a consumer group.
+    async fn consumes(&self, group: &str, topic: &str) -> Result<bool> {
+        Ok(self.describe_queue(group).await?.keys().any(|p| &*p.topic == topic)
+            || self.group_offsets(group).await?.keys().any(|p| &*p.topic == topic))
+    }
+
     /// Returns the message that replays a dead letter, and the group that it is for.
     async fn replay_of<'a>(&self, letter: &'a Record) -> Result<(Message<'a>, &'a str)> {
         let reject = |code, text: &str| Err(ErrorKind::Refused(code).because(text));
@@ -116,8 +122,8 @@ impl Admin {
             let text = format!("the message's topic {topic:?} does not use this dead-letter topic");
             return reject(Code::INVALID_REQUEST, &text);
         }
-        match self.describe_queue(group).await {
-            Ok(queue) if queue.keys().all(|p| &*p.topic != topic) => {
+        match self.consumes(group, topic).await {
+            Ok(false) => {
                 let text =
                     format!("group {group:?} no longer consumes {topic:?}; start its workers");
                 return reject(Code::UNKNOWN_GROUP, &text);
