@@ -6,6 +6,12 @@ import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import io.pulsemq.spring.observation.MqObservations;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.Message;
@@ -19,6 +25,11 @@ import org.springframework.util.Assert;
  * so callbacks should not block. Waiting for another send in a callback throws.
  */
 public class MqTemplate {
+  private static final Set<String> KAFKA_RECORDS =
+      Set.of(
+          "org.apache.kafka.clients.producer.ProducerRecord",
+          "org.apache.kafka.clients.consumer.ConsumerRecord");
+
   private final Producer producer;
   private final MqMessageConverter converter;
   private ObservationRegistry observations = ObservationRegistry.NOOP;
@@ -105,13 +116,54 @@ public class MqTemplate {
 
   /**
    * Converts a payload or {@code Message} without sending it, so that you can add a delay, TTL, ID
-   * or priority: {@code template.send(template.toRecord("emails", email).withDelay(delay))}.
+   * or priority: {@code template.send(template.toRecord("emails", email).withDelay(delay))}. A
+   * {@code ProducerRecord} for this topic is returned unchanged.
+   *
+   * @throws IllegalArgumentException if the payload is a record for another topic, one of Kafka's
+   *     records, or a collection of messages or records
    */
   public ProducerRecord toRecord(String topic, @Nullable Object payload) {
     if (payload instanceof Message<?> message) {
       return OutboundHeaders.apply(message.getHeaders(), toRecord(topic, message.getPayload()));
     }
+    if (payload instanceof ProducerRecord record) {
+      Assert.isTrue(
+          record.topic().equals(topic),
+          () ->
+              "a ProducerRecord for topic '%s' cannot be sent to '%s': create it for that topic"
+                  .formatted(record.topic(), topic));
+      return record;
+    }
+    requireNoMessages(payload);
     return ProducerRecord.of(topic, payload == null ? null : converter.toBytes(payload));
+  }
+
+  /** As JSON, a record would be an empty object, and a message would be a dump of its fields. */
+  private static void requireNoMessages(@Nullable Object payload) {
+    for (Object element : elements(payload)) {
+      Assert.isTrue(
+          !(element instanceof Message || element instanceof ProducerRecord),
+          "a payload or a reply cannot contain a Message or a ProducerRecord: send each one"
+              + " separately, or use their payloads");
+      if (element != null && KAFKA_RECORDS.contains(element.getClass().getName())) {
+        throw new IllegalArgumentException(
+            element.getClass().getName()
+                + " cannot be a payload: use its value, or io.pulsemq.producer.ProducerRecord");
+      }
+    }
+  }
+
+  private static Collection<?> elements(@Nullable Object payload) {
+    if (payload instanceof Object[] array) {
+      return Arrays.asList(array);
+    }
+    if (payload instanceof Map<?, ?> map) {
+      return map.values();
+    }
+    if (payload instanceof Optional<?> optional) {
+      return optional.stream().toList();
+    }
+    return payload instanceof Collection<?> all ? all : Collections.singleton(payload);
   }
 
   private String defaultTopic() {

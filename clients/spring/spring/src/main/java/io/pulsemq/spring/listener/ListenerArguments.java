@@ -102,6 +102,7 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
   private Part part(MethodParameter parameter, ResolvableType type) {
     Header header = parameter.getParameterAnnotation(Header.class);
     if (header != null) {
+      KafkaHeaderNames.check(header, parameter);
       String name = header.name().isEmpty() ? parameter.getParameterName() : header.name();
       Assert.notNull(name, "@Header needs a name unless you compile with -parameters");
       return decoding(

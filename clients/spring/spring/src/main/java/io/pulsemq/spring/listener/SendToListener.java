@@ -12,8 +12,13 @@ import java.util.List;
  * A listener with {@code @SendTo}. It returns only when the result is stored, so the message is
  * never acknowledged before that.
  */
-record SendToListener(ListenerMethod method, List<String> topics, MqTemplate template)
+record SendToListener(
+    ListenerMethod method, List<String> topics, MqTemplate template, ListenerResults results)
     implements MqListenerEndpoint.Listener {
+  SendToListener(ListenerMethod method, List<String> topics, MqTemplate template) {
+    this(method, topics, template, new ListenerResults(method.getReturnType(), topics, template));
+  }
+
   @Override
   public void onDeliveries(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
       throws Exception {
@@ -22,9 +27,7 @@ record SendToListener(ListenerMethod method, List<String> topics, MqTemplate tem
       return;
     }
     Object result = method.call(deliveries, acknowledgment, false);
-    if (result != null) {
-      topics.forEach(topic -> sendAndWait(template.toRecord(topic, result)));
-    }
+    sendAndWait(results.toRecords(result, deliveries.get(0).record()));
   }
 
   private void reply(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
@@ -50,12 +53,12 @@ record SendToListener(ListenerMethod method, List<String> topics, MqTemplate tem
       MqListenerContainer.LOG.warn("replying to " + request + " with an error", e);
       reply = address.error(e);
     }
-    address.send(reply, this::sendAndWait);
+    address.send(reply, record -> sendAndWait(List.of(record)));
   }
 
-  private void sendAndWait(ProducerRecord record) {
+  private void sendAndWait(List<ProducerRecord> records) {
     // A restored interrupt flag would fail the wait, and the work would be repeated.
     Thread.interrupted();
-    Deadline.never().await(template.send(record));
+    records.stream().map(template::send).toList().forEach(Deadline.never()::await);
   }
 }
