@@ -22,6 +22,7 @@
     <module>samples/orders</module>
     <module>samples/mail</module>
     <module>boot3-test</module>
+    <module>kafka-comparison</module>
   </modules>
 
   <properties>
