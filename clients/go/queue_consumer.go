@@ -547,6 +547,7 @@ func (q *QueueConsumer) Assignment() []GroupPartition {
 }
 
 // Close releases prefetched jobs, waits for running handlers to finish, and leaves the group.
+// A job whose handler outlasts ctx is released without counting an attempt.
 // Unsettled jobs from Poll or Messages are redelivered immediately, and the attempt counts.
 //
 // If ctx is done first, Close sends the pending acks and nacks and leaves anyway, which can take

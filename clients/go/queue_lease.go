@@ -163,10 +163,11 @@ func (l *leasing) closing() proto.Message {
 }
 
 // unfinished reports whether the broker may still be waiting for the outcome of a job that the
-// application has started. That job's attempt must count when the subscription closes.
+// application has started. That job's attempt must count when the subscription closes, because it may
+// have made the application exit. A job whose handler is still running has not failed, and is released.
 func (l *leasing) unfinished() bool {
 	for m := range l.held {
-		if !m.begun.IsZero() {
+		if !m.begun.IsZero() && m.ended == nil {
 			return true
 		}
 	}

@@ -41,7 +41,7 @@ type QueueMessage struct {
 	unsent    error        // why a Nack, Snooze or transaction failed; prevents the automatic ack
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
-	ended     func(error)
+	ended     func(error)  // cancels its handler's context; nil unless Handle runs the job
 }
 
 // ErrSettled means that the job was already settled with a different outcome.

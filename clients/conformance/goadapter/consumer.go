@@ -147,6 +147,9 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 
 func (g *group) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
 	switch verb {
+	case "poll":
+		records, err := g.member.Poll(ctx)
+		return line.Fields{"count": fmt.Sprint(len(records))}, err
 	case "commit":
 		return nil, g.member.Commit(ctx)
 	case "assignment":

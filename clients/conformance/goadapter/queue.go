@@ -70,7 +70,11 @@ func (q *queue) settle(f line.Fields) *pulsemq.QueueOutcome {
 // handle starts the SDK's handler loop, which runs until the consumer is closed.
 func (q *queue) handle(f line.Fields) error {
 	handler := pulsemq.TypedHandler(pulsemq.JSON[int]{},
-		func(_ context.Context, n int, _ *pulsemq.QueueMessage) error {
+		func(ctx context.Context, n int, _ *pulsemq.QueueMessage) error {
+			if n == 0 {
+				<-ctx.Done()
+				return ctx.Err()
+			}
 			if n < 0 {
 				panic("refused")
 			}

@@ -176,12 +176,14 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
   });
   return {
     ...consumer(sdk, Boolean(f.decode)),
+    poll: async () => ({ count: (await sdk.poll()).length }),
     commit: () => sdk.commit(),
     assignment: () => ({ owned: assigned - revoked - lost, revoked, lost }),
   };
 }
 
-function work(job: pulsemq.QueueMessage): void {
+async function work(job: pulsemq.QueueMessage): Promise<void> {
+  if (job.decode<number>() === 0) await new Promise(() => undefined);
   if (job.decode<number>() < 0) throw new Error('refused');
 }
 

@@ -126,6 +126,8 @@ class Consumer:
                 aiter(self.sdk)  # the exception has ended the loop, so start a new one
                 raise
             return record(found)
+        if verb == "poll":
+            return {"count": len(await self.sdk.poll())}
         if verb == "assignment":
             revoked, lost = self.told["on_revoked"], self.told["on_lost"]
             owned = self.told["on_assigned"] - revoked - lost
@@ -134,7 +136,9 @@ class Consumer:
         return None
 
 
-def work(job: pulsemq.QueueMessage) -> None:
+async def work(job: pulsemq.QueueMessage) -> None:
+    if job.decode(int) == 0:
+        await asyncio.Future()
     if job.decode(int) < 0:
         raise RuntimeError("refused")
 

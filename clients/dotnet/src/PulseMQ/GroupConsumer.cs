@@ -32,7 +32,7 @@ public sealed class GroupConsumer : IGroupConsumer
         };
         fetcher = new(cluster, options);
         offsets = new(cluster, group);
-        handout = new(cluster.Loop, fetcher, offsets, options.AutoMark);
+        handout = new(cluster.Loop, fetcher, offsets, options.AutoMark, new(options.PollInterval));
         member = new(cluster, join, options, this, fetcher, offsets, handout);
         cluster.Register(member, deadline => member.Close(deadline, false), options.SessionTimeout);
         cluster.Loop.Start(member.Run);

@@ -46,6 +46,7 @@ public sealed class QueueConsumer : IQueueConsumer
         Polling.Poll<QueueMessage> poll = PollAsync;
         while (await Polling.Next(poll, cancellationToken).ConfigureAwait(false) is { } message)
         {
+            message.InLoop = true;
             try
             {
                 yield return message;

@@ -67,6 +67,9 @@ public sealed class QueueMessage
     /// <summary>Whether the worker's loop moved on while the transaction was open.</summary>
     internal bool Passed { get; set; }
 
+    /// <summary>Whether a loop or handler has the job, and will settle it when it ends.</summary>
+    internal bool InLoop { get; set; }
+
     /// <summary>
     /// Reads the value, using the client's serializer. It throws a
     /// <see cref="DeserializationException"/> if the value is null or does not match the type.

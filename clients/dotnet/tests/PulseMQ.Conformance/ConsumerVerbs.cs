@@ -60,10 +60,14 @@ internal static class ConsumerVerbs
             "seek" => consumer.SeekAsync(r.Partition, r.Offset),
             "pause" => Task.Run(() => consumer.Pause(r.Partition)),
             "resume" => Task.Run(() => consumer.Resume(r.Partition)),
+            "poll" => Poll(),
             "commit" => consumer.CommitAsync(),
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
         };
+
+        async Task<string> Poll() =>
+            $"count={(await consumer.PollAsync(100, TimeSpan.FromDays(1))).Count}";
 
         Task<int> Counted(int count) => made["callbacks"] == "throw"
             ? throw new InvalidOperationException("the callback failed")
@@ -106,9 +110,9 @@ internal static class ConsumerVerbs
         ? consumer.RespondAsync([replies], (job, _) => job.Record.Text == "throw"
             ? throw new InvalidOperationException("refused")
             : Task.FromResult(job.Record.Value))
-        : consumer.HandleAsync<long>((number, _, _) => number < 0
+        : consumer.HandleAsync<long>((number, _, stop) => number < 0
             ? throw new InvalidOperationException("the number is negative")
-            : Task.CompletedTask);
+            : Task.Delay(number == 0 ? Timeout.Infinite : 0, stop));
 
     /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
     private static Func<Task<string>> Steps<T>(IAsyncEnumerable<T> items, Func<T, string> describe)

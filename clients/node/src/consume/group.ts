@@ -14,6 +14,7 @@ import type { ConsumerRecord } from '../records/record.js';
 import { Condition, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { at, Partition } from './partition.js';
+import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
 
 /**
@@ -34,6 +35,7 @@ export class GroupConsumer extends Reading {
   constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
+    this.pollLimit = new PollLimit(this.options.pollInterval);
     this.owner = {
       group,
       ended: this.transactionEnded.bind(this),

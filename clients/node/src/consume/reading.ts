@@ -11,6 +11,7 @@ import { Condition, ignore, turnMax } from '../waiting.js';
 import { Acks } from './acks.js';
 import { Fetcher } from './fetcher.js';
 import { at, type Chunk, type Partition } from './partition.js';
+import { PollLimit } from './poll-limit.js';
 
 export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
 
@@ -24,6 +25,7 @@ export abstract class Reading {
   protected loops = 0;
   protected readonly asked = new Condition();
   protected turnEnds = performance.now();
+  protected pollLimit = new PollLimit(Infinity); // only a group has a poll interval
   protected closed = false;
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
@@ -70,16 +72,21 @@ export abstract class Reading {
     }
   }
 
-  /** Returns messages from one batch, or none if the consumer is closed or the signal aborts. */
+  /**
+   * Returns messages from one batch, or none if the consumer is closed or the signal aborts. After
+   * a batch has outlasted a group's `pollInterval`, polls return fewer messages.
+   */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: 8192 });
+    const count = Math.min(most, this.pollLimit.next());
     this.finishAtHand();
     while (await this.wait(signal)) {
       const chunk = this.fetcher.ready[0];
-      const records = chunk?.records.splice(-most).reverse() ?? [];
+      const records = chunk?.records.splice(-count).reverse() ?? [];
       const last = records.at(-1);
       if (!chunk || !last) continue; // it was sought or given up since
       this.handOut(chunk, last);
+      this.pollLimit.returned(records.length);
       for (const record of records) this.cluster.received(record, this.group);
       return records;
     }

@@ -88,10 +88,12 @@ export class QueueConsumer {
    */
   async *messages(options: Abortable = {}): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) {
+      this.leases.running++;
       try {
         yield message;
         message.settle(Settlement.ack, this.report);
       } finally {
+        this.leases.running--;
         message.settle(Settlement.nack, this.report, 0, 'the worker exited its loop');
       }
     }
@@ -152,7 +154,11 @@ export class QueueConsumer {
     if (error) this.cluster.settings.onError(error);
   };
 
-  /** Releases prefetched jobs, waits for the running ones to finish, and leaves the group. */
+  /**
+   * Releases prefetched jobs, waits for the running ones to finish, and leaves the group. A job that
+   * is still in a handler or loop at the timeout is released without counting an attempt. For an
+   * unsettled job from `poll`, the attempt counts.
+   */
   close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
   }

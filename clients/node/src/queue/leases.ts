@@ -24,6 +24,7 @@ export class Leases {
   readonly errors: PulseError[] = []; // to be thrown once each
   readonly arrived = new Condition();
   readonly idle = new Condition();
+  running = 0; // loop bodies and handlers that have a job
   // A new iterator for each job would have to skip all the deleted entries again.
   private oldest = this.ready.values();
   private partitions: LeasedPartition[] = [];
@@ -133,9 +134,11 @@ export class Leases {
     await idle.within(timeToClose(deadline), () => partitions.every((p) => !p.settler.busy));
     clearInterval(this.ticker);
     this.partitions = [];
-    // The broker releases the jobs in transit, unless that would include an unfinished job.
+    // The broker releases the jobs that are running or in transit. Any other unsettled job may
+    // have thrown the error that is closing the worker, so its attempt must count.
+    const abandoned = partitions.filter((p) => p.held.size && !this.running);
     const closings = [...this.subscriptions.values()].map((s) =>
-      s.close({ release: partitions.every((p) => p.subscription !== s || !p.held.size) }),
+      s.close({ release: abandoned.every((p) => p.subscription !== s) }),
     );
     this.subscriptions.clear();
     await limited(timeToClose(0), (signal) => race(Promise.all(closings), signal)).catch(ignore);

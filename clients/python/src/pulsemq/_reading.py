@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import deque
 from time import monotonic
 from typing import Any, Self
@@ -10,6 +11,7 @@ from typing import Any, Self
 from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
 from pulsemq._fetcher import Acks, Chunk, Fetcher, Partition
+from pulsemq._poll_limit import PollLimit
 from pulsemq._tasks import Closing, Signal
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
@@ -36,6 +38,7 @@ class Reading(Closing):
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
         self._turn_ends = 0.0
+        self._poll_limit = PollLimit(math.inf)  # only a group has a poll interval
         self._begun = self._closed = False
         self._rewinding = False  # a transaction did not commit
         cluster.users.add(self)
@@ -78,17 +81,20 @@ class Reading(Closing):
         """Wait for records and return those of one batch, at most so many.
 
         None come when the consumer is closed. It raises what a loop over the consumer does.
+        After a batch has outlasted a group's poll_interval, polls return fewer records.
         """
         return await self._poll(most, yielding=True)
 
     async def _poll(self, most: int, *, yielding: bool) -> list[Record]:
         most = to_int("most", most, "the maximum number of messages, not a timeout")
         require_positive(most=most)
+        most = min(most, self._poll_limit.next(monotonic()))
         chunk = await self._next(yielding)
         if chunk is None:
             return []
         records, p = chunk.records[: -most - 1 : -1], chunk.partition
         del chunk.records[-most:]
+        self._poll_limit.returned(len(records), monotonic())
         p.position, p.position_epoch = records[-1].offset + 1, chunk.epoch
         for record in records if self._interceptors else ():
             notify_received(self._interceptors, record, self._group)

@@ -12,6 +12,7 @@ from pulsemq._backoff import retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._fetcher import Partition
 from pulsemq._member import Member, time_to_close
+from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.commit_offset import (
     CommitOffsetItem,
     CommitOffsetRequest,
@@ -66,6 +67,7 @@ class GroupConsumer(Reading):
         super().__init__(cluster, group, {"reset": "earliest", **options})
         self._rebalance_timeout = rebalance_timeout
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
+        self._poll_limit = PollLimit(poll_interval)
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last

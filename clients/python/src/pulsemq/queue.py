@@ -87,6 +87,8 @@ class QueueConsumer(Closing):
         self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
         self._message_bytes = 1.0  # a moving average
         self._batch_size = 1  # of the latest poll
+        self._running = 0  # async loop bodies and handlers that have a job
+        self._looping: list[int] = []  # the threads that are in a blocking loop
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -170,12 +172,15 @@ class QueueConsumer(Closing):
         """
         task = asyncio.current_task()
         while message := await self.poll():
+            self._running += 1
             try:
                 yield message
                 message._settle(Settlement.ACK, self._report)
             except BaseException:
                 self._abandon([message], task)
                 raise
+            finally:
+                self._running -= 1
 
     async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
         """Iterate over the batches of poll_batch, and ack each one when the next is requested.
@@ -185,12 +190,15 @@ class QueueConsumer(Closing):
         """
         task = asyncio.current_task()
         while jobs := await self.poll_batch(batch_size):
+            self._running += 1
             try:
                 yield jobs.copy()  # the application may change its list
                 self._ack(jobs)
             except BaseException:
                 self._abandon(jobs, task)
                 raise
+            finally:
+                self._running -= 1
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
         """Ack the jobs that you have not settled or passed to a transaction.
@@ -383,11 +391,15 @@ class QueueConsumer(Closing):
             self._idle.notify()
 
     async def close(self, timeout: float = 30.0) -> None:
-        """Release prefetched jobs, wait for the running ones to finish, and leave the group."""
+        """Release prefetched jobs, wait for the running ones to finish, and leave the group.
+
+        A job that is still in a handler or loop at the timeout is released without counting an
+        attempt. For an unsettled job from poll, the attempt counts.
+        """
         await asyncio.shield(self._begin_closing(timeout))
 
     def _begin_closing(self, timeout: float, *, release: bool = False) -> asyncio.Task[None]:
-        """With release, jobs that are still running at the timeout do not use up an attempt."""
+        """With release, even jobs from poll are released if they outlast the timeout."""
         self._ending = self._ending or spawn(self._end(monotonic() + timeout, release))
         return self._ending
 
@@ -411,8 +423,10 @@ class QueueConsumer(Closing):
         await within(time_to_close(deadline), told)
         if self._ticker:
             self._ticker.cancel()
-        # The broker releases the jobs in transit, unless that would include an unfinished job.
-        unfinished = {p.subscription for p in self._partitions if p.held}
+        # The broker releases the jobs that are running or in transit. Any other unsettled job may
+        # have raised the exception that is closing the worker, so its attempt must count.
+        running = self._running or self._looping
+        unfinished = {p.subscription for p in self._partitions if p.held and not running}
         closings = [s.close(release=s not in unfinished) for s in self._subscriptions.values()]
         self._partitions.clear()
         self._subscriptions.clear()

@@ -357,7 +357,7 @@ class QueueConsumer(_Closing):
     def __init__(self, loop: Loop, consumer: pulsemq.QueueConsumer) -> None:
         super().__init__(loop, consumer)
         self._consumer = consumer
-        self._looping: list[int] = []  # the thread ID of each running loop
+        self._looping = consumer._looping  # the thread ID of each running loop
         self._closers: set[int] = set()  # the threads that called close from their loop
 
     def poll(self, timeout: float | None = None) -> QueueMessage | None:

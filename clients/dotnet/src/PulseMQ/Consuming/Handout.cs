@@ -1,7 +1,8 @@
 namespace PulseMQ.Consuming;
 
 /// <summary>Hands a member's records to the application, and knows which it works on.</summary>
-internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark)
+internal sealed class Handout(
+    Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark, PollLimit limit)
 {
     private TimeSpan activeAt = Deadline.Now;
     private MqException? end;
@@ -42,6 +43,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
             }
 
             Abandon();
+            max = Math.Min(max, limit.Next());
             polling = true;
         }
 
@@ -56,6 +58,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         {
             lock (loop.Gate)
             {
+                limit.Returned(records.Count);
                 (polling, activeAt) = (false, Deadline.Now);
             }
         }

@@ -17,7 +17,8 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     /// <summary>
     /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
     /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
-    /// being read. Any other <see cref="MqException"/> is permanent.
+    /// being read. Any other <see cref="MqException"/> is permanent. After a batch has outlasted
+    /// the poll interval, polls return fewer messages.
     /// </summary>
     ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default);

@@ -55,7 +55,9 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
     void Resume();
 
     /// <summary>
-    /// Releases the prefetched jobs, waits for the running ones, and leaves the group.
+    /// Releases the prefetched jobs, waits for the running ones, and leaves the group. A job that
+    /// is still in a handler or loop at the timeout is released without counting an attempt. For
+    /// an unsettled job from <see cref="PollAsync"/>, the attempt counts.
     /// </summary>
     Task CloseAsync(TimeSpan timeout);
 }

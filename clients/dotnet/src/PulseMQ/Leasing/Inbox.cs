@@ -24,6 +24,12 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     public bool IsWorking => working.Count > 0;
 
+    /// <summary>
+    /// Whether a job is unsettled and not known to be running. That job may have thrown the
+    /// exception that is closing the worker, so its attempt must count.
+    /// </summary>
+    public bool HasAbandonedJobs => working.Any(message => !message.InLoop);
+
     public long Demand =>
         options.Prefetch is { } fixedCount
             ? fixedCount - working.Count - waiting.Count

@@ -53,8 +53,9 @@ internal sealed class QueueMember
             () => sessions.SelectMany(session => session.Sources).All(source => source.IsDrained),
             deadline.AtLeast(Deadline.Grace));
 
-        // The broker releases what is still in transit, unless that would include a running job.
-        var closed = Task.WhenAll(sessions.ConvertAll(s => s.Close(release: !Inbox.IsWorking)));
+        // The broker releases the jobs that are still running or in transit.
+        var release = !Inbox.HasAbandonedJobs;
+        var closed = Task.WhenAll(sessions.ConvertAll(s => s.Close(release)));
         await Task.WhenAny(closed, Task.Delay(Deadline.Grace));
         await membership.Leave(false, deadline);
         cluster.Unregister(this);

@@ -7,6 +7,9 @@ use pulsemq::*;
 use crate::fields::Fields;
 
 async fn work(number: i64, _: Record) -> Result<()> {
+    if number == 0 {
+        std::future::pending::<()>().await;
+    }
     assert!(number >= 0, "refused");
     Ok(())
 }

@@ -178,6 +178,9 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
         (Object::Consumer(consumer), _) => return read(consumer, verb, f).await,
         (Object::Group(group, ..), "close") => group.close_within(timeout).await,
         (Object::Group(group, ..), "commit") => group.commit().await?,
+        (Object::Group(group, ..), "poll") => {
+            return Ok(group.recv().await.transpose()?.map_or(CLOSED, |_| "count=1").into());
+        }
         (Object::Group(_, told, _), "assignment") => {
             let [assigned, revoked, lost] = *told.lock().unwrap();
             return Ok(format!(

@@ -114,7 +114,7 @@ impl QueueConsumer {
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
-    /// to 30 seconds.
+    /// to 30 seconds, and then releases the running jobs without counting an attempt.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }
@@ -157,13 +157,10 @@ impl Shared {
         let told =
             |leases: &Leases| leases.partitions.values().all(|p| !p.settler.state.lock().busy);
         _ = timeout(time_to_close(deadline), self.leases.until(told)).await;
-        let partitions = std::mem::take(&mut self.leases.lock().partitions);
-        let mut closings = Vec::new();
-        for s in &subscriptions {
-            // The broker releases the jobs in transit, unless that would include an unfinished job.
-            let uses = |p: &&Partition| p.subscription.as_ref().is_some_and(|o| Arc::ptr_eq(o, s));
-            closings.extend(s.close(partitions.values().filter(uses).all(|p| p.held.is_empty())));
-        }
+        let _partitions = std::mem::take(&mut self.leases.lock().partitions);
+        // The broker releases the jobs that are running or in transit. A job that the application
+        // abandoned was nacked when it was dropped.
+        let closings: Vec<_> = subscriptions.iter().filter_map(|s| s.close(true)).collect();
         let limit = Instant::now() + time_to_close(Instant::now());
         for closing in closings {
             _ = timeout_at(limit, closing).await;

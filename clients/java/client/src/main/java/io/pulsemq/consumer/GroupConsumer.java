@@ -48,7 +48,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     this.settings = settings;
     fetcher = new Fetcher(cluster, reading);
     offsets = new GroupOffsets(cluster, group(), fetcher);
-    handout = new Handout(fetcher, offsets, settings.autoMark);
+    handout = new Handout(fetcher, offsets, settings.autoMark, settings.pollInterval);
     member = new StreamMember(cluster, settings, this, fetcher, offsets, handout);
     cluster.register(this, deadline -> member.close(deadline, false));
     member.start();
@@ -66,7 +66,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
 
   /**
    * Waits for at least one message and returns up to {@code max}. The list is empty if the timeout
-   * expires.
+   * expires. After a batch has outlasted the poll interval, polls return fewer messages.
    *
    * @throws PartitionException if one partition failed; the others are still being read
    * @throws MqException if the consumer left the group permanently; every later poll also throws

@@ -17,6 +17,7 @@ final class Handout {
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
   private final boolean autoMark;
+  private final PollLimit limit;
 
   /** The partitions of the last poll's records, until the next poll. */
   private final Set<GroupOffsets.Progress> atHand = new HashSet<>();
@@ -31,10 +32,11 @@ final class Handout {
   /** Whether a partition may have to go back because its transaction did not commit. */
   private boolean rewinding;
 
-  Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark) {
+  Handout(Fetcher fetcher, GroupOffsets offsets, boolean autoMark, Duration pollInterval) {
     this.fetcher = fetcher;
     this.offsets = offsets;
     this.autoMark = autoMark;
+    limit = new PollLimit(pollInterval);
   }
 
   List<ConsumerRecord> poll(int max, Deadline deadline) {
@@ -48,6 +50,7 @@ final class Handout {
         atHand.forEach(Handout::markGiven);
       }
       abandon();
+      int count = Math.min(max, limit.next(System.nanoTime()));
       polling = true;
       try {
         deadline.await(
@@ -56,12 +59,13 @@ final class Handout {
               if (end != null) {
                 throw end;
               }
-              return rewindAll() && withheld == 0 && fetcher.take(records, max);
+              return rewindAll() && withheld == 0 && fetcher.take(records, count);
             });
       } finally {
         polling = false;
         touch();
       }
+      limit.returned(records.size(), activeNanos);
       holder = Thread.currentThread();
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());

@@ -20,12 +20,17 @@ final class ExitFlush {
     long failedBefore = buffer.failures();
     boolean flushed = Deadline.after(TIMEOUT).await(buffer, buffer.flushed());
     long lost = buffer.failures() - failedBefore + (flushed ? 0 : buffer.count());
+    report(lost, "close the client before exiting");
+  }
+
+  private static void report(long lost, String detail) {
     if (lost > 0) {
       // Logging frameworks shut down in their own hooks, which run at the same time.
       System.err.println(
           "pulsemq: the JVM is exiting, and messages may not have been stored (count: "
               + lost
-              + "); close the client before exiting");
+              + "); "
+              + detail);
     }
   }
 
@@ -37,11 +42,12 @@ final class ExitFlush {
     }
   }
 
-  void remove() {
+  /** Removes the hook. If the JVM is exiting, reports the sends that failed during the close. */
+  void remove(long failed) {
     try {
       Runtime.getRuntime().removeShutdownHook(hook);
-    } catch (IllegalStateException expected) {
-      // The JVM is already exiting.
+    } catch (IllegalStateException exiting) {
+      report(failed, "their sends failed while the producer was closing");
     }
   }
 }

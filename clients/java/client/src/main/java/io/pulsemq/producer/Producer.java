@@ -161,6 +161,7 @@ public class Producer implements AutoCloseable {
   public void close(Duration timeout) {
     refuseCallback("close");
     buffer.refuseMore();
+    long failedBefore = buffer.failures();
     BooleanSupplier flushed = buffer.flushed();
     Deadline.after(timeout).awaitUninterruptibly(buffer, flushed);
     synchronized (topics) {
@@ -173,7 +174,7 @@ public class Producer implements AutoCloseable {
       context.requestPool().clear();
     }
     Deadline.after(Membership.GRACE).awaitUninterruptibly(buffer, flushed);
-    exitFlush.remove();
+    exitFlush.remove(buffer.failures() - failedBefore);
     context.cluster().unregister(this);
   }
 

@@ -190,13 +190,10 @@ final class SendBuffer {
 
   void fail(List<PendingRecord> records, SendException failure) {
     int failed = records.size();
-    results.execute(
-        () -> {
-          synchronized (this) {
-            failures += failed;
-          }
-          log(failure, failed);
-        });
+    synchronized (this) {
+      failures += failed;
+    }
+    results.execute(() -> log(failure, failed));
     records.forEach(record -> record.result().resolve(null, failure));
     complete(records);
   }

@@ -27,7 +27,8 @@ public final class GroupStarter {
     var member =
         new QueueMember(
             cluster,
-            new QueueConsumer.Settings(joining, Position.EARLIEST, 0, 0, Duration.ZERO, SESSION));
+            new QueueConsumer.Settings(
+                joining, Position.EARLIEST, 0, 0, Duration.ZERO, SESSION, false));
     var membership = new Membership(cluster, joining, member);
     member.start();
     try {

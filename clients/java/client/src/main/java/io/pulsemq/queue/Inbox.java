@@ -16,6 +16,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -33,6 +34,9 @@ final class Inbox {
   private final Set<QueueMessage> working = new HashSet<>();
   private final Deque<PartitionException> notices = new ArrayDeque<>();
   private @Nullable MqException end;
+
+  /** The threads that wait in a poll. They are parked, because the monitor is notified often. */
+  private final Deque<Thread> pollers = new ArrayDeque<>();
 
   /** What the polls that wait would take. */
   private long polled;
@@ -58,23 +62,56 @@ final class Inbox {
 
   void add(QueueMessage message) {
     waiting.add(message);
+    if (waiting.size() == 1) {
+      wakePoller();
+    }
   }
 
   void tell(PartitionException notice) {
     notices.removeIf(old -> old.partition().equals(notice.partition()));
     notices.add(notice);
+    wakePoller();
   }
 
-  synchronized List<QueueMessage> poll(int max, Deadline deadline) {
-    if (waiting.isEmpty()) {
+  List<QueueMessage> poll(int max, Deadline deadline) {
+    Thread thread = Thread.currentThread();
+    synchronized (this) {
+      if (isReady()) {
+        return take(max);
+      }
       polled += max;
+      pollers.add(thread);
       demandChanged.run();
-      try {
-        deadline.await(this, () -> end != null || !notices.isEmpty() || !waiting.isEmpty());
-      } finally {
-        polled -= max;
+    }
+    while (true) {
+      LockSupport.parkNanos(this, deadline.remaining().toNanos());
+      synchronized (this) {
+        if (isReady() || deadline.passed() || thread.isInterrupted()) {
+          polled -= max;
+          pollers.remove(thread);
+          try {
+            deadline.await(this, this::isReady); // This doesn't wait, but reports an interrupt.
+            return take(max);
+          } finally {
+            wakePoller();
+          }
+        }
       }
     }
+  }
+
+  private boolean isReady() {
+    return end != null || !notices.isEmpty() || !waiting.isEmpty();
+  }
+
+  /** Wakes one poll if it can return. That poll then wakes the next one. */
+  private void wakePoller() {
+    if (isReady()) {
+      LockSupport.unpark(pollers.peek());
+    }
+  }
+
+  private List<QueueMessage> take(int max) {
     throwFailure();
     List<QueueMessage> messages = new ArrayList<>();
     while (messages.size() < max && !waiting.isEmpty()) {
@@ -231,8 +268,18 @@ final class Inbox {
     return Stream.concat(working.stream(), waiting.stream());
   }
 
-  boolean hasRunningJobs() {
-    return !working.isEmpty();
+  /**
+   * Returns whether a job is unsettled and not known to be running. That job may have thrown the
+   * exception that is closing the worker, so its attempt must count.
+   */
+  boolean hasAbandonedJobs(boolean waitedForLoops) {
+    return !settings.releaseOnClose()
+        && !working.stream().allMatch(job -> job.inHandler || waitedForLoops && isInOtherLoop(job));
+  }
+
+  private static boolean isInOtherLoop(QueueMessage job) {
+    Thread holder = job.holder;
+    return job.inLoop && holder != null && holder != Thread.currentThread() && holder.isAlive();
   }
 
   boolean isWithAnotherThread() {
@@ -242,6 +289,7 @@ final class Inbox {
   /** Every poll throws this from now on. */
   void end(MqException reason) {
     end = reason;
+    wakePoller();
     notifyAll();
   }
 }

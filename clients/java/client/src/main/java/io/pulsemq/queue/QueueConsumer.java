@@ -44,7 +44,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       int concurrency,
       int prefetch,
       Duration ackTimeout,
-      Duration handleTimeout) {}
+      Duration handleTimeout,
+      boolean releaseOnClose) {}
 
   private QueueConsumer(Cluster cluster, Settings settings) {
     this.cluster = cluster;
@@ -94,6 +95,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           atHand.forEach(message -> member.inbox.finish(message, null));
           atHand.clear();
           atHand.addAll(poll(max, timeout));
+          atHand.forEach(message -> message.inLoop = true);
           return atHand;
         });
   }
@@ -141,6 +143,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   }
 
   private void process(QueueMessage message, Handler<QueueMessage> handler) {
+    message.inHandler = true;
     try {
       cluster
           .settings()
@@ -183,6 +186,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   /**
    * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
    * group. An interrupt does not shorten the wait.
+   *
+   * <p>A job that is still in a handler or in another thread's loop at the timeout is released
+   * without counting an attempt. For jobs from {@link #poll}, see {@link Builder#releaseOnClose}.
    */
   public void close(Duration timeout) {
     close(Deadline.after(timeout), true);
@@ -210,6 +216,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     private Duration sessionTimeout = Duration.ofSeconds(30);
     private Duration ackTimeout = Duration.ZERO;
     private Duration handleTimeout = Duration.ofHours(1);
+    private boolean releaseOnClose;
 
     /**
      * Creates a builder for internal use. Applications call {@link
@@ -276,6 +283,16 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets whether closing releases the unsettled jobs from {@link QueueConsumer#poll} without
+     * counting an attempt. The default is false. If you enable this, nack every job that fails, or
+     * a job that makes your program exit is never dead-lettered.
+     */
+    public Builder releaseOnClose(boolean release) {
+      releaseOnClose = release;
+      return this;
+    }
+
     /** Creates the worker, which joins the group in the background. */
     public QueueConsumer build() {
       var membership =
@@ -283,7 +300,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
               group, GroupKind.QUEUE, topics, pattern, "", sessionTimeout, Duration.ofMinutes(1));
       return new QueueConsumer(
           cluster,
-          new Settings(membership, start, concurrency, prefetch, ackTimeout, handleTimeout));
+          new Settings(
+              membership, start, concurrency, prefetch, ackTimeout, handleTimeout, releaseOnClose));
     }
   }
 }

@@ -359,8 +359,8 @@ final class QueueMember implements Membership.Listener {
               inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
-      // The broker releases what is still in transit, unless that would include a running job.
-      boolean release = !inbox.hasRunningJobs();
+      // The broker releases the jobs that are still running or in transit.
+      boolean release = !inbox.hasAbandonedJobs(waitForApplication);
       for (LeaseSubscription each : subscriptions) {
         unsubscribed = CompletableFuture.allOf(unsubscribed, each.close(release));
       }

@@ -33,6 +33,10 @@ public class QueueMessage {
   private final ConsumerRecord record;
   private final LeasedRange range;
 
+  // Whether the job was passed to a handler, and whether an iterator returned it.
+  volatile boolean inHandler;
+  volatile boolean inLoop;
+
   // Guarded by the inbox's monitor.
   Duration lease;
   Deadline renewAt;

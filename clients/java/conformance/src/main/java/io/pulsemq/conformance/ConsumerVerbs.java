@@ -101,6 +101,9 @@ final class ConsumerVerbs {
           }
           return describe(record);
         }
+        case "poll" -> {
+          return "count=" + consumer.poll(100, Duration.ofDays(1)).size();
+        }
         case "assignment" -> {
           return counts.toString();
         }
@@ -149,6 +152,9 @@ final class ConsumerVerbs {
       consumer.handle(
           long.class,
           number -> {
+            if (number == 0) {
+              Thread.sleep(Long.MAX_VALUE);
+            }
             if (number < 0) {
               throw new IllegalArgumentException("the number is negative");
             }

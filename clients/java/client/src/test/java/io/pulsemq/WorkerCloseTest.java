@@ -1,0 +1,64 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.pulsemq.admin.NewTopic;
+import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.test.TestBroker;
+import io.pulsemq.test.TestBrokerExtension;
+import java.time.Duration;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+@ExtendWith(TestBrokerExtension.class)
+class WorkerCloseTest {
+  private final String topic = UUID.randomUUID().toString();
+  private MqClient client;
+  private QueueConsumer worker;
+
+  @BeforeEach
+  void sendAJob(TestBroker broker) {
+    client = MqClient.connect(broker.address());
+    client.admin().createQueue(new NewTopic(topic, 1).with("queue.backoff.ms", "1"), topic);
+    client.producer(topic).send("job").join();
+    worker = client.queueConsumer(topic, topic);
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+  }
+
+  private int nextAttempt() {
+    return client.queueConsumer(topic, topic).poll(1, Duration.ofMinutes(2)).get(0).attempt();
+  }
+
+  @Test
+  void theJobOfARunningLoopIsReleased() {
+    worker.iterator().next();
+    CompletableFuture.runAsync(() -> worker.close(Duration.ZERO), task -> new Thread(task).start())
+        .join();
+    assertThat(nextAttempt()).isOne();
+  }
+
+  /** This is what try-with-resources does when a job throws. */
+  @Test
+  void aJobThatEndsTheLoopUsesAnAttempt() {
+    worker.iterator().next();
+    worker.close();
+    assertThat(nextAttempt()).isEqualTo(2);
+  }
+
+  @Test
+  void aJobThatEndsItsThreadUsesAnAttempt() throws InterruptedException {
+    var loop = new Thread(() -> worker.iterator().next());
+    loop.start();
+    loop.join();
+    worker.close(Duration.ZERO);
+    assertThat(nextAttempt()).isEqualTo(2);
+  }
+}
