@@ -20,6 +20,7 @@ import io.pulsemq.spring.observation.MqMetrics;
 import java.util.Optional;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -63,6 +64,11 @@ public final class MqAutoConfiguration {
   static LazyInitializationExcludeFilter eagerMqListeners() {
     return (name, definition, type) ->
         !MqListenerAnnotationBeanPostProcessor.listenersOf(type).isEmpty();
+  }
+
+  @Bean
+  static ShutdownDeadline mqShutdownDeadline(ConfigurableListableBeanFactory beans) {
+    return new ShutdownDeadline(beans);
   }
 
   @Bean

@@ -127,7 +127,8 @@ public class MqListenerAnnotationBeanPostProcessor
       ContainerProperties defaults) {
     Class<?> result = target.getMethod().getReturnType();
     if (result == void.class) {
-      return (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch);
+      return AsyncCallTracker.track(
+          target, (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch));
     }
     // The message would be acknowledged before the work is done.
     Assert.isTrue(

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
 import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.internal.Deadline;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,7 +28,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   /** The lifecycle phase of listeners. They start after most other beans and stop before them. */
   public static final int PHASE = Integer.MAX_VALUE - 100;
 
-  /** How soon an idle thread notices a stop, a resume or the end of a delay. */
+  /** How soon a waiting thread notices a stop, a resume or the end of a delay. */
   static final Duration POLL_TIMEOUT = Duration.ofMillis(100);
 
   static final Log LOG = LogFactory.getLog(MqListenerContainer.class);
@@ -47,7 +48,14 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     /** Polls once, and dispatches what has come. */
     void poll(BooleanSupplier proceed);
 
-    void close(Duration timeout);
+    /** Closes a consumer that all threads share. The container's thread calls this at a stop. */
+    default void drain(Duration timeout) {}
+
+    /** Waits for the calls that run on other threads, until the worker is closed. */
+    default void awaitCalls() {}
+
+    /** Closes the thread's own consumer. */
+    default void close(Duration timeout) {}
   }
 
   /** From one start until its threads have ended. */
@@ -221,6 +229,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
         }
       }
     }
+    worker.awaitCalls();
     // The interrupt was meant for the listener, and would cut the last commit short.
     Thread.interrupted();
     dispatcher.confirm(() -> worker.close(CLOSE_TIMEOUT));
@@ -256,10 +265,12 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   private void awaitEnd(Run current) {
     try {
       current.stopping.join();
-      await(current, task -> task.ended, properties.shutdownTimeout);
+      Deadline deadline = Deadline.after(properties.shutdownTimeout);
+      current.tasks.forEach(task -> task.worker.drain(deadline.remaining()));
+      await(current, task -> task.ended, deadline.remaining());
       List<WorkerTask> late = current.tasks.stream().filter(task -> !task.ended.isDone()).toList();
       // Closed first, so that what the interrupt makes a listener throw has no outcome.
-      late.forEach(task -> dispatcher.confirm(() -> task.worker.close(Duration.ZERO)));
+      late.stream().map(this::closeInBackground).toList().forEach(CompletableFuture::join);
       for (WorkerTask task : late) {
         LOG.warn(
             task.name
@@ -269,5 +280,12 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     } finally {
       current.stopped.complete(null);
     }
+  }
+
+  /** Each close takes seconds while the brokers are down, so they run in parallel. */
+  private CompletableFuture<Void> closeInBackground(WorkerTask task) {
+    return CompletableFuture.runAsync(
+        () -> dispatcher.confirm(() -> task.worker.close(Duration.ZERO)),
+        close -> startThread(task.name + "-close", close));
   }
 }

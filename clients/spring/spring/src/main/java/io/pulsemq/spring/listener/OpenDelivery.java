@@ -12,6 +12,9 @@ abstract class OpenDelivery implements Delivery {
   /** The last transaction that acknowledged the message. It is replaced only if it aborted. */
   private volatile @Nullable Transaction transaction;
 
+  /** The call that processes the message on another thread. Only the polling thread uses it. */
+  @Nullable AsyncCall asyncCall;
+
   /** Whether it has no outcome yet, and is still this container's to process. */
   boolean isOpen() {
     return !decided.get() && !is(Transaction.State.COMMITTED) && !is(Transaction.State.UNKNOWN);

@@ -3,15 +3,16 @@ package io.pulsemq.spring.listener;
 import io.pulsemq.MqClient;
 import io.pulsemq.Transaction;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Failures;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.util.Assert;
 
@@ -37,17 +38,16 @@ final class QueueListenerContainer extends MqListenerContainer {
             .topics(endpoint.topics().toArray(String[]::new))
             .pattern(endpoint.topicPattern())
             .concurrency(properties.concurrency)
+            .releaseOnClose(true)
             .build();
     consumer = member;
     if (isPaused()) {
       member.pause();
     }
-    Set<Worker> open = ConcurrentHashMap.newKeySet();
     var closed = new AtomicBoolean();
-    while (open.size() < properties.concurrency) {
-      open.add(new QueueWorker(member, open, closed));
-    }
-    return List.copyOf(open);
+    return Stream.generate(() -> new QueueWorker(member, closed))
+        .limit(properties.concurrency)
+        .toList();
   }
 
   @Override
@@ -68,28 +68,35 @@ final class QueueListenerContainer extends MqListenerContainer {
 
   private final class QueueWorker implements Worker {
     private final QueueConsumer member;
-    private final Set<Worker> open;
     private final AtomicBoolean closed;
+    private final AsyncCalls asyncCalls = new AsyncCalls();
 
-    QueueWorker(QueueConsumer member, Set<Worker> open, AtomicBoolean closed) {
+    QueueWorker(QueueConsumer member, AtomicBoolean closed) {
       this.member = member;
-      this.open = open;
       this.closed = closed;
     }
 
     @Override
     public void poll(BooleanSupplier proceed) {
       int max = endpoint.batch() ? properties.maxPollRecords : 1;
-      dispatcher.dispatch(
-          member.poll(max, POLL_TIMEOUT).stream().map(each -> new Leased(each, closed)).toList(),
-          proceed);
+      List<Leased> jobs =
+          member.poll(max, Deadline.FOREVER).stream().map(job -> new Leased(job, closed)).toList();
+      try {
+        dispatcher.dispatch(jobs, proceed);
+      } catch (RuntimeException | Error e) {
+        // This stops the container. If the jobs were released, they would stop it at every start.
+        String reason = Failures.reason(Failures.printable(e));
+        jobs.forEach(job -> job.retry(Duration.ZERO, reason));
+        throw e;
+      }
+      asyncCalls.add(jobs);
+      asyncCalls.awaitCapacity(jobs, proceed);
     }
 
-    /** The last one closes the member. */
+    /** Closing ends the polls, waits for every unsettled job, and releases those that remain. */
     @Override
-    public void close(Duration timeout) {
-      member.pause();
-      if (open.remove(this) && open.isEmpty()) {
+    public void drain(Duration timeout) {
+      if (!closed.get()) {
         member.close(timeout);
         closed.set(true);
       }

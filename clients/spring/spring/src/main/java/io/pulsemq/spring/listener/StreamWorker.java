@@ -33,6 +33,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   final GroupConsumer consumer;
   private final MqListenerContainer container;
   private final ContainerProperties properties;
+  private final AsyncCalls asyncCalls = new AsyncCalls();
 
   /** The partitions that this worker has paused, and until when on the monotonic clock. */
   private final Map<Partition, Long> pausedUntil = new HashMap<>();
@@ -43,6 +44,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   private volatile Map<Partition, Long> rewound = new ConcurrentHashMap<>();
 
   private volatile @Nullable Producer deadLetters;
+  private volatile boolean closed;
 
   StreamWorker(MqListenerContainer container, int number) {
     this.container = container;
@@ -66,9 +68,10 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   public void poll(BooleanSupplier proceed) {
     List<ConsumerRecord> records = consumer.poll(properties.maxPollRecords, applyPauses());
     rewound = new ConcurrentHashMap<>();
+    List<Polled> polled = records.stream().map(Polled::new).toList();
     container.dispatcher.dispatch(
-        records.stream().map(Polled::new).toList(),
-        () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
+        polled, () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
+    asyncCalls.add(polled);
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
     }
@@ -98,7 +101,13 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   }
 
   @Override
+  public void awaitCalls() {
+    asyncCalls.awaitAll(() -> !closed);
+  }
+
+  @Override
   public void close(Duration timeout) {
+    closed = true;
     if (deadLetters != null) {
       deadLetters.close(timeout);
     }
