@@ -159,7 +159,7 @@ export class QueueConsumer {
    * is still in a handler or loop at the timeout is released without counting an attempt. For an
    * unsettled job from `poll`, the attempt counts.
    */
-  close(timeout = 30_000): Promise<void> {
+  close(timeout = 25_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
   }
 

@@ -114,7 +114,7 @@ class Client(Closing):
         """Create a worker in a queue group. Each job goes to one of the group's workers."""
         return QueueConsumer(self._cluster, group, topics, **options)
 
-    async def close(self, timeout: float = 30.0) -> None:
+    async def close(self, timeout: float = 25.0) -> None:
         """Close all producers, consumers and connections.
 
         Producers get timeout seconds to flush. Consumers are closed immediately. Open transactions

@@ -68,7 +68,7 @@ def _blocking(
 class _Closing(_Blocking):
     """A base class for objects that close at the end of a with block."""
 
-    def close(self, timeout: float = 30.0) -> object:
+    def close(self, timeout: float = 25.0) -> object:
         """Close this object and wait until it is closed. It is safe to call this twice."""
         return None if self._loop.ended else self._loop.wait(lambda: self._inner.close(timeout))
 
@@ -214,7 +214,7 @@ class Producer(_Closing):
 
         return self._loop.wait(send)
 
-    def close(self, timeout: float = 30.0) -> int:
+    def close(self, timeout: float = 25.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         if self._loop.ended:
             return 0
@@ -252,7 +252,7 @@ class TypedProducer(_Closing, Generic[T]):
         """Wait for all pending results and return the number of failures since the last flush."""
         return self._producer.flush()
 
-    def close(self, timeout: float = 30.0) -> int:
+    def close(self, timeout: float = 25.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         return self._producer.close(timeout)
 
@@ -311,7 +311,7 @@ class GroupConsumer(Consumer):
         self._loop.call(self._member.__aiter__)
         return iter(self.__next__, None)  # iter() of this begins no further loop
 
-    def close(self, timeout: float = 30.0) -> None:
+    def close(self, timeout: float = 25.0) -> None:
         """Commit and leave the group. From another thread, wait for the current message first."""
         reader = self._reader
         if not reader or reader is threading.current_thread() or not reader.is_alive():
@@ -428,7 +428,7 @@ class QueueConsumer(_Closing):
     def __exit__(self, *_: object) -> None:
         super().close()
 
-    def close(self, timeout: float = 30.0) -> None:
+    def close(self, timeout: float = 25.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
         If this thread is in a loop over the consumer, as a signal handler may be, close returns
@@ -586,7 +586,7 @@ class Client(_Closing):
         made = self._loop.call(lambda: self._client.queue_consumer(group, *topics, **options))
         return QueueConsumer(self._loop, made)
 
-    def close(self, timeout: float = 30.0) -> None:
+    def close(self, timeout: float = 25.0) -> None:
         """Close all producers, consumers and connections. It is safe to call this twice."""
         super().close(timeout)
         self._loop.end(timeout)

@@ -44,6 +44,6 @@ class TypedProducer(Closing, Generic[T]):
         """Wait for all pending results and return the number of failures since the last flush."""
         return await self._producer.flush()
 
-    async def close(self, timeout: float = 30.0) -> int:
+    async def close(self, timeout: float = 25.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         return await self._producer.close(timeout)

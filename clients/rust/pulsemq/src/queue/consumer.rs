@@ -114,7 +114,7 @@ impl QueueConsumer {
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
-    /// to 30 seconds, and then releases the running jobs without counting an attempt.
+    /// to 25 seconds, and then releases the running jobs without counting an attempt.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }

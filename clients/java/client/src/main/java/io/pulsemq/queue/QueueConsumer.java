@@ -177,7 +177,7 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     member.pause(false);
   }
 
-  /** Closes the consumer, waiting up to 30 seconds. */
+  /** Closes the consumer, waiting up to 25 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);
