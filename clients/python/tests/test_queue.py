@@ -99,3 +99,14 @@ async def test_create_queue_reports_or_applies_a_changed_setting(
         "queue.max.deliveries is '10', not '3'; pass update=True to change it",
         "partitions is 1, not 2",
     ]
+
+
+async def test_close_counts_the_attempt_of_a_polled_job(client: pulsemq.Client, topic: str) -> None:
+    """The job may have raised the exception that closes the worker."""
+    await client.producer().send(topic, "poison")
+    for attempt in (1, 2):
+        worker = client.queue_consumer(topic, topic)
+        job = await worker.poll()
+        assert job
+        assert job.attempt == attempt
+        await worker.close(0)

@@ -93,3 +93,18 @@ def test_poll_without_waiting(shared_broker: Broker, topic: str) -> None:
         for consumer in (client.consumer(topic), group):
             assert any(consumer.poll(timeout=0) for _ in range(200_000))
         assert any(queue.poll(timeout=0) for _ in range(200_000))
+
+
+def test_close_releases_the_job_of_a_running_loop(broker: Broker) -> None:
+    with pulsemq.sync.connect(broker.address) as client:
+        client.admin.create_topic("exports", 1, config={"queue.backoff.ms": "1"})
+        client.producer().send_all("exports", [(None, "december")])
+        attempts = []
+        for _ in range(2):
+            worker = client.queue_consumer("exporters", "exports")
+            for job in worker:
+                attempts.append(job.attempt)
+                closer = threading.Thread(target=worker.close, args=(0,))
+                closer.start()
+                closer.join()
+        assert attempts == [1, 1]

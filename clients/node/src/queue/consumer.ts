@@ -155,9 +155,9 @@ export class QueueConsumer {
   };
 
   /**
-   * Releases prefetched jobs, waits for the running ones to finish, and leaves the group. A job that
-   * is still in a handler or loop at the timeout is released without counting an attempt. For an
-   * unsettled job from `poll`, the attempt counts.
+   * Releases prefetched jobs, waits for the running ones to finish, and leaves the group. A job
+   * that is still in a handler or loop at the timeout is released without counting an attempt. For
+   * an unsettled job from `poll`, the attempt counts.
    */
   close(timeout = 25_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
