@@ -25,6 +25,7 @@ import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -84,6 +85,11 @@ public final class MqAutoConfiguration implements SmartInitializingSingleton {
   @Bean
   static LazyInitializationExcludeFilter eagerMqListeners() {
     return (name, definition, type) -> MqListenerAnnotationBeanPostProcessor.hasListeners(type);
+  }
+
+  @Bean
+  static ShutdownDeadline mqShutdownDeadline(ConfigurableListableBeanFactory beans) {
+    return new ShutdownDeadline(beans);
   }
 
   @Bean

@@ -268,7 +268,8 @@ public class MqListenerAnnotationBeanPostProcessor
       sendTo = AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
     }
     if (!target.hasResult() || (sendTo == null && target.returnsFuture())) {
-      return (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch);
+      return AsyncCallTracker.track(
+          target, (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch));
     }
     Assert.notNull(sendTo, "the method must return void, or have @SendTo");
     List<String> topics = attributes.names(sendTo.value());
