@@ -55,14 +55,15 @@ jobs:
   publish:
     needs: [ci, build]
     runs-on: ubuntu-24.04
-    environment: release
+    # Each new PyPI project needs a distinct pending publisher.
+    environment: ${{ matrix.part == 'python-broker' && 'release-broker' || 'release' }}
     permissions:
       contents: write
       id-token: write
     strategy:
       fail-fast: false
       matrix:
-        part: [binaries, image, chart, python, node, java, rust, dotnet]
+        part: [binaries, image, chart, python, python-broker, node, java, rust, dotnet]
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the other tags show whether this release is the latest
@@ -82,9 +83,9 @@ jobs:
           IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN }}
         run: deploy/publish ${{ matrix.part }}
 
-      - if: matrix.part == 'python'
+      - if: matrix.part == 'python' || matrix.part == 'python-broker'
         uses: pypa/gh-action-pypi-publish@release/v1
-        with: {packages-dir: bin/release/python, skip-existing: true}
+        with: {packages-dir: "bin/release/${{ matrix.part }}", skip-existing: true}
 
       - if: matrix.part == 'node'
         uses: actions/setup-node@v4

@@ -108,27 +108,36 @@ func (f *fixture) publish(part string, packages int) {
 	}
 }
 
+// publishNode also checks that the test broker's platform packages precede the package that depends on them.
+func (f *fixture) publishNode() {
+	packages := len(must(filepath.Glob(*release + "/node/*.tgz")))
+	f.publish("node", packages)
+	if packages < 3 || f.stored[packages-2] != "pulsemq-test-broker" {
+		f.Errorf("published %v, want the platforms, then pulsemq-test-broker, then pulsemq", f.stored)
+	}
+}
+
 // Like npm, the mock lets a token stage a version, but not publish it.
 func TestNodeIsStagedWithAToken(t *testing.T) {
 	f := newFixture(t)
 	t.Setenv("npm_config_registry", f.url)
 	t.Setenv("NPM_TOKEN", "secret")
 	f.HandleFunc("GET /-/stage", func(w http.ResponseWriter, r *http.Request) {
-		if len(f.stored) == 0 {
+		if name := r.FormValue("package"); !slices.Contains(f.stored, name) {
 			http.NotFound(w, r)
 		} else {
-			fmt.Fprintf(w, `{"total": 1, "items": [{"packageName": "pulsemq", "version": %q}]}`, core.Release)
+			fmt.Fprintf(w, `{"total": 1, "items": [{"packageName": %q, "version": %q}]}`, name, core.Release)
 		}
 	})
-	f.HandleFunc("POST /-/stage/package/pulsemq", func(w http.ResponseWriter, r *http.Request) {
+	f.HandleFunc("POST /-/stage/package/{name}", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer secret" {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		w.WriteHeader(f.store("pulsemq", true))
+		w.WriteHeader(f.store(r.PathValue("name"), r.PathValue("name") == "pulsemq"))
 		fmt.Fprint(w, `{"stageId": "1"}`)
 	})
-	f.publish("node", 1)
+	f.publishNode()
 }
 
 func TestNodeIsPublishedByATrustedPublisher(t *testing.T) {
@@ -137,19 +146,19 @@ func TestNodeIsPublishedByATrustedPublisher(t *testing.T) {
 	t.Setenv("NPM_TOKEN", "")
 	t.Setenv("GITHUB_ACTIONS", "true")
 	t.Setenv("NPM_ID_TOKEN", "identity")
-	f.HandleFunc("POST /-/npm/v1/oidc/token/exchange/package/pulsemq", func(w http.ResponseWriter, _ *http.Request) {
+	f.HandleFunc("POST /-/npm/v1/oidc/token/exchange/package/{name}", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"token": "trusted"}`)
 	})
-	f.HandleFunc("PUT /pulsemq", func(w http.ResponseWriter, r *http.Request) {
+	f.HandleFunc("PUT /{name}", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer trusted" {
 			w.WriteHeader(http.StatusUnauthorized)
-		} else if status := f.store("pulsemq", true); status == http.StatusConflict {
+		} else if status := f.store(r.PathValue("name"), r.PathValue("name") == "pulsemq"); status == http.StatusConflict {
 			http.Error(w, `{"error": "You cannot publish over the previously published versions"}`, http.StatusForbidden)
 		} else {
 			w.WriteHeader(status)
 		}
 	})
-	f.publish("node", 1)
+	f.publishNode()
 }
 
 // Empty crates stand in for the SDK, whose dependencies the mock doesn't have.

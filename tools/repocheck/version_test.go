@@ -20,7 +20,7 @@ const mavenVersion = `(<artifactId>pulsemq[a-z0-9-]*</artifactId>\s*<version>)`
 func versionCopies(t *testing.T) map[string]string {
 	copies := map[string]string{
 		"deploy/helm/Chart.yaml":                    `(?m)^(version: |appVersion: )`,
-		"clients/python/pyproject.toml":             `(?m)^(version = ")`,
+		"clients/python/pyproject.toml":             `(?m)(^version = "|pulsemq-test-broker==)`,
 		"clients/python/src/pulsemq/_connection.py": `(?m)^(VERSION = ")`,
 		"clients/node/package.json":                 `(?m)^(  "version": ")`,
 		"clients/node/package-lock.json":            `("name": "pulsemq",\s*"version": ")`,

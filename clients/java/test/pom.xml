@@ -24,4 +24,26 @@
       <optional>true</optional>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <!-- deploy/release sets broker.resources to a directory with each platform's broker binary. -->
+    <profile>
+      <id>with-brokers</id>
+      <activation>
+        <property>
+          <name>broker.resources</name>
+        </property>
+      </activation>
+      <properties>
+        <maven.source.excludeResources>true</maven.source.excludeResources>
+      </properties>
+      <build>
+        <resources>
+          <resource>
+            <directory>${broker.resources}</directory>
+          </resource>
+        </resources>
+      </build>
+    </profile>
+  </profiles>
 </project>

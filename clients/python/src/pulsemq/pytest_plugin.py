@@ -10,10 +10,17 @@ import pulsemq.sync
 from pulsemq.testing import Broker
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers", "mq_broker(*settings, topics=(), nodes=1): configure the mq_broker fixture"
+    )
+
+
 @pytest.fixture
-def mq_broker() -> Iterator[Broker]:
-    """A new, empty broker for this test. Connect to its address."""
-    with Broker() as broker:
+def mq_broker(request: pytest.FixtureRequest) -> Iterator[Broker]:
+    """A new broker for this test. The mq_broker marker takes the arguments of Broker."""
+    marker = request.node.get_closest_marker("mq_broker")
+    with Broker(*marker.args, **marker.kwargs) if marker else Broker() as broker:
         yield broker
 
 

@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-import json
+import asyncio
+import contextlib
 import os
-import shutil
-import subprocess
 import tempfile
-import time
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Self
 
-_SMALL = (
-    "broker.shards=1",
-    "broker.reactors=1",
-    "broker.pin-threads=false",
-    "kafka.port=off",
-    "memory.limit=256MiB",
-    "storage.journal-size=16MiB",
-    "storage.journal-file-size=4MiB",
-)
-_START_SECONDS = 60
+from pulsemq._test_api import AdminApi
+from pulsemq._test_process import START_SECONDS, Node, find_program, memberships
+from pulsemq.record import Record
+
+_NODES_MAX = 7
 
 
 class Broker:
@@ -28,52 +22,89 @@ class Broker:
 
     Args:
         settings: Broker settings, such as "memory.limit=1GiB".
-        program: The broker's binary. Default: $PULSEMQ_BIN, or pulsemq on the PATH.
+        program: The broker's binary. Default: $PULSEMQ_BIN, then the one that the test extra
+            installs, and then pulsemq on the PATH.
+        topics: Topics to create with the broker's defaults, such as partitions.default-count.
+        nodes: The number of nodes, for applications that ask for several replicas. They are
+            killed and restarted together.
 
     Attributes:
-        address: The host:port to pass to connect.
+        address: The host:port to pass to connect. Several nodes are separated by commas.
         admin_address: The host:port of the HTTP API.
     """
 
-    def __init__(self, *settings: str, program: str | os.PathLike[str] | None = None) -> None:
-        found = program or os.environ.get("PULSEMQ_BIN") or shutil.which("pulsemq")
-        if not found:
-            raise FileNotFoundError("pulsemq is not on the PATH; install it or set PULSEMQ_BIN")
-        values = dict(setting.partition("=")[::2] for setting in (*_SMALL, *settings))
-        self._command = [os.fspath(found), *(f"--set={k}={v}" for k, v in values.items())]
+    def __init__(
+        self,
+        *settings: str,
+        program: str | os.PathLike[str] | None = None,
+        topics: Iterable[str] = (),
+        nodes: int = 1,
+    ) -> None:
+        if not 1 <= nodes <= _NODES_MAX:
+            raise ValueError(f"nodes is {nodes}; it must be 1 to {_NODES_MAX}")
+        found = os.fspath(program or find_program())
         self._directory = tempfile.TemporaryDirectory(prefix="pulsemq")
-        self.address = "127.0.0.1:0"
+        self._nodes = [
+            Node(found, Path(self._directory.name, str(number)), address, [*own, *settings])
+            for number, (address, own) in enumerate(memberships(nodes), 1)
+        ]
         try:
             self.start()
+            if nodes >= 3:
+                self._api.wait_for_voters(START_SECONDS)
+            for topic in [topics] if isinstance(topics, str) else topics:
+                self._api.create_topic(topic)
         except BaseException:
-            self._directory.cleanup()
+            self.close()
             raise
+
+    @property
+    def _api(self) -> AdminApi:
+        return AdminApi(self.admin_address)
+
+    def wait_until_idle(self, group: str, timeout: float = 30.0) -> None:
+        """Wait until a queue group has no job that is ready, running or being dead-lettered.
+
+        Jobs that are delayed or waiting for a retry don't count. A consumer group is idle when it
+        has no lag. Raises TimeoutError. In an async test, call this with asyncio.to_thread.
+        """
+        try:
+            self._api.wait_until_idle(group, timeout)
+        except TimeoutError as e:
+            with contextlib.suppress(RuntimeError):
+                asyncio.get_running_loop()
+                e.add_note("This call blocked the event loop. Run it with asyncio.to_thread.")
+            raise
+
+    def retry_now(self, group: str) -> int:
+        """End the backoff of a queue group's failed jobs, and return their number.
+
+        Call wait_until_idle first, so that the broker knows about the failures.
+        """
+        return self._api.retry_now(group)
+
+    def messages(self, topic: str) -> list[Record]:
+        """Return a topic's messages, oldest first, including finished jobs."""
+        return self._api.messages(topic)
 
     def start(self) -> None:
         """Start the broker again after kill, with the same data and address."""
-        log, data = (Path(self._directory.name, name) for name in ("log", "data"))
-        places = ["--data-dir", str(data), "--listen", self.address, "--admin", "127.0.0.1:0"]
-        # The broker would read PULSEMQ_ variables as settings.
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("PULSEMQ_")}
-        with log.open("wb") as output:
-            self._process = subprocess.Popen(
-                [*self._command, *places], stdout=output, stderr=output, env=environment
-            )
-        deadline = time.monotonic() + _START_SECONDS
-        while self._process.poll() is None and time.monotonic() < deadline:
-            for line in log.read_bytes().split(b"\n")[:-1]:
-                if b'"ready"' in line:
-                    ready = json.loads(line)
-                    self.address, self.admin_address = ready["address"], ready.get("admin", "")
-                    return
-            time.sleep(0.01)
-        self.kill()
-        raise RuntimeError(f"the broker did not start: {log.read_text(errors='replace')[-2000:]}")
+        for node in self._nodes:
+            node.launch()
+        for node in self._nodes:
+            node.wait_until_ready()
+        self.address: str = ",".join(node.address for node in self._nodes)
+        self.admin_address: str = self._nodes[0].admin_address
 
     def kill(self) -> None:
         """Kill the broker, as a crash would."""
-        self._process.kill()
-        self._process.wait()
+        for node in self._nodes:
+            node.kill()
+
+    def restart(self) -> None:
+        """Kill the broker if it is running, then start it with the same data and address."""
+        self.kill()
+        self.start()
 
     def close(self) -> None:
         """Kill the broker and delete its data."""

@@ -1,62 +1,25 @@
 package io.pulsemq.test;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.stream.Collectors.joining;
 
-import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.net.BindException;
-import java.net.HttpURLConnection;
-import java.net.InetAddress;
-import java.net.Proxy;
-import java.net.ServerSocket;
-import java.net.URI;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
-import java.util.Set;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
  * A small broker for tests. It runs as a separate process, with a free loopback port and a
- * temporary data directory. The binary is {@code PULSEMQ_BIN} if that variable is set, or else
- * {@code pulsemq} on the path.
+ * temporary data directory. The binary is {@code PULSEMQ_BIN} if that variable is set, then the one
+ * in this artifact, and then {@code pulsemq} on the path.
  */
 public final class TestBroker implements AutoCloseable {
-  private static final List<String> SMALL =
-      List.of(
-          "broker.shards=1",
-          "broker.reactors=1",
-          "broker.pin-threads=false",
-          "memory.limit=256MiB",
-          "storage.journal-size=16MiB",
-          "storage.journal-file-size=4MiB",
-          "kafka.port=off");
+  private static final int NODES_MAX = 7;
+  private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
 
-  private static final int START_TIMEOUT_MILLIS = 120_000;
-  private static final Pattern READY = Pattern.compile("\"ready\".*\"admin\":\"([^\"]+)\"");
+  private final List<BrokerProcess> nodes;
 
-  // A port looks free until its broker has bound it, and again while that broker is down.
-  private static final Set<Integer> USED_PORTS = ConcurrentHashMap.newKeySet();
-
-  private final List<String> settings;
-  private final Path folder;
-  private final Thread cleanup = new Thread(this::destroy);
-  private volatile Process process;
-  private final String address = freeAddress();
-  private volatile String adminAddress;
-
-  private TestBroker(List<String> settings) throws IOException {
-    this.settings = settings;
-    folder = Files.createTempDirectory("pulsemq");
+  private TestBroker(List<BrokerProcess> nodes) {
+    this.nodes = nodes;
   }
 
   /**
@@ -64,14 +27,18 @@ public final class TestBroker implements AutoCloseable {
    * docs/CONFIG.md.
    */
   public static TestBroker start(String... settings) {
-    try {
-      var broker = new TestBroker(Stream.concat(SMALL.stream(), Stream.of(settings)).toList());
-      Runtime.getRuntime().addShutdownHook(broker.cleanup);
-      broker.restart();
-      return broker;
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
+    return launch(List.of(new BrokerProcess(List.of(settings))));
+  }
+
+  /**
+   * Starts several nodes, for applications that ask for several replicas. They are killed and
+   * restarted together. To control each node separately, use {@link #startCluster}.
+   */
+  public static TestBroker start(int nodes, String... settings) {
+    if (nodes < 1 || nodes > NODES_MAX) {
+      throw new IllegalArgumentException("nodes is " + nodes + "; it must be 1 to " + NODES_MAX);
     }
+    return nodes == 1 ? start(settings) : launch(cluster(nodes, settings));
   }
 
   /**
@@ -79,146 +46,96 @@ public final class TestBroker implements AutoCloseable {
    * then survive the loss of any one broker.
    */
   public static List<TestBroker> startCluster(int size) {
-    List<String> seeds = Stream.generate(TestBroker::freeAddress).limit(size).toList();
-    // Side by side: each waits for the others.
-    Executor thread = task -> new Thread(task).start();
-    List<CompletableFuture<TestBroker>> starting = new ArrayList<>();
+    return launch(cluster(size)).nodes.stream().map(node -> new TestBroker(List.of(node))).toList();
+  }
+
+  private static List<BrokerProcess> cluster(int size, String... settings) {
+    List<String> seeds = Stream.generate(BrokerProcess::freeAddress).limit(size).toList();
+    List<BrokerProcess> nodes = new ArrayList<>();
     for (String own : seeds) {
-      String[] settings = {
-        "broker.node-id=" + (starting.size() + 1),
-        "cluster.listen=" + own,
-        "cluster.seeds=" + String.join(",", seeds),
-        "replication.factor=" + Math.min(3, size)
-      };
-      starting.add(CompletableFuture.supplyAsync(() -> start(settings), thread));
+      Stream<String> membership =
+          Stream.of(
+              "broker.node-id=" + (nodes.size() + 1),
+              "cluster.listen=" + own,
+              "cluster.seeds=" + String.join(",", seeds),
+              "replication.factor=" + Math.min(3, size));
+      nodes.add(new BrokerProcess(Stream.concat(membership, Stream.of(settings)).toList()));
     }
-    List<TestBroker> brokers = starting.stream().map(CompletableFuture::join).toList();
-    if (size >= 3) {
-      // A new cluster already serves clients while its first node is the only voter.
-      brokers.get(0).awaitSafeToStop();
-    }
-    return brokers;
+    return nodes;
   }
 
-  private void awaitSafeToStop() {
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(START_TIMEOUT_MILLIS);
+  private static TestBroker launch(List<BrokerProcess> nodes) {
+    var broker = new TestBroker(nodes);
     try {
-      while (adminStatus("/can-stop") == HttpURLConnection.HTTP_UNAVAILABLE) {
-        if (deadline - System.nanoTime() <= 0) {
-          throw new IllegalStateException(
-              "the cluster did not get three voters:\n" + Files.readString(folder.resolve("log")));
-        }
-        Thread.sleep(20);
+      broker.restart();
+      if (nodes.size() >= 3) {
+        // A new cluster already serves clients while its first node is the only voter.
+        nodes.get(0).awaitSafeToStop();
       }
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new IllegalStateException("interrupted while waiting for the cluster to start", e);
+      return broker;
+    } catch (RuntimeException e) {
+      broker.close();
+      throw e;
     }
   }
 
-  private int adminStatus(String path) throws IOException {
-    URI uri = URI.create("http://" + adminAddress + path);
-    var connection = (HttpURLConnection) uri.toURL().openConnection(Proxy.NO_PROXY);
-    connection.setReadTimeout(START_TIMEOUT_MILLIS);
-    try {
-      return connection.getResponseCode();
-    } finally {
-      connection.disconnect();
-    }
-  }
-
-  /** Picks a new port below the ephemeral range, so that a restart can reuse it. */
-  private static String freeAddress() {
-    while (true) {
-      int port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
-      if (!USED_PORTS.add(port)) {
-        continue;
-      }
-      try (var socket = new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1"))) {
-        return "127.0.0.1:" + socket.getLocalPort();
-      } catch (BindException expected) {
-        // Try another.
-      } catch (IOException e) {
-        throw new UncheckedIOException(e);
-      }
-    }
-  }
-
-  /** Returns the broker's address as {@code host:port}. */
+  /** Returns the broker's address as {@code host:port}. Several nodes are separated by commas. */
   public String address() {
-    return address;
+    return nodes.stream().map(BrokerProcess::address).collect(joining(","));
+  }
+
+  /** Creates topics with the broker's defaults, such as {@code partitions.default-count}. */
+  public void createTopics(String... names) {
+    Stream.of(names).forEach(api()::createTopic);
+  }
+
+  /** Calls {@link #awaitIdle(String, Duration)} with a timeout of 30 seconds. */
+  public void awaitIdle(String group) {
+    awaitIdle(group, IDLE_TIMEOUT);
+  }
+
+  /**
+   * Waits until a queue group has no job that is ready, running or being dead-lettered. Jobs that
+   * are delayed or waiting for a retry don't count. A consumer group is idle when it has no lag.
+   *
+   * @throws AssertionError if the group is not idle in time
+   */
+  public void awaitIdle(String group, Duration timeout) {
+    api().awaitIdle(group, timeout);
+  }
+
+  /**
+   * Ends the backoff of a queue group's failed jobs, and returns their number. Call {@link
+   * #awaitIdle(String)} first, so that the broker knows about the failures.
+   */
+  public int retryNow(String group) {
+    return api().retryNow(group);
+  }
+
+  /** Returns a topic's messages, oldest first. This includes finished jobs and affects no group. */
+  public List<SentMessage> messages(String topic) {
+    return api().messages(topic);
+  }
+
+  private AdminApi api() {
+    return nodes.get(0).api();
   }
 
   /** Kills the process, like {@code kill -9}, and keeps its data. */
   public void kill() {
-    if (process != null) {
-      process.destroyForcibly().onExit().join();
-    }
+    nodes.forEach(BrokerProcess::kill);
   }
 
   /** Kills the broker if it is running, then starts it with the same data and address. */
   public void restart() {
     kill();
-    String program = System.getenv().getOrDefault("PULSEMQ_BIN", "pulsemq");
-    var builder =
-        new ProcessBuilder(
-            program,
-            "--data-dir",
-            folder.resolve("data").toString(),
-            "--listen",
-            address,
-            "--admin",
-            "127.0.0.1:0");
-    settings.forEach(setting -> builder.command().addAll(List.of("--set", setting)));
-    // The broker takes these variables for settings.
-    builder.environment().keySet().removeIf(name -> name.startsWith("PULSEMQ_"));
-    Path log = folder.resolve("log");
-    try {
-      process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
-      awaitReady(log);
-    } catch (IOException e) {
-      throw new UncheckedIOException(
-          "cannot run " + program + ": set PULSEMQ_BIN to the path of the pulsemq binary", e);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new IllegalStateException("interrupted while waiting for the broker to start", e);
-    }
-  }
-
-  private void awaitReady(Path log) throws IOException, InterruptedException {
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(START_TIMEOUT_MILLIS);
-    while (!process.waitFor(10, TimeUnit.MILLISECONDS) && deadline - System.nanoTime() > 0) {
-      Matcher ready = READY.matcher(new String(Files.readAllBytes(log), UTF_8));
-      if (ready.find()) {
-        adminAddress = ready.group(1);
-        return;
-      }
-    }
-    kill();
-    throw new IllegalStateException("the broker did not start:\n" + Files.readString(log));
+    nodes.forEach(BrokerProcess::launch);
+    nodes.forEach(BrokerProcess::awaitReady);
   }
 
   /** Kills the broker and deletes its data. This also happens when the JVM exits. */
   @Override
   public void close() {
-    destroy();
-    try {
-      Runtime.getRuntime().removeShutdownHook(cleanup);
-    } catch (IllegalStateException expected) {
-      // The JVM is ending.
-    }
-  }
-
-  private synchronized void destroy() {
-    kill();
-    if (Files.exists(folder)) {
-      try (Stream<Path> files = Files.walk(folder)) {
-        files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
-      } catch (IOException e) {
-        throw new UncheckedIOException(e);
-      }
-    }
+    nodes.forEach(BrokerProcess::close);
   }
 }

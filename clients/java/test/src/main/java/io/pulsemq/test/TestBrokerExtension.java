@@ -20,6 +20,8 @@ public final class TestBrokerExtension
         AfterAllCallback,
         ParameterResolver {
   private final String[] settings;
+  private final int nodes;
+  private final String[] topics;
   private TestBroker broker;
 
   /** The ID of the class or test that started the broker, and whose end stops it. */
@@ -27,16 +29,28 @@ public final class TestBrokerExtension
 
   /** Creates an extension for a broker with the default settings. */
   public TestBrokerExtension() {
-    this(new String[0]);
+    this(new String[0], 1, new String[0]);
   }
 
-  private TestBrokerExtension(String[] settings) {
+  private TestBrokerExtension(String[] settings, int nodes, String[] topics) {
     this.settings = settings;
+    this.nodes = nodes;
+    this.topics = topics;
   }
 
   /** Creates an extension for a broker with {@code key=value} settings from docs/CONFIG.md. */
   public static TestBrokerExtension withSettings(String... settings) {
-    return new TestBrokerExtension(settings.clone());
+    return new TestBrokerExtension(settings.clone(), 1, new String[0]);
+  }
+
+  /** Returns a copy that runs a cluster, for applications that ask for several replicas. */
+  public TestBrokerExtension withNodes(int count) {
+    return new TestBrokerExtension(settings, count, topics);
+  }
+
+  /** Returns a copy that creates these topics before the tests run. */
+  public TestBrokerExtension withTopics(String... names) {
+    return new TestBrokerExtension(settings, nodes, names.clone());
   }
 
   /** Returns the running broker. */
@@ -80,8 +94,9 @@ public final class TestBrokerExtension
 
   private synchronized void start(ExtensionContext context) {
     if (broker == null) {
-      broker = TestBroker.start(settings);
+      broker = TestBroker.start(nodes, settings);
       owner = context.getUniqueId();
+      broker.createTopics(topics);
     }
   }
 

@@ -15,4 +15,16 @@ import org.springframework.context.annotation.Import;
 @Documented
 @Inherited
 @Import(TestBrokerConfiguration.class)
-public @interface AutoConfigureTestBroker {}
+public @interface AutoConfigureTestBroker {
+  /**
+   * Topics to create before the application starts, with the broker's defaults. List only those
+   * that the application doesn't declare. Placeholders are resolved.
+   */
+  String[] topics() default {};
+
+  /** Broker settings, as {@code key=value} pairs from docs/CONFIG.md. Placeholders are resolved. */
+  String[] settings() default {};
+
+  /** The number of nodes. An application that asks for three replicas needs three. */
+  int nodes() default 1;
+}

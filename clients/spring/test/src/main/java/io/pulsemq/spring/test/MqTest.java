@@ -13,8 +13,9 @@ import org.springframework.test.context.BootstrapWith;
 import org.springframework.test.context.junit.jupiter.SpringExtension;
 
 /**
- * A test slice with a real broker, the template, and the application's listeners, converters, error
- * handlers and customizers. Add other beans with {@code @Import} or as mocks.
+ * A test slice with a real broker, the template, and the application's topics, queues, listeners,
+ * converters, error handlers and customizers. Add other beans with {@code @Import} or as mocks. To
+ * configure the broker, add {@link AutoConfigureTestBroker}.
  */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)

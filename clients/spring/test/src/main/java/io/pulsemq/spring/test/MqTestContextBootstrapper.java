@@ -30,7 +30,10 @@ final class MqTestContextBootstrapper extends SpringBootTestContextBootstrapper 
     @Override
     public void customizeContext(
         ConfigurableApplicationContext context, MergedContextConfiguration configuration) {
-      context.getBeanFactory().registerSingleton("mqTypeExcludeFilter", new MqTypeExcludeFilter());
+      var declarations = new ExcludedDeclarations(context);
+      var beans = context.getBeanFactory();
+      beans.registerSingleton("mqExcludedDeclarations", declarations);
+      beans.registerSingleton("mqTypeExcludeFilter", new MqTypeExcludeFilter(declarations));
     }
   }
 }

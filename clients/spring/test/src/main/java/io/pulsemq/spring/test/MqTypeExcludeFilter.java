@@ -22,6 +22,12 @@ final class MqTypeExcludeFilter extends TypeExcludeFilter {
           MqCustomizer.class,
           RebalanceListener.class);
 
+  private final ExcludedDeclarations declarations;
+
+  MqTypeExcludeFilter(ExcludedDeclarations declarations) {
+    this.declarations = declarations;
+  }
+
   @Override
   public boolean match(MetadataReader component, MetadataReaderFactory readers) throws IOException {
     for (Class<?> type : KEPT) {
@@ -29,7 +35,11 @@ final class MqTypeExcludeFilter extends TypeExcludeFilter {
         return false;
       }
     }
-    return !component.getAnnotationMetadata().hasAnnotatedMethods(MqListener.class.getName());
+    if (component.getAnnotationMetadata().hasAnnotatedMethods(MqListener.class.getName())) {
+      return false;
+    }
+    declarations.consider(component, readers);
+    return true;
   }
 
   @Override

@@ -1,0 +1,6 @@
+package io.pulsemq.slice;
+
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+
+@SpringBootApplication
+class ShopApplication {}
