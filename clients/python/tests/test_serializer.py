@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from decimal import Decimal
 from enum import Enum
+from typing import Annotated, Any, Literal
 from uuid import UUID
 
 import pytest
@@ -52,7 +53,7 @@ def test_round_trip() -> None:
 
 @pytest.mark.parametrize(
     "value",
-    [None, b"", b"secret", b"[]", b"{}", b'{"size":"L","price":1}', b'{"size":"S","price":"1"}'],
+    [None, b"", b"secret", b"[]", b"{}", b'{"size":"L","price":[]}', b'{"size":"S","price":"1"}'],
 )
 def test_undecodable(value: bytes | None) -> None:
     with pytest.raises(pulsemq.Undecodable, match="offset 7 of topic 'orders'") as raised:
@@ -69,3 +70,106 @@ def test_true_is_not_a_number() -> None:
 def test_unserializable(value: object) -> None:
     with pytest.raises((TypeError, ValueError)):
         pulsemq.Json[object]().serialize(value)
+
+
+@dataclass
+class Paid:
+    order: str
+
+
+@dataclass
+class Refunded:
+    order: str
+    reason: str
+
+
+@dataclass
+class Shipped:
+    order: str
+
+
+@dataclass
+class Delayed:
+    order: str
+    days: int = 1
+
+
+class Card(BaseModel):
+    type: Literal["card"] = "card"
+    total: Decimal = Decimal(0)
+    extra: Any = None
+
+
+class Cash(BaseModel):
+    type: Literal["cash"] = "cash"
+
+
+Payment = Annotated[Card | Cash, Field(discriminator="type")]
+
+
+@dataclass
+class Receipt:
+    payment: Payment | None
+    size: Annotated[Literal[Size.LARGE], "a note"]
+
+
+REFUND = b'{"type":"refunded","order":"o","reason":"r"}'
+LONG = "1.234567890123456789012345678901234567890"
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "wanted"),
+    [
+        (Paid | Refunded, REFUND, Refunded("o", "r")),
+        (Refunded | Paid, REFUND, Refunded("o", "r")),
+        (Refunded | Paid, b'{"order":"o","new":1}', Paid("o")),
+        (Delayed | Paid, b'{"order":"o"}', Paid("o")),
+        (Paid | dict[str, Any], b'{"order":"o"}', Paid("o")),
+        (list[Paid] | list[Refunded], b"[%s]" % REFUND, [Refunded("o", "r")]),
+        (Card | Cash, b'{"type":"cash","total":1}', Cash()),
+        (Payment, b'{"type":"cash"}', Cash()),
+        (Receipt, b'{"payment":{"type":"cash"},"size":"L"}', Receipt(Cash(), Size.LARGE)),
+        (Decimal, b"19.90", Decimal("19.90")),
+        (Item, b'{"size":"L","price":1}', Item(Size.LARGE, Decimal(1))),
+        (dict[str, Decimal], b'{"a":3.14}', {"a": Decimal("3.14")}),
+        (
+            Payment,
+            f'{{"type":"card","total":{LONG},"extra":0.10000000000000001}}'.encode(),
+            Card(total=Decimal(LONG), extra=0.1),
+        ),
+        (Decimal | float, b"1.5", 1.5),
+        (Decimal | str, b'"free"', "free"),
+        (dict, b'{"a":[1.5]}', {"a": [1.5]}),
+        (str, b'"o-7"', "o-7"),
+        (str, b"o-7", "o-7"),
+        (str, b"19.90", "19.90"),
+        (str, b"", ""),
+        (str | None, b"o-7", "o-7"),
+        (str | None, b"null", None),
+    ],
+)
+def test_decodes(kind: object, value: bytes, wanted: object) -> None:
+    assert repr(record(value).decode(kind)) == repr(wanted)
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "reason"),
+    [
+        (Paid | Shipped, b'{"order":"secret"}', "could be Paid or Shipped; give each class a tag"),
+        (Paid | Refunded, b'{"order":"secret","reason":null}', "could be Paid or Refunded"),
+        (Paid | Delayed, b'{"type":"delayed","order":"secret"}', "could be Paid or Delayed"),
+        (list[Paid | Shipped] | None, b'[{"order":"secret"}]', "could be Paid or Shipped"),
+        (Card | Cash, b"{}", "could be Card or Cash"),
+        (Card | Cash, b'{"type":"secret"}', "not a valid Card or Cash"),
+        (Payment, b'{"type":"secret"}', "ValidationError"),
+        (Literal[1], b"true", "must be one of"),
+        (int, b"1.5", "must be int"),
+        (str, b'{"order":"secret"}', "must be str"),
+        (str, b"\xff", "UnicodeDecodeError"),
+        (str, None, "the value is null"),
+    ],
+)
+def test_does_not_guess(kind: object, value: bytes | None, reason: str) -> None:
+    with pytest.raises(pulsemq.Undecodable, match=reason) as raised:
+        record(value).decode(kind)
+    assert "secret" not in str(raised.value)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 
 from pulsemq._tasks import log
 from pulsemq.record import Header, Record, Result
@@ -25,6 +26,13 @@ class Interceptor:
 
     def on_receive(self, record: Record, group: str | None) -> None:
         """Observe a message just before the application receives it."""
+
+    def on_process(self, records: Sequence[Record], group: str) -> AbstractContextManager[object]:
+        """Return a context manager that surrounds the handler of a job or a batch of jobs.
+
+        It runs on the handler's task or thread. If it raises an exception, the jobs fail.
+        """
+        return nullcontext()
 
 
 def notify_received(interceptors: Sequence[Interceptor], record: Record, group: str | None) -> None:

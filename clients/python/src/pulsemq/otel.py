@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 
 from opentelemetry import propagate, trace
-from opentelemetry.context import Context
+from opentelemetry.context import Context, attach, detach
 
 from pulsemq.interceptor import Interceptor
 from pulsemq.record import Header, Record, Result
+
+_LINKS_MAX = 128
 
 
 def context_of(record: Record) -> Context:
@@ -17,7 +20,7 @@ def context_of(record: Record) -> Context:
 
 
 class Tracing(Interceptor):
-    """Records a span for each message sent or received, and propagates it in the headers."""
+    """Records a span for each message sent, received or handled, and propagates the trace."""
 
     def __init__(self, provider: trace.TracerProvider | None = None) -> None:
         self._tracer = trace.get_tracer("pulsemq", tracer_provider=provider)
@@ -44,6 +47,29 @@ class Tracing(Interceptor):
         if group:
             span.set_attribute("messaging.consumer.group.name", group)
         span.end()
+
+    @contextmanager
+    def on_process(self, records: Sequence[Record], group: str) -> Iterator[None]:
+        # A span has one parent, so a batch starts a new trace that links to its jobs.
+        parent = context_of(records[0]) if len(records) == 1 else Context()
+        span = self._start("process", records[0].topic, trace.SpanKind.CONSUMER, parent)
+        span.set_attribute("messaging.consumer.group.name", group)
+        if len(records) == 1:
+            span.set_attribute("messaging.destination.partition.id", str(records[0].partition))
+        else:
+            span.set_attribute("messaging.batch.message_count", len(records))
+            for record in records[:_LINKS_MAX]:
+                span.add_link(trace.get_current_span(context_of(record)).get_span_context())
+        token = attach(trace.set_span_in_context(span, parent))
+        try:
+            yield
+        except Exception as e:
+            span.set_attribute("error.type", type(e).__name__)
+            span.set_status(trace.StatusCode.ERROR)
+            raise
+        finally:
+            detach(token)
+            span.end()
 
     def _start(
         self, operation: str, topic: str, kind: trace.SpanKind, parent: Context | None = None

@@ -6,6 +6,7 @@ import asyncio
 import inspect
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from time import monotonic
 from typing import Any, TypeVar
 
@@ -42,6 +43,8 @@ _TURN_MAX = 0.002
 
 # How many seconds a job waits for a worker that can decode it.
 _UNDECODABLE_SNOOZE = 60
+
+_NO_CONTEXT = nullcontext()
 
 
 class QueueConsumer(Closing):
@@ -254,8 +257,9 @@ class QueueConsumer(Closing):
             task = asyncio.current_task()
             async for taken in loop():
                 try:
-                    if inspect.isawaitable(outcome := handler(taken)):
-                        await outcome
+                    with self._processing(taken):
+                        if inspect.isawaitable(outcome := handler(taken)):
+                            await outcome
                 except (Exception, asyncio.CancelledError) as e:
                     jobs = taken if isinstance(taken, list) else [taken]
                     # A CancelledError can also come from a subtask that the handler awaited.
@@ -273,6 +277,17 @@ class QueueConsumer(Closing):
         finally:
             for worker in workers:
                 worker.cancel()
+
+    def _processing(self, taken: QueueMessage | list[QueueMessage]) -> AbstractContextManager[Any]:
+        """Enter the interceptors' contexts for one call of a handler."""
+        if not (interceptors := self._cluster.settings.interceptors):
+            return _NO_CONTEXT
+        records = [job.record for job in taken] if isinstance(taken, list) else [taken.record]
+        with ExitStack() as stack:
+            for interceptor in interceptors:
+                if hasattr(interceptor, "on_process"):  # it need not be a subclass
+                    stack.enter_context(interceptor.on_process(records, self._group))
+            return stack.pop_all()
 
     async def _fail(self, jobs: list[QueueMessage], error: BaseException) -> None:
         """Nack jobs, unless the group would then skip a job that it cannot decode."""

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import timedelta
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
@@ -72,7 +72,13 @@ class QueueMessage(LazyRecord):
             jobs.append(job)
         return jobs
 
-    def decode(self, kind: type[T] | Serializer[T]) -> T:
+    @overload
+    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+
+    @overload
+    def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class
+
+    def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type.
 
         Raises Undecodable. In a handler, that fails the job. After its final attempt, the job is

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar, overload
 
+from pulsemq._json_types import Mismatch
 from pulsemq.errors import Undecodable
-from pulsemq.serializer import Serializer, serializer_for
+from pulsemq.serializer import Json, Serializer, serializer_for
 
 T = TypeVar("T")
 
@@ -23,17 +24,27 @@ class Record(NamedTuple):
     value: bytes | None
     headers: tuple[Header, ...] = ()
 
-    def decode(self, kind: type[T] | Serializer[T]) -> T:
+    @overload
+    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+
+    @overload
+    def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class
+
+    def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type.
 
         Raises Undecodable. If that exits a consumer group's loop, the message is not committed,
         and the next loop starts with it. Catch the exception inside the loop to skip the message.
         """
         try:
-            return serializer_for(kind).deserialize(self.value or b"")
+            serializer = serializer_for(kind)
+            if self.value is None and type(serializer) is Json:
+                raise Mismatch("the value is null")
+            return serializer.deserialize(self.value or b"")
         except Exception as e:
             where = f"offset {self.offset} of topic {self.topic!r} partition {self.partition}"
-            raise Undecodable(f"cannot decode {where}: {type(e).__name__}") from e
+            reason = e if isinstance(e, Mismatch) else type(e).__name__  # others quote the value
+            raise Undecodable(f"cannot decode {where}: {reason}") from e
 
 
 class Result(NamedTuple):

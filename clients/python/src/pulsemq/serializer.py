@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from datetime import date, datetime, time
+from datetime import date, time
 from decimal import Decimal
 from enum import Enum
-from functools import cache
-from types import NoneType, UnionType
-from typing import Any, Generic, Protocol, TypeVar, Union, get_args, get_origin, get_type_hints
+from typing import Any, Generic, Protocol, TypeVar, cast, get_origin
 from uuid import UUID
 
+from pulsemq._json_types import convert
+
 T = TypeVar("T")
+
+_STRINGS = (str, str | None)
 
 
 class Serializer(Protocol[T]):
@@ -31,8 +33,11 @@ class Json(Generic[T]):
     """A serializer for pydantic models, dataclasses and plain JSON values.
 
     A dataclass may contain other dataclasses, models, lists, dicts with str keys, unions, enums,
-    dates, times, UUIDs and decimals. When decoding, types are checked, unknown fields are ignored,
-    and missing fields take their defaults. Use a pydantic model for anything more.
+    literals, dates, times, UUIDs and decimals. When decoding, types are checked, unknown fields are
+    ignored, and missing fields take their defaults. Use a pydantic model for anything more.
+
+    In a union of classes, a Literal field selects the class. Without one, the class that has the
+    most of the object's fields is used, and an object that fits several equally well is an error.
     """
 
     def __init__(self, kind: type[T] | None = None) -> None:
@@ -45,14 +50,29 @@ class Json(Generic[T]):
 
     def deserialize(self, data: bytes) -> T:
         """Parse JSON and convert it to this serializer's type."""
-        value: T = _from_json(self._kind, json.loads(data), "the value")
-        return value
+        value: Any
+        if self._kind in _STRINGS and _is_plain_text(data):
+            value = data.decode()
+        elif self._kind is Any:
+            value = json.loads(data)
+        else:
+            value = convert(self._kind, json.loads(data, parse_float=Decimal), "the value")
+        return cast(T, value)
+
+
+def _is_plain_text(data: bytes) -> bool:
+    """Return whether a message is a string without JSON's quotes, as Java and C# send it."""
+    try:
+        return isinstance(json.loads(data), int | float)
+    except ValueError:
+        return True
 
 
 def serializer_for(kind: type[T] | Serializer[T]) -> Serializer[T]:
     """Return a serializer as it is, and Json for a type."""
     given: Any = kind
-    return Json(given) if isinstance(given, type) or get_origin(given) else given
+    is_type = isinstance(given, type) or get_origin(given) or hasattr(given, "__value__")
+    return Json(given) if is_type else given
 
 
 def _to_json(value: Any) -> object:
@@ -67,45 +87,3 @@ def _to_json(value: Any) -> object:
     if isinstance(value, UUID | Decimal):
         return str(value)
     raise TypeError(f"{type(value).__name__} cannot be sent as JSON; pass a serializer for it")
-
-
-@cache
-def _fields(kind: Any) -> dict[str, Any]:
-    hints = get_type_hints(kind)
-    return {field.name: hints[field.name] for field in dataclasses.fields(kind) if field.init}
-
-
-def _from_json(kind: Any, value: Any, where: str) -> Any:
-    origin, arguments = get_origin(kind) or kind, get_args(kind)
-    if kind is Any or kind is object:
-        return value
-    if origin in (Union, UnionType):
-        for choice in arguments:
-            try:
-                return _from_json(choice, value, where)
-            except (TypeError, ValueError):
-                continue
-    elif hasattr(kind, "model_validate_json"):
-        return kind.model_validate_json(json.dumps(value))
-    elif isinstance(kind, type) and issubclass(kind, Enum):
-        return kind(value)
-    elif isinstance(kind, type) and dataclasses.is_dataclass(kind):
-        if isinstance(value, dict):
-            given = ((name, hint) for name, hint in _fields(kind).items() if name in value)
-            return kind(**{n: _from_json(hint, value[n], f"field {n!r}") for n, hint in given})
-    elif origin is list:
-        if isinstance(value, list):
-            return [_from_json(arguments[0] if arguments else Any, v, where) for v in value]
-    elif origin is dict and (not arguments or arguments[0] is str):
-        if isinstance(value, dict):
-            inner = arguments[1] if arguments else Any
-            return {key: _from_json(inner, v, where) for key, v in value.items()}
-    elif kind in (datetime, date, time, UUID, Decimal):
-        if isinstance(value, str):
-            return getattr(kind, "fromisoformat", kind)(value)
-    elif kind in (str, int, float, bool, NoneType):
-        if type(value) is kind or (kind is float and type(value) is int):
-            return value
-    else:
-        raise NotImplementedError(f"Json cannot decode {kind}; use a pydantic model")
-    raise TypeError(f"{where} has type {type(value).__name__}; it must be {kind}")

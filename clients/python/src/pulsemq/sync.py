@@ -28,7 +28,7 @@ from pulsemq._row import LazyRecord
 from pulsemq._tasks import spawn
 from pulsemq._threads import relay
 from pulsemq.errors import Closed
-from pulsemq.message import Message, Messages, _encode, _Encoded
+from pulsemq.message import Message, Messages, _encode, _Encoded, _serialize
 from pulsemq.options import (
     Callback,
     ConnectOptions,
@@ -232,20 +232,22 @@ class TypedProducer(_Closing, Generic[T]):
 
     def send(self, value: T, **options: Unpack[SendOptions]) -> Result:
         """Send an object and wait until it is stored."""
-        return self._producer.send(self._topic, self._serializer.serialize(value), **options)
+        data, options = _serialize(self._serializer, value, options)
+        return self._producer.send(self._topic, data, **options)
 
     def submit(self, value: T, **options: Unpack[SendOptions]) -> Future[Result]:
         """Buffer an object for sending and return a Future for its result."""
-        return self._producer.submit(self._topic, self._serializer.serialize(value), **options)
+        data, options = _serialize(self._serializer, value, options)
+        return self._producer.submit(self._topic, data, **options)
 
     def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
         """Send many objects and wait for all of them, as Producer.send_batch does."""
-        encoded = _encode(messages, self._serializer.serialize)
+        encoded = _encode(messages, self._serializer)
         return self._producer._send_encoded(self._topic, encoded)
 
     def submit_batch(self, messages: Iterable[T | Message[T]]) -> Future[list[Result]]:
         """Buffer many objects for sending. If one cannot be serialized, none is sent."""
-        encoded = _encode(messages, self._serializer.serialize)
+        encoded = _encode(messages, self._serializer)
         return self._producer._submit_encoded(self._topic, encoded)
 
     def flush(self) -> int:
@@ -346,7 +348,13 @@ class QueueMessage(_Blocking, LazyRecord):
             wrapper.attempt, wrapper.last = job.attempt, job.last
         return wrappers
 
-    def decode(self, kind: type[T] | Serializer[T]) -> T:
+    @overload
+    def decode(self, kind: type[T] | Serializer[T]) -> T: ...
+
+    @overload
+    def decode(self, kind: object) -> Any: ...  # a union or another type that is not a class
+
+    def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type."""
         return self.record.decode(kind)
 

@@ -137,8 +137,9 @@ class Worker:
         jobs = [job._inner for job in taken] if isinstance(taken, list) else [taken._inner]
         loop, consumer = self._jobs._loop, self._jobs._consumer
         try:
-            if inspect.isawaitable(self._handler(taken)):
-                raise TypeError("the handler returned an awaitable, which a Worker cannot run")
+            with consumer._processing(jobs):
+                if inspect.isawaitable(self._handler(taken)):
+                    raise TypeError("the handler returned an awaitable, which a Worker cannot run")
         except BaseException as e:  # SystemExit would end only this thread
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
             with contextlib.suppress(Closed):
