@@ -1,5 +1,6 @@
 //! The options of a client and of what it makes. Name some, and end with `..Default::default()`.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -56,6 +57,20 @@ pub trait Interceptor: Send + Sync {
 
     /// Observes a message just before the application receives it.
     fn on_receive(&self, _record: &Record, _group: Option<&str>) {}
+
+    /// Returns a scope for the handler of a job or a request to run in.
+    fn on_process(&self, _record: &Record, _group: &str) -> Option<Box<dyn HandlerScope>> {
+        None
+    }
+}
+
+/// State that surrounds one call of a handler, such as a span. It is dropped when the handler ends.
+pub trait HandlerScope: Send + Sync {
+    /// Enters the scope until the returned guard is dropped. It is called for each poll.
+    fn enter(&self) -> Box<dyn Any>;
+
+    /// Records that the handler has failed.
+    fn fail(&self);
 }
 
 /// Declares a structure, its `Default` and the documentation of that in one place.

@@ -1,14 +1,16 @@
 //! OpenTelemetry support. Enable the `otel` feature and add [`Tracing`] to the client's
 //! `interceptors`.
 
+use std::any::Any;
+
 use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
 use opentelemetry::trace::{SpanKind, SpanRef, Status, TraceContextExt, Tracer};
 use opentelemetry::{Context, KeyValue};
 
-use crate::{Header, Interceptor, OnResult, Record};
+use crate::{HandlerScope, Header, Interceptor, OnResult, Record};
 
-/// An interceptor that records a span for each sent or received message. It propagates the trace
-/// context in message headers.
+/// An interceptor that records a span for each sent, received or handled message. It propagates
+/// the trace context in message headers.
 #[derive(Debug)]
 pub struct Tracing<T> {
     tracer: T,
@@ -69,6 +71,38 @@ impl<T: Tracer<Span: Send + Sync + 'static> + Send + Sync> Interceptor for Traci
             span.set_attribute(KeyValue::new("messaging.consumer.group.name", group.to_owned()));
         }
         span.end();
+    }
+
+    fn on_process(&self, record: &Record, group: &str) -> Option<Box<dyn HandlerScope>> {
+        let sent = self.context_of(record);
+        let context = self.start("process", &record.topic, SpanKind::Consumer, &sent);
+        let span = context.span();
+        set_place(&span, record.partition, Some(record.offset));
+        span.set_attribute(KeyValue::new("messaging.consumer.group.name", group.to_owned()));
+        Some(Box::new(Processing(context)))
+    }
+}
+
+/// The context of a running handler.
+struct Processing(Context);
+
+impl HandlerScope for Processing {
+    fn enter(&self) -> Box<dyn Any> {
+        Box::new(self.0.clone().attach())
+    }
+
+    fn fail(&self) {
+        self.0.span().set_attribute(KeyValue::new("error.type", "_OTHER"));
+        self.0.span().set_status(Status::error(""));
+    }
+}
+
+impl Drop for Processing {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.fail();
+        }
+        self.0.span().end();
     }
 }
 

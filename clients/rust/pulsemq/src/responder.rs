@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 
+use crate::queue::Scopes;
 use crate::{Code, Message, Producer, QueueMessage, Record, Result, When};
 
 const ERROR_CHARS_MAX: usize = 1024;
@@ -54,9 +55,11 @@ impl Producer {
             headers: vec![("correlation-id".into(), id)],
             ..Default::default()
         };
+        let scopes = Scopes::of(&request);
+        let work = scopes.call(|| respond(Record::clone(&request)));
         let outcome: Result<Bytes, String> =
-            respond(Record::clone(&request)).await.map(Into::into).map_err(|e| e.to_string());
-        match self.send_reply(reply, outcome).await {
+            scopes.run(work).await.map(Into::into).map_err(|e| e.to_string());
+        match scopes.run(self.send_reply(reply, scopes.report(outcome))).await {
             Err(e) if matches!(e.code(), Code::BATCH_TOO_LARGE | Code::INVALID_PARTITION) => {
                 request.reject(&e.to_string()).await
             }

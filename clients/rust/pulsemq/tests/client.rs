@@ -237,6 +237,36 @@ async fn one_trace_goes_through_send_to_receive() -> Result<()> {
     let failed = span().await;
     assert!(matches!(failed.status, Status::Error { .. }));
     assert_eq!(attributes(&failed).last().unwrap(), "error.type=INVALID_PARTITION");
+
+    // A handler's request and its reply stay in the job's trace.
+    client.admin().create_topic("requests", TOPIC).await?;
+    client.admin().create_topic("replies", TOPIC).await?;
+    let requester = Arc::new(client.requester("replies").await?);
+    let worker = client.queue_consumer("workers", &["t"], Default::default())?;
+    let responder = client.queue_consumer("responders", &["requests"], Default::default())?;
+    let handling = worker.handle(|_| {
+        let requester = requester.clone();
+        async move {
+            requester.request(Message::new("requests", "v"), patience).await.unwrap();
+            Err("no template")
+        }
+    });
+    let checking = async {
+        let request = responder.recv().await.unwrap()?;
+        producer.respond(request, &["replies"], async |_| Ok::<_, Error>("v")).await?;
+        let mut missing = vec!["send requests", "process requests", "send replies", "process t"];
+        while !missing.is_empty() {
+            let ended = span().await;
+            assert_eq!(ended.span_context.trace_id(), trace, "{}", ended.name);
+            assert_eq!(ended.status != Status::Unset, ended.name == "process t");
+            missing.retain(|name| *name != ended.name);
+        }
+        Ok::<_, Error>(())
+    };
+    tokio::select! {
+        ended = handling => panic!("the worker ended: {ended:?}"),
+        checked = checking => checked?,
+    }
     Ok(())
 }
 

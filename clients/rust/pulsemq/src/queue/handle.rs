@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::task::{Id, JoinSet};
 
 use super::message::{REASON_BYTES_MAX, cut};
-use super::{QueueConsumer, QueueMessage};
+use super::{QueueConsumer, QueueMessage, Scopes};
 use crate::protocol::Settlement;
 use crate::{Admin, Code, Deserializer, Error, Record, Result};
 
@@ -89,6 +89,11 @@ impl QueueConsumer {
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: Display,
     {
+        let mut start = move |job: &J| -> Result<_> {
+            let scopes = Scopes::of(job.borrow());
+            let work = scopes.report(scopes.call(|| start(job)))?;
+            Ok(async move { scopes.report(scopes.run(work).await) })
+        };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
         loop {
             let wanted = ended.is_none() && tasks.len() < self.concurrency();

@@ -8,9 +8,11 @@ mod handle;
 mod leases;
 mod leasing;
 mod message;
+mod scopes;
 mod settler;
 mod transaction;
 
 pub use consumer::QueueConsumer;
 pub use message::{QueueMessage, Settling};
+pub use scopes::Scopes;
 pub use transaction::{ReservedJob, hold_jobs};
