@@ -23,7 +23,7 @@ import { TypedProducer } from './produce/typed.js';
 import { QueueConsumer } from './queue/consumer.js';
 import { Requester } from './reply/requester.js';
 import { json } from './serializer.js';
-import { textOf, withTrace } from './thrown.js';
+import { textOf, warn, withTrace } from './thrown.js';
 import { Names } from './transaction/names.js';
 import { Transaction } from './transaction/transaction.js';
 import { retry } from './waiting.js';
@@ -129,7 +129,7 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     metadataAge: 60_000,
     interceptors: [],
     onError: (error: Error) => {
-      process.emitWarning(error instanceof PulseError ? error : withTrace(error));
+      warn(error instanceof PulseError ? error : withTrace(error));
     },
   });
   const { onError } = settings;

@@ -1,5 +1,7 @@
 /** Checking options, which plain JavaScript may get wrong, and filling in what is left out. */
 
+import { types } from 'node:util';
+
 const choices: Record<string, unknown[] | undefined> = {
   compression: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],
   whenFull: ['wait', 'refuse'],
@@ -28,7 +30,7 @@ export function withDefaults<Options extends object, Key extends keyof Options>(
         `${name} is ${String(value)}; it must be an integer from ${least} to 2^31-1`,
       );
     }
-    if (choices[name]?.includes(value) === false && !(value instanceof Date)) {
+    if (choices[name]?.includes(value) === false && !types.isDate(value)) {
       throw new RangeError(
         `${name} is ${String(value)}; it must be one of ${choices[name].join(', ')}`,
       );

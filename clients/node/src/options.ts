@@ -29,6 +29,8 @@ export interface Interceptor {
   onSend?(topic: string, headers: Header[]): ((result: Result | PulseError) => void) | undefined;
   /** Observes a message just before the application receives it. */
   onReceive?(record: ConsumerRecord, group: string | undefined): void;
+  /** Surrounds a job's handler. It must await `next`. If it throws, the job fails. */
+  onProcess?(record: ConsumerRecord, group: string, next: () => Promise<void>): Promise<void>;
 }
 
 export interface ConnectOptions extends Abortable {

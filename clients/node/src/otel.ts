@@ -4,6 +4,7 @@ import * as otel from '@opentelemetry/api';
 
 import type { Interceptor } from './options.js';
 import type { ConsumerRecord, Header, Result } from './records/record.js';
+import { isError } from './thrown.js';
 
 /** Returns the trace context that a message was sent in, to use as a parent for your spans. */
 export function contextOf(record: ConsumerRecord): otel.Context {
@@ -14,8 +15,8 @@ export function contextOf(record: ConsumerRecord): otel.Context {
 }
 
 /**
- * Returns an interceptor that records a span for each message sent or received. The global
- * propagator writes the headers.
+ * Returns an interceptor that records a span for each message sent, received or handled. The
+ * global propagator writes the headers.
  */
 export function tracing(
   provider: otel.TracerProvider = otel.trace.getTracerProvider(),
@@ -41,7 +42,7 @@ export function tracing(
       const span = start('send', topic, otel.SpanKind.PRODUCER, parent);
       otel.propagation.inject(otel.trace.setSpan(parent, span), headers, { set: setHeader });
       return (result) => {
-        if (result instanceof Error) {
+        if (isError(result)) {
           span.setAttribute('error.type', result.code);
           span.setStatus({ code: otel.SpanStatusCode.ERROR, message: result.message });
         } else if (!result.scheduled) setPlace(span, result);
@@ -53,6 +54,21 @@ export function tracing(
       setPlace(span, record);
       if (group) span.setAttribute('messaging.consumer.group.name', group);
       span.end();
+    },
+    async onProcess(record, group, next) {
+      const parent = contextOf(record);
+      const span = start('process', record.topic, otel.SpanKind.CONSUMER, parent);
+      setPlace(span, record);
+      span.setAttribute('messaging.consumer.group.name', group);
+      try {
+        await otel.context.with(otel.trace.setSpan(parent, span), next);
+      } catch (e) {
+        span.setAttribute('error.type', isError(e) ? e.name : '_OTHER');
+        span.setStatus({ code: otel.SpanStatusCode.ERROR });
+        throw e;
+      } finally {
+        span.end();
+      }
     },
   };
 }

@@ -1,6 +1,7 @@
 /** Typed payloads: converting between values and the bytes of a message. */
 
 import { PulseError } from './errors.js';
+import { parse, stringify } from './json.js';
 import type { ConsumerRecord } from './records/record.js';
 
 /** Converts values of one type to and from bytes. */
@@ -12,17 +13,18 @@ export interface Serializer<T> {
 
 /**
  * Returns a JSON serializer. It trusts that messages have the type T unless you pass `validate`,
- * such as a zod schema's `parse`.
+ * such as a zod schema's `parse`. An integer whose digits a number would change becomes a bigint.
+ *
+ * @param options.asStrings The names of fields, at any depth, whose numbers are read as strings
+ * with their exact digits. Use it for amounts of money and 64-bit IDs.
  */
-export function json<T = unknown>(validate = (value: unknown) => value as T): Serializer<T> {
+export function json<T = unknown>(
+  validate = (value: unknown) => value as T,
+  options: { asStrings?: readonly string[] } = {},
+): Serializer<T> {
   return {
-    serialize(value) {
-      const text = JSON.stringify(value) as string | undefined;
-      if (text === undefined || ArrayBuffer.isView(value))
-        throw new TypeError('JSON cannot represent undefined, a function or a buffer');
-      return text;
-    },
-    deserialize: (data) => validate(JSON.parse(data.toString())),
+    serialize: stringify,
+    deserialize: (data) => validate(parse(data.toString(), options.asStrings ?? [])),
   };
 }
 

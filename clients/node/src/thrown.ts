@@ -1,6 +1,10 @@
 /** Describes whatever an application has thrown, which need not be an Error. */
 
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
+
+/** Also recognizes an error from another realm. Under Jest, that includes Node's own errors. */
+export const isError = (thrown: unknown): thrown is Error =>
+  thrown instanceof Error || types.isNativeError(thrown);
 
 /** Like String, which throws for an object without a prototype or with a broken toString. */
 export function textOf(thrown: unknown): string {
@@ -12,11 +16,11 @@ export function textOf(thrown: unknown): string {
 }
 
 export const messageOf = (thrown: unknown): string =>
-  textOf(thrown instanceof Error ? thrown.message : thrown);
+  textOf(isError(thrown) ? thrown.message : thrown);
 
 /** Returns the lines of an error's stack trace, innermost call first. */
 export const framesOf = (thrown: unknown): string[] =>
-  (thrown instanceof Error && textOf(thrown.stack).match(/^ {4}at .*/gm)) || [];
+  (isError(thrown) && textOf(thrown.stack).match(/^ {4}at .*/gm)) || [];
 
 /** Returns a copy of an error that a process warning prints with its stack trace. */
 export function withTrace(error: Error): Error {
@@ -24,4 +28,15 @@ export function withTrace(error: Error): Error {
   const [name, message] = [textOf(error.name), messageOf(error)];
   const detail = framesOf(error).join('\n') || undefined;
   return Object.assign(copy, { name, message, stack: error.stack, detail });
+}
+
+/** Emits an error as a process warning. */
+export function warn(error: Error & { code?: unknown; detail?: string }): void {
+  try {
+    process.emitWarning(error);
+  } catch {
+    // Node rejects an error from another realm, such as Jest's sandbox.
+    const code = typeof error.code === 'string' ? error.code : undefined;
+    process.emitWarning(error.message, { type: error.name, code, detail: error.detail });
+  }
 }

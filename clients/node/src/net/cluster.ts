@@ -1,5 +1,7 @@
 /** Brokers and topics, and which broker a request goes to. */
 
+import { types } from 'node:util';
+
 import { PulseError } from '../errors.js';
 import type { Start } from '../options.js';
 import type { Limits } from '../protocol/hello.js';
@@ -13,6 +15,7 @@ import {
 import { calls } from '../protocol/tables.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { warn } from '../thrown.js';
 import { ignore, retry } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
@@ -79,6 +82,14 @@ export class Cluster {
     } catch (e) {
       this.settings.onError(PulseError.from(e));
     }
+  }
+
+  /** Runs a job's handler inside the interceptors. The first interceptor is the outermost. */
+  process(record: ConsumerRecord, group: string, handler: () => Promise<void>): Promise<void> {
+    return this.settings.interceptors.reduceRight<typeof handler>(
+      (next, each) => each.onProcess?.bind(each, record, group, next) ?? next,
+      handler,
+    )();
   }
 
   /** Gives a connection to the broker that answers first. */
@@ -191,7 +202,7 @@ export class Cluster {
     this.quietUntil[e.code] = performance.now() + 60_000;
     const warning = new PulseError(e.code, '', e);
     warning.message = `${e.message}; retrying topic "${topic}" partition ${partition}`;
-    process.emitWarning(warning); // not onError, which an application may treat as fatal
+    warn(warning); // not onError, which an application may treat as fatal
   }
 
   private learn(place: Place, e: PulseError): void {
@@ -251,10 +262,9 @@ export class Cluster {
   offset(place: Place, at: Start): Promise<bigint> {
     // The end is asked first, so that no record can come between the two answers unseen.
     const end = { ...place, leaderEpoch: -1, kind: OffsetKind.latest, timestampMs: 0n };
-    const wanted =
-      at instanceof Date
-        ? { ...end, kind: OffsetKind.timestamp, timestampMs: BigInt(at.getTime()) }
-        : { ...end, kind: OffsetKind[at] };
+    const wanted = types.isDate(at)
+      ? { ...end, kind: OffsetKind.timestamp, timestampMs: BigInt(at.getTime()) }
+      : { ...end, kind: OffsetKind[at] };
     return this.withLeader('consume', place, async (live) => {
       const { items } = await live.ask(calls.listOffsets, { items: [end, wanted] });
       const { offset } = PulseError.check(items[1]);

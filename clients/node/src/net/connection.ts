@@ -9,6 +9,7 @@ import type { HelloResponse } from '../protocol/hello.js';
 import { readPingRequest } from '../protocol/ping.js';
 import { readFailure } from '../protocol/shared.js';
 import { calls, commands } from '../protocol/tables.js';
+import { isError } from '../thrown.js';
 import { optional } from '../waiting.js';
 import { Malformed, Reader, Writer } from '../wire.js';
 
@@ -222,7 +223,7 @@ export class Connection {
   }
 
   private disconnect(cause: unknown): void {
-    const reason = String(cause instanceof AggregateError ? cause.errors : cause);
+    const reason = String(isError(cause) && 'errors' in cause ? cause.errors : cause);
     this.end(new PulseError('DISCONNECTED', `${this.peer}: ${reason}`, cause));
   }
 

@@ -1,5 +1,7 @@
 /** Preparing a message and choosing its partition, for producers and transactions. */
 
+import { types } from 'node:util';
+
 import { PulseError } from '../errors.js';
 import type { Topic } from '../net/cluster.js';
 import { addAttributes } from '../records/attributes.js';
@@ -10,7 +12,7 @@ import type { Data, Header, SendOptions } from '../records/record.js';
 
 type Prepared = Unsent & { key: Uint8Array | null };
 
-export const copy = (data: Data): Data => (data instanceof Uint8Array ? Buffer.from(data) : data);
+export const copy = (data: Data): Data => (types.isUint8Array(data) ? Buffer.from(data) : data);
 
 /** Copies the options of a message that has to wait, so that the caller can reuse its buffers. */
 export const snapshot = (o: SendOptions): SendOptions => ({

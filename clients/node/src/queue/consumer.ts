@@ -12,6 +12,7 @@ import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
 import { warnOfReadAhead } from '../read-ahead.js';
+import { isError } from '../thrown.js';
 import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
@@ -111,13 +112,16 @@ export class QueueConsumer {
     setMaxListeners(0, signal);
     const pulsemqWork = async (): Promise<void> => {
       for await (const message of this.messages({ signal })) {
-        try {
+        const pulsemqCall = async (): Promise<void> => {
           await handler(message);
+        };
+        try {
+          await this.cluster.process(message.record, this.member.join.group, pulsemqCall);
         } catch (e) {
           if (await this.wouldSkip(message, e))
             message.settle(Settlement.release, this.report, undecodableSnoozeMs);
-          else message.settle(Settlement.nack, this.report, 0, reasonFor(e, pulsemqWork.name));
-          this.report(e instanceof Error ? e : PulseError.from(e));
+          else message.settle(Settlement.nack, this.report, 0, reasonFor(e, pulsemqCall.name));
+          this.report(isError(e) ? e : PulseError.from(e));
         }
       }
     };

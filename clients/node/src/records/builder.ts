@@ -1,5 +1,7 @@
 /** Writing record batches: docs/protocol/record-batch.md. */
 
+import { types } from 'node:util';
+
 import type { InitProducerResponse } from '../protocol/init-producer.js';
 import { attributeNames } from './attributes.js';
 import { layout } from './batch.js';
@@ -25,7 +27,7 @@ function varintBytes(n: number): number {
 }
 
 function lengthOf(data: Data): number {
-  if (data instanceof Uint8Array) return data.length;
+  if (types.isUint8Array(data)) return data.length;
   if (typeof data === 'string') return Buffer.byteLength(data);
   if ((data as unknown) === null) return -1;
   throw new TypeError(

@@ -5,7 +5,7 @@ import type { Producer } from '../produce/producer.js';
 import type { QueueMessage } from '../queue/message.js';
 import { headerOf } from '../records/headers.js';
 import type { ConsumerRecord, Data, Header, SendOptions } from '../records/record.js';
-import { messageOf } from '../thrown.js';
+import { isError, messageOf } from '../thrown.js';
 
 /** Computes the reply to a request. An error that it throws is sent to the requester as text. */
 export type Respond = (request: ConsumerRecord) => Data | Promise<Data>;
@@ -43,7 +43,7 @@ export async function reply(
     try {
       if (!expired()) await producer.send(topic, value, options);
     } catch (e) {
-      if (!failure && (e instanceof TypeError || hasCode(e, 'BATCH_TOO_LARGE')))
+      if (!failure && ((isError(e) && e.name === 'TypeError') || hasCode(e, 'BATCH_TOO_LARGE')))
         await send(null, ['the reply cannot be sent', e]);
       else if (hasCode(e, 'BATCH_TOO_LARGE', 'INVALID_PARTITION')) await request.reject(e.message);
       else if (!expired()) throw e;

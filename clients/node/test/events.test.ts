@@ -1,0 +1,64 @@
+// JSON payloads, and the events that every SDK writes: clients/conformance/events.json.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+
+import { connect, json } from 'pulsemq';
+
+import { startBroker } from './broker.js';
+
+type Written = Record<string, Record<string, { value: string; headers: Record<string, string> }>>;
+
+const written = JSON.parse(readFileSync('../conformance/events.json', 'utf8')) as Written;
+const text = 'Zoë "7"\n😀';
+const events: Record<string, unknown> = {
+  union: { type: 'refunded', order: 'o-7', reason: text },
+  decimal: { total: '12345678901234567.89' },
+  time: { at: new Date('2026-01-02T03:04:05.678Z') },
+  integer: { id: 2n ** 53n + 1n },
+  string: text,
+};
+
+void test('the events of every SDK are read', () => {
+  const serializers: Record<string, ReturnType<typeof json>> = {
+    decimal: json(undefined, { asStrings: ['total'] }),
+    time: json((value) => ({ at: new Date((value as { at: string }).at) })),
+  };
+  for (const [name, bySdk] of Object.entries(written)) {
+    for (const [sdk, { value }] of Object.entries(bySdk)) {
+      const read = (): unknown => (serializers[name] ?? json()).deserialize(Buffer.from(value));
+      if (value === text) assert.throws(read, SyntaxError);
+      else assert.deepEqual(read(), events[name], `${name} from ${sdk}`);
+    }
+  }
+});
+
+void test('events are written as the other SDKs expect', async (t) => {
+  const broker = await startBroker();
+  t.after(broker.stop);
+  await using client = await connect(broker.address);
+  await client.admin.createTopic('events', { partitions: 1 });
+  const consumer = await client.consumer('events');
+  for (const [name, { node }] of Object.entries(written)) {
+    await client.producer('events').send(events[name]);
+    const [record] = await consumer.poll();
+    assert.ok(record);
+    const headers = Object.fromEntries(record.headers.map(([key, v]) => [key, String(v)]));
+    assert.deepEqual({ value: String(record.value), headers }, node);
+  }
+});
+
+void test('only integers that would be rounded become bigints', () => {
+  const value = {
+    numbers: [1, -1.5e-7, 0.1 + 0.2, 2 ** 60, 1e20, 1e300, true, null],
+    large: [-(2n ** 63n), { id: 10n ** 30n }],
+    'a "1" \\': ': 9007199254740993\\',
+    ['__proto__']: { n: 7 },
+  };
+  assert.deepEqual(json().deserialize(Buffer.from(json().serialize(value))), value);
+  assert.throws(() => json().deserialize(Buffer.from('[09007199254740993]')), SyntaxError);
+  const prices = Buffer.from('{"a":{"price":[19.90,2],"n":3}}');
+  assert.deepEqual(json(undefined, { asStrings: ['price'] }).deserialize(prices), {
+    a: { price: ['19.90', '2'], n: 3 },
+  });
+});
