@@ -41,7 +41,7 @@ public record Payloads(Serializer serializer) {
       if (record.value() == null || type == byte[].class) {
         payload = record.value();
       } else if (type == String.class) {
-        payload = record.text();
+        payload = StringPayload.of(record);
       } else {
         payload = serializer.deserialize(record.value(), type);
       }
