@@ -48,7 +48,7 @@ public record Payloads(Serializer serializer) {
       } else if (serializer instanceof PayloadConverter converter) {
         payload = converter.fromRecord(record, type);
       } else if (type == String.class) {
-        payload = record.text();
+        payload = StringPayload.of(record);
       } else {
         payload = serializer.deserialize(record.value(), type);
       }
