@@ -2,7 +2,6 @@ package pulsemq_test
 
 import (
 	"encoding/json"
-	"maps"
 	"os"
 	"testing"
 	"time"
@@ -11,18 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/pulsemqtest"
 )
 
-// writtenEvent is the message that one SDK writes for an event.
-type writtenEvent struct {
-	Value   string
-	Headers map[string]string
-}
-
 func TestEventsOfEverySDK(t *testing.T) {
 	data, err := os.ReadFile("../conformance/events.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var events map[string]map[string]writtenEvent
+	var events map[string]map[string]string
 	if err := json.Unmarshal(data, &events); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +36,7 @@ func TestEventsOfEverySDK(t *testing.T) {
 	} {
 		checkWrittenEvent(t, want, events[name]["go"])
 		for sdk, written := range events[name] {
-			got, err := pulsemq.JSON[event]{}.Deserialize([]byte(written.Value))
+			got, err := pulsemq.JSON[event]{}.Deserialize([]byte(written))
 			if got.At = got.At.UTC(); err != nil || got != want {
 				t.Errorf("%s from %s: got %+v, %v, want %+v", name, sdk, got, err, want)
 			}
@@ -51,25 +44,21 @@ func TestEventsOfEverySDK(t *testing.T) {
 	}
 	checkWrittenEvent(t, text, events["string"]["go"])
 	for sdk, written := range events["string"] {
-		got, err := pulsemq.JSON[string]{}.Deserialize([]byte(written.Value))
-		if plain := written.Value == text; plain != (err != nil) || !plain && got != text {
+		got, err := pulsemq.JSON[string]{}.Deserialize([]byte(written))
+		if plain := written == text; plain != (err != nil) || !plain && got != text {
 			t.Errorf("string from %s: got %q, %v, want the text, or an error if it is not JSON", sdk, got, err)
 		}
 	}
 }
 
-func checkWrittenEvent[T any](t *testing.T, value T, want writtenEvent) {
+func checkWrittenEvent[T any](t *testing.T, value T, want string) {
 	t.Helper()
 	var recorder pulsemqtest.Recorder
 	producer := pulsemq.NewTypedProducer(&recorder, "events", pulsemq.JSON[T]{})
 	if _, err := producer.Send(t.Context(), value); err != nil {
 		t.Fatal(err)
 	}
-	sent, headers := recorder.Messages()[0], map[string]string{}
-	for _, h := range sent.Headers {
-		headers[h.Key] = string(h.Value)
-	}
-	if string(sent.Value) != want.Value || !maps.Equal(headers, want.Headers) {
-		t.Errorf("sent %s with %v, want %+v", sent.Value, headers, want)
+	if sent := recorder.Messages()[0]; string(sent.Value) != want || len(sent.Headers) > 0 {
+		t.Errorf("sent %s with %v, want %s without headers", sent.Value, sent.Headers, want)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -68,17 +67,7 @@ func (p *TypedProducer[T]) SendWith(ctx context.Context, value T, m Message) (Re
 		return Result{}, fmt.Errorf("pulsemq: serialize a message for topic %q: %w", p.topic, err)
 	}
 	m.Topic, m.Value = p.topic, data
-	if _, isJSON := p.serializer.(JSON[T]); isJSON && data[0] == '"' {
-		m.Headers = markJSONString(m.Headers)
-	}
 	return p.sender.Send(ctx, &m)
-}
-
-// markJSONString adds the header that makes Java and C# remove a JSON string's quotes.
-func markJSONString(headers []Header) []Header {
-	const key = "json-type"
-	others := slices.DeleteFunc(slices.Clone(headers), func(h Header) bool { return h.Key == key })
-	return append(others, Header{Key: key, Value: []byte("string")})
 }
 
 // TypedHandler returns a handler for [QueueConsumer.Handle] that deserializes each job first. A job

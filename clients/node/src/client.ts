@@ -98,7 +98,7 @@ export class Client {
    * Closes all producers, consumers and connections. Producers get `timeout` milliseconds to flush.
    * Consumers are closed immediately, and open transactions abort.
    */
-  async close(timeout = 25_000): Promise<void> {
+  async close(timeout = 30_000): Promise<void> {
     const users = [...this.cluster.users];
     await Promise.all(users.map((user) => user.close(user instanceof Producer ? timeout : 0)));
     this.cluster.dialer.close();

@@ -1,4 +1,4 @@
-/** Reads and writes JSON without rounding large integers. */
+/** Reads and writes JSON with large integers and exact decimals. */
 
 import { randomUUID } from 'node:crypto';
 
@@ -21,10 +21,13 @@ export function stringify(value: unknown): string {
   return text;
 }
 
-/** Like JSON.parse, but keeps the digits of large integers and of the fields in `asStrings`. */
-export function parse(text: string, asStrings: readonly string[]): unknown {
+let warned = false;
+
+/** Like JSON.parse, but can keep the digits of unsafe integers and of the fields in `asStrings`. */
+export function parse(text: string, asStrings: readonly string[], bigints: boolean): unknown {
   const rounded: unknown = JSON.parse(text); // the code below relies on valid syntax
-  if (!asStrings.length && !/(?:^|[:,[\s-])\d{16}/.test(text)) return rounded;
+  const checkIntegers = (bigints || !warned) && /(?:^|[:,[\s-])\d{16}/.test(text);
+  if (!asStrings.length && !checkIntegers) return rounded;
 
   // Node 20 does not show a reviver the source text, so each number is replaced by its index.
   const numbers: string[] = [];
@@ -36,7 +39,7 @@ export function parse(text: string, asStrings: readonly string[]): unknown {
   const restore = (value: unknown, field: string): unknown => {
     if (typeof value === 'number') {
       const digits = numbers[value] ?? '';
-      return asStrings.includes(field) ? digits : toNumber(digits);
+      return asStrings.includes(field) ? digits : toNumber(digits, bigints);
     }
     if (Array.isArray(value)) return value.map((item) => restore(item, field));
     if (typeof value !== 'object' || value === null) return value;
@@ -45,8 +48,17 @@ export function parse(text: string, asStrings: readonly string[]): unknown {
   return restore(JSON.parse(indexed), '');
 }
 
-/** Every number that JSON.stringify writes is read as a number again. */
-function toNumber(digits: string): number | bigint {
+function toNumber(digits: string, bigints: boolean): number | bigint {
   const number = Number(digits);
-  return /^-?\d{16,}$/.test(digits) && String(number) !== digits ? BigInt(digits) : number;
+  if (Number.isSafeInteger(number) || !/^-?\d+$/.test(digits)) return number;
+  if (bigints) return BigInt(digits);
+  if (!warned && String(number) !== digits) {
+    warned = true;
+    process.emitWarning(
+      'a large integer in a JSON message was rounded; to keep its digits, decode with ' +
+        'json(undefined, { bigints: true }) or list its field in asStrings',
+      { code: 'PULSEMQ_ROUNDED_INTEGER' },
+    );
+  }
+  return number;
 }

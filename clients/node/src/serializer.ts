@@ -13,18 +13,21 @@ export interface Serializer<T> {
 
 /**
  * Returns a JSON serializer. It trusts that messages have the type T unless you pass `validate`,
- * such as a zod schema's `parse`. An integer whose digits a number would change becomes a bigint.
+ * such as a zod schema's `parse`.
  *
  * @param options.asStrings The names of fields, at any depth, whose numbers are read as strings
  * with their exact digits. Use it for amounts of money and 64-bit IDs.
+ * @param options.bigints Reads every integer beyond `Number.MAX_SAFE_INTEGER` as a bigint. By
+ * default it is a number, and the first one that is rounded causes a process warning.
  */
 export function json<T = unknown>(
   validate = (value: unknown) => value as T,
-  options: { asStrings?: readonly string[] } = {},
+  options: { asStrings?: readonly string[]; bigints?: boolean } = {},
 ): Serializer<T> {
+  const { asStrings = [], bigints = false } = options;
   return {
     serialize: stringify,
-    deserialize: (data) => validate(parse(data.toString(), options.asStrings ?? [])),
+    deserialize: (data) => validate(parse(data.toString(), asStrings, bigints)),
   };
 }
 

@@ -7,7 +7,7 @@ import { connect, json } from 'pulsemq';
 
 import { startBroker } from './broker.js';
 
-type Written = Record<string, Record<string, { value: string; headers: Record<string, string> }>>;
+type Written = Record<string, Record<string, string>>;
 
 const written = JSON.parse(readFileSync('../conformance/events.json', 'utf8')) as Written;
 const text = 'Zoë "7"\n😀';
@@ -22,10 +22,11 @@ const events: Record<string, unknown> = {
 void test('the events of every SDK are read', () => {
   const serializers: Record<string, ReturnType<typeof json>> = {
     decimal: json(undefined, { asStrings: ['total'] }),
+    integer: json(undefined, { bigints: true }),
     time: json((value) => ({ at: new Date((value as { at: string }).at) })),
   };
   for (const [name, bySdk] of Object.entries(written)) {
-    for (const [sdk, { value }] of Object.entries(bySdk)) {
+    for (const [sdk, value] of Object.entries(bySdk)) {
       const read = (): unknown => (serializers[name] ?? json()).deserialize(Buffer.from(value));
       if (value === text) assert.throws(read, SyntaxError);
       else assert.deepEqual(read(), events[name], `${name} from ${sdk}`);
@@ -43,19 +44,35 @@ void test('events are written as the other SDKs expect', async (t) => {
     await client.producer('events').send(events[name]);
     const [record] = await consumer.poll();
     assert.ok(record);
-    const headers = Object.fromEntries(record.headers.map(([key, v]) => [key, String(v)]));
-    assert.deepEqual({ value: String(record.value), headers }, node);
+    assert.equal(String(record.value), node);
+    assert.equal(record.headers.length, 0);
   }
+  await client.producer().send('events', text);
+  assert.equal(String((await consumer.poll())[0]?.value), written.string?.java);
 });
 
-void test('only integers that would be rounded become bigints', () => {
+void test('by default, large integers are numbers, and rounding warns once', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  for (const [value, warnings] of [
+    ['[9007199254740991,100000000000000000000," 9007199254740993",0.12345678901234567891]', 0],
+    ['{"id":9007199254740993}', 1],
+    ['[-9007199254740995]', 1],
+  ] as const) {
+    assert.deepEqual(json().deserialize(Buffer.from(value)), JSON.parse(value));
+    assert.equal(mock.callCount(), warnings);
+  }
+  assert.match(String(mock.calls[0]?.arguments[0]), /bigints: true/);
+});
+
+void test('with bigints, every unsafe integer is a bigint', () => {
+  const exact = json(undefined, { bigints: true });
   const value = {
-    numbers: [1, -1.5e-7, 0.1 + 0.2, 2 ** 60, 1e20, 1e300, true, null],
-    large: [-(2n ** 63n), { id: 10n ** 30n }],
+    numbers: [1, -1.5e-7, 0.1 + 0.2, 2 ** 53 - 1, 1e300, true, null],
+    large: [2n ** 53n, 10n ** 20n, -(2n ** 63n), { id: 10n ** 30n }],
     'a "1" \\': ': 9007199254740993\\',
     ['__proto__']: { n: 7 },
   };
-  assert.deepEqual(json().deserialize(Buffer.from(json().serialize(value))), value);
+  assert.deepEqual(exact.deserialize(Buffer.from(exact.serialize(value))), value);
   assert.throws(() => json().deserialize(Buffer.from('[09007199254740993]')), SyntaxError);
   const prices = Buffer.from('{"a":{"price":[19.90,2],"n":3}}');
   assert.deepEqual(json(undefined, { asStrings: ['price'] }).deserialize(prices), {

@@ -146,3 +146,31 @@ void test('a job is found by its position or ID', async () => {
   assert.equal((await admin.findJob({ topic: 'd', id: 'absent' })).state, 'unknown');
   await assert.rejects(admin.findJob(delayed), /or an id/);
 });
+
+void test('a job that throws out of a stored iterator uses an attempt', async () => {
+  await admin.createTopic('poison', { partitions: 1 });
+  await client.producer().send('poison', 'job');
+  for (const attempt of [1, 2]) {
+    const work = async (): Promise<void> => {
+      await using worker = client.queueConsumer('poison', 'poison');
+      const jobs = worker.messages();
+      for await (const job of jobs) throw new Error(String(job.attempt));
+    };
+    await assert.rejects(work, { message: String(attempt) });
+  }
+});
+
+void test('a polled job uses an attempt at close, even while a loop is running', async () => {
+  await admin.createTopic('mixed', { partitions: 1 });
+  for (const value of ['polled', 'running']) await client.producer().send('mixed', value);
+  const worker = client.queueConsumer('mixed', 'mixed', { prefetch: 2 });
+  await worker.poll();
+  await worker.messages().next();
+  await worker.close(0);
+  await using next = client.queueConsumer('mixed', 'mixed');
+  for await (const job of next.messages()) {
+    if (String(job.record.value) !== 'polled') continue;
+    assert.equal(job.attempt, 2);
+    break;
+  }
+});

@@ -62,7 +62,7 @@ def test_reads_every_sdk(name: str) -> None:
     kind, event = EVENTS[name]
     model: Any = RootModel
     for sdk, written in WRITTEN[name].items():
-        record = pulsemq.Record("events", 0, 0, 0, None, written["value"].encode())
+        record = pulsemq.Record("events", 0, 0, 0, None, written.encode())
         assert record.decode(kind) == event, sdk
         if kind is not str:
             assert record.decode(model[kind]).root == event, sdk
@@ -77,9 +77,15 @@ async def test_writes(shared_broker: Broker, client: pulsemq.Client, topic: str,
         producer = blocking.producer(topic)
         producer.send(event)
         producer.submit(event).result()
-        producer.send_batch([pulsemq.Message(event, headers=written["headers"])])
+        producer.send_batch([pulsemq.Message(event)])
     consumer = client.consumer(topic)
     for _ in range(5):
         record = await anext(consumer)
-        assert record.value == written["value"].encode()
-        assert list(record.headers) == [(k, v.encode()) for k, v in written["headers"].items()]
+        assert record.value == written.encode()
+        assert not record.headers
+
+
+async def test_sends_plain_text_as_java_does(client: pulsemq.Client, topic: str) -> None:
+    await client.producer().send(topic, TEXT)
+    record = await anext(client.consumer(topic))
+    assert record.value == WRITTEN["string"]["java"].encode()

@@ -94,6 +94,19 @@ class Delayed:
     days: int = 1
 
 
+@dataclass
+class Tagged:
+    type: Literal["paid"]
+    order: str
+
+
+@dataclass
+class Other:
+    type: str
+    order: str
+    note: str = ""
+
+
 class Card(BaseModel):
     type: Literal["card"] = "card"
     total: Decimal = Decimal(0)
@@ -124,6 +137,12 @@ LONG = "1.234567890123456789012345678901234567890"
         (Refunded | Paid, REFUND, Refunded("o", "r")),
         (Refunded | Paid, b'{"order":"o","new":1}', Paid("o")),
         (Delayed | Paid, b'{"order":"o"}', Paid("o")),
+        (Paid | Delayed, b'{"order":"o","new":1}', Paid("o")),
+        (Delayed | Paid, b'{"order":"o","new":1}', Paid("o")),
+        (Paid | Delayed, b'{"order":"o","days":2,"new":1}', Delayed("o", 2)),
+        (Tagged | Other, b'{"type":"paid","order":"o","new":1}', Tagged("paid", "o")),
+        (Other | Tagged, b'{"type":"paid","order":"o","note":"n"}', Tagged("paid", "o")),
+        (Tagged | Other, b'{"type":"lost","order":"o"}', Other("lost", "o")),
         (Paid | dict[str, Any], b'{"order":"o"}', Paid("o")),
         (list[Paid] | list[Refunded], b"[%s]" % REFUND, [Refunded("o", "r")]),
         (Card | Cash, b'{"type":"cash","total":1}', Cash()),
@@ -157,7 +176,6 @@ def test_decodes(kind: object, value: bytes, wanted: object) -> None:
     [
         (Paid | Shipped, b'{"order":"secret"}', "could be Paid or Shipped; give each class a tag"),
         (Paid | Refunded, b'{"order":"secret","reason":null}', "could be Paid or Refunded"),
-        (Paid | Delayed, b'{"type":"delayed","order":"secret"}', "could be Paid or Delayed"),
         (list[Paid | Shipped] | None, b'[{"order":"secret"}]', "could be Paid or Shipped"),
         (Card | Cash, b"{}", "could be Card or Cash"),
         (Card | Cash, b'{"type":"secret"}', "not a valid Card or Cash"),

@@ -182,7 +182,7 @@ public sealed class GroupConsumer : IGroupConsumer
     }
 
     /// <summary>
-    /// Closes the consumer, waiting up to 25 seconds. A failed commit is only logged as a warning.
+    /// Closes the consumer, waiting up to 30 seconds. A failed commit is only logged as a warning.
     /// </summary>
     public ValueTask DisposeAsync() => new(Close(Deadline.CloseTimeout));
 

@@ -95,7 +95,7 @@ public sealed class MqClient : IMqClient
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => cluster.Close(Deadline.After(timeout)));
 
-    /// <summary>Closes the client, waiting up to 25 seconds.</summary>
+    /// <summary>Closes the client, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>

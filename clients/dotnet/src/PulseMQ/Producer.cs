@@ -79,7 +79,7 @@ public sealed class Producer : IProducer
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
 
-    /// <summary>Closes the producer, waiting up to 25 seconds.</summary>
+    /// <summary>Closes the producer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>

@@ -118,7 +118,7 @@ public sealed class QueueConsumer : IQueueConsumer
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));
 
     /// <summary>Closes the consumer, waiting up to 25 seconds.</summary>
-    public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
+    public ValueTask DisposeAsync() => new(CloseAsync(Deadline.DrainTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();

@@ -84,7 +84,7 @@ internal static class Payloads
                     new ReadOnlyMemory<byte>(bytes),
                 var bytes when typeof(T) == typeof(ArraySegment<byte>) =>
                     new ArraySegment<byte>(bytes),
-                _ when typeof(T) == typeof(string) => StringOf(record),
+                _ when typeof(T) == typeof(string) => record.Text,
                 var bytes => (object?)serializer.Deserialize<T>(bytes),
             };
             return (T)(value ?? throw new DeserializationException("the value is null"));
@@ -93,25 +93,6 @@ internal static class Payloads
         {
             throw new DeserializationException(
                 $"cannot read the value of {record} as {typeof(T).Name}: {e.Message}", e);
-        }
-    }
-
-    /// <summary>Returns the text, without JSON's quoting if it is marked as JSON.</summary>
-    private static string? StringOf(ConsumerRecord record)
-    {
-        if (record.Value is not [(byte)'"', ..] || record.Header("json-type") != "string")
-        {
-            return record.Text;
-        }
-
-        try
-        {
-            using var json = JsonDocument.Parse(record.Value);
-            return json.RootElement.GetString();
-        }
-        catch (JsonException)
-        {
-            return record.Text; // The header was forwarded from another message.
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 
 namespace PulseMQ.Tests;
@@ -18,32 +19,37 @@ internal static class EventTests
 
     public static void Integers() => Check("integer", new Account((1L << 53) + 1));
 
-    public static void Strings() => Check("string", Text);
-
-    public static void PlainTextKeepsItsQuotes()
+    public static void StringsAreUnchangedUnlessParsed()
     {
-        Assert.Equal("\"a\"", new Written("\"a\"", []).Decode<string>());
-        var forwarded = new Written("\"a\",\"b\"", new() { ["json-type"] = "string" });
-        Assert.Equal(forwarded.Value, forwarded.Decode<string>());
+        var bySdk = Written("string");
+        Assert.Equal(bySdk["dotnet"], Encoding.UTF8.GetString(Json.Encode(Text)!));
+        foreach (var (sdk, written) in bySdk)
+        {
+            var text = Decode<string>(written);
+            Assert.Equal(written, text, sdk);
+            var plain = sdk is "dotnet" or "java";
+            Assert.Equal(Text, plain ? text : JsonSerializer.Deserialize<string>(text)!, sdk);
+        }
     }
 
     private static void Check<T>(string name, T wanted)
     {
-        var file = File.ReadAllBytes("../conformance/events.json");
-        var bySdk = Json.Deserialize<Dictionary<string, Dictionary<string, Written>>>(file)![name];
-        Assert.Equal(bySdk["dotnet"].Value, Encoding.UTF8.GetString(Json.Encode(wanted)!));
+        var bySdk = Written(name);
+        Assert.Equal(bySdk["dotnet"], Encoding.UTF8.GetString(Json.Encode(wanted)!));
         foreach (var (sdk, written) in bySdk)
         {
-            Assert.Equal(wanted, written.Decode<T>(), sdk);
+            Assert.Equal(wanted, Decode<T>(written), sdk);
         }
     }
 
-    private sealed record Written(string Value, Dictionary<string, string> Headers)
+    private static Dictionary<string, string> Written(string name)
     {
-        public T Decode<T>() => Json.Decode<T>(new(
-            new("events", 0), 0, 0, null, Encoding.UTF8.GetBytes(Value),
-            [.. Headers.Select(h => Header.Of(h.Key, h.Value))]));
+        var file = File.ReadAllBytes("../conformance/events.json");
+        return Json.Deserialize<Dictionary<string, Dictionary<string, string>>>(file)![name];
     }
+
+    private static T Decode<T>(string value) =>
+        Json.Decode<T>(new(new("events", 0), 0, 0, null, Encoding.UTF8.GetBytes(value), []));
 
     [JsonPolymorphic(TypeDiscriminatorPropertyName = "type")]
     [JsonDerivedType(typeof(Paid), "paid")]

@@ -293,7 +293,7 @@ export class GroupConsumer extends Reading {
    * group. Do not await it inside the loop. A static member (see the `instance` option) keeps its
    * partitions until its session times out.
    */
-  close(timeout = 25_000): Promise<void> {
+  close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
   }
 

@@ -235,7 +235,7 @@ export class Producer {
   }
 
   /** Stops accepting messages and flushes. Messages left at the timeout fail with CLOSED. */
-  async close(timeout = 25_000): Promise<number> {
+  async close(timeout = 30_000): Promise<number> {
     this.closed = true;
     try {
       return await limited(timeout, (signal) => this.flush({ signal }));

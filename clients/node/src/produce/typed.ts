@@ -1,9 +1,7 @@
 /** Sending objects to one topic. */
 
-import { stringify } from '../json.js';
 import type { Abortable } from '../options.js';
-import { listHeaders } from '../records/headers.js';
-import type { Data, Result, SendOptions } from '../records/record.js';
+import type { Result, SendOptions } from '../records/record.js';
 import type { Serializer } from '../serializer.js';
 import type { Delivery } from './delivery.js';
 import type { Producer } from './producer.js';
@@ -19,20 +17,12 @@ export class TypedProducer<T> {
 
   /** Sends a value and waits until it is stored. */
   async send(value: T, options?: SendOptions): Promise<Result> {
-    return this.producer.send(this.topic, ...this.serialize(value, options));
+    return this.producer.send(this.topic, this.serializer.serialize(value), options);
   }
 
   /** Buffers a value for sending. It waits only for topic metadata and buffer space. */
   async submit(value: T, options?: SendOptions): Promise<Delivery> {
-    return this.producer.submit(this.topic, ...this.serialize(value, options));
-  }
-
-  /** A JSON string gets a header, so that Java and C# remove its quotes. */
-  private serialize(value: T, options?: SendOptions): [Data, SendOptions | undefined] {
-    const data = this.serializer.serialize(value);
-    if (this.serializer.serialize !== stringify || data[0] !== '"') return [data, options];
-    const others = listHeaders(options ?? {}).filter(([name]) => name !== 'json-type');
-    return [data, { ...options, headers: [...others, ['json-type', 'string']] }];
+    return this.producer.submit(this.topic, this.serializer.serialize(value), options);
   }
 
   /** Waits for all pending results and returns the number of failures since the last flush. */

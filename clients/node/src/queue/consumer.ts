@@ -89,12 +89,12 @@ export class QueueConsumer {
    */
   async *messages(options: Abortable = {}): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) {
-      this.leases.running++;
+      this.leases.running.add(message);
       try {
         yield message;
         message.settle(Settlement.ack, this.report);
       } finally {
-        this.leases.running--;
+        this.leases.running.delete(message);
         message.settle(Settlement.nack, this.report, 0, 'the worker exited its loop');
       }
     }

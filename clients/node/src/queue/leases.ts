@@ -24,7 +24,7 @@ export class Leases {
   readonly errors: PulseError[] = []; // to be thrown once each
   readonly arrived = new Condition();
   readonly idle = new Condition();
-  running = 0; // loop bodies and handlers that have a job
+  readonly running = new Set<QueueMessage>(); // the jobs in loop bodies and handlers
   // A new iterator for each job would have to skip all the deleted entries again.
   private oldest = this.ready.values();
   private partitions: LeasedPartition[] = [];
@@ -136,7 +136,7 @@ export class Leases {
     this.partitions = [];
     // The broker releases the jobs that are running or in transit. Any other unsettled job may
     // have thrown the error that is closing the worker, so its attempt must count.
-    const abandoned = partitions.filter((p) => p.held.size && !this.running);
+    const abandoned = partitions.filter((p) => [...p.held.values()].some((m) => !this.running.has(m)));
     const closings = [...this.subscriptions.values()].map((s) =>
       s.close({ release: abandoned.every((p) => p.subscription !== s) }),
     );

@@ -109,12 +109,14 @@ def _fields(kind: Any, *, init_only: bool = True) -> dict[str, Any]:
     return {field.name: _unwrap(hints[field.name]) for field in fields}
 
 
-def _wrong_tags(kind: Any, value: dict[str, Any]) -> set[str]:
-    """Return the Literal fields of a class that have another value in the object."""
+def _tags(kind: Any, value: dict[str, Any], *, matching: bool) -> set[str]:
+    """Return the Literal fields of a class that the object matches, or that it contradicts."""
     return {
         name
         for name, hint in _fields(kind, init_only=False).items()
-        if name in value and get_origin(hint) is Literal and not _literals(hint, value[name])
+        if name in value
+        and get_origin(hint) is Literal
+        and bool(_literals(hint, value[name])) == matching
     }
 
 
@@ -131,7 +133,7 @@ def _convert_union(kind: Any, value: Any, where: str) -> Any:
     fits: dict[Any, Any] = {}
     for member in members:
         is_object = isinstance(value, dict) and dataclasses.is_dataclass(member)
-        if is_object and _wrong_tags(member, value):
+        if is_object and _tags(member, value, matching=False):
             continue
         try:
             fits[member] = convert(member, value, where)
@@ -165,12 +167,28 @@ def _choose(classes: list[Any], fits: dict[Any, Any], value: dict[str, Any], whe
     """Return the class that describes an object better than each other class does."""
     declared = {kind: _fields(kind, init_only=False).keys() for kind in classes}
     known = {kind: declared[kind] & value.keys() for kind in classes}
+    tags = {kind: _tags(kind, value, matching=True) for kind in classes}
 
     def beats(kind: Any, other: Any) -> bool:
-        if other in fits:
-            return known[kind] > known[other] or declared[kind] == value.keys() != declared[other]
-        # An invalid refund must not pass for a payment that has some of its fields.
-        return not known[other] > known[kind] or bool(_wrong_tags(other, value) & known[kind])
+        # A Literal field that only one class declares, such as a currency, only breaks a tie.
+        shared = known[kind] & known[other]
+        if _tags(other, value, matching=False) & shared:
+            return True
+        if tags[kind] & shared > tags[other] & shared:
+            return True
+        if other not in fits:
+            # An invalid refund must not pass for a payment that has some of its fields.
+            return not known[other] > known[kind]
+        if tags[other] & shared > tags[kind] & shared:
+            return False
+        if known[kind] == known[other]:
+            # Prefer the class that needs fewer defaults, but never guess a missing tag.
+            hints = _fields(kind, init_only=False)
+            missing = [get_origin(hints[name]) for name in declared[kind] - known[kind]]
+            return declared[kind] < declared[other] and Literal not in missing
+        if known[kind] > known[other] or known[kind] < known[other]:
+            return known[kind] > known[other]
+        return tags[kind] > tags[other]
 
     for kind in classes:
         if kind in fits and all(beats(kind, other) for other in classes if other is not kind):

@@ -102,7 +102,7 @@ class Loop:
             return False
         return True
 
-    def end(self, timeout: float = 25.0) -> None:
+    def end(self, timeout: float = 30.0) -> None:
         with self._lock:
             if self.ended:
                 return

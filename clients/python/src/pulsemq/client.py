@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
+import sys
 from typing import Any, TypeVar, Unpack, overload
 
 from pulsemq import _address, _failover
@@ -114,12 +115,18 @@ class Client(Closing):
         """Create a worker in a queue group. Each job goes to one of the group's workers."""
         return QueueConsumer(self._cluster, group, topics, **options)
 
-    async def close(self, timeout: float = 25.0) -> None:
+    def _before_close(self, caller: object, raised: BaseException | None) -> None:
+        for user in self._cluster.users:
+            if isinstance(user, QueueConsumer):
+                user._before_close(caller, raised)
+
+    async def close(self, timeout: float = 30.0) -> None:
         """Close all producers, consumers and connections.
 
         Producers get timeout seconds to flush. Consumers are closed immediately. Open transactions
         abort, and those that are committing raise OutcomeUnknown.
         """
+        self._before_close(asyncio.current_task(), sys.exception())
         users = self._cluster.users
         try:
             await asyncio.gather(

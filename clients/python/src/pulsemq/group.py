@@ -213,7 +213,7 @@ class GroupConsumer(Reading):
                     told.add(e.code)
                     self._raise_later(e)
 
-    async def close(self, timeout: float = 25.0) -> None:
+    async def close(self, timeout: float = 30.0) -> None:
         """Commit the processed messages and leave the group.
 
         This waits for the current message to be processed, unless the reading task is the

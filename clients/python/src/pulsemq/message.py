@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic, TypeVar, Unpack
 
 from pulsemq._arguments import to_bytes
 from pulsemq.options import SendOptions
-from pulsemq.serializer import Json, Serializer
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -29,20 +28,9 @@ def _to_value(value: object) -> bytes | None:
     return None if value is None else to_bytes("value", value)
 
 
-def _serialize(
-    serializer: Serializer[Any], value: object, options: SendOptions
-) -> tuple[bytes, SendOptions]:
-    """Serialize a value. A JSON string gets a header, so that Java and C# remove its quotes."""
-    data = serializer.serialize(value)
-    if isinstance(serializer, Json) and data and data[:1] == b'"':
-        given = options.get("headers") or ()
-        pairs = given.items() if isinstance(given, Mapping) else given
-        others = [(name, text) for name, text in pairs if name != "json-type"]
-        options = {**options, "headers": [*others, ("json-type", b"string")]}
-    return data, options
-
-
-def _encode(messages: Iterable[object], serializer: Serializer[Any] | None = None) -> _Encoded:
+def _encode(
+    messages: Iterable[object], serialize: Callable[[Any], bytes] | None = None
+) -> _Encoded:
     """Convert every value to bytes, so that an invalid one is found before anything is sent."""
     if isinstance(messages, str | bytes | bytearray | memoryview | Mapping | None):
         raise TypeError(
@@ -52,12 +40,10 @@ def _encode(messages: Iterable[object], serializer: Serializer[Any] | None = Non
 
     def encode(item: object) -> bytes | Message[bytes | None] | None:
         value = item.value if isinstance(item, Message) else item
-        options: SendOptions = item.options if isinstance(item, Message) else {}
-        if serializer:
-            value, options = _serialize(serializer, value, options)
-        return Message(_to_value(value), **options) if options else _to_value(value)
+        data = _to_value(serialize(value) if serialize else value)
+        return Message(data, **item.options) if isinstance(item, Message) else data
 
-    if serializer:
+    if serialize:
         return [encode(m) for m in messages]
     return [
         m if type(m) is bytes else m.encode() if type(m) is str else encode(m) for m in messages

@@ -403,7 +403,7 @@ class Producer(Closing):
     def _unacknowledged(self) -> int:
         return sum(batch.count for sender in self._senders.values() for batch in sender.batches)
 
-    async def close(self, timeout: float = 25.0) -> int:
+    async def close(self, timeout: float = 30.0) -> int:
         """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""
         self._closed = True
         self._changed.notify()

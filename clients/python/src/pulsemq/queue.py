@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import sys
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
@@ -90,8 +91,8 @@ class QueueConsumer(Closing):
         self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
         self._message_bytes = 1.0  # a moving average
         self._batch_size = 1  # of the latest poll
-        self._running = 0  # async loop bodies and handlers that have a job
-        self._looping: list[int] = []  # the threads that are in a blocking loop
+        self._running: dict[object, list[QueueMessage]] = {}  # by a loop's task or thread ID
+        self._closed_by_exception = False
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -175,7 +176,7 @@ class QueueConsumer(Closing):
         """
         task = asyncio.current_task()
         while message := await self.poll():
-            self._running += 1
+            self._running[task] = [message]
             try:
                 yield message
                 message._settle(Settlement.ACK, self._report)
@@ -183,7 +184,7 @@ class QueueConsumer(Closing):
                 self._abandon([message], task)
                 raise
             finally:
-                self._running -= 1
+                self._running.pop(task, None)
 
     async def batches(self, batch_size: int) -> AsyncIterator[list[QueueMessage]]:
         """Iterate over the batches of poll_batch, and ack each one when the next is requested.
@@ -193,7 +194,7 @@ class QueueConsumer(Closing):
         """
         task = asyncio.current_task()
         while jobs := await self.poll_batch(batch_size):
-            self._running += 1
+            self._running[task] = jobs
             try:
                 yield jobs.copy()  # the application may change its list
                 self._ack(jobs)
@@ -201,7 +202,7 @@ class QueueConsumer(Closing):
                 self._abandon(jobs, task)
                 raise
             finally:
-                self._running -= 1
+                self._running.pop(task, None)
 
     def ack_batch(self, jobs: Iterable[QueueMessage]) -> asyncio.Future[None]:
         """Ack the jobs that you have not settled or passed to a transaction.
@@ -409,9 +410,23 @@ class QueueConsumer(Closing):
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
         A job that is still in a handler or loop at the timeout is released without counting an
-        attempt. For an unsettled job from poll, the attempt counts.
+        attempt. The attempt counts for a job from poll, or if an exception causes the close.
         """
+        self._before_close(asyncio.current_task(), sys.exception())
         await asyncio.shield(self._begin_closing(timeout))
+
+    def _before_close(self, caller: object, raised: BaseException | None) -> None:
+        """Record that the loop of the closing task or thread is no longer running.
+
+        If the application keeps a loop's generator in a variable, the generator is not told that
+        the loop has exited.
+        """
+        jobs = self._running.pop(caller, [])
+        if isinstance(raised, Exception):
+            self._closed_by_exception = True
+            self._abandon(jobs, None)
+        elif isinstance(caller, asyncio.Task) and caller.cancelling():
+            self._abandon(jobs, caller)
 
     def _begin_closing(self, timeout: float, *, release: bool = False) -> asyncio.Task[None]:
         """With release, even jobs from poll are released if they outlast the timeout."""
@@ -440,8 +455,9 @@ class QueueConsumer(Closing):
             self._ticker.cancel()
         # The broker releases the jobs that are running or in transit. Any other unsettled job may
         # have raised the exception that is closing the worker, so its attempt must count.
-        running = self._running or self._looping
-        unfinished = {p.subscription for p in self._partitions if p.held and not running}
+        loops = [] if self._closed_by_exception else list(self._running.values())
+        running = {job for jobs in loops for job in jobs}
+        unfinished = {p.subscription for p in self._partitions if not running.issuperset(p.held)}
         closings = [s.close(release=s not in unfinished) for s in self._subscriptions.values()]
         self._partitions.clear()
         self._subscriptions.clear()

@@ -37,7 +37,8 @@ class Json(Generic[T]):
     ignored, and missing fields take their defaults. Use a pydantic model for anything more.
 
     In a union of classes, a Literal field selects the class. Without one, the class that has the
-    most of the object's fields is used, and an object that fits several equally well is an error.
+    most of the object's fields is used, and then the one that needs fewer defaults. An object that
+    fits several classes equally well is an error.
     """
 
     def __init__(self, kind: type[T] | None = None) -> None:

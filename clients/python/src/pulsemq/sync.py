@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import atexit
 import os
+import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
@@ -28,7 +29,7 @@ from pulsemq._row import LazyRecord
 from pulsemq._tasks import spawn
 from pulsemq._threads import relay
 from pulsemq.errors import Closed
-from pulsemq.message import Message, Messages, _encode, _Encoded, _serialize
+from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import (
     Callback,
     ConnectOptions,
@@ -68,7 +69,7 @@ def _blocking(
 class _Closing(_Blocking):
     """A base class for objects that close at the end of a with block."""
 
-    def close(self, timeout: float = 25.0) -> object:
+    def close(self, timeout: float = 30.0) -> object:
         """Close this object and wait until it is closed. It is safe to call this twice."""
         return None if self._loop.ended else self._loop.wait(lambda: self._inner.close(timeout))
 
@@ -214,7 +215,7 @@ class Producer(_Closing):
 
         return self._loop.wait(send)
 
-    def close(self, timeout: float = 25.0) -> int:
+    def close(self, timeout: float = 30.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         if self._loop.ended:
             return 0
@@ -232,29 +233,27 @@ class TypedProducer(_Closing, Generic[T]):
 
     def send(self, value: T, **options: Unpack[SendOptions]) -> Result:
         """Send an object and wait until it is stored."""
-        data, options = _serialize(self._serializer, value, options)
-        return self._producer.send(self._topic, data, **options)
+        return self._producer.send(self._topic, self._serializer.serialize(value), **options)
 
     def submit(self, value: T, **options: Unpack[SendOptions]) -> Future[Result]:
         """Buffer an object for sending and return a Future for its result."""
-        data, options = _serialize(self._serializer, value, options)
-        return self._producer.submit(self._topic, data, **options)
+        return self._producer.submit(self._topic, self._serializer.serialize(value), **options)
 
     def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
         """Send many objects and wait for all of them, as Producer.send_batch does."""
-        encoded = _encode(messages, self._serializer)
+        encoded = _encode(messages, self._serializer.serialize)
         return self._producer._send_encoded(self._topic, encoded)
 
     def submit_batch(self, messages: Iterable[T | Message[T]]) -> Future[list[Result]]:
         """Buffer many objects for sending. If one cannot be serialized, none is sent."""
-        encoded = _encode(messages, self._serializer)
+        encoded = _encode(messages, self._serializer.serialize)
         return self._producer._submit_encoded(self._topic, encoded)
 
     def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""
         return self._producer.flush()
 
-    def close(self, timeout: float = 25.0) -> int:
+    def close(self, timeout: float = 30.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         return self._producer.close(timeout)
 
@@ -313,7 +312,7 @@ class GroupConsumer(Consumer):
         self._loop.call(self._member.__aiter__)
         return iter(self.__next__, None)  # iter() of this begins no further loop
 
-    def close(self, timeout: float = 25.0) -> None:
+    def close(self, timeout: float = 30.0) -> None:
         """Commit and leave the group. From another thread, wait for the current message first."""
         reader = self._reader
         if not reader or reader is threading.current_thread() or not reader.is_alive():
@@ -365,7 +364,7 @@ class QueueConsumer(_Closing):
     def __init__(self, loop: Loop, consumer: pulsemq.QueueConsumer) -> None:
         super().__init__(loop, consumer)
         self._consumer = consumer
-        self._looping = consumer._looping  # the thread ID of each running loop
+        self._looping: list[int] = []  # the thread ID of each running loop
         self._closers: set[int] = set()  # the threads that called close from their loop
 
     def poll(self, timeout: float | None = None) -> QueueMessage | None:
@@ -402,8 +401,7 @@ class QueueConsumer(_Closing):
         Jobs that you settle yourself keep their outcome. If the loop exits early, the others are
         retried.
         """
-        current: list[pulsemq.QueueMessage] = []
-        with self._in_loop():
+        with self._in_loop() as current:
             try:
                 while jobs := self._loop.wait(partial(self._next_batch, current, batch_size)):
                     yield jobs
@@ -412,8 +410,9 @@ class QueueConsumer(_Closing):
                 raise
 
     def __iter__(self) -> Iterator[QueueMessage]:
-        with self._in_loop():
+        with self._in_loop() as current:
             while message := self.poll():
+                current[:] = [message._inner]
                 how = Settlement.NACK
                 try:
                     yield message
@@ -422,19 +421,25 @@ class QueueConsumer(_Closing):
                     self._loop.post(partial(message._inner._settle, how, self._consumer._report))
 
     @contextmanager
-    def _in_loop(self) -> Iterator[None]:
+    def _in_loop(self) -> Iterator[list[pulsemq.QueueMessage]]:
         """Let close see that this thread is in a loop, and finish that close when the loop ends."""
         thread = threading.get_ident()
         self._looping.append(thread)
+        current: list[pulsemq.QueueMessage] = []
+        self._consumer._running[thread] = current
         try:
-            yield
+            yield current
         finally:
             self._looping.remove(thread)
+            self._consumer._running.pop(thread, None)
         if thread in self._closers:
             super().close()
 
     def __exit__(self, *_: object) -> None:
-        super().close()
+        self._loop.post(
+            partial(self._consumer._before_close, threading.get_ident(), sys.exception())
+        )
+        super().close(25.0)
 
     def close(self, timeout: float = 25.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
@@ -442,6 +447,7 @@ class QueueConsumer(_Closing):
         If this thread is in a loop over the consumer, as a signal handler may be, close returns
         immediately. The loop then ends after its current job or batch, once the consumer is closed.
         """
+        self._loop.post(partial(self._consumer._before_close, None, sys.exception()))
         if threading.get_ident() in self._looping:
             self._closers.add(threading.get_ident())
             self._loop.post(partial(self._consumer._begin_closing, timeout))
@@ -594,8 +600,13 @@ class Client(_Closing):
         made = self._loop.call(lambda: self._client.queue_consumer(group, *topics, **options))
         return QueueConsumer(self._loop, made)
 
-    def close(self, timeout: float = 25.0) -> None:
+    def __exit__(self, *_: object) -> None:
+        self._loop.post(partial(self._client._before_close, threading.get_ident(), sys.exception()))
+        self.close()
+
+    def close(self, timeout: float = 30.0) -> None:
         """Close all producers, consumers and connections. It is safe to call this twice."""
+        self._loop.post(partial(self._client._before_close, None, sys.exception()))
         super().close(timeout)
         self._loop.end(timeout)
         _open.pop(self, None)

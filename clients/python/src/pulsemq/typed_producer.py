@@ -7,7 +7,7 @@ from typing import Generic, TypeVar, Unpack
 
 from pulsemq._tasks import Closing
 from pulsemq.delivery import BatchDelivery, Delivery
-from pulsemq.message import Message, _encode, _serialize
+from pulsemq.message import Message, _encode
 from pulsemq.options import SendOptions
 from pulsemq.producer import Producer
 from pulsemq.record import Result
@@ -28,7 +28,7 @@ class TypedProducer(Closing, Generic[T]):
 
     async def submit(self, value: T, **options: Unpack[SendOptions]) -> Delivery:
         """Buffer an object for sending and return a Delivery to await later."""
-        data, options = _serialize(self._serializer, value, options)
+        data = self._serializer.serialize(value)
         return await self._producer.submit(self._topic, data, **options)
 
     async def send_batch(self, messages: Iterable[T | Message[T]]) -> list[Result]:
@@ -37,13 +37,13 @@ class TypedProducer(Closing, Generic[T]):
 
     async def submit_batch(self, messages: Iterable[T | Message[T]]) -> BatchDelivery:
         """Buffer many objects for sending. If one cannot be serialized, none is sent."""
-        encoded = _encode(messages, self._serializer)
+        encoded = _encode(messages, self._serializer.serialize)
         return await self._producer._submit_encoded(self._topic, encoded)
 
     async def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""
         return await self._producer.flush()
 
-    async def close(self, timeout: float = 25.0) -> int:
+    async def close(self, timeout: float = 30.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
         return await self._producer.close(timeout)

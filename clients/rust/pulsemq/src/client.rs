@@ -134,7 +134,7 @@ impl Client {
         result
     }
 
-    /// Closes the client's producers and consumers within 25 seconds, and then its connections. It
+    /// Closes the client's producers and consumers within 30 seconds, and then its connections. It
     /// does not wait for running jobs; close a consumer first if you need that.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;

@@ -12,12 +12,6 @@ pub type PayloadError = Box<dyn std::error::Error + Send + Sync>;
 pub trait Serializer<T: ?Sized> {
     /// Returns the bytes to send for a value.
     fn serialize(&self, value: &T) -> Result<Vec<u8>, PayloadError>;
-
-    /// Returns whether the format is JSON. A JSON string is sent with a header, so that Java and C#
-    /// remove its quotes.
-    fn writes_json(&self) -> bool {
-        false
-    }
 }
 
 /// Converts bytes to values of type `T`.
@@ -35,10 +29,6 @@ pub struct Json;
 impl<T: serde::Serialize + ?Sized> Serializer<T> for Json {
     fn serialize(&self, value: &T) -> Result<Vec<u8>, PayloadError> {
         Ok(serde_json::to_vec(value)?)
-    }
-
-    fn writes_json(&self) -> bool {
-        true
     }
 }
 
@@ -102,16 +92,12 @@ impl<T: ?Sized, F: Serializer<T>, S: Sender> TypedProducer<T, F, S> {
 
     /// Sends a value with the key, headers and attributes of `rest`, whose topic and value must be
     /// unset.
-    pub async fn send_with(&self, value: &T, mut rest: Message<'_>) -> Result<Stored> {
+    pub async fn send_with(&self, value: &T, rest: Message<'_>) -> Result<Stored> {
         require(
             rest.topic.is_empty() && rest.value.is_none(),
             "a typed producer sets the message's topic and value itself; leave them unset",
         )?;
         let data = self.format.serialize(value).map_err(|e| ErrorKind::Invalid.because(e))?;
-        if self.format.writes_json() && data.starts_with(b"\"") {
-            rest.headers.retain(|(name, _)| name != "json-type");
-            rest = rest.header("json-type", "string");
-        }
         self.sender.send(Message { topic: &self.topic, value: Some(&data), ..rest }).await
     }
 }

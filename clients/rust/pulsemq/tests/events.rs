@@ -10,12 +10,6 @@ use serde::{Deserialize, Serialize};
 
 const TEXT: &str = "Zoë \"7\"\n😀";
 
-#[derive(Deserialize)]
-struct Written {
-    value: String,
-    headers: BTreeMap<String, String>,
-}
-
 #[derive(Debug, Deserialize, PartialEq, Serialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
 enum Event {
@@ -29,19 +23,17 @@ where
     T: Debug + DeserializeOwned + PartialEq + Serialize,
 {
     let file = std::fs::read("../../conformance/events.json").unwrap();
-    let all: BTreeMap<String, BTreeMap<String, Written>> = Json.deserialize(&file).unwrap();
+    let all: BTreeMap<String, BTreeMap<String, String>> = Json.deserialize(&file).unwrap();
     client.admin().create_topic(name, Default::default()).await?;
     client.producer(Default::default())?.typed(name, Json).send(&event).await?;
     let worker = client.queue_consumer(name, &[name], Default::default())?;
     let sent = Record::clone(&worker.recv().await.unwrap().unwrap());
-    let Written { value, headers } = &all[name]["rust"];
-    assert_eq!(sent.value.as_deref(), Some(value.as_bytes()));
-    let headers = headers.iter().map(|(k, v)| (k.clone(), Some(v.clone().into())));
-    assert_eq!(sent.headers, headers.collect::<Vec<Header>>());
+    assert_eq!(sent.value.as_deref(), Some(all[name]["rust"].as_bytes()));
+    assert!(sent.headers.is_empty());
 
     let (mut different, mut failed) = (Vec::new(), Vec::new());
     for (sdk, written) in &all[name] {
-        match Deserializer::<T>::deserialize(&Json, written.value.as_bytes()) {
+        match Deserializer::<T>::deserialize(&Json, written.as_bytes()) {
             Ok(read) if read == event => {}
             Ok(read) => different.push(read),
             Err(_) => failed.push(sdk.as_str()),

@@ -5,7 +5,10 @@ namespace PulseMQ.Network;
 /// <summary>A moment on the monotonic clock. The default one has passed.</summary>
 internal readonly record struct Deadline(TimeSpan At)
 {
-    public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(25);
+    public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>A worker must release its jobs before Kubernetes kills it.</summary>
+    public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(25);
 
     /// <summary>For committing, settling or leaving when the time of a close has run out.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);

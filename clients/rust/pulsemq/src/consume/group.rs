@@ -137,7 +137,7 @@ impl GroupConsumer {
         owned.then_some(()).ok_or_else(lost)
     }
 
-    /// Commits the processed messages and leaves the group, waiting up to 25 seconds. The current
+    /// Commits the processed messages and leaves the group, waiting up to 30 seconds. The current
     /// message is redelivered unless it was committed. A consumer with static membership keeps its
     /// partitions until its session expires.
     pub async fn close(&self) {

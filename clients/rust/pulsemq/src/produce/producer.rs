@@ -233,7 +233,7 @@ impl Producer {
     }
 
     /// Stops accepting messages, flushes, and returns how many failed since the last flush.
-    /// Messages that are still unacknowledged after 25 seconds fail.
+    /// Messages that are still unacknowledged after 30 seconds fail.
     pub async fn close(&self) -> usize {
         self.close_within(CLOSE_TIMEOUT).await
     }

@@ -15,7 +15,7 @@ use super::leases::{Leases, Partition, TICK};
 use super::leasing::{Leasing, Subscriber};
 use super::settler::Settler;
 use crate::error::require;
-use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
+use crate::lifetime::{DRAIN_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::Cluster;
 use crate::protocol::GroupKind;
@@ -114,9 +114,10 @@ impl QueueConsumer {
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
-    /// to 25 seconds, and then releases the running jobs without counting an attempt.
+    /// to 25 seconds, and then releases the jobs of running handlers without counting an attempt.
+    /// For an unsettled job from [`recv`](Self::recv), the attempt counts.
     pub async fn close(&self) {
-        self.close_within(CLOSE_TIMEOUT).await;
+        self.close_within(DRAIN_TIMEOUT).await;
     }
 
     /// Closes the worker like [`close`](Self::close), with a custom timeout.
@@ -157,10 +158,15 @@ impl Shared {
         let told =
             |leases: &Leases| leases.partitions.values().all(|p| !p.settler.state.lock().busy);
         _ = timeout(time_to_close(deadline), self.leases.until(told)).await;
-        let _partitions = std::mem::take(&mut self.leases.lock().partitions);
-        // The broker releases the jobs that are running or in transit. A job that the application
-        // abandoned was nacked when it was dropped.
-        let closings: Vec<_> = subscriptions.iter().filter_map(|s| s.close(true)).collect();
+        let partitions = std::mem::take(&mut self.leases.lock().partitions);
+        let mut closings = Vec::new();
+        for s in &subscriptions {
+            // The broker releases the jobs that are in a handler or in transit. Any other job may
+            // have caused the error that is closing the worker, so its attempt must count.
+            let uses = |p: &&Partition| p.subscription.as_ref().is_some_and(|o| Arc::ptr_eq(o, s));
+            let mut held = partitions.values().filter(uses).flat_map(|p| p.held.values());
+            closings.extend(s.close(held.all(|lease| lease.in_handler)));
+        }
         let limit = Instant::now() + time_to_close(Instant::now());
         for closing in closings {
             _ = timeout_at(limit, closing).await;

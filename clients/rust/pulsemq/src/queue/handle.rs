@@ -90,6 +90,10 @@ impl QueueConsumer {
         E: Display,
     {
         let mut start = move |job: &J| -> Result<_> {
+            let QueueMessage { queue, id, .. } = job.borrow();
+            if let Some(lease) = queue.leases.lock().lease(*id) {
+                lease.in_handler = true;
+            }
             let scopes = Scopes::of(job.borrow());
             let work = scopes.report(scopes.call(|| start(job)))?;
             Ok(async move { scopes.report(scopes.run(work).await) })

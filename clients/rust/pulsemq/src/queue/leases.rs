@@ -46,6 +46,7 @@ pub struct Lease {
     pub length: Duration,
     pub renewed: Instant,
     pub begun: Option<Instant>,
+    pub in_handler: bool,
     extension: Option<oneshot::Receiver<Result<()>>>,
 }
 
@@ -138,7 +139,7 @@ impl Leases {
                         let (begun, extension) = (None, None);
                         p.held.insert(
                             id,
-                            Lease { offset, attempt, last, length, renewed, begun, extension },
+                            Lease { offset, attempt, last, length, renewed, begun, in_handler: false, extension },
                         );
                         self.ready.insert(id, record);
                     }

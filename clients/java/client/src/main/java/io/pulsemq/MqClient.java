@@ -140,7 +140,7 @@ public class MqClient implements AutoCloseable {
     return new Admin(cluster, cluster.settings().requestTimeout());
   }
 
-  /** Closes the client, waiting up to 25 seconds. */
+  /** Closes the client, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);

@@ -21,19 +21,9 @@ import tools.jackson.databind.json.JsonMapper;
 class EventsTest {
   private static final String TEXT = "Zoë \"7\"\n😀";
   private static final Payloads PAYLOADS = new Payloads(Serializer.json());
-  private static final Map<String, Map<String, Written>> WRITTEN =
+  private static final Map<String, Map<String, String>> WRITTEN =
       JsonMapper.shared()
           .readValue(Path.of("../../conformance/events.json"), new TypeReference<>() {});
-
-  record Written(String value, Map<String, String> headers) {
-    <T> T decode(Class<T> type) {
-      List<RecordHeader> list =
-          headers.entrySet().stream().map(h -> RecordHeader.of(h.getKey(), h.getValue())).toList();
-      byte[] bytes = value.getBytes(UTF_8);
-      return PAYLOADS.decode(
-          new ConsumerRecord(new Partition("events", 0), 0, 0, 0, null, bytes, list), type);
-    }
-  }
 
   @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "type")
   sealed interface Event {}
@@ -56,21 +46,28 @@ class EventsTest {
     check("decimal", Invoice.class, new Invoice(new BigDecimal("12345678901234567.89")));
     check("time", Shipment.class, new Shipment(Instant.parse("2026-01-02T03:04:05.678Z")));
     check("integer", Account.class, new Account((1L << 53) + 1));
-    check("string", String.class, TEXT);
   }
 
   @Test
-  void plainTextKeepsItsQuotes() {
-    assertThat(new Written("\"a\"", Map.of()).decode(String.class)).isEqualTo("\"a\"");
-    for (String text : List.of("", "a", "\"", "\"a\",\"b\"", "\"a\\\"", "\"C:\\users\"")) {
-      var forwarded = new Written(text, Map.of("json-type", "string"));
-      assertThat(forwarded.decode(String.class)).isEqualTo(text);
+  void stringsAreUnchangedUnlessParsed() {
+    Map<String, String> bySdk = WRITTEN.get("string");
+    assertThat(PAYLOADS.encode(TEXT)).asString(UTF_8).isEqualTo(bySdk.get("java"));
+    bySdk.values().forEach(value -> assertThat(decode(value, String.class)).isEqualTo(value));
+    for (String sdk : List.of("go", "python", "node", "rust")) {
+      String text = decode(bySdk.get(sdk), String.class);
+      assertThat(JsonMapper.shared().readValue(text, String.class)).as(sdk).isEqualTo(TEXT);
     }
   }
 
   private static <T> void check(String name, Class<T> type, T event) {
-    Map<String, Written> bySdk = WRITTEN.get(name);
-    assertThat(PAYLOADS.encode(event)).asString(UTF_8).isEqualTo(bySdk.get("java").value());
-    bySdk.forEach((sdk, written) -> assertThat(written.decode(type)).as(sdk).isEqualTo(event));
+    Map<String, String> bySdk = WRITTEN.get(name);
+    assertThat(PAYLOADS.encode(event)).asString(UTF_8).isEqualTo(bySdk.get("java"));
+    bySdk.forEach((sdk, value) -> assertThat(decode(value, type)).as(sdk).isEqualTo(event));
+  }
+
+  private static <T> T decode(String value, Class<T> type) {
+    byte[] bytes = value.getBytes(UTF_8);
+    return PAYLOADS.decode(
+        new ConsumerRecord(new Partition("events", 0), 0, 0, 0, null, bytes, List.of()), type);
   }
 }

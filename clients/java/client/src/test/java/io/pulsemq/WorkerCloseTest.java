@@ -37,12 +37,13 @@ class WorkerCloseTest {
     return client.queueConsumer(topic, topic).poll(1, Duration.ofMinutes(2)).get(0).attempt();
   }
 
+  /** This is what a shutdown hook does when a job throws and its thread calls System.exit. */
   @Test
-  void theJobOfARunningLoopIsReleased() {
+  void aJobThatEndsTheLoopOfALiveThreadUsesAnAttempt() {
     worker.iterator().next();
     CompletableFuture.runAsync(() -> worker.close(Duration.ZERO), task -> new Thread(task).start())
         .join();
-    assertThat(nextAttempt()).isOne();
+    assertThat(nextAttempt()).isEqualTo(2);
   }
 
   /** This is what try-with-resources does when a job throws. */

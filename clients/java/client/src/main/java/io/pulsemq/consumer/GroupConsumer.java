@@ -201,7 +201,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     return fetcher.lag();
   }
 
-  /** Closes the consumer, waiting up to 25 seconds. */
+  /** Closes the consumer, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);

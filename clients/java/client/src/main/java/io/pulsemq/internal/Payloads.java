@@ -48,7 +48,7 @@ public record Payloads(Serializer serializer) {
       } else if (serializer instanceof PayloadConverter converter) {
         payload = converter.fromRecord(record, type);
       } else if (type == String.class) {
-        payload = StringPayload.of(record);
+        payload = record.text();
       } else {
         payload = serializer.deserialize(record.value(), type);
       }

@@ -148,7 +148,7 @@ public class Producer implements AutoCloseable {
     return buffer.bytes();
   }
 
-  /** Closes the producer, waiting up to 25 seconds. */
+  /** Closes the producer, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);

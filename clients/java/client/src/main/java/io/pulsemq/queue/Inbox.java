@@ -272,14 +272,8 @@ final class Inbox {
    * Returns whether a job is unsettled and not known to be running. That job may have thrown the
    * exception that is closing the worker, so its attempt must count.
    */
-  boolean hasAbandonedJobs(boolean waitedForLoops) {
-    return !settings.releaseOnClose()
-        && !working.stream().allMatch(job -> job.inHandler || waitedForLoops && isInOtherLoop(job));
-  }
-
-  private static boolean isInOtherLoop(QueueMessage job) {
-    Thread holder = job.holder;
-    return job.inLoop && holder != null && holder != Thread.currentThread() && holder.isAlive();
+  boolean hasAbandonedJobs() {
+    return !settings.releaseOnClose() && !working.stream().allMatch(job -> job.inHandler);
   }
 
   boolean isWithAnotherThread() {

@@ -95,7 +95,6 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           atHand.forEach(message -> member.inbox.finish(message, null));
           atHand.clear();
           atHand.addAll(poll(max, timeout));
-          atHand.forEach(message -> message.inLoop = true);
           return atHand;
         });
   }
@@ -180,15 +179,15 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   /** Closes the consumer, waiting up to 25 seconds. */
   @Override
   public void close() {
-    close(Deadline.CLOSE_TIMEOUT);
+    close(Deadline.DRAIN_TIMEOUT);
   }
 
   /**
    * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
    * group. An interrupt does not shorten the wait.
    *
-   * <p>A job that is still in a handler or in another thread's loop at the timeout is released
-   * without counting an attempt. For jobs from {@link #poll}, see {@link Builder#releaseOnClose}.
+   * <p>A job that is still in a handler at the timeout is released without counting an attempt. For
+   * jobs from a loop or {@link #poll}, see {@link Builder#releaseOnClose}.
    */
   public void close(Duration timeout) {
     close(Deadline.after(timeout), true);
@@ -284,9 +283,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     }
 
     /**
-     * Sets whether closing releases the unsettled jobs from {@link QueueConsumer#poll} without
-     * counting an attempt. The default is false. If you enable this, nack every job that fails, or
-     * a job that makes your program exit is never dead-lettered.
+     * Sets whether closing releases the unsettled jobs from a loop or {@link QueueConsumer#poll}
+     * without counting an attempt. The default is false. If you enable this, nack every job that
+     * fails, or a job that makes your program exit is never dead-lettered.
      */
     public Builder releaseOnClose(boolean release) {
       releaseOnClose = release;

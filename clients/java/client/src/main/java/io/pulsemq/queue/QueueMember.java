@@ -360,7 +360,7 @@ final class QueueMember implements Membership.Listener {
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
       // The broker releases the jobs that are still running or in transit.
-      boolean release = !inbox.hasAbandonedJobs(waitForApplication);
+      boolean release = !inbox.hasAbandonedJobs();
       for (LeaseSubscription each : subscriptions) {
         unsubscribed = CompletableFuture.allOf(unsubscribed, each.close(release));
       }

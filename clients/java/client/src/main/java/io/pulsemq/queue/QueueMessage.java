@@ -33,9 +33,8 @@ public class QueueMessage {
   private final ConsumerRecord record;
   private final LeasedRange range;
 
-  // Whether the job was passed to a handler, and whether an iterator returned it.
+  // Whether the job was passed to a handler. An iterator never learns that its loop has thrown.
   volatile boolean inHandler;
-  volatile boolean inLoop;
 
   // Guarded by the inbox's monitor.
   Duration lease;

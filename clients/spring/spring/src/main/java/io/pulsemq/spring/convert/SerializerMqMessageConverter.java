@@ -3,7 +3,6 @@ package io.pulsemq.spring.convert;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.consumer.ConsumerRecord;
-import io.pulsemq.internal.StringPayload;
 import io.pulsemq.serialization.DeserializationException;
 import io.pulsemq.serialization.Serializer;
 import java.lang.reflect.Type;
@@ -42,7 +41,7 @@ public class SerializerMqMessageConverter implements MqMessageConverter {
       return record.value();
     }
     if (type == String.class) {
-      return StringPayload.of(record);
+      return record.text();
     }
     try {
       return serializer.deserialize(record.value(), type);
