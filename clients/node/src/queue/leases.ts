@@ -136,7 +136,9 @@ export class Leases {
     this.partitions = [];
     // The broker releases the jobs that are running or in transit. Any other unsettled job may
     // have thrown the error that is closing the worker, so its attempt must count.
-    const abandoned = partitions.filter((p) => [...p.held.values()].some((m) => !this.running.has(m)));
+    const abandoned = partitions.filter((p) =>
+      [...p.held.values()].some((m) => !this.running.has(m)),
+    );
     const closings = [...this.subscriptions.values()].map((s) =>
       s.close({ release: abandoned.every((p) => p.subscription !== s) }),
     );

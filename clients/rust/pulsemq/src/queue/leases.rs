@@ -139,7 +139,16 @@ impl Leases {
                         let (begun, extension) = (None, None);
                         p.held.insert(
                             id,
-                            Lease { offset, attempt, last, length, renewed, begun, in_handler: false, extension },
+                            Lease {
+                                offset,
+                                attempt,
+                                last,
+                                length,
+                                renewed,
+                                begun,
+                                in_handler: false,
+                                extension,
+                            },
                         );
                         self.ready.insert(id, record);
                     }
