@@ -30,8 +30,8 @@ type LeaseRequest struct {
 	// unprocessed. (Tag 0; omitted if 0.)
 	Workers uint32
 	// With `close`, release the records that are still leased, including those in transit, so that their attempts do
-	// not count. Set it in a graceful shutdown, but only if the application has settled every record that it started
-	// to process. A 0.2 broker ignores it. (Tag 1; omitted if 0.)
+	// not count. Set it in a graceful shutdown, but only if every record that the application started is settled or
+	// still running. A 0.2 broker ignores it. (Tag 1; omitted if 0.)
 	Release bool
 }
 

@@ -12,8 +12,8 @@ const (
 	TopicConfigFlushBytes = "flush.bytes"
 	// Records older than this may be deleted. With unlimited, they never expire.
 	TopicConfigRetentionMs = "retention.ms"
-	// A partition's oldest segments are deleted while its records exceed this size, or while its records and group
-	// state together exceed twice this size. May be unlimited.
+	// A partition's oldest segments are deleted while its records exceed this size, or (sparing unfinished jobs)
+	// while they and group state exceed twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
 	// Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes
 	// does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.

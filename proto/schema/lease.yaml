@@ -31,7 +31,7 @@ request:
     - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be empty.'}
   tagged:
     - {tag: 0, name: workers, type: u32, doc: 'How many records the member can process at once, or 0 if unspecified. Applies to the added partitions. Regardless of credit, each partition leases the member at most this many records that are on their final attempt. Such records therefore never wait in a prefetch buffer, where a crash would dead-letter them unprocessed.'}
-    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, but only if the application has settled every record that it started to process. A 0.2 broker ignores it.'}
+    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, but only if every record that the application started is settled or still running. A 0.2 broker ignores it.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:

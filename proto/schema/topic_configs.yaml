@@ -3,7 +3,7 @@ topic_configs:
   - {key: flush.ms, kind: duration, doc: 'With durability batch, the maximum time between a write and its fsync.'}
   - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
-  - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its records and group state together exceed twice this size. May be unlimited.'}
+  - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or (sparing unfinished jobs) while they and group state exceed twice this size. May be unlimited.'}
   - {key: retention.unfinished, kind: choice, values: [keep, delete, reject-producers], doc: 'Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
