@@ -86,10 +86,11 @@ public class Transaction {
 
   /**
    * Adds an object to the transaction, using the client's serializer. Strings, byte arrays and byte
-   * buffers are not serialized.
+   * buffers are not serialized. With Spring Boot, the converter bean gets objects and strings.
    */
   public void send(String topic, @Nullable Object payload) {
-    perform(() -> add(ProducerRecord.of(topic, cluster.settings().payloads().encode(payload))));
+    var payloads = cluster.settings().payloads();
+    perform(() -> add(ProducerRecord.of(topic, payloads.encodeInTransaction(payload))));
   }
 
   /**

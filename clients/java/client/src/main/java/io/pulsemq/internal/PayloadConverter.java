@@ -1,12 +1,9 @@
 package io.pulsemq.internal;
 
-import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.serialization.Serializer;
-import java.lang.reflect.Type;
-import org.jspecify.annotations.Nullable;
 
-/** A framework's serializer, which also converts strings and can read a message's headers. */
+/** A framework's serializer, which has its own format for the messages of a transaction. */
 public interface PayloadConverter extends Serializer {
-  /** Reads the value of a message, which is not null. */
-  @Nullable Object fromRecord(ConsumerRecord record, Type type);
+  /** Returns the message value for an object or a string that a transaction sends. */
+  byte[] convert(Object payload);
 }

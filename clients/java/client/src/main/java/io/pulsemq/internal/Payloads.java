@@ -8,22 +8,33 @@ import io.pulsemq.serialization.DeserializationException;
 import io.pulsemq.serialization.Serializer;
 import java.lang.invoke.MethodType;
 import java.nio.ByteBuffer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Passes bytes and strings through, and gives every other type to the serializer. A {@link
- * PayloadConverter} gets strings too.
- */
+/** Passes bytes and strings through, and gives every other type to the serializer. */
 public record Payloads(Serializer serializer) {
   /** Returns the message value for a payload. */
   public byte @Nullable [] encode(@Nullable Object payload) {
+    return encodeWith(serializer::serialize, payload);
+  }
+
+  /** Works like {@link #encode}, but a {@link PayloadConverter} gets objects and strings. */
+  public byte @Nullable [] encodeInTransaction(@Nullable Object payload) {
+    if (!(serializer instanceof PayloadConverter converter)) {
+      return encode(payload);
+    }
+    return payload instanceof CharSequence text
+        ? converter.convert(text.toString())
+        : encodeWith(converter::convert, payload);
+  }
+
+  private static byte @Nullable [] encodeWith(
+      Function<Object, byte[]> encoder, @Nullable Object payload) {
     if (payload == null || payload instanceof byte[]) {
       return (byte[]) payload;
     }
     if (payload instanceof CharSequence text) {
-      return serializer instanceof PayloadConverter
-          ? serializer.serialize(text.toString())
-          : text.toString().getBytes(UTF_8);
+      return text.toString().getBytes(UTF_8);
     }
     if (payload instanceof ByteBuffer buffer) {
       byte[] bytes = new byte[buffer.remaining()];
@@ -36,7 +47,7 @@ public record Payloads(Serializer serializer) {
               + payload.getClass().getSimpleName()
               + " cannot be a payload: pass its value, or call send(ProducerRecord)");
     }
-    return serializer.serialize(payload);
+    return encoder.apply(payload);
   }
 
   /** Reads a message's value, which must not be null. */
@@ -45,8 +56,6 @@ public record Payloads(Serializer serializer) {
     try {
       if (record.value() == null || type == byte[].class) {
         payload = record.value();
-      } else if (serializer instanceof PayloadConverter converter) {
-        payload = converter.fromRecord(record, type);
       } else if (type == String.class) {
         payload = StringPayload.of(record);
       } else {

@@ -8,6 +8,7 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.protocol.Code;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -94,10 +95,11 @@ public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
   private void retry(MqException first) {
     Backoff backoff = Backoff.reconnect();
     MqException last = first;
+    Set<Object> done = new HashSet<>();
     while (retrying != null && last.kind() != MqException.Kind.CLOSED) {
       try {
         Deadline.after(backoff.next(last)).sleep();
-        initialize();
+        new Pass(done).run();
         LOG.info("the declared topics " + topics.keySet() + " are ready");
         return;
       } catch (MqException e) {
@@ -122,12 +124,7 @@ public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
   /** Creates the declared topics and queues that do not exist yet, and configures the queues. */
   public void initialize() {
     if (!topics.isEmpty()) {
-      Set<String> existing = new HashSet<>(admin.topics());
-      Set<String> done = new HashSet<>();
-      // Queues come first, because another topic may use one of their dead-letter topics.
-      queues.forEach(queue -> declare(queue.topic().name(), existing, done));
-      topics.keySet().forEach(name -> declare(name, existing, done));
-      admin.declarations().pendingTopics().removeAll(topics.keySet());
+      new Pass(new HashSet<>()).run();
     }
   }
 
@@ -138,36 +135,91 @@ public class MqAdmin implements SmartInitializingSingleton, DisposableBean {
     }
   }
 
-  private void declare(@Nullable String name, Set<String> existing, Set<String> done) {
-    NewTopic topic = topics.get(name);
-    if (topic == null || !done.add(topic.name())) {
-      return;
-    }
-    // A dead-letter topic has to exist before a topic names it.
-    declare(topic.settings().get(DEAD_LETTER_TOPIC), existing, done);
-    List<NewQueue> ofTopic = queues.stream().filter(q -> q.topic().name().equals(name)).toList();
-    for (NewQueue queue : ofTopic) {
-      declare(name + ".dead", existing, done);
-      declare(queue.settings().get(DEAD_LETTER_TOPIC), existing, done);
-      try {
-        admin.declareQueue(new NewQueue(topic, queue.group(), queue.settings()));
-      } catch (MqException e) {
-        throw new MqException("cannot declare queue group '" + queue.group() + "'", e);
-      }
-    }
-    if (ofTopic.isEmpty() && existing.contains(name)) {
-      warnIfDifferent(name);
-    } else if (ofTopic.isEmpty()) {
-      create(topic);
-    }
-  }
-
   private void create(NewTopic topic) {
     try {
       admin.createTopic(topic);
     } catch (MqException e) {
       if (e.code() != Code.TOPIC_EXISTS) {
         throw new MqException("cannot create topic '" + topic.name() + "'", e);
+      }
+    }
+  }
+
+  /** One attempt at all declarations. A rejected one blocks only those that depend on it. */
+  private final class Pass {
+    private final Set<String> existing = new HashSet<>(admin.topics());
+    private final Set<String> visited = new HashSet<>();
+    private final Set<String> failed = new HashSet<>();
+    private final List<MqException> rejections = new ArrayList<>();
+
+    /** The declarations that succeeded. Repeating one would undo an operator's changes. */
+    private final Set<Object> done;
+
+    Pass(Set<Object> done) {
+      this.done = done;
+    }
+
+    void run() {
+      // Queues come first, because another topic may use one of their dead-letter topics.
+      queues.forEach(queue -> declare(queue.topic().name()));
+      topics.keySet().forEach(this::declare);
+      if (!rejections.isEmpty()) {
+        throw rejections.get(0);
+      }
+    }
+
+    /** Returns false if the topic or one of its queues could not be declared. */
+    private boolean declare(@Nullable String name) {
+      NewTopic topic = topics.get(name);
+      if (topic != null && visited.add(name)) {
+        // A dead-letter topic has to exist before a topic names it.
+        if (declare(topic.settings().get(DEAD_LETTER_TOPIC)) && declareWithQueues(topic)) {
+          admin.declarations().pendingTopics().remove(name);
+        } else {
+          failed.add(name);
+        }
+      }
+      return !failed.contains(name);
+    }
+
+    private boolean declareWithQueues(NewTopic topic) {
+      String name = topic.name();
+      List<NewQueue> ofTopic = queues.stream().filter(q -> q.topic().name().equals(name)).toList();
+      if (ofTopic.isEmpty()) {
+        return once(
+            topic, existing.contains(name) ? () -> warnIfDifferent(name) : () -> create(topic));
+      }
+      boolean all = true;
+      for (NewQueue queue : ofTopic) {
+        all &=
+            declare(name + ".dead")
+                && declare(queue.settings().get(DEAD_LETTER_TOPIC))
+                && once(queue, () -> declareQueue(topic, queue));
+      }
+      return all;
+    }
+
+    private void declareQueue(NewTopic topic, NewQueue queue) {
+      try {
+        admin.declareQueue(new NewQueue(topic, queue.group(), queue.settings()));
+      } catch (MqException e) {
+        throw new MqException("cannot declare queue group '" + queue.group() + "'", e);
+      }
+    }
+
+    private boolean once(Object declaration, Runnable step) {
+      try {
+        if (!done.contains(declaration)) {
+          step.run();
+          done.add(declaration);
+        }
+        return true;
+      } catch (MqException e) {
+        if (failFast || e.retriable() || Thread.currentThread().isInterrupted()) {
+          throw e;
+        }
+        rejections.add(e);
+        return false;
       }
     }
   }

@@ -139,7 +139,7 @@ public class MqTemplate {
 
   private ProducerRecord convert(String topic, @Nullable Object payload) {
     if (payload instanceof Message<?> message) {
-      return OutboundHeaders.apply(message.getHeaders(), toRecord(topic, message.getPayload()));
+      return OutboundHeaders.apply(message, toRecord(topic, message.getPayload()));
     }
     if (payload instanceof ProducerRecord record) {
       Assert.isTrue(

@@ -3,6 +3,7 @@ package io.pulsemq.spring;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.convert.ReceivedTypes;
 import io.pulsemq.spring.convert.TypeNames;
 import java.time.Duration;
 import java.time.Instant;
@@ -31,11 +32,14 @@ final class OutboundHeaders {
 
   private OutboundHeaders() {}
 
-  static ProducerRecord apply(MessageHeaders headers, ProducerRecord record) {
+  static ProducerRecord apply(Message<?> message, ProducerRecord record) {
+    MessageHeaders headers = message.getHeaders();
     requireAtMostOne(headers, MqHeaders.DELAY, MqHeaders.DELIVER_AT, "mq-delay", "mq-deliver-at");
     requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT, "mq-expires-at");
     for (String name : headers.keySet()) {
-      if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
+      if (!NOT_SENT.contains(name)
+          && !isForwarded(headers, name)
+          && !ReceivedTypes.isStale(name, headers.get(name), message.getPayload())) {
         record = apply(name, headers.get(name), record);
       }
     }

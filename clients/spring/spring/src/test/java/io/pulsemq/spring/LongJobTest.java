@@ -3,12 +3,14 @@ package io.pulsemq.spring;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.pulsemq.spring.listener.MqListenerContainer;
+import io.pulsemq.spring.listener.MqListenerRegistry;
 import java.lang.management.ManagementFactory;
 import java.lang.management.ThreadInfo;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -18,6 +20,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 
@@ -26,7 +29,7 @@ class LongJobTest extends BrokerFixture {
   private static final long QUIET_MILLIS = 300;
 
   private final Semaphore gate = new Semaphore(0);
-  private final ThreadPoolExecutor executor =
+  private ThreadPoolExecutor executor =
       new ThreadPoolExecutor(2, 2, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>());
 
   @EnableAsync
@@ -50,6 +53,28 @@ class LongJobTest extends BrokerFixture {
     }
   }
 
+  class Throwing {
+    @Async
+    @MqListener(topic = "${t}", queue = true)
+    public void on(@Header(MqHeaders.DELIVERY_ATTEMPT) int attempt, Acknowledgment ack) {
+      seen.add(attempt);
+      switch (attempt) {
+        case 1 -> throw new IllegalStateException("declined");
+        case 2 -> throw new NoClassDefFoundError("Missing");
+        default -> ack.acknowledge();
+      }
+    }
+  }
+
+  class Stopping {
+    @Async
+    @MqListener(topic = "${t}", queue = true)
+    public void on(Acknowledgment ack) {
+      context.getBean(MqListenerRegistry.class).getListenerContainer("bean.on").stop();
+      ack.acknowledge();
+    }
+  }
+
   @AfterEach
   void stopExecutor() {
     gate.release(10_000);
@@ -63,9 +88,13 @@ class LongJobTest extends BrokerFixture {
   }
 
   private MqListenerContainer listenAsync(boolean queue) {
+    return listenOnExecutor(queue ? new AsyncJobs() : new AsyncRecords());
+  }
+
+  private MqListenerContainer listenOnExecutor(Object bean) {
     context.register(AsyncEnabled.class);
     context.getBeanFactory().registerSingleton("taskExecutor", executor);
-    return listen(queue ? new AsyncJobs() : new AsyncRecords());
+    return listen(bean);
   }
 
   private int nextAttempt() {
@@ -88,20 +117,72 @@ class LongJobTest extends BrokerFixture {
   }
 
   @Test
-  void oneJobWaitsInABusyExecutorAndIsReleasedAtAStop() throws InterruptedException {
+  void anAsyncJobThatThrowsIsRetried() {
+    send("a");
+    MqListenerContainer container = listenOnExecutor(new Throwing());
+    assertThat(take(3)).containsExactly(1, 2, 3);
+    assertThat(container.getRetries()).isEqualTo(2);
+  }
+
+  @Test
+  void anAsyncListenerCanStopItsContainer() {
+    properties.setShutdownTimeout(PATIENCE);
+    send("a");
+    MqListenerContainer container = listenOnExecutor(new Stopping());
+    eventually(() -> !container.isRunning());
+    container.stop();
+    assertThat(committed()).isOne();
+  }
+
+  @Test
+  void aPoolGrowsAndItsRejectionsUseNoAttempts() {
+    var rejected = new Semaphore(0);
+    executor = new ThreadPoolExecutor(2, 6, 1, TimeUnit.HOURS, new LinkedBlockingQueue<>(10));
+    executor.setRejectedExecutionHandler(
+        (task, pool) -> {
+          rejected.release();
+          throw new RejectedExecutionException();
+        });
+    send(IntStream.range(0, 20).boxed().toArray());
+    final MqListenerContainer container = listenAsync(true);
+    take(6);
+    eventually(rejected::tryAcquire);
+    gate.release(20);
+    eventually(() -> committed() == 20);
+    assertThat(container.getRetries()).isZero();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void anIdleListenerReleasesWaitingJobs(boolean pause) {
+    properties.setShutdownTimeout(PATIENCE);
+    send("a", "b", "c");
+    MqListenerContainer container = listenAsync(true);
+    take(2);
+    eventually(() -> executor.getQueue().size() == 1);
+    if (pause) {
+      container.pause();
+    } else {
+      container.stop(() -> {});
+    }
+    assertThat(nextAttempt()).isOne();
+  }
+
+  @Test
+  void fewJobsWaitInABusyExecutorAndAreReleasedAtAStop() throws InterruptedException {
     properties.setShutdownTimeout(PATIENCE);
     send(IntStream.range(0, 50).boxed().toArray());
     MqListenerContainer container = listenAsync(true);
     take(2);
-    eventually(() -> !executor.getQueue().isEmpty());
+    eventually(() -> executor.getQueue().size() >= 32);
     assertThat(seen.poll(QUIET_MILLIS, TimeUnit.MILLISECONDS)).isNull();
-    assertThat(executor.getQueue()).hasSize(1);
+    assertThat(executor.getQueue()).hasSize(32);
 
     container.stop(() -> {});
     eventually(() -> client.admin().describeQueue(topic).get(0).leased() == 2);
     gate.release(3);
     container.stop();
-    eventually(() -> executor.getCompletedTaskCount() == 3);
+    eventually(() -> executor.getCompletedTaskCount() == 34);
     assertThat(seen).isEmpty();
     assertThat(nextAttempt()).isOne();
   }

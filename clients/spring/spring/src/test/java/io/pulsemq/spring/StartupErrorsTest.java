@@ -3,12 +3,15 @@ package io.pulsemq.spring;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.queue.QueueMessage;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.messaging.Message;
 import org.springframework.messaging.handler.annotation.Headers;
 import reactor.core.publisher.Mono;
 
@@ -21,6 +24,28 @@ class StartupErrorsTest extends BrokerFixture {
 
   static Stream<Arguments> mistakes() {
     return Stream.of(
+        Arguments.of(
+            "also commits earlier messages: add one to [on(Order)]",
+            new Handlers() {
+              @MqHandler(type = "note")
+              void later(String text, Acknowledgment acknowledgment) {}
+            }),
+        Arguments.of(
+            "would never be sent: add @SendTo",
+            new Object() {
+              @MqListener(topic = "t")
+              Mono<ProducerRecord> on() {
+                return Mono.empty();
+              }
+            }),
+        Arguments.of(
+            "would never be sent: add @SendTo",
+            new Object() {
+              @MqListener(topic = "t")
+              CompletableFuture<List<Message<String>>> on() {
+                return new CompletableFuture<>();
+              }
+            }),
         Arguments.of(
             "needs batch = true",
             new Object() {

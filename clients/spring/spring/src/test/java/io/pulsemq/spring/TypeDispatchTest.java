@@ -7,7 +7,10 @@ import com.fasterxml.jackson.annotation.JsonTypeInfo;
 import com.fasterxml.jackson.annotation.JsonTypeName;
 import io.pulsemq.RecordHeader;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.messaging.Message;
+import org.springframework.messaging.MessageHeaders;
 import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.support.MessageBuilder;
@@ -58,9 +61,8 @@ class TypeDispatchTest extends BrokerFixture {
     }
 
     @MqHandler
-    void on(Order order, Acknowledgment acknowledgment) {
+    void on(Order order) {
       seen.add(order);
-      acknowledgment.acknowledge();
     }
   }
 
@@ -133,5 +135,43 @@ class TypeDispatchTest extends BrokerFixture {
     assertThat(deadLetter().header("mq-reason").orElseThrow())
         .contains("no @MqHandler matches", "[note.added]")
         .doesNotContain("secret");
+  }
+
+  @Test
+  void aQueueCanMixManualAndAutomaticAcks() {
+    @MqListener(topic = "${t}", id = "bean.on", queue = true)
+    class Mixed extends Handlers {
+      @MqHandler
+      void on(Refunded refunded, Acknowledgment acknowledgment) {
+        acknowledgment.acknowledge();
+      }
+    }
+
+    send(new Refunded(1), new Paid(2));
+    listen(new Mixed());
+    eventually(() -> committed() == 2);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {MqHeaders.TYPE, "__TypeId__"})
+  void aCopiedTypeHeaderIsDroppedIfThePayloadTypeChanges(String name) {
+    template.send(template.toRecord(topic, new Paid(1)).withHeader(name, "payment.v1"));
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}")
+          void on(Message<Event> message) {
+            seen.add(message.getHeaders());
+          }
+        });
+    var received = (MessageHeaders) take(1).get(0);
+    var refund = MessageBuilder.withPayload(new Refunded(1)).copyHeaders(received);
+    assertThat(template.toRecord(topic, refund.build()).headers()).isEmpty();
+
+    var own = RecordHeader.of(name, "mine");
+    assertThat(template.toRecord(topic, refund.setHeader(name, own.value()).build()).headers())
+        .containsExactly(own);
+    var payment = MessageBuilder.withPayload(new Paid(2)).copyHeaders(received);
+    assertThat(template.toRecord(topic, payment.build()).headers())
+        .containsExactly(RecordHeader.of(name, "payment.v1"));
   }
 }

@@ -34,6 +34,7 @@ final class EarlyTopicCreator implements BeanPostProcessor, SmartInitializingSin
   private final List<Declarations> watched = new CopyOnWriteArrayList<>();
   private final Set<String> checked = new HashSet<>();
   private volatile boolean started;
+  private boolean unreachable;
 
   EarlyTopicCreator(ListableBeanFactory beans) {
     this.beans = beans;
@@ -69,21 +70,32 @@ final class EarlyTopicCreator implements BeanPostProcessor, SmartInitializingSin
     // Creating beans on another thread could deadlock with startup.
     if (Thread.currentThread() != startupThread
         || beans.getBeanProvider(MqClient.class).getIfUnique() != client
-        || !checked.add(topic)) {
+        || !checked.add(topic)
+        || !hasDeclarations()) {
       return;
     }
     Admin admin = client.admin();
+    if (unreachable) {
+      admin.declarations().pendingTopics().add(topic);
+      return;
+    }
     try {
       if (!admin.topics().contains(topic)) {
         new MqAdmin(admin, available(NewTopic.class), available(NewQueue.class), true).initialize();
       }
     } catch (MqException e) {
       if (e.retriable()) {
+        unreachable = true; // Asking again would cost one timeout per topic.
         admin.declarations().pendingTopics().add(topic);
       } else {
         LOG.warn(e.getMessage() + "; topic '" + topic + "' may be missing");
       }
     }
+  }
+
+  private boolean hasDeclarations() {
+    return beans.getBeanNamesForType(NewTopic.class).length > 0
+        || beans.getBeanNamesForType(NewQueue.class).length > 0;
   }
 
   /** Returns the beans of a type, except those that depend on a bean that is being created. */

@@ -3,6 +3,7 @@ package io.pulsemq.spring.boot;
 import io.pulsemq.MqClient;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.spring.listener.MqListenerRegistry;
 import java.time.Duration;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.DestructionAwareBeanPostProcessor;
@@ -18,8 +19,12 @@ final class ShutdownDeadline
   private static final Duration TOTAL_MIN = Duration.ofSeconds(25);
   private static final Duration FLUSH_MIN = Duration.ofSeconds(5);
 
+  /** An application that gives its listeners more time also has a longer grace period. */
+  private static final Duration FLUSH_FULL = Duration.ofSeconds(30);
+
   private final ConfigurableListableBeanFactory beans;
   private Deadline deadline = Deadline.never();
+  private Duration flush = FLUSH_MIN;
   private boolean closing;
   private boolean flushing;
 
@@ -31,10 +36,19 @@ final class ShutdownDeadline
   public void onApplicationEvent(ContextClosedEvent event) {
     // The events of child contexts arrive here too.
     if (event.getApplicationContext().getAutowireCapableBeanFactory() == beans) {
-      Duration listeners = beans.getBean(MqProperties.class).listener().shutdownTimeout();
-      deadline = Deadline.after(listeners.plus(FLUSH_MIN)).atLeast(TOTAL_MIN);
+      Duration total = longestListenerTimeout().plus(FLUSH_MIN);
+      deadline = Deadline.after(total).atLeast(TOTAL_MIN);
+      flush = total.compareTo(TOTAL_MIN) > 0 ? FLUSH_FULL : FLUSH_MIN;
       closing = true;
     }
+  }
+
+  private Duration longestListenerTimeout() {
+    return beans.getBeansOfType(MqListenerRegistry.class, false, false).values().stream()
+        .flatMap(registry -> registry.getListenerContainers().stream())
+        .map(container -> container.getContainerProperties().getShutdownTimeout())
+        .max(Duration::compareTo)
+        .orElseGet(() -> beans.getBean(MqProperties.class).listener().shutdownTimeout());
   }
 
   @Override
@@ -54,7 +68,7 @@ final class ShutdownDeadline
     }
     if (!flushing) {
       flushing = true;
-      deadline = deadline.atLeast(FLUSH_MIN);
+      deadline = deadline.atLeast(flush);
     }
     if (bean instanceof Producer producer) {
       producer.close(deadline.remaining());

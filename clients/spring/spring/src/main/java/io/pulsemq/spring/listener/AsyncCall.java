@@ -4,15 +4,31 @@ import java.util.concurrent.CompletableFuture;
 
 /** A call of an {@code @Async} listener that was submitted to its executor. */
 final class AsyncCall {
-  final CompletableFuture<Void> started = new CompletableFuture<>();
+  /** Completes with true when the method starts, or with false if it must no longer run. */
+  final CompletableFuture<Boolean> started = new CompletableFuture<>();
+
+  final CompletableFuture<Throwable> failed = new CompletableFuture<>();
   final CompletableFuture<Void> ended = new CompletableFuture<>();
 
-  /** Keeps the method from running, and returns false if it has already started. */
+  AsyncCall() {
+    whenCanceled(() -> ended.complete(null));
+  }
+
+  /** Keeps the method from running, and returns false if it is too late for that. */
   boolean cancel() {
-    if (!started.cancel(false)) {
-      return false;
-    }
-    ended.complete(null);
-    return true;
+    return started.complete(false);
+  }
+
+  boolean isCanceled() {
+    return !started.getNow(true);
+  }
+
+  void whenCanceled(Runnable action) {
+    started.thenAccept(
+        running -> {
+          if (!running) {
+            action.run();
+          }
+        });
   }
 }

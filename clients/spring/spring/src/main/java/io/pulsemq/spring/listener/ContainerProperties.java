@@ -93,6 +93,11 @@ public final class ContainerProperties implements Cloneable {
     shutdownTimeout = timeout;
   }
 
+  /** Returns how long to wait for listeners at shutdown. */
+  public Duration getShutdownTimeout() {
+    return shutdownTimeout;
+  }
+
   /** Sets the error handler. The default is a {@link DefaultErrorHandler}. */
   public void setErrorHandler(MqErrorHandler handler) {
     errorHandler = handler;

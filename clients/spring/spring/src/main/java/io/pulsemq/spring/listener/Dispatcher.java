@@ -113,6 +113,16 @@ final class Dispatcher {
     }
   }
 
+  /** Handles what an {@code @Async} call threw. A batch is nacked, as any job may be the cause. */
+  void recoverAsync(OpenDelivery job, Throwable thrown, boolean alone) {
+    if (alone && job.isOpen() && thrown instanceof Exception failure) {
+      recover(job, failure);
+    } else if (job.claim()) {
+      retries.increment();
+      job.retry(Duration.ZERO, Failures.reason(Failures.printable(thrown)));
+    }
+  }
+
   private void recover(OpenDelivery delivery, Exception thrown) {
     delivery.observation.scoped(() -> handleFailure(delivery, thrown));
   }

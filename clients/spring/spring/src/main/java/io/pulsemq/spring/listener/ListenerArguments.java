@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.spring.Acknowledgment;
 import io.pulsemq.spring.convert.MqMessageConverter;
+import io.pulsemq.spring.convert.ReceivedTypes;
 import java.lang.reflect.Type;
 import java.util.HashMap;
 import java.util.List;
@@ -181,6 +182,9 @@ final class ListenerArguments implements HandlerMethodArgumentResolver {
   private @Nullable Object read(
       ConsumerRecord record, ResolvableType type, @Nullable ValueClass valueClass) {
     Object value = converter.fromRecord(record, type.getType());
+    if (value != null) {
+      ReceivedTypes.remember(record, value.getClass());
+    }
     if (valueClass == null) {
       return value;
     }

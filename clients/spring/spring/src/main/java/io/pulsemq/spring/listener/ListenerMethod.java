@@ -104,6 +104,11 @@ final class ListenerMethod extends InvocableHandlerMethod {
     return target;
   }
 
+  /** Returns whether the method is {@code @Async}. */
+  boolean usesExecutor() {
+    return async;
+  }
+
   /** Returns whether a call returns before the method has run. */
   boolean isAsync() {
     return async && !returnsFuture();

@@ -40,6 +40,10 @@ final class ListenerResults {
     declaresMessages = checkForMessages(ResolvableType.forMethodParameter(returnType), 0);
   }
 
+  static boolean containsMessages(ResolvableType type) {
+    return checkForMessages(type, 0);
+  }
+
   /** Returns whether a type is or contains messages, and throws if they are unsupported there. */
   private static boolean checkForMessages(ResolvableType type, int depth) {
     Class<?> raw = type.toClass();

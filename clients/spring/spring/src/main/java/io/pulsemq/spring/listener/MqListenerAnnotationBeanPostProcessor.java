@@ -2,9 +2,9 @@ package io.pulsemq.spring.listener;
 
 import io.pulsemq.spring.EnableMq;
 import io.pulsemq.spring.MqHandler;
-import io.pulsemq.spring.MqHeaders;
 import io.pulsemq.spring.MqListener;
 import io.pulsemq.spring.MqTemplate;
+import io.pulsemq.spring.convert.ReceivedTypes;
 import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
@@ -176,11 +176,14 @@ public class MqListenerAnnotationBeanPostProcessor
       for (Method method : declaration.methods) {
         targets.add(inHandler(method, () -> target(bean, method, false, factory)));
       }
+      if (!listener.queue()) {
+        requireOneAckStyle(targets);
+      }
       List<String> headers = attributes.names(listener.typeHeader());
       callback =
           new TypeRouter(
               targets.stream().map(each -> handler(each, targets, attributes, defaults)).toList(),
-              headers.isEmpty() ? List.of(MqHeaders.TYPE, "__TypeId__") : headers,
+              headers.isEmpty() ? ReceivedTypes.HEADERS : headers,
               factory.converter);
     } else {
       Assert.isTrue(listener.typeHeader().isEmpty(), "typeHeader needs @MqListener on a class");
@@ -200,7 +203,21 @@ public class MqListenerAnnotationBeanPostProcessor
                 listener.batch(),
                 callback));
     new ListenerSettings(listener, attributes, container).apply(beans, targets);
+    targets.forEach(target -> AsyncCallTracker.markThreads(target, container.inAsyncCall));
     return container;
+  }
+
+  private static void requireOneAckStyle(List<ListenerMethod> handlers) {
+    List<String> automatic =
+        handlers.stream()
+            .filter(handler -> !handler.takesAcknowledgment())
+            .map(handler -> signature(handler.getMethod()))
+            .toList();
+    Assert.isTrue(
+        automatic.isEmpty() || automatic.size() == handlers.size(),
+        "in a consumer group, all handlers or none must take an Acknowledgment, because an"
+            + " automatic ack also commits earlier messages: add one to "
+            + automatic);
   }
 
   private ListenerMethod target(
@@ -268,6 +285,9 @@ public class MqListenerAnnotationBeanPostProcessor
       sendTo = AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
     }
     if (!target.hasResult() || (sendTo == null && target.returnsFuture())) {
+      Assert.isTrue(
+          !ListenerResults.containsMessages(target.resultType()),
+          "the messages that the method returns would never be sent: add @SendTo");
       return AsyncCallTracker.track(
           target, (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch));
     }

@@ -39,6 +39,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   final MqListenerEndpoint endpoint;
   final ContainerProperties properties;
   final Dispatcher dispatcher;
+  final ThreadLocal<Boolean> inAsyncCall = ThreadLocal.withInitial(() -> false);
   private volatile @Nullable Run run;
   private volatile boolean paused;
   private volatile @Nullable Throwable failure;
@@ -243,7 +244,9 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   public void stop() {
     Run current = run;
     CompletableFuture<Void> stopped = stop(current);
-    if (current != null && current.tasks.stream().noneMatch(WorkerTask::isCurrentThread)) {
+    if (current != null
+        && !inAsyncCall.get()
+        && current.tasks.stream().noneMatch(WorkerTask::isCurrentThread)) {
       stopped.join();
     }
   }

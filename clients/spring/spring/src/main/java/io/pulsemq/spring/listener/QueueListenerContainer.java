@@ -23,6 +23,7 @@ final class QueueListenerContainer extends MqListenerContainer {
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   private @Nullable QueueConsumer consumer;
+  private List<QueueWorker> workers = List.of();
 
   QueueListenerContainer(
       MqClient client, MqListenerEndpoint endpoint, ContainerProperties properties) {
@@ -45,9 +46,11 @@ final class QueueListenerContainer extends MqListenerContainer {
       member.pause();
     }
     var closed = new AtomicBoolean();
-    return Stream.generate(() -> new QueueWorker(member, closed))
-        .limit(properties.concurrency)
-        .toList();
+    workers =
+        Stream.generate(() -> new QueueWorker(member, closed))
+            .limit(properties.concurrency)
+            .toList();
+    return workers;
   }
 
   @Override
@@ -56,6 +59,7 @@ final class QueueListenerContainer extends MqListenerContainer {
     if (consumer != null) {
       consumer.pause();
     }
+    workers.forEach(worker -> worker.asyncCalls.cancelWaiting());
   }
 
   @Override
@@ -89,8 +93,17 @@ final class QueueListenerContainer extends MqListenerContainer {
         jobs.forEach(job -> job.retry(Duration.ZERO, reason));
         throw e;
       }
-      asyncCalls.add(jobs);
+      asyncCalls.addJobs(jobs, dispatcher);
       asyncCalls.awaitCapacity(jobs, proceed);
+      if (!proceed.getAsBoolean()) {
+        asyncCalls.cancelWaiting();
+      }
+    }
+
+    /** The wait for running jobs is part of {@link #drain}. */
+    @Override
+    public void awaitCalls() {
+      asyncCalls.cancelWaiting();
     }
 
     /** Closing ends the polls, waits for every unsettled job, and releases those that remain. */

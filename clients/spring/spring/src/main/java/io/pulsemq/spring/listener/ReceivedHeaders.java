@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.spring.MqHeaders;
+import io.pulsemq.spring.convert.ReceivedTypes;
 import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
@@ -26,6 +27,7 @@ final class ReceivedHeaders extends MessageHeaders {
 
   static Map<String, Object> of(Delivery delivery) {
     ConsumerRecord record = delivery.record();
+    ReceivedTypes.remember(record, byte[].class);
     Map<String, Object> headers = new HashMap<>();
     record.headers().stream()
         .filter(each -> !each.name().startsWith("mq_"))

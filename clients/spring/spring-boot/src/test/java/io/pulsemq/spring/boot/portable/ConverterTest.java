@@ -6,12 +6,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.pulsemq.MqClient;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
-import io.pulsemq.reply.Requester;
-import io.pulsemq.spring.MqListener;
+import io.pulsemq.producer.Producer;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import java.lang.reflect.Type;
 import org.junit.jupiter.api.Test;
-import org.springframework.messaging.handler.annotation.SendTo;
 
 class ConverterTest extends BootFixture {
   record Invoice(String order) {}
@@ -41,18 +39,10 @@ class ConverterTest extends BootFixture {
     }
   }
 
-  static class Billing {
-    @MqListener(topic = "bills", group = "billing", queue = true)
-    @SendTo("invoices")
-    Invoice bill(String order) {
-      return new Invoice(order);
-    }
-  }
-
   @Test
-  void transactionsAndRequestsUseTheConverter() {
+  void onlyTransactionsUseTheConverter() {
     runner
-        .withUserConfiguration(HouseFormat.class, Billing.class)
+        .withUserConfiguration(HouseFormat.class)
         .withBean("bills", NewTopic.class, () -> new NewTopic("bills", 1))
         .withBean("invoices", NewTopic.class, () -> new NewTopic("invoices", 1))
         .run(
@@ -67,9 +57,15 @@ class ConverterTest extends BootFixture {
               assertThat(read(client, "invoices", 3))
                   .map(ConsumerRecord::text)
                   .containsExactly("v1|o-1", "v1|text", "raw");
-              Requester requester = client.requester("invoices");
-              assertThat(requester.request("bills", "o-2", Invoice.class, TIMEOUT).join())
-                  .isEqualTo(new Invoice("o-2"));
+              Producer producer = context.getBean(Producer.class);
+              producer.send("bills", new Invoice("o-2"));
+              producer.send("bills", "text");
+              var bills = read(client, "bills", 2);
+              assertThat(bills)
+                  .map(ConsumerRecord::text)
+                  .containsExactly("{\"order\":\"o-2\"}", "text");
+              assertThat(client.decode(bills.get(0), Invoice.class)).isEqualTo(new Invoice("o-2"));
+              assertThat(client.decode(bills.get(1), String.class)).isEqualTo("text");
             });
   }
 

@@ -169,4 +169,25 @@ class DeclarationTest extends BootFixture {
               assertThat(context.getBean(Refunds.class).seen.take()).isEqualTo("b");
             });
   }
+
+  @Test
+  void aRejectedDeclarationDoesNotBlockTheOthers() {
+    BROKER.kill();
+    runner
+        .withPropertyValues("queue=valid", "mq.fail-fast=false")
+        .withBean(Refunds.class)
+        .withBean("a", NewQueue.class, () -> new NewQueue("valid", "typo").withFilter("color"))
+        .withBean("b", NewQueue.class, () -> new NewQueue("valid", "valid"))
+        .withBean(NewTopic.class, () -> new NewTopic("last", 1))
+        .run(
+            context -> {
+              BROKER.restart();
+              MqTemplate template = context.getBean(MqTemplate.class);
+              assertThat(template.send("last", "a")).succeedsWithin(TIMEOUT);
+              template.send("valid", "b");
+              assertThat(context.getBean(Refunds.class).seen.take()).isEqualTo("b");
+              assertThat(context.getBean(MqClient.class).admin().declarations().pendingGroups())
+                  .containsExactly("typo");
+            });
+  }
 }
