@@ -1,5 +1,6 @@
 package io.pulsemq.slice;
 
+import io.pulsemq.admin.NewQueue;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.spring.MqListener;
 import java.util.Map;
@@ -29,6 +30,11 @@ final class Shop {
     @Bean
     NewTopic emails(Settings settings) {
       return new NewTopic("emails", 3, settings.replicas(), Map.of("queue.backoff.ms", backoff));
+    }
+
+    @Bean
+    NewQueue refunds() {
+      return new NewQueue("refunds", "refunders");
     }
 
     @Bean

@@ -30,7 +30,7 @@ class SliceTest {
   @Test
   void hasTheApplicationsActiveDeclarations(@Autowired MqClient client) {
     assertThat(client.admin().topics())
-        .contains("emails")
+        .contains("emails", "refunds", "refunds.dead")
         .doesNotContain("audit", "tenants", "foreign");
     assertThat(client.admin().describeTopic("emails").replicas()).isEqualTo(3);
     assertThat(client.admin().partitions("receipts")).hasSize(2);

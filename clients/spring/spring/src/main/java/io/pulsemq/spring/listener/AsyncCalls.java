@@ -71,7 +71,7 @@ final class AsyncCalls {
       Deadline retry = Deadline.after(REJECTION_DELAY);
       await(CompletableFuture.anyOf(ends()), () -> proceed.getAsBoolean() && !retry.passed());
     }
-    if (waiting.size() >= WAITING_MAX) {
+    while (waiting.size() >= WAITING_MAX && proceed.getAsBoolean()) {
       await(
           CompletableFuture.anyOf(
               waiting.stream().map(call -> call.started).toArray(CompletableFuture<?>[]::new)),

@@ -57,9 +57,9 @@ class ConverterTest extends BootFixture {
               assertThat(read(client, "invoices", 3))
                   .map(ConsumerRecord::text)
                   .containsExactly("v1|o-1", "v1|text", "raw");
-              Producer producer = context.getBean(Producer.class);
-              producer.send("bills", new Invoice("o-2"));
-              producer.send("bills", "text");
+              Producer producer = client.producer("bills");
+              producer.send(new Invoice("o-2"));
+              producer.send("text");
               var bills = read(client, "bills", 2);
               assertThat(bills)
                   .map(ConsumerRecord::text)
