@@ -117,8 +117,8 @@ public sealed class QueueConsumer : IQueueConsumer
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));
 
-    /// <summary>Closes the consumer, waiting up to 25 seconds.</summary>
-    public ValueTask DisposeAsync() => new(CloseAsync(Deadline.DrainTimeout));
+    /// <summary>Closes the consumer, waiting up to 30 seconds.</summary>
+    public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();

@@ -163,7 +163,7 @@ export class QueueConsumer {
    * that is still in a handler or loop at the timeout is released without counting an attempt. For
    * an unsettled job from `poll`, the attempt counts.
    */
-  close(timeout = 25_000): Promise<void> {
+  close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
   }
 

@@ -406,7 +406,7 @@ class QueueConsumer(Closing):
             self._recent.append(0)
             self._idle.notify()
 
-    async def close(self, timeout: float = 25.0) -> None:
+    async def close(self, timeout: float = 30.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
         A job that is still in a handler or loop at the timeout is released without counting an

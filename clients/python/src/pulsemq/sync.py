@@ -439,9 +439,9 @@ class QueueConsumer(_Closing):
         self._loop.post(
             partial(self._consumer._before_close, threading.get_ident(), sys.exception())
         )
-        super().close(25.0)
+        super().close()
 
-    def close(self, timeout: float = 25.0) -> None:
+    def close(self, timeout: float = 30.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group.
 
         If this thread is in a loop over the consumer, as a signal handler may be, close returns

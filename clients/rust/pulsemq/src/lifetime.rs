@@ -11,9 +11,6 @@ use crate::net::Cluster;
 /// What closing may take unless the application says otherwise.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a worker waits for its jobs. It must release them before Kubernetes kills it.
-pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(25);
-
 /// Tells a deadline to those who subscribe, and knows when all of them have ended.
 #[derive(Default)]
 pub struct Lifetime(watch::Sender<Option<Instant>>);

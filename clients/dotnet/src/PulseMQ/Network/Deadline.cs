@@ -7,9 +7,6 @@ internal readonly record struct Deadline(TimeSpan At)
 {
     public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>A worker must release its jobs before Kubernetes kills it.</summary>
-    public static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(25);
-
     /// <summary>For committing, settling or leaving when the time of a close has run out.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
 

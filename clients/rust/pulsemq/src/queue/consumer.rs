@@ -15,7 +15,7 @@ use super::leases::{Leases, Partition, TICK};
 use super::leasing::{Leasing, Subscriber};
 use super::settler::Settler;
 use crate::error::require;
-use crate::lifetime::{DRAIN_TIMEOUT, Lifetime};
+use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::Cluster;
 use crate::protocol::GroupKind;
@@ -114,10 +114,10 @@ impl QueueConsumer {
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
-    /// to 25 seconds, and then releases the jobs of running handlers without counting an attempt.
+    /// to 30 seconds, and then releases the jobs of running handlers without counting an attempt.
     /// For an unsettled job from [`recv`](Self::recv), the attempt counts.
     pub async fn close(&self) {
-        self.close_within(DRAIN_TIMEOUT).await;
+        self.close_within(CLOSE_TIMEOUT).await;
     }
 
     /// Closes the worker like [`close`](Self::close), with a custom timeout.

@@ -14,9 +14,6 @@ public record Deadline(long nanoTime) {
   /** How long {@code close()} may take. */
   public static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
-  /** How long a worker waits for its jobs. It must release them before Kubernetes kills it. */
-  public static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(25);
-
   /** As good as no limit, and far from an overflow. */
   public static final Duration FOREVER = Duration.ofDays(36_500);
 

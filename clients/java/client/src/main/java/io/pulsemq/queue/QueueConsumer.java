@@ -176,10 +176,10 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
     member.pause(false);
   }
 
-  /** Closes the consumer, waiting up to 25 seconds. */
+  /** Closes the consumer, waiting up to 30 seconds. */
   @Override
   public void close() {
-    close(Deadline.DRAIN_TIMEOUT);
+    close(Deadline.CLOSE_TIMEOUT);
   }
 
   /**

@@ -5,6 +5,7 @@ import io.pulsemq.spring.MqListener;
 import io.pulsemq.spring.boot.MqCustomizer;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import io.pulsemq.spring.listener.MqErrorHandler;
+import io.pulsemq.spring.listener.MqRecordFilter;
 import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +20,7 @@ final class MqTypeExcludeFilter extends TypeExcludeFilter {
       List.of(
           MqMessageConverter.class,
           MqErrorHandler.class,
+          MqRecordFilter.class,
           MqCustomizer.class,
           RebalanceListener.class);
 
