@@ -45,7 +45,7 @@ public final class MqHeaders {
   public static final String DELIVERY_ATTEMPT = "mq_deliveryAttempt";
 
   /** The type name that selects an {@link MqHandler}. It is sent as an ordinary header. */
-  public static final String TYPE = "message-type";
+  public static final String TYPE = "pulsemq-type";
 
   private MqHeaders() {}
 }

@@ -153,7 +153,7 @@ public record MqProperties(
    *
    * @param defaultTopic Topic for messages that do not specify one.
    * @param observationEnabled Whether sends are timed and traced.
-   * @param typeHeader Whether to send the payload's type name in the message-type header.
+   * @param typeHeader Whether to send the payload's type name in the pulsemq-type header.
    */
   public record Template(
       @Nullable String defaultTopic,
