@@ -148,17 +148,19 @@ async fn an_idle_producer_sees_new_partitions_before_it_sends() -> Result<()> {
     Ok(())
 }
 
-/// The job may have caused the error that closes the worker.
+/// The job may have caused the error that closes the worker and exits the process.
 #[tokio::test]
 async fn close_counts_the_attempt_of_a_received_job() -> Result<()> {
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;
     client.admin().create_topic("poison", Default::default()).await?;
     client.producer(Default::default())?.typed("poison", Json).send(&1).await?;
+    let mut kept = Vec::new(); // dropping a job after the close would release it
     for attempt in [1, 2] {
         let worker = client.queue_consumer("poison", &["poison"], Default::default())?;
         let job = soon(worker.recv()).await.unwrap()?;
         assert_eq!(job.attempt(), attempt);
+        kept.push(job);
         worker.close_within(Duration::ZERO).await;
     }
     Ok(())

@@ -115,7 +115,7 @@ impl QueueConsumer {
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
     /// to 25 seconds, and then releases the jobs of running handlers without counting an attempt.
-    /// For an unsettled job from [`recv`](Self::recv), the attempt counts.
+    /// An unsettled job from [`recv`](Self::recv) is released only when you drop it.
     pub async fn close(&self) {
         self.close_within(DRAIN_TIMEOUT).await;
     }
