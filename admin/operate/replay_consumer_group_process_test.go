@@ -13,6 +13,11 @@ func TestAConsumerGroupsDeadLettersAreReplayedWithoutRerunningQueueGroups(t *tes
 	a, ctx := client.Admin(), processtest.Context(t)
 	// The Go client can't write dead letters, so a consumer group takes over the name in these.
 	failJobs(t, client, 1, 3)
+	processtest.Eventually(t, func() bool { // the queue learns afterward that the dead letters are stored
+		partitions, err := a.DescribeQueueIn(ctx, "jobs", "jobs")
+		processtest.Must(t, err)
+		return partitions[0].Dying == 0
+	})
 	processtest.Must(t, a.DeleteGroup(ctx, "jobs"))
 	processtest.Must(t, a.SeekGroup(ctx, "jobs", "jobs.dead", map[uint32]int64{0: 0}, false))
 	n.Ctl.Expect("dlq replay jobs.dead -o json", `0 .*"absent_groups":\["jobs"\]`)

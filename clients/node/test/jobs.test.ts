@@ -1,6 +1,7 @@
 // Administration of single jobs.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { connect, type ConsumerRecord, PulseError, QueueMessage } from 'pulsemq';
 
@@ -26,6 +27,8 @@ async function failJobs(name: string): Promise<void> {
     await (await worker.poll())?.reject('bad');
     await dead.poll();
   }
+  // The queue learns afterward that the dead letters are stored.
+  while ((await admin.describeQueue(name)).some((p) => p.dying > 0)) await sleep(10);
 }
 
 /** Sends a last job, and returns what a group receives before it. */

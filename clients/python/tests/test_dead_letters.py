@@ -32,6 +32,9 @@ async def queue(client: pulsemq.Client, topic: str) -> str:
             assert job
             await job.reject("bad")
             await anext(dead)
+        # The queue learns afterward that the dead letters are stored.
+        while any(p.dying for p in (await client.admin.describe_queue(name)).values()):
+            pass
     return name
 
 
