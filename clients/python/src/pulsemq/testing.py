@@ -48,6 +48,7 @@ class Broker:
             Node(found, Path(self._directory.name, str(number)), address, [*own, *settings])
             for number, (address, own) in enumerate(memberships(nodes), 1)
         ]
+        self.address: str = ",".join(node.address for node in self._nodes)
         try:
             self.start()
             if nodes >= 3:
@@ -89,11 +90,12 @@ class Broker:
 
     def start(self) -> None:
         """Start the broker again after kill, with the same data and address."""
-        for node in self._nodes:
+        for node, address in zip(self._nodes, self.address.split(","), strict=True):
+            node.address = address  # a test may have chosen it
             node.launch()
         for node in self._nodes:
             node.wait_until_ready()
-        self.address: str = ",".join(node.address for node in self._nodes)
+        self.address = ",".join(node.address for node in self._nodes)
         self.admin_address: str = self._nodes[0].admin_address
 
     def kill(self) -> None:
