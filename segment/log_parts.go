@@ -57,6 +57,7 @@ type logRetention struct {
 	// by any change that may let retention remove more.
 	swept  bool
 	expiry expiryPoint
+	bySize core.Offset // see Log.StartBySize
 	// forcedRolls counts the segment rolls that were forced to meet the compaction deadline while
 	// the log's end offset stayed at forcedEnd.
 	forcedRolls int

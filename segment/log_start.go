@@ -45,6 +45,9 @@ func (l *Log) truncateTrims(next core.Index) {
 	}
 }
 
+// StartBySize returns the highest log start that retention by size has chosen since the log was opened, or 0.
+func (l *Log) StartBySize() core.Offset { return l.retention.bySize }
+
 // TrimIndex returns the index of the newest trim that has not taken effect yet, or 0.
 func (l *Log) TrimIndex() core.Index {
 	if n := len(l.trims); n > 0 {

@@ -29,6 +29,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 		return p.OutOfRange(before)
 	}
 	if before <= p.Replica.LogStartOffset() {
+		p.RememberTrim(before)
 		p.respondToTrim(r)
 		return nil
 	}
@@ -45,6 +46,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 	if err != nil {
 		return port.StorageError(err)
 	}
+	p.RememberTrim(before)
 	t := &trim{partition: p}
 	p.Shard.StartTimeout(&t.RequestTimeout, r)
 	p.Commits.Wait(index, port.CommitApplied, t)

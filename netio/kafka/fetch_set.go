@@ -88,6 +88,9 @@ func (f *fetch) storeSet(shard core.ShardID) {
 		f.inFlight--
 		p := &f.parts[uint32(result.ID)]
 		p.bounds = partBounds(result)
+		if p.offset < p.bounds.start {
+			p.preferred = 0 // only the leader lets a replay skip to the log start
+		}
 		s.watches.start(p, result)
 		switch {
 		case p.preferred != 0:

@@ -149,7 +149,7 @@ type Request struct {
 	RepairTime bool
 	// RequestProduce, with RepairTime: a max timestamp that is plausible needs no check
 	TrustTime bool
-	// RequestProduce: the batch comes from a MIRROR request, and keeps its offsets
+	// RequestProduce: the batch comes from a MIRROR request, and keeps its offsets. In a fetch, the reader is a mirror.
 	Mirrored bool
 	// Gaps is for RequestFetch and RequestFetchSet.
 	Gaps Gaps

@@ -60,7 +60,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 	if cs.claimForFetch(r) {
 		return
 	}
-	s, _ := cs.Table.Get(r.Group)
+	s := cs.kafkaState(r.Group)
 	cs.shard.RespondToRPC(r.From, r.RequestID,
 		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }
@@ -75,6 +75,9 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
 	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
 	e.LastEpoch = max(e.LastEpoch, -1)
+	if reset {
+		cs.prepareReset(e, queue)
+	}
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
 	switch {

@@ -35,7 +35,8 @@ func (cs *Log) Receive(request mail.Request) {
 	case mail.OffsetSeek:
 		e.Kind = offsetstate.Seek
 	}
-	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
+	toEarliest := e.Kind == offsetstate.Seek && cs.prepareReset(&e, cs.Table.Window(c.Group) != nil)
+	if e.Kind != offsetstate.Own && !toEarliest && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
 		return
@@ -131,6 +132,7 @@ func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
 // respondOwned responds to a takeover, with an error if the committed offset is out of range.
 func (cs *Log) respondOwned(r *mail.Request, group string) {
 	s, _ := cs.Table.Get(group)
+	cs.rememberStart(&s)
 	var err *proto.Error
 	if at := core.Offset(s.Offset); at >= 0 &&
 		(at < cs.Replica.LogStartOffset() || at > cs.HighWatermark()) {
@@ -162,7 +164,7 @@ func (cs *Log) state(group string) mail.CommittedOffsetState {
 	}
 	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
-		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
+		LastEpoch: max(s.LastEpoch, -1), Metadata: s.Metadata, Time: at,
 		LogStartOffset: cs.Replica.LogStartOffset(),
 		HighWatermark:  max(cs.LagEnd(core.Offset(s.Offset)), cs.BacklogEnd()),
 		GapOffsets:     cs.GapOffsets(core.Offset(s.Offset)),

@@ -38,6 +38,7 @@ type fetch struct {
 	recordsLeft int
 	bytesMin    int
 	gaps        mail.Gaps
+	reader      readerKind
 	uncommitted bool
 	deadline    int64
 	wakeBytes   int64       // value of partition.AppendedBytes at which there may be enough data
@@ -69,9 +70,10 @@ func (f *fetch) release() {
 
 // Fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *Partition) Fetch(r *mail.Request) *proto.Error {
-	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
+	if err := p.checkOffset(readerOf(r), r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
+	p.detectReplay(r)
 	if set, ok := r.Body.(*fetchSet); ok {
 		set.accept(p)
 		return nil
@@ -90,7 +92,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
-	f.requested, f.uncommitted = r.Offset, r.Uncommitted
+	f.requested, f.uncommitted, f.reader = r.Offset, r.Uncommitted, readerOf(r)
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.ResponseChunkBytesMax)
@@ -181,7 +183,7 @@ func (f *fetch) checkServable() *proto.Error {
 	if p.Shard.Stopping {
 		return port.ErrShuttingDown
 	}
-	return p.CheckReadOffset(f.offset, f.lastEpoch)
+	return p.checkOffset(f.reader, f.offset, f.lastEpoch)
 }
 
 // ReadDone handles the result of the read.
@@ -194,7 +196,11 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.release()
 		return
 	}
-	expiry.Filter(p.Partition, r)
+	if !p.skipAgedOut(f.reader, r, f.lastEpoch) {
+		expiry.Filter(p.Partition, r)
+	} else if f.reader == readerKafka {
+		f.rememberSkip()
+	}
 	if r.Err != nil || p.Retired {
 		if d := port.PendingDownload(r.Err); d != nil && !p.Retired {
 			f.awaitDownload(r, d)

@@ -53,7 +53,7 @@ func (m *Shard) subscription(r *mail.Request) (*subscription, *proto.Error) {
 
 // Subscribe adds a partition to a subscription, or restarts it if it is already there.
 func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
-	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
+	if err := p.checkOffset(readerNative, r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
 	if err := push.Reserve(p.Shard); err != nil {

@@ -1,0 +1,102 @@
+package port
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Retention by age moves the log start every minute, so an earliest offset is often outdated before its
+// client uses it. A leader therefore remembers the earliest offsets that it has given out. See ADR 158.
+
+const (
+	earliestOffsetsMax = 64 // enough for earliestKeepMin at the default retention interval
+	earliestKeepMin    = int64(time.Hour)
+	earliestKeepMax    = int64(24 * time.Hour)
+
+	// replayGrace is the time that a replay has to get ahead of retention.
+	replayGrace = int64(time.Hour)
+)
+
+// earliestOffsets holds the offsets that clients were given as the earliest. When the list is full, a new
+// offset replaces an entry that is older than earliestKeepMin, or else widens the last entry.
+type earliestOffsets struct {
+	list    []earliestOffset
+	trimmed core.Offset // a client has deleted the records below it
+}
+
+type earliestOffset struct {
+	base, next  core.Offset // one offset, unless the entry was widened
+	givenAt     int64       // monotonic
+	replayUntil int64       // monotonic
+	replayEnd   core.Offset // the high watermark when the last replay began here
+}
+
+// RememberEarliest records that a client was given an offset as the earliest. It ignores the end of an
+// empty partition, because a reader there has the whole retention time to start.
+func (p *Partition) RememberEarliest(offset core.Offset) {
+	if offset >= p.HighWatermark() {
+		return
+	}
+	now, list := p.Shard.Now, p.earliest.list
+	if e := p.findEarliest(offset); e != nil {
+		e.givenAt = now
+		return
+	}
+	if len(list) == earliestOffsetsMax {
+		i := slices.IndexFunc(list, func(e earliestOffset) bool {
+			return now-e.givenAt > earliestKeepMin && now >= e.replayUntil
+		})
+		if i < 0 {
+			e := &list[len(list)-1]
+			e.base, e.next, e.givenAt = min(e.base, offset), max(e.next, offset+1), now
+			return
+		}
+		list = slices.Delete(list, i, i+1)
+	}
+	p.earliest.list = append(list, earliestOffset{base: offset, next: offset + 1, givenAt: now})
+}
+
+func (p *Partition) findEarliest(offset core.Offset) *earliestOffset {
+	for i := range p.earliest.list {
+		if e := &p.earliest.list[i]; e.base <= offset && offset < e.next && p.Shard.Now-e.givenAt <= earliestKeepMax {
+			return e
+		}
+	}
+	return nil
+}
+
+// RememberTrim records that a client has deleted the records below an offset. It ignores a mirror's trims,
+// which stand in for retention.
+func (p *Partition) RememberTrim(before core.Offset) {
+	if !p.Topic.Config.Mirror {
+		p.earliest.trimmed = max(p.earliest.trimmed, before)
+	}
+}
+
+// AgedOut reports whether an offset is before the log start, and this leader has removed no record since
+// that offset for another reason than its age.
+func (p *Partition) AgedOut(offset core.Offset) bool {
+	return offset < p.Replica.LogStartOffset() && offset >= max(p.earliest.trimmed, p.Replica.StartBySize())
+}
+
+// WasEarliest reports whether an offset has aged out since a client was given it as the earliest.
+func (p *Partition) WasEarliest(offset core.Offset) bool {
+	return p.AgedOut(offset) && p.findEarliest(offset) != nil
+}
+
+// BeginReplay begins a grace period if a reader's offset was given out as the earliest. A log whose
+// start has never moved is younger than its retention, and gets none.
+func (p *Partition) BeginReplay(offset core.Offset) {
+	if e := p.findEarliest(offset); e != nil && p.Replica.LogStartOffset() > 0 {
+		e.replayUntil, e.replayEnd = p.Shard.Now+replayGrace, p.HighWatermark()
+	}
+}
+
+// InReplay reports whether an offset has aged out during the grace period of a replay that includes it.
+func (p *Partition) InReplay(offset core.Offset) bool {
+	return p.AgedOut(offset) && slices.ContainsFunc(p.earliest.list, func(e earliestOffset) bool {
+		return e.base <= offset && offset < e.replayEnd && p.Shard.Now < e.replayUntil
+	})
+}
