@@ -1,10 +1,12 @@
 package port
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // Retention by age moves the log start every minute, so an earliest offset is often outdated before its
@@ -22,8 +24,8 @@ const (
 // earliestOffsets holds the offsets that clients were given as the earliest. When the list is full, a new
 // offset replaces an entry that is older than earliestKeepMin, or else widens the last entry.
 type earliestOffsets struct {
-	list    []earliestOffset
-	trimmed core.Offset // a client has deleted the records below it
+	list    []earliestOffset // ascending
+	trimmed core.Offset      // a client has deleted the records below it
 }
 
 type earliestOffset struct {
@@ -31,31 +33,37 @@ type earliestOffset struct {
 	givenAt     int64       // monotonic
 	replayUntil int64       // monotonic
 	replayEnd   core.Offset // the high watermark when the last replay began here
+	native      bool        // a native client was given it
 }
 
 // RememberEarliest records that a client was given an offset as the earliest. It ignores the end of an
 // empty partition, because a reader there has the whole retention time to start.
-func (p *Partition) RememberEarliest(offset core.Offset) {
+func (p *Partition) RememberEarliest(offset core.Offset, to mail.Reader) {
 	if offset >= p.HighWatermark() {
 		return
 	}
-	now, list := p.Shard.Now, p.earliest.list
-	if e := p.findEarliest(offset); e != nil {
-		e.givenAt = now
-		return
+	e := p.findEarliest(offset)
+	if e == nil {
+		e = p.earliest.add(offset, p.Shard.Now)
 	}
-	if len(list) == earliestOffsetsMax {
-		i := slices.IndexFunc(list, func(e earliestOffset) bool {
+	e.givenAt, e.native = p.Shard.Now, e.native || to == mail.ReaderNative
+}
+
+func (o *earliestOffsets) add(offset core.Offset, now int64) *earliestOffset {
+	if len(o.list) == earliestOffsetsMax {
+		i := slices.IndexFunc(o.list, func(e earliestOffset) bool {
 			return now-e.givenAt > earliestKeepMin && now >= e.replayUntil
 		})
-		if i < 0 {
-			e := &list[len(list)-1]
-			e.base, e.next, e.givenAt = min(e.base, offset), max(e.next, offset+1), now
-			return
+		if last := &o.list[len(o.list)-1]; i < 0 && offset >= last.next {
+			last.next = offset + 1
+			return last
 		}
-		list = slices.Delete(list, i, i+1)
+		i = max(i, 0)
+		o.list = slices.Delete(o.list, i, i+1)
 	}
-	p.earliest.list = append(list, earliestOffset{base: offset, next: offset + 1, givenAt: now})
+	i, _ := slices.BinarySearchFunc(o.list, offset, func(e earliestOffset, at core.Offset) int { return cmp.Compare(e.base, at) })
+	o.list = slices.Insert(o.list, i, earliestOffset{base: offset, next: offset + 1})
+	return &o.list[i]
 }
 
 func (p *Partition) findEarliest(offset core.Offset) *earliestOffset {
@@ -76,14 +84,16 @@ func (p *Partition) RememberTrim(before core.Offset) {
 }
 
 // AgedOut reports whether an offset is before the log start, and this leader has removed no record since
-// that offset for another reason than its age.
+// that offset for any reason other than age.
 func (p *Partition) AgedOut(offset core.Offset) bool {
 	return offset < p.Replica.LogStartOffset() && offset >= max(p.earliest.trimmed, p.Replica.StartBySize())
 }
 
 // WasEarliest reports whether an offset has aged out since a client was given it as the earliest.
-func (p *Partition) WasEarliest(offset core.Offset) bool {
-	return p.AgedOut(offset) && p.findEarliest(offset) != nil
+// For a native reader, Kafka clients such as lag exporters don't count.
+func (p *Partition) WasEarliest(offset core.Offset, reader mail.Reader) bool {
+	e := p.findEarliest(offset)
+	return e != nil && p.AgedOut(offset) && (e.native || reader == mail.ReaderKafka)
 }
 
 // BeginReplay begins a grace period if a reader's offset was given out as the earliest. A log whose
@@ -99,4 +109,10 @@ func (p *Partition) InReplay(offset core.Offset) bool {
 	return p.AgedOut(offset) && slices.ContainsFunc(p.earliest.list, func(e earliestOffset) bool {
 		return e.base <= offset && offset < e.replayEnd && p.Shard.Now < e.replayUntil
 	})
+}
+
+// LogSkipped logs that a replay has missed the offsets [from, next).
+func (p *Partition) LogSkipped(from, next core.Offset) {
+	p.Shard.Ports.Log.Warn("a replay skipped messages that retention had deleted",
+		"topic", p.Topic.Name, "partition", p.Number, "first_offset", from, "last_offset", next-1)
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
@@ -13,9 +14,9 @@ const earliestMark = math.MinInt32
 
 // prepareReset adjusts a reset to the earliest offset, which may have aged out since the client looked it
 // up. It reports whether e is such a reset.
-func (cs *Log) prepareReset(e *offsetstate.Entry, queue bool) bool {
+func (cs *Log) prepareReset(e *offsetstate.Entry, queue bool, by mail.Reader) bool {
 	at, start := core.Offset(e.Offset), cs.Replica.LogStartOffset()
-	outdated := cs.WasEarliest(at) && !cs.Topic.Config.Mirror // a mirror learns the new start from the error
+	outdated := cs.WasEarliest(at, by) && !cs.Topic.Config.Mirror // a mirror learns the new start from the error
 	if at != start && !outdated || at >= cs.HighWatermark() || e.LastEpoch >= 0 {
 		return false
 	}
@@ -23,7 +24,7 @@ func (cs *Log) prepareReset(e *offsetstate.Entry, queue bool) bool {
 		e.Offset = int64(start)
 		return true
 	}
-	cs.RememberEarliest(at)
+	cs.RememberEarliest(at, by)
 	if view := cs.shard.Ports.View(); view != nil && view.Level() >= core.LevelRecovery {
 		e.LastEpoch = earliestMark
 	}
@@ -33,9 +34,16 @@ func (cs *Log) prepareReset(e *offsetstate.Entry, queue bool) bool {
 // rememberStart lets a group's new owner read from the earliest offset, if the group may start there.
 func (cs *Log) rememberStart(s *offsetstate.State) {
 	if s.Offset < 0 {
-		cs.RememberEarliest(cs.Replica.LogStartOffset())
+		cs.RememberEarliest(cs.Replica.LogStartOffset(), mail.ReaderNative)
 	} else if s.LastEpoch == earliestMark {
-		cs.RememberEarliest(core.Offset(s.Offset))
+		cs.RememberEarliest(core.Offset(s.Offset), mail.ReaderNative)
+	}
+}
+
+// logLateStart logs the offsets that kafkaState made a group skip, if e is the group's first commit since.
+func (cs *Log) logLateStart(known *offsetstate.State, e *offsetstate.Entry) {
+	if from := core.Offset(known.Offset); known.LastEpoch == earliestMark && e.Offset > known.Offset && cs.AgedOut(from) {
+		cs.LogSkipped(from, min(core.Offset(e.Offset), cs.Replica.LogStartOffset()))
 	}
 }
 
@@ -47,7 +55,7 @@ func (cs *Log) kafkaState(group string) offsetstate.State {
 		if cs.AgedOut(core.Offset(s.Offset)) {
 			s.Offset = int64(cs.Replica.LogStartOffset())
 		}
-		cs.rememberStart(&s)
+		cs.RememberEarliest(core.Offset(s.Offset), mail.ReaderKafka)
 	}
 	s.LastEpoch = max(s.LastEpoch, -1)
 	return s

@@ -76,7 +76,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
 	e.LastEpoch = max(e.LastEpoch, -1)
 	if reset {
-		cs.prepareReset(e, queue)
+		cs.prepareReset(e, queue, mail.ReaderKafka)
 	}
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
@@ -104,6 +104,7 @@ func (cs *Log) SetOffset(r *mail.Message) {
 			w.respond(err.Code)
 			return
 		}
+		cs.logLateStart(&known, e)
 		cs.Write(&w.Write)
 	}
 }

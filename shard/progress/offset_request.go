@@ -35,7 +35,7 @@ func (cs *Log) Receive(request mail.Request) {
 	case mail.OffsetSeek:
 		e.Kind = offsetstate.Seek
 	}
-	toEarliest := e.Kind == offsetstate.Seek && cs.prepareReset(&e, cs.Table.Window(c.Group) != nil)
+	toEarliest := e.Kind == offsetstate.Seek && cs.prepareReset(&e, cs.Table.Window(c.Group) != nil, mail.ReaderNative)
 	if e.Kind != offsetstate.Own && !toEarliest && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))

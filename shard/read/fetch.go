@@ -38,7 +38,7 @@ type fetch struct {
 	recordsLeft int
 	bytesMin    int
 	gaps        mail.Gaps
-	reader      readerKind
+	reader      mail.Reader
 	uncommitted bool
 	deadline    int64
 	wakeBytes   int64       // value of partition.AppendedBytes at which there may be enough data
@@ -70,7 +70,7 @@ func (f *fetch) release() {
 
 // Fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *Partition) Fetch(r *mail.Request) *proto.Error {
-	if err := p.checkOffset(readerOf(r), r.Offset, r.LastEpoch); err != nil {
+	if err := p.checkOffset(r.Reader, r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
 	p.detectReplay(r)
@@ -92,7 +92,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
-	f.requested, f.uncommitted, f.reader = r.Offset, r.Uncommitted, readerOf(r)
+	f.requested, f.uncommitted, f.reader = r.Offset, r.Uncommitted, r.Reader
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.ResponseChunkBytesMax)
@@ -198,7 +198,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	}
 	if !p.skipAgedOut(f.reader, r, f.lastEpoch) {
 		expiry.Filter(p.Partition, r)
-	} else if f.reader == readerKafka {
+	} else if f.reader == mail.ReaderKafka {
 		f.rememberSkip()
 	}
 	if r.Err != nil || p.Retired {

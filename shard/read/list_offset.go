@@ -93,8 +93,8 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 // respondToLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
 func respondToLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
-	if offset == p.Replica.LogStartOffset() && r.Lookup != mail.LookupAppendTime {
-		p.RememberEarliest(offset)
+	if offset == p.Replica.LogStartOffset() && r.Reader != mail.ReaderStrict {
+		p.RememberEarliest(offset, r.Reader)
 	}
 	a := p.NewResponse(mail.ResponseListOffset, r.Conn, r.ID, r.Received)
 	if a.Offset, a.Timestamp, a.LeaderEpoch = offset, timestamp, -1; offset >= 0 {

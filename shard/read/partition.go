@@ -101,7 +101,7 @@ func (p *Partition) MoveTo(to *port.Partition) {
 	}
 	for i := len(p.subscribers) - 1; i >= 0; i-- {
 		h := p.subscribers[i]
-		if err := p.checkOffset(readerNative, h.offset, h.lastEpoch); err != nil {
+		if err := p.checkOffset(h.reader, h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		}
 	}

@@ -52,9 +52,9 @@ func (o oldTopic) earliest() core.Offset {
 
 type reader func(*mail.Request)
 
-func kafka(r *mail.Request)    { r.Gaps = mail.GapsSkipped }
-func oldKafka(r *mail.Request) { r.Gaps = mail.GapsHidden }
-func mirror(r *mail.Request)   { r.Gaps, r.Mirrored = mail.GapsSkipped, true }
+func kafka(r *mail.Request)    { r.Gaps, r.Reader = mail.GapsSkipped, mail.ReaderKafka }
+func oldKafka(r *mail.Request) { r.Gaps, r.Reader = mail.GapsHidden, mail.ReaderKafka }
+func mirror(r *mail.Request)   { r.Reader = mail.ReaderStrict }
 func sdk(*mail.Request)        {}
 
 // wantOldest checks that the first record which a reader gets from an offset on is the oldest retained one.
@@ -117,7 +117,7 @@ func TestFrequentLookupsKeepAnEarliestOffsetForAnHour(t *testing.T) {
 	o.age(50 * time.Minute)
 	p := o.Owner(o.id).Parts(o.id)
 	for i := range core.Offset(100) { // as with a short retention interval
-		p.RememberEarliest(o.start() + i)
+		p.RememberEarliest(o.start()+i, mail.ReaderNative)
 	}
 	last := o.start() + 99
 	o.wantOldest(sdk, first)
@@ -133,7 +133,6 @@ func TestASlowReplayIsReportedAfterAnHour(t *testing.T) {
 		o.age(step)
 		o.wantOutOfRange(sdk, position)
 		o.wantOldest(kafka, position)
-		o.wantOldest(kafka, o.earliest()) // fetching there again doesn't extend the hour
 	}
 	position := o.start() + 2
 	o.age(2 * step)
@@ -149,6 +148,11 @@ func TestAConsumerThatFellBehindIsReported(t *testing.T) {
 	}
 	o.wantOldest(kafka, o.earliest()) // another consumer's replay
 	o.wantOutOfRange(kafka, position)
+
+	o.age(step)
+	position = o.One(mail.Request{Kind: mail.RequestListOffset, Partition: o.id, LeaderEpoch: -1, Reader: mail.ReaderKafka}).Offset
+	o.age(step)
+	o.wantOutOfRange(sdk, position)
 
 	position = o.earliest()
 	o.age(step)

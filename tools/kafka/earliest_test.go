@@ -84,6 +84,7 @@ func (c conn) sparkTask(offset, until int64, rack string) (count int) {
 		got, position := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset},
 			&c.ask(m).(*kmsg.FetchResponse).Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		must(c.t, got.Err)
+		c.clicksRange() // after a prefetch, the lookup for the previous poll comes first
 		earliest, latest := c.clicksRange()
 		if len(got.Records) == 0 && (offset < earliest || offset >= latest || position == offset) {
 			c.t.Fatalf("an empty fetch at %d moved to %d, and the range is [%d, %d)", offset, position, earliest, latest)
@@ -124,6 +125,23 @@ func TestSparkReadsRangesThatHaveBegunToExpire(t *testing.T) {
 				t.Fatalf("read %d records, want 2", n)
 			}
 		})
+	}
+}
+
+// A backup relies on this error to report the messages that it has missed.
+func TestPulsectlNeverSkipsExpiredMessages(t *testing.T) {
+	t.Parallel()
+	c := newClicks(t, startBroker(t, fastRetention))
+	_, err := c.admin.ListOffsets(within(t), "clicks", pulsemq.OffsetEarliest(), 0)
+	must(t, err)
+	c.expireAll()
+	for name, want := range map[string]error{"application": nil, "pulsectl": pulsemq.ErrOffsetOutOfRange} {
+		client, err := pulsemq.Connect(within(t), c.native, pulsemq.ClientName(name))
+		must(t, err)
+		defer client.Close()
+		if _, err := client.Admin().ReadBatches(within(t), "clicks", 0, 1); !errors.Is(err, want) {
+			t.Errorf("%s got %v, want %v", name, err, want)
+		}
 	}
 }
 

@@ -140,6 +140,9 @@ func (r *Consumer) Subscribe() {
 func (r *Consumer) read(p *Conn, batches []byte, logStart, highWatermark int64) {
 	h, from := r.History, r.Next
 	if next, ok := h.SkippedToStart(batches, r.Next, r.Epoch, logStart); ok {
+		if h.Sees == nil && h.Ledger == nil { // workloads with a TTL check when records are skipped
+			r.Take(batches)
+		}
 		r.Start, r.Next = next, next
 		return
 	}
