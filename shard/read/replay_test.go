@@ -62,6 +62,7 @@ func (o oldTopic) wantOldest(as reader, offset core.Offset) {
 	o.T.Helper()
 	for range 2 {
 		r := o.FetchRequest(o.id, offset)
+		r.BytesMax = 1000 // a single response
 		as(&r)
 		a := o.One(r)
 		if a.Err != nil {
@@ -222,6 +223,7 @@ func TestAQueueIsResetToAnOutdatedEarliestOffset(t *testing.T) {
 	o.age(step)
 	w := o.Worker(o.id, 1)
 	w.Lease(o.start() + 10)
+	w.Disconnect()
 	s := o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: w.Group, Owner: 100, Offset: int64(earliest), LastEpoch: -1})
 	if s.Offset != int64(o.start()) {
 		t.Fatalf("the queue is at offset %d, want %d", s.Offset, o.start())
