@@ -19,17 +19,29 @@ const (
 
 	// replayGrace is the time that a replay has to get ahead of retention.
 	replayGrace = int64(time.Hour)
+
+	// resumeTime is the time that a consumer has to fetch from the committed offset that it was given.
+	resumeTime  = int64(time.Minute)
+	resumingMax = 16 // a new entry then replaces the oldest
 )
 
 // earliestOffsets holds the offsets that clients were given as the earliest. When the list is full, a new
 // offset replaces an entry that is older than earliestKeepMin, or else widens the last entry.
 type earliestOffsets struct {
-	list    []earliestOffset // ascending
-	trimmed core.Offset      // a client has deleted the records below it
+	list     []earliestOffset // ascending
+	trimmed  core.Offset      // a client has deleted the records below it
+	resuming []resumingGroup
+}
+
+// resumingGroup is a Kafka group that fell behind retention, and whose consumer is about to fetch.
+type resumingGroup struct {
+	offset core.Offset
+	until  int64 // monotonic
 }
 
 type earliestOffset struct {
 	base, next  core.Offset // one offset, unless the entry was widened
+	firstGiven  int64       // see Shard.StampMillis
 	givenAt     int64       // monotonic
 	replayUntil int64       // monotonic
 	replayEnd   core.Offset // the high watermark when the last replay began here
@@ -45,6 +57,7 @@ func (p *Partition) RememberEarliest(offset core.Offset, to mail.Reader) {
 	e := p.findEarliest(offset)
 	if e == nil {
 		e = p.earliest.add(offset, p.Shard.Now)
+		e.firstGiven = cmp.Or(e.firstGiven, p.Shard.StampMillis())
 	}
 	e.givenAt, e.native = p.Shard.Now, e.native || to == mail.ReaderNative
 }
@@ -109,6 +122,33 @@ func (p *Partition) InReplay(offset core.Offset) bool {
 	return p.AgedOut(offset) && slices.ContainsFunc(p.earliest.list, func(e earliestOffset) bool {
 		return e.base <= offset && offset < e.replayEnd && p.Shard.Now < e.replayUntil
 	})
+}
+
+// RememberResume records that a Kafka consumer was given its group's committed offset. If the group committed it
+// before any replay could have reached it, the group fell behind retention, and its consumer must be told.
+func (p *Partition) RememberResume(offset core.Offset, committedMillis int64) {
+	o := &p.earliest
+	if !p.AgedOut(offset) || slices.ContainsFunc(o.list, func(e earliestOffset) bool {
+		return e.firstGiven <= committedMillis && e.base <= offset && (offset < e.next || p.Shard.Now < e.replayUntil)
+	}) {
+		return
+	}
+	o.resuming = slices.DeleteFunc(o.resuming, func(g resumingGroup) bool { return g.offset == offset })
+	if len(o.resuming) == resumingMax {
+		o.resuming = slices.Delete(o.resuming, 0, 1)
+	}
+	o.resuming = append(o.resuming, resumingGroup{offset, p.Shard.Now + resumeTime})
+}
+
+// FellBehind reports whether a Kafka group that fell behind retention is resuming at an offset.
+func (p *Partition) FellBehind(offset core.Offset) bool {
+	return slices.ContainsFunc(p.earliest.resuming, func(g resumingGroup) bool { return g.offset == offset && p.Shard.Now < g.until })
+}
+
+// EarliestMemory returns the bytes that the remembered offsets use.
+func (p *Partition) EarliestMemory() int {
+	const offsetBytes, groupBytes = 56, 16
+	return cap(p.earliest.list)*offsetBytes + cap(p.earliest.resuming)*groupBytes
 }
 
 // LogSkipped logs that a replay has missed the offsets [from, next).

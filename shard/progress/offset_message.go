@@ -61,6 +61,9 @@ func (cs *Log) GetOffset(r *mail.Message) {
 		return
 	}
 	s := cs.kafkaState(r.Group)
+	if r.Kind == mail.MessageGetStableOffset { // consumers ask for stable offsets, and lag exporters don't
+		cs.RememberResume(core.Offset(s.Offset), s.Time)
+	}
 	cs.shard.RespondToRPC(r.From, r.RequestID,
 		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }

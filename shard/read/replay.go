@@ -32,7 +32,7 @@ type skip struct {
 
 func (p *Partition) maySkip(reader mail.Reader, offset core.Offset, lastEpoch core.LeaderEpoch) bool {
 	if reader == mail.ReaderKafka {
-		return p.WasEarliest(offset, reader) || p.InReplay(offset)
+		return (p.WasEarliest(offset, reader) || p.InReplay(offset)) && !p.FellBehind(offset)
 	}
 	return reader == mail.ReaderNative && lastEpoch < 0 && p.WasEarliest(offset, reader)
 }

@@ -145,6 +145,34 @@ func TestPulsectlNeverSkipsExpiredMessages(t *testing.T) {
 	}
 }
 
+func TestAGroupThatFellBehindIsReportedDuringAnotherReplay(t *testing.T) {
+	t.Parallel()
+	c := newClicks(t, startBroker(t, fastRetention))
+	commit := func(group string, offset int64) {
+		m := kmsg.NewPtrOffsetCommitRequest()
+		m.Group, m.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "clicks",
+			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
+		response, err := m.RequestWith(within(t), newClient(t, c.broker))
+		must(t, err)
+		must(t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+	}
+	commit("behind", 2)
+	c.produce("old", 1)
+	replay := dial(t, c.kafka)
+	from, until := replay.clicksRange()
+	replay.sparkTask(from, until, "")
+	commit("replaying", 3)
+	c.expireAll()
+	c.produce("new", 2)
+	for group, want := range map[string]error{"behind": kerr.OffsetOutOfRange, "replaying": nil} {
+		got := newClient(t, c.broker, kgo.ConsumerGroup(group), kgo.ConsumeTopics("clicks"),
+			kgo.ConsumeResetOffset(kgo.NoResetOffset())).PollFetches(within(t))
+		if !errors.Is(got.Err(), want) {
+			t.Errorf("group %s got %v, want %v", group, got.Err(), want)
+		}
+	}
+}
+
 func TestKafkaGoReplaysAnExpiredTopic(t *testing.T) {
 	t.Parallel()
 	c := newClicks(t, startBroker(t, fastRetention))

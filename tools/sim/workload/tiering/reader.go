@@ -127,6 +127,11 @@ func (k *kafkaReplay) fetch() {
 		got := &m.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		switch k.code = got.ErrorCode; k.code {
 		case 0:
+			if k.next < got.LogStartOffset {
+				if k.followLeader(); got.LogStartOffset > max(int64(k.start), k.TrimAsked) {
+					k.Fail("lost: a Kafka consumer skips to %d, and the log starts at %d", got.LogStartOffset, k.start)
+				}
+			}
 			if from := k.next; k.read(got.RecordBatches, got.LogStartOffset) > from && k.next < k.End {
 				k.fetch()
 			}
