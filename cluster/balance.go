@@ -86,7 +86,7 @@ func (p *planner) smallestFirst(topic *core.Topic) []int {
 }
 
 // eachReplicaMove visits the ways to move one of a partition's replicas, with the number of racks that
-// the partition would gain.
+// the partition would gain. A pinned partition can only return to its nodes, which counts as gaining a rack.
 func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 	has := make([]int, 0, core.ReplicasMax)
 	for _, node := range move.Voters {
@@ -95,11 +95,18 @@ func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 		}
 		has = append(has, p.at(node))
 	}
+	pin := p.m.pin(move.Partition())
 	for i, from := range has {
 		rest := append(append(make([]int, 0, core.ReplicasMax), has[:i]...), has[i+1:]...)
 		for to := range p.nodes {
 			if n := &p.nodes[to]; !n.available || !n.acceptsReplica() || slices.Contains(has, to) ||
 				!n.mayLead && !p.anyMayLead(rest) {
+				continue
+			}
+			if pin != nil {
+				if !slices.Contains(pin, p.nodes[from].ID) && slices.Contains(pin, p.nodes[to].ID) {
+					visit(from, to, 1)
+				}
 				continue
 			}
 			racks := 0
@@ -138,7 +145,8 @@ func (p *planner) moveReplica(move Move, from, to int, counts []int) {
 }
 
 // Transfers lists the leadership transfers to make. They move leaders off nodes that are draining or
-// barred from leading. If balance is set, they also even out the leaders' traffic and then their number.
+// barred from leading. If balance is set, they also restore preferred leaders, and even out the
+// leaders' traffic and then their number.
 //
 // The counts per node decide whether leaders move, and the counts per shard decide which ones.
 func (m *Metadata) Transfers(c Conditions, balance bool) []Move {
@@ -146,6 +154,7 @@ func (m *Metadata) Transfers(c Conditions, balance bool) []Move {
 	if balance {
 		p.measure()
 		p.spread.setMean(func(at int) bool { return p.nodes[at].mayLead })
+		p.restorePreferredLeaders()
 		p.balanceLeaderLoad()
 	} else if !slices.ContainsFunc(p.nodes, func(n candidate) bool { return n.yields && n.Leaders > 0 }) {
 		return nil
@@ -235,7 +244,7 @@ func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards 
 				dest, best = to, g
 			}
 		}
-		if dest >= 0 && (yields || balance && best.worthwhile(totals)) &&
+		if dest >= 0 && (yields || balance && best.worthwhile(totals) && p.m.pin(id) == nil) &&
 			pass.admits(shards.get(from, id)-shards.get(dest, id)) {
 			shards.add(from, id, -1)
 			shards.add(dest, id, 1)

@@ -37,7 +37,8 @@ func (m *Metadata) Exchanges(c Conditions) []Move {
 func (p *planner) mayTransfer(move *Move, to int) bool {
 	_, moved := p.moved[move.Partition()]
 	from := p.at(move.Leader)
-	return !moved && move.Target == nil && from != to && p.nodes[from].mayLead && p.nodes[to].mayLead
+	return !moved && move.Target == nil && from != to && p.nodes[from].mayLead && p.nodes[to].mayLead &&
+		p.m.pin(move.Partition()) == nil
 }
 
 // tryExchange transfers a partition, and then lighter ones away from its destination and to its source.

@@ -47,6 +47,11 @@ const (
 
 	kindNodeMaintenance = 28 // needs LevelOperations
 
+	// The following three kinds need LevelRecovery.
+	kindTopicCreatePinned = 29 // TopicCreate with a placement that has pins
+	kindTopicAlterPinned  = 30 // TopicAlter with a placement that has pins
+	kindPartitionRepin    = 31
+
 	kindAccessAlter = 32
 
 	kindGuarded = 40 // needs LevelSafeguards
@@ -179,14 +184,16 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(NodeReplace)
 	case kindDefaultsSet:
 		c = new(DefaultsSet)
-	case kindTopicCreatePlaced:
+	case kindTopicCreatePlaced, kindTopicCreatePinned:
 		c = &TopicCreate{Placement: Placement{}}
-	case kindTopicAlterPlaced:
+	case kindTopicAlterPlaced, kindTopicAlterPinned:
 		c = &TopicAlter{Placement: Placement{}}
 	case kindPartitionsAssignLeaders:
 		c = new(PartitionsAssignLeaders)
 	case kindPartitionsActive:
 		c = new(PartitionsActive)
+	case kindPartitionRepin:
+		c = new(PartitionRepin)
 	case kindPartitionsPlan:
 		c = new(PartitionsPlan)
 	default:
@@ -220,6 +227,9 @@ func (c *FeatureFinalize) kind() uint8 {
 }
 
 func (c *TopicCreate) kind() uint8 {
+	if c.Placement.pinned() {
+		return kindTopicCreatePinned
+	}
 	if c.Placement != nil {
 		return kindTopicCreatePlaced
 	}
@@ -227,6 +237,9 @@ func (c *TopicCreate) kind() uint8 {
 }
 
 func (c *TopicAlter) kind() uint8 {
+	if c.Placement.pinned() {
+		return kindTopicAlterPinned
+	}
 	if c.Placement != nil {
 		return kindTopicAlterPlaced
 	}

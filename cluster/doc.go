@@ -80,9 +80,13 @@
 //
 //	| for each node, in the same order: maintenance u8
 //
+// While a partition is pinned, which needs core.LevelRecovery, the version is 8, and these fields follow:
+//
+//	| pins: count, in the order of IDs: (partition u64, pin)...
+//
 // Once the next partition is core.PartitionIDStriped or higher, which also needs
 // core.LevelSafeguards, it is directly followed by the end of the lower IDs (u64).
 //
-// voters, base and target are lists of nodes: count u8, (id u32)...
+// voters, base, target and pin are lists of nodes: count u8, (id u32)...
 // Counts are otherwise u32; strings are a u32 length and the bytes. All integers are big-endian.
 package cluster

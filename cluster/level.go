@@ -13,6 +13,9 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindNodeStartHistory || c.kind() == kindGuarded {
 		return core.LevelSafeguards
 	}
+	if c.kind() == kindTopicCreatePinned || c.kind() == kindTopicAlterPinned || c.kind() == kindPartitionRepin {
+		return core.LevelRecovery
+	}
 	if c.kind() == kindRemoteSet {
 		return core.LevelTiering
 	}

@@ -54,8 +54,8 @@ func TestClusterCommandsWaitForTheirLevel(t *testing.T) {
 		&NodeDrain{1, true}, &NodeRemove{1}, &NodeReplace{1, [16]byte{2}, false},
 		PlanDefaults(testDefaults), &PartitionsAssignLeaders{}, &PartitionsActive{}, &PartitionsPlan{},
 		&TopicCreate{Topic: topicID(1), Name: "t", Partitions: 1,
-			Placement: Placement{{1, []core.NodeID{1}}}},
-		&TopicAlter{Topic: topicID(1), Partitions: 2, Placement: Placement{{1, []core.NodeID{1}}}},
+			Placement: Placement{{1, []core.NodeID{1}, nil}}},
+		&TopicAlter{Topic: topicID(1), Partitions: 2, Placement: Placement{{1, []core.NodeID{1}, nil}}},
 	} {
 		if err := m.Allowed(c); err == nil || !strings.Contains(err.Text, "feature level 2") {
 			t.Errorf("%T may be written: %v", c, err)

@@ -36,6 +36,7 @@ type Metadata struct {
 	ranges       tree[core.PartitionID, partitionRange] // by first id
 	deadLetters  tree[string, int]                      // by name
 	transitions  tree[core.PartitionID, transition]
+	pins         tree[core.PartitionID, []core.NodeID]
 	queueGroups  tree[string, *core.QueueGroup] // those with settings
 	defaults     *clusterDefaults               // nil: each node has its own
 	access       *access.Policy
@@ -52,6 +53,7 @@ type Metadata struct {
 	remote       Remote
 	changed      uint64 // the epoch of the last command that needs an upload, or 0; it is not stored
 	layoutEpoch  uint64 // see LayoutEpoch; it is not stored
+	repinEpoch   uint64 // see RepinEpoch; it is not stored
 	// restoredEpoch is the highest leader epoch that a restore from the bucket has set, or 0.
 	restoredEpoch core.LeaderEpoch
 
@@ -104,6 +106,7 @@ func NewMetadata(o Options) *Metadata {
 			partitionRange]{compare: cmp.Compare[core.PartitionID]},
 		transitions: tree[core.PartitionID, transition]{
 			compare: cmp.Compare[core.PartitionID]},
+		pins:        tree[core.PartitionID, []core.NodeID]{compare: cmp.Compare[core.PartitionID]},
 		deadLetters: tree[string, int]{compare: strings.Compare},
 		queueGroups: tree[string, *core.QueueGroup]{compare: strings.Compare},
 		ids:         partitionIDs{next: core.PartitionIDFirst},
@@ -239,6 +242,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.partitionsAssignLeaders(c, change)
 	case *PartitionsActive:
 		m.partitionsActive(c, change)
+	case *PartitionRepin:
+		err = m.partitionRepin(c, change)
 	case *PartitionsPlan:
 		m.partitionsPlan(c, change)
 	default:
@@ -303,6 +308,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	for i := range topic.Partitions {
 		m.addLoad(&topic.Partitions[i], -1)
 		m.setTransition(topic.Partitions[i].ID, nil, nil)
+		m.setPin(topic.Partitions[i].ID, nil)
 	}
 	m.partitions -= len(topic.Partitions)
 	if m.countTopic(topic, -1); topic.Replicas > core.FactorAuto {
@@ -387,6 +393,7 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 		if to != nil {
 			p.Leader, p.Voters, p.LeaderEpoch = to[i].Leader, to[i].Voters, 1
 			m.setTransition(p.ID, p.Voters, nil)
+			m.setPin(p.ID, to[i].Pin)
 		}
 		m.addLoad(&p, 1)
 		partitions = append(partitions, p)

@@ -393,7 +393,7 @@ func drawCommand(t *rapid.T) Command {
 		return list
 	})
 	placement := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Replicas {
-		return Replicas{core.NodeID(rapid.Uint32Range(1, 4).Draw(t, "leads")), nodes.Draw(t, "on")}
+		return Replicas{core.NodeID(rapid.Uint32Range(1, 4).Draw(t, "leads")), nodes.Draw(t, "on"), nil}
 	}), 1, 3)
 	partition := core.PartitionIDFirst + core.PartitionID(rapid.IntRange(0, 9).Draw(t, "partition"))
 	epoch := core.LeaderEpoch(rapid.Int32Range(1, 4).Draw(t, "epoch"))
@@ -533,7 +533,7 @@ func FuzzParseCommand(f *testing.F) {
 		Listeners: []core.Listener{{Name: "a", Address: "b"}}}))
 	f.Add(AppendCommand(nil, &NodeDrain{1, true}))
 	f.Add(AppendCommand(nil, &RemoteSet{Action: RemoteClaim, Token: 7}))
-	f.Add(AppendCommand(nil, &TopicCreate{Placement: Placement{{1, []core.NodeID{1, 2}}}}))
+	f.Add(AppendCommand(nil, &TopicCreate{Placement: Placement{{1, []core.NodeID{1, 2}, nil}}}))
 	f.Add(AppendCommand(nil, &PartitionsAssignLeaders{[]LeaderChange{{16, 2, 1, []core.NodeID{1}}}}))
 	f.Add(AppendCommand(nil, &PartitionsPlan{[]Plan{{16, []core.NodeID{1}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -191,6 +191,9 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 				r.Partition, core.Quote(r.Topic), n.shortage(node, usage, requested))
 		}
 	}
+	if m.pin(move.Partition()) != nil {
+		return &PartitionRepin{move.Partition(), target}, nil
+	}
 	// If the request has a guard (see guard.go), write the command even if it changes nothing. It
 	// may cancel an earlier move command that is still in flight.
 	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) &&

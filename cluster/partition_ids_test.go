@@ -18,7 +18,7 @@ func TestPartitionIDsAreStripedAfterFinalizing(t *testing.T) {
 	applyAll(t, m, &FeatureFinalize{core.LevelSafeguards - 1},
 		&TopicCreate{Topic: topicID(2), Name: "old-deleted", Partitions: 1, Leader: 1},
 		&FeatureFinalize{core.LevelSafeguards},
-		&TopicAlter{Topic: topicID(1), Partitions: 3, Placement: Placement{{1, []core.NodeID{1}}}},
+		&TopicAlter{Topic: topicID(1), Partitions: 3, Placement: Placement{{1, []core.NodeID{1}, nil}}},
 		&TopicCreate{Topic: topicID(3), Name: "new-deleted", Partitions: 1, Leader: 1},
 		&TopicDelete{topicID(2)}, &TopicDelete{topicID(3)})
 	snapshot, restored := m.AppendSnapshot(nil), NewMetadata(m.options)

@@ -17,28 +17,45 @@ type Placement []Replicas
 type Replicas struct {
 	Leader core.NodeID
 	Voters []core.NodeID // ascending, the leader among them
+	Pin    []core.NodeID // see pin.go; set for all of a placement's partitions, or for none
 }
+
+func (p Placement) pinned() bool { return len(p) > 0 && p[0].Pin != nil }
 
 func (p Placement) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(p)))
 	for _, r := range p {
 		b = appendNodes(binary.BigEndian.AppendUint32(b, uint32(r.Leader)), r.Voters)
 	}
+	if p.pinned() {
+		for _, r := range p {
+			b = appendNodes(b, r.Pin)
+		}
+	}
 	return b
 }
 
-// placement reads a placement, which is never empty.
+// placement reads a placement, which is never empty. It is the last field of its command, so any
+// remaining bytes are its pins.
 func (r *reader) placement() Placement {
 	p := make(Placement, r.count(4+1))
 	for i := range p {
-		p[i] = Replicas{core.NodeID(r.u32()), r.nodes()}
+		p[i] = Replicas{Leader: core.NodeID(r.u32()), Voters: r.nodes()}
+	}
+	if len(r.rest) > 0 {
+		for i := range p {
+			p[i].Pin = r.pin()
+		}
 	}
 	r.short = r.short || len(p) == 0
 	return p
 }
 
-// place calls Place, but returns nil on a standalone broker or if there are no new partitions.
+// place places new partitions. It returns nil on a standalone broker or if there are no new partitions.
 func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placement, *proto.Error) {
+	if rules.Assignment != nil {
+		return m.placeAssigned(partitions, topic, rules)
+	}
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
@@ -87,7 +104,7 @@ func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *pr
 		}
 		p.nodes[leader].Leaders++
 		leads[leader]++
-		placed[i] = Replicas{p.nodes[leader].ID, p.ids(chosen)}
+		placed[i] = Replicas{Leader: p.nodes[leader].ID, Voters: p.ids(chosen)}
 	}
 	return shards.arrange(placed), nil
 }

@@ -143,7 +143,7 @@ func TestPlacementIsAppliedToAChangedCluster(t *testing.T) {
 		t.Errorf("planned without room: %v", err)
 	}
 	gone := &TopicCreate{Topic: topicID(3), Name: "c", Partitions: 1,
-		Placement: Placement{{7, []core.NodeID{7}}}}
+		Placement: Placement{{7, []core.NodeID{7}, nil}}}
 	if _, err := m.Apply(gone); err == nil {
 		t.Error("placed on a node that is not there")
 	}

@@ -26,6 +26,7 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 		topic.Partitions = slices.Clone(before.Partitions)
 		for i, p := range topic.Partitions {
 			topic.Partitions[i] = core.TopicPartition{ID: p.ID, Leader: node.Node, LeaderEpoch: -1}
+			n.setPin(p.ID, nil)
 		}
 		n.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
 		return true

@@ -64,7 +64,7 @@ func sizeLimit(c Command) int {
 		return partitionsBytesMax
 	case *FactorSet:
 		return partitionsBytesMax
-	case *AccessAlter:
+	case *AccessAlter, *PartitionRepin:
 		return settingsBytesMax
 	}
 	return 0

@@ -20,6 +20,7 @@ const (
 	snapshotVersionTiering     = 5
 	snapshotVersionDowntime    = 6
 	snapshotVersionMaintenance = 7
+	snapshotVersionPins        = 8
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -43,6 +44,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if m.hasMaintenance() {
 		version = snapshotVersionMaintenance
+	}
+	if m.pins.size > 0 {
+		version = snapshotVersionPins
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -86,6 +90,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 		for i := range m.nodes {
 			b = appendBool(b, m.nodes[i].Maintenance)
 		}
+	}
+	if version >= snapshotVersionPins {
+		b = m.appendPins(b)
 	}
 	return b
 }
@@ -148,9 +155,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionMaintenance {
+	if r.short || version < snapshotVersion || version > snapshotVersionPins {
 		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionMaintenance)
+			version, snapshotVersion, snapshotVersionPins)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -204,6 +211,9 @@ func (m *Metadata) Restore(snapshot []byte) error {
 		for i := range fresh.nodes {
 			fresh.nodes[i].Maintenance = r.bool()
 		}
+	}
+	if version >= snapshotVersionPins {
+		fresh.restorePins(&r)
 	}
 	if r.short || len(r.rest) != 0 {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",

@@ -26,6 +26,8 @@ type Rules struct {
 	Usage Usage
 	// Proposed has the placements of the new topics that this node has proposed but not applied yet.
 	Proposed []Placement
+	// Assignment has the nodes that the client chose for each new partition, or is nil.
+	Assignment [][]core.NodeID
 }
 
 // Conditions returns what this node knows about the others.

@@ -23,6 +23,7 @@ type view struct {
 	queueGroups tree[string, *core.QueueGroup]
 	retired     [][16]byte
 	deadLetters tree[string, int]
+	pins        tree[core.PartitionID, []core.NodeID]
 }
 
 // View returns a snapshot of the current state. The first call after a change builds it. After that
@@ -37,7 +38,7 @@ func (m *Metadata) View() core.View {
 				Start: n.Start, Token: n.Token, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		v.access, v.queueGroups = m.access, m.queueGroups
-		v.retired, v.deadLetters = m.retired, m.deadLetters
+		v.retired, v.deadLetters, v.pins = m.retired, m.deadLetters, m.pins
 		m.view = v
 	}
 	return m.view

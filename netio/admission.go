@@ -120,7 +120,7 @@ func (c *Conn) checkLogin() {
 			c.endLogin(l.endReason)
 		}
 	} else if !keepsReading {
-		// The client has lost a permission to read, so close its connection. In every protocol,
+		// The client has lost a topic or group that it reads, so close its connection. In every protocol,
 		// that ends its subscriptions, long polls and leases. Its permissions are checked again
 		// when it reconnects.
 		c.endLogin(reasonReadRevoked)

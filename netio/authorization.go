@@ -65,7 +65,7 @@ func (c *Conn) authorize(before *access.Permissions) bool {
 	g, l := &c.reactor.auth, &c.login
 	c.Principal.applyPolicy(g)
 	l.authorization = c.Principal.authorizationOf(g, c.identityWithHost())
-	return !l.hasRead || l.authorization.keepsReading(before)
+	return c.keepsReading(before)
 }
 
 // authorizeAnonymous is like authorize, for a connection that need not authenticate. The connection has an
@@ -88,7 +88,7 @@ func (c *Conn) authorizeAnonymous() bool {
 			permissions: g.policy.AnonymousPermissions(id).WithDeadLetters(g.deadLetters)}
 	}
 	l.authorization = g.anonymous[key]
-	return !l.hasRead || l.authorization.keepsReading(before)
+	return c.keepsReading(before)
 }
 
 func (g *authState) hasDenies() bool { return g.policy != nil && g.policy.HasDenies() }

@@ -34,6 +34,7 @@ func (c *Conn) OnClose() {
 			c.Submit(core.ShardID(shard), &mail.Request{Kind: mail.RequestDisconnect})
 		}
 	}
+	c.dropReads()
 	c.reactor.auth.release(c.Principal, c.reactor.now)
 	c.reactor.release(c)
 }

@@ -39,7 +39,7 @@ func (c *Conn) Allow(resource proto.Resource, name string, permission proto.Righ
 	if !c.May(resource, name, permission) {
 		return c.deny(resource, name, permission)
 	}
-	c.recordUse(permission)
+	c.recordUse(name, permission)
 	permission = access.GrantFor(resource, permission)
 	p, o := c.Principal, object{resource, name}
 	if p.identity != nil && permission != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
@@ -60,11 +60,11 @@ func (c *Conn) AllowUnlessDenied(resource proto.Resource, name string, permissio
 }
 
 // AllowTopic is like Allow, but fast enough to call for every batch and fetch. Repeated calls
-// neither allocate nor read the topic's name.
+// don't allocate.
 func (c *Conn) AllowTopic(t *core.Topic, permission proto.Right) *proto.Error {
 	a := c.login.authorization
 	if c.Unrestricted() || a != nil && a.usedTopics[t.Partitions[0].ID].Has(permission) {
-		c.recordUse(permission)
+		c.recordUse(t.Name, permission)
 		return nil
 	}
 	e := c.Allow(proto.ResourceTopic, t.Name, permission)
@@ -155,6 +155,9 @@ func (c *Conn) Readable() mail.TopicAccess {
 // that are not Readable. Release 0.4's coordinator does not, so until the upgrade is finalized, the
 // client needs the permission on all topics that the pattern can ever match.
 func (c *Conn) AllowPattern(pattern string, permission proto.Right) *proto.Error {
+	for _, prefix := range access.PatternPrefixes(pattern) {
+		c.recordRead(readPrefix, prefix)
+	}
 	if c.reactor.view.Level() >= core.LevelOperations {
 		return c.AllowAnyTopic(permission)
 	}
@@ -243,12 +246,6 @@ func (c *Conn) AllowQueueSettings(m *proto.AlterQueueRequest) *proto.Error {
 	return nil
 }
 
-func (c *Conn) recordUse(permission proto.Right) {
-	if permission == proto.RightConsume || permission == proto.RightJoin {
-		c.login.hasRead = true
-	}
-}
-
 func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission proto.Right) {
 	if len(used) >= usedMax {
 		clear(used)
@@ -257,6 +254,9 @@ func cacheUsed[K comparable](used map[K]access.PermissionSet, key K, permission 
 }
 
 func (c *Conn) deny(resource proto.Resource, name string, permission proto.Right) *proto.Error {
+	if resource == proto.ResourceTopic {
+		name, _ = proto.ScheduledFor(name) // grants and ACLs name the topic, not its schedule topic
+	}
 	on := resource.String() + " " + core.Quote(name)
 	if resource == proto.ResourceCluster {
 		on = "the cluster"

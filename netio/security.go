@@ -103,7 +103,8 @@ type loginState struct {
 	authorization *authorization   // nil until authenticated, unless a deny applies
 	version       uint64           // authState.version at the last checkAccess
 	proxy         bool             // see Conn.DetectProxy
-	hasRead       bool             // has used the consume or join permission
+	reads         reads
+	lostRead      string // see Conn.LostRead
 
 	exchange *login.Exchange
 	stepping bool

@@ -49,3 +49,22 @@ func TestRemovingAccessCoversGrantsAndACLs(t *testing.T) {
 		shop.expect(send, "403")
 	}
 }
+
+func TestDeniedReplaysAndSchedulesNameTheirTopic(t *testing.T) {
+	t.Parallel()
+	const replay = `POST /dead-letters/t.dead/replay {"execute":true}`
+	ops := withLogins(t).as("ops", secret)
+	ops.expect(`POST /queues {"name":"t","group":"g","partitions":1}`, "201")
+	ops.expect(`POST /topics/t/messages {"messages":[{},{"delay_seconds":9000}]}`, "200")
+	ops.expect(settling("g", ops.lease("g", "t", 1)[0], "reject"), "204")
+	ops.await("GET /dead-letters", `200 "records":1`, `200 "records":0`)
+	shop := ops.as("shop", decode[Secret](ops, `POST /users {"name":"shop"}`).Secret)
+
+	ops.expect(`PATCH /principals/user:shop {"grant":["see on topic:*"]}`, "204")
+	shop.expect(`POST /topics/t/schedules {"name":"s","cron":"0 9 * * *","message":{}}`, `403 .*permission on topic \\"t\\"`)
+	for _, missing := range [][2]string{{"consume", "t.dead"}, {"manage", "t.dead"}, {"produce", "t"}} {
+		shop.expect(replay, `403 .*the `+missing[0]+` permission on topic \\"`+missing[1]+`\\"`)
+		ops.expect(`PATCH /principals/user:shop {"grant":["`+missing[0]+` on topic:`+missing[1]+`"]}`, "204")
+	}
+	shop.replay(replay, "1")
+}

@@ -3,10 +3,12 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -15,6 +17,9 @@ import (
 const (
 	replaysRunningMax = 4
 	replaysKeptMax    = 100
+
+	// replayStartTime limits the wait for a replay's first round, which a full queue or a rare filter can delay.
+	replayStartTime = 3 * time.Second
 )
 
 // DeadLetterTopic is a dead-letter topic with the number of messages that were replayed from it.
@@ -194,6 +199,26 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Filters: filters, Rate: in.Body.Rate,
 		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups, Again: in.Body.Again,
 		Force: in.Body.Force}
+	// The messages name their destinations, so only the first round shows whether the caller has the permissions.
+	first, finish := context.WithCancelCause(ctx)
+	defer finish(nil)
+	o.Sent = func() { finish(nil) }
+	started, err := a.startReplay(ctx, c, o, finish)
+	if err != nil || !o.Execute {
+		return started, err
+	}
+	select {
+	case <-first.Done():
+	case <-time.After(replayStartTime):
+	}
+	if err := context.Cause(first); errors.Is(err, pulsemq.ErrNotAllowed) {
+		return nil, err
+	}
+	return started, nil
+}
+
+// startReplay completes a dry run, or starts a replay in the background, which calls done when it ends.
+func (a *API) startReplay(ctx context.Context, c *caller, o operate.ReplayOptions, done func(error)) (*response[Replay], error) {
 	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return nil, err
 	}
@@ -228,6 +253,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
 		r.result, r.err = result, err
+		done(err)
 	})
 	return &response[Replay]{http.StatusAccepted, r.describe()}, nil
 }

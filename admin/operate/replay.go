@@ -42,6 +42,8 @@ type ReplayOptions struct {
 
 	// PassedOver is called for messages that are corrupt or have been deleted. It may be nil.
 	PassedOver func(error)
+	// Sent is called after each round of messages. It may be nil.
+	Sent func()
 
 	noWait bool // a full queue blocks messages at once, even if it has workers
 	// mustCheckKeys blocks messages for a compacted topic that the caller can't read. A plain replay needs only the
@@ -292,6 +294,9 @@ func (r *Replay) apply(ctx context.Context, s *DeadLetterStates, letters []round
 	r.done.Before += int64(len(letters) - len(offsets)) // another replay was faster
 	for _, offset := range offsets {
 		r.destinations[messages[offset].Topic].records++
+	}
+	if o.Sent != nil {
+		o.Sent()
 	}
 	return nil
 }

@@ -19,25 +19,28 @@ const (
 // expression. It checks the literal text at the start of each alternative, so it may return too few
 // permissions but never too many.
 func (p *Permissions) OnPattern(pattern string) PermissionSet {
-	onPrefix := func(prefix string) PermissionSet {
-		return p.covering(proto.ResourceTopic, selector{prefix, true}).allowed &^ p.anywhere(proto.ResourceTopic).denied
+	permissions := ^p.anywhere(proto.ResourceTopic).denied
+	for _, prefix := range PatternPrefixes(pattern) {
+		permissions &= p.covering(proto.ResourceTopic, selector{prefix, true}).allowed
 	}
+	return permissions
+}
+
+// PatternPrefixes returns one or more strings such that every topic that matches a regular expression starts
+// with one of them.
+func PatternPrefixes(pattern string) []string {
 	if len(pattern) > core.KafkaPatternBytesMax {
-		return onPrefix("")
+		return []string{""}
 	}
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return onPrefix("")
+		return []string{""}
 	}
 	if core.CheckPattern(pattern) == nil {
 		re = re.Simplify() // expands counted repetitions
 	}
 	prefixes, _ := literalPrefixes(re)
-	permissions := onPrefix(prefixes[0])
-	for _, prefix := range prefixes[1:] {
-		permissions &= onPrefix(prefix)
-	}
-	return permissions
+	return prefixes
 }
 
 // literalPrefixes returns one or more strings such that every match of re starts with one of them.

@@ -130,17 +130,30 @@ func (p *Permissions) allowsAny(resource proto.Resource, within selector, wanted
 // of permissions. Only these two matter, because a client keeps using them after the request that
 // checked them has ended.
 func (p *Permissions) KeepsReading(before *Permissions) bool {
-	return p.keeps(before, proto.ResourceTopic, consume) && p.keeps(before, proto.ResourceGroup, join)
+	return p.KeepsReadingPrefix(before, "") && p.keeps(before, proto.ResourceGroup, "", join)
+}
+
+// KeepsReadingPrefix is like KeepsReading, but considers only the topics that start with a prefix.
+func (p *Permissions) KeepsReadingPrefix(before *Permissions, prefix string) bool {
+	return p.keeps(before, proto.ResourceTopic, prefix, consume)
+}
+
+// narrowedTo selects those of s's names that start with a prefix, and reports whether there are any.
+func (s selector) narrowedTo(prefix string) (selector, bool) {
+	if strings.HasPrefix(s.name, prefix) {
+		return s, true
+	}
+	return selector{prefix, true}, s.prefix && strings.HasPrefix(prefix, s.name)
 }
 
 // keeps looks for an allow that is gone, and for a deny that is new. It skips the layers that are shared.
-func (p *Permissions) keeps(before *Permissions, resource proto.Resource, permission PermissionSet) bool {
+func (p *Permissions) keeps(before *Permissions, resource proto.Resource, prefix string, permission PermissionSet) bool {
 	for _, layer := range before.layers {
 		if slices.Contains(p.layers, layer) {
 			continue
 		}
 		for s, e := range layer[resource].all {
-			if e.allowed&permission != 0 && p.covering(resource, s).allowed&permission == 0 &&
+			if s, ok := s.narrowedTo(prefix); ok && e.allowed&permission != 0 && p.covering(resource, s).allowed&permission == 0 &&
 				before.covering(resource, s).denied&permission == 0 {
 				return false
 			}
@@ -151,7 +164,7 @@ func (p *Permissions) keeps(before *Permissions, resource proto.Resource, permis
 			continue
 		}
 		for s, e := range layer[resource].all {
-			if e.denied&permission != 0 && before.allowsAny(resource, s, permission) {
+			if s, ok := s.narrowedTo(prefix); ok && e.denied&permission != 0 && before.allowsAny(resource, s, permission) {
 				return false
 			}
 		}

@@ -56,6 +56,9 @@ func (c *Controller) startPlanning(now int64, m *cluster.Metadata) {
 		}
 		p.awaited = p.awaited || !n.IsLeaving() && !c.reporting(n.ID, now, m) && !c.deadForLong(n.ID, now)
 	}
+	if last != nil && last.m.RepinEpoch() != m.RepinEpoch() {
+		c.balancedAt = c.startedAt // rebalance, so that the preferred leader takes over
+	}
 	p.returned, p.postponed = c.leaderBalanceDue(now, m, p.healthy)
 	if last != nil && !last.awaited && !last.balanced() && last.m.LayoutEpoch() == m.LayoutEpoch() {
 		p.weights, p.exchanges = last.weights, last.exchanges
@@ -111,8 +114,8 @@ func (c *Controller) reporting(id core.NodeID, now int64, m *cluster.Metadata) b
 //
 //   - A node is draining.
 //   - Balancing is turned on, and the replicas have finished moving.
-//   - Some time has passed since an election or since a node came back. This triggers one
-//     rebalance.
+//   - Some time has passed since an election or since a node came back, or a pinned partition was
+//     reassigned. This triggers one rebalance.
 //
 // Otherwise leaders stay where an operator put them.
 func (p *planning) Run() {

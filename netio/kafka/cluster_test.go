@@ -36,7 +36,6 @@ func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 		b.views.Publish(threeNodeView{b.view})
 		b.views.SetStale(c.stale)
 		b.views.SetUnreachable(c.silent)
-		b.reactor.settings.Unreachable = b.views.Unreachable
 		b.reactor.Refresh()
 		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
 		var got []int32
@@ -45,6 +44,26 @@ func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: Metadata lists brokers %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestListingsFailIfClientsCannotAskEveryCoordinator(t *testing.T) {
+	for name, fault := range map[string]func(*bench){
+		"a coordinator is down": func(b *bench) { b.views.SetUnreachable([]core.NodeID{3}) },
+		"this node is isolated": func(b *bench) { b.views.SetStale("it cannot reach a controller") },
+	} {
+		b := newBench(t)
+		for i, name := range []string{core.GroupsTopic, core.TransactionsTopic} {
+			topic := testTopic(byte(8+i), name, core.PartitionID(800+i), 1)
+			topic.Partitions[0].Leader = 3
+			b.view.topics = append(b.view.topics, topic)
+		}
+		fault(b)
+		groups := ask(b, &kmsg.ListGroupsRequest{}, &kmsg.ListGroupsResponse{}).ErrorCode
+		transactions := ask(b, kmsg.NewPtrListTransactionsRequest(), &kmsg.ListTransactionsResponse{}).ErrorCode
+		if want := int16(codeCoordinatorNotAvailable); groups != want || transactions != want {
+			t.Errorf("%s: got errors %d and %d, want %d", name, groups, transactions, want)
 		}
 	}
 }

@@ -149,7 +149,7 @@ func codeOf(e *proto.Error) code {
 		return codeNone
 	case e == errTransactionNotAllowed:
 		return codeTransactionNotAllowed
-	case e == errReplicaAssignment || e == errReassignedReplicas:
+	case e == errReassignedReplicas:
 		return codeInvalidReplicaAssignment
 	case e == errCompactedTopic:
 		return codePolicyViolation

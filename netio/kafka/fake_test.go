@@ -201,7 +201,7 @@ func newBenchOnPool(t testing.TB, sendBuffer, requestMemory int, policy *access.
 		Memory: pool, Security: security, Links: []*mail.Link{b.link},
 		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, UnauthenticatedMax: 16,
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
-		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
+		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true, Unreachable: b.views.Unreachable,
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)

@@ -16,7 +16,7 @@ import (
 func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
-	if lacksLeader(topic) {
+	if s.lacksLeader(topic) {
 		s.respond(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
 		return
 	}
@@ -41,10 +41,14 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p.respond(response)
 }
 
-// lacksLeader reports whether a partition of a coordinators' topic has no leader. Each node lists only
-// the partitions that it leads, so a client would take the sum of their lists for complete.
-func lacksLeader(topic *core.Topic) bool {
-	return topic != nil && slices.ContainsFunc(topic.Partitions, func(p core.TopicPartition) bool { return p.Leader == 0 })
+// lacksLeader reports whether a partition of a coordinators' topic may have no leader that clients can ask. Each
+// node lists only the partitions that it leads, so a client would take the sum of their lists for complete.
+// A node that has crashed disappears from Metadata before its partitions have new leaders.
+func (s *session) lacksLeader(topic *core.Topic) bool {
+	r := s.reactor
+	return r.Stale() || topic != nil && slices.ContainsFunc(topic.Partitions, func(p core.TopicPartition) bool {
+		return p.Leader == 0 || p.Leader != r.settings.NodeID && r.settings.Unreachable(p.Leader)
+	})
 }
 
 func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {

@@ -133,15 +133,7 @@ func (s *session) describe(t *core.Topic,
 		p, ours := &topic.Partitions[i], &t.Partitions[i]
 		p.Partition, p.Leader, p.LeaderEpoch = int32(i), int32(ours.Leader),
 			int32(ours.LeaderEpoch)
-		// Kafka's tools treat the first replica as the preferred leader.
-		if ours.Leader != 0 {
-			p.Replicas = []int32{p.Leader}
-		}
-		for _, id := range ours.Voters {
-			if id != ours.Leader {
-				p.Replicas = append(p.Replicas, int32(id))
-			}
-		}
+		p.Replicas = s.orderedReplicas(ours)
 		for _, id := range p.Replicas {
 			if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
 				return b.NodeID == id

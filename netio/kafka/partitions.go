@@ -20,7 +20,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	for i, t := range m.Topics {
 		done := func(_ *mail.Response, e *proto.Error) {
 			results[i].Topic = t.Topic
-			results[i].ErrorCode, results[i].ErrorMessage = errorOf(e)
+			results[i].ErrorCode, results[i].ErrorMessage = creationErrorOf(e, len(t.Assignment) > 0)
 			if e == nil && !m.ValidateOnly {
 				s.logChange("a topic was altered", "topic", t.Topic, "partitions", t.Count)
 			}
@@ -33,29 +33,17 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 				"cannot change to %d partitions: the topic has %d, and the number can only increase",
 				t.Count,
 				len(topic.Partitions)))
-		case len(t.Assignment) > 0 && len(t.Assignment) != int(t.Count)-len(topic.Partitions),
-			slices.ContainsFunc(t.Assignment,
-				func(a kmsg.CreatePartitionsRequestTopicAssignment) bool {
-					return !s.listsAllNodes(a.Replicas) || len(a.Replicas) != topic.Replicas
-				}):
-			done(nil, errReplicaAssignment)
 		default:
-			p.admin(&proto.AlterTopicRequest{Name: t.Topic, Partitions: uint32(t.Count),
-				ValidateOnly: m.ValidateOnly}, done)
+			var assignment [][]core.NodeID
+			for _, a := range t.Assignment {
+				assignment = append(assignment, nodeIDs(a.Replicas))
+			}
+			p.admin(withAssignment(&proto.AlterTopicRequest{Name: t.Topic, Partitions: uint32(t.Count),
+				ValidateOnly: m.ValidateOnly}, assignment), done)
 		}
 	}
 	p.respond(&kmsg.CreatePartitionsResponse{Topics: results})
 }
-
-// listsAllNodes reports whether replicas lists every node of the cluster. Such a replica assignment
-// can be accepted, because a topic with a replica on every node has no other placement.
-func (s *session) listsAllNodes(replicas []int32) bool {
-	return slices.EqualFunc(slices.Sorted(slices.Values(replicas)), s.reactor.View().Brokers(),
-		func(id int32, b core.Broker) bool { return id == int32(b.ID) })
-}
-
-var errReplicaAssignment = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
-	Text: "manual replica assignment is not supported: specify the number of partitions and the replication factor"}
 
 // errCompactedTopic protects schema registries and changelogs from a console's "clear messages".
 var errCompactedTopic = &proto.Error{Code: proto.CodeInvalidRequest,

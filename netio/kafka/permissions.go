@@ -184,11 +184,17 @@ func (s *session) logChange(message string, fields ...any) {
 	s.reactor.log.Info(message, append(fields, "protocol", "kafka", "remote", s.conn.Remote())...)
 }
 
-// partition finds a partition that this node leads.
+// partition is like ledPartition, but fails while the node is stopping.
 func (s *session) partition(topic authorizedTopic, number int32) (*core.TopicPartition, *proto.Error) {
-	switch {
-	case s.reactor.Phase() != netio.Serving:
+	if s.reactor.Phase() != netio.Serving {
 		return nil, errShuttingDown
+	}
+	return s.ledPartition(topic, number)
+}
+
+// ledPartition finds a partition that this node leads.
+func (s *session) ledPartition(topic authorizedTopic, number int32) (*core.TopicPartition, *proto.Error) {
+	switch {
 	case topic.err != nil:
 		return nil, topic.err
 	case number < 0 || int(number) >= len(topic.Partitions):

@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -27,7 +26,7 @@ type resultFunc func(a *mail.Response, e *proto.Error)
 // add adds a request for a partition. It calls done with an error immediately if another node leads
 // the partition.
 func (p *plan) add(topic authorizedTopic, number int32, q mail.Request, done resultFunc) {
-	partition, e := p.session.partition(topic, number)
+	partition, e := p.session.ledPartition(topic, number)
 	if e != nil {
 		done(nil, e)
 		return
@@ -62,7 +61,7 @@ func (p *plan) next(step func()) {
 }
 
 func (p *plan) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
-	if p.session.reactor.Phase() != netio.Serving {
+	if p.session.rejectsForShutdown() {
 		return 0, errShuttingDown
 	}
 	request := p.steps[part].request

@@ -51,6 +51,8 @@ type reactor struct {
 
 	lagging      mail.Lagging
 	laggingUntil int64 // Reactor.Uptime
+
+	adminUntil int64 // Reactor.Uptime; see tooLateFor
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {

@@ -168,7 +168,7 @@ func (p *plan) moveReplicas(t kmsg.AlterPartitionAssignmentsRequestTopic,
 	for i, requested := range t.Partitions {
 		r := &results[i]
 		r.Partition = requested.Partition
-		if failed != nil || p.session.listsAllNodes(requested.Replicas) {
+		if failed != nil || p.session.listsAllNodes(requested.Replicas) && !p.session.isPinned(t.Topic, requested.Partition) {
 			r.ErrorCode, r.ErrorMessage = errorOf(failed)
 			continue
 		}

@@ -34,6 +34,10 @@ func (s *session) checkAuthenticated(a api) bool {
 
 // EndLogin closes the connection and logs the reason, which Kafka's protocol cannot carry.
 func (s *session) EndLogin(why *proto.Error) {
+	if lost := s.conn.LostRead(); lost != "" {
+		s.end("the client lost its permission to read "+lost, why)
+		return
+	}
 	s.end("the client's authentication is missing or no longer valid", why)
 }
 

@@ -96,10 +96,10 @@ func (c *scatter) handleResponse(shard core.ShardID, part int, a *mail.Response)
 func (c *scatter) drop() {}
 
 // admin fills in a request for the metadata shard.
-func (s *session) admin(q *mail.Request, m proto.Message) (core.ShardID, *proto.Error) {
-	if s.reactor.Phase() != netio.Serving {
+func (s *session) admin(q *mail.Request, body any) (core.ShardID, *proto.Error) {
+	if s.rejectsForShutdown() {
 		return 0, errShuttingDown
 	}
-	q.Kind, q.Partition, q.Body = mail.RequestAdmin, core.MetadataPartition, m
+	q.Kind, q.Partition, q.Body = mail.RequestAdmin, core.MetadataPartition, body
 	return s.reactor.Shard(core.MetadataPartition), nil
 }

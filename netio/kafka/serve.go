@@ -13,6 +13,10 @@ func (s *session) serve(x *exchange) {
 		s.saslRaw(x)
 		return
 	}
+	if s.reactor.tooLateFor(x.api) {
+		s.end("", nil)
+		return
+	}
 	specOf(x.api).serve(s, x)
 }
 

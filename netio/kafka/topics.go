@@ -38,15 +38,15 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	}
 	m := &proto.CreateTopicRequest{Name: requested.Topic, ValidateOnly: c.request.ValidateOnly,
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
+	partitions, factor := int(max(requested.NumPartitions, 0)), c.session.promotedFactor(int(max(requested.ReplicationFactor, 0)))
+	var assignment [][]core.NodeID
 	switch {
 	case len(requested.ReplicaAssignment) > 0:
-		for _, assigned := range requested.ReplicaAssignment {
-			if !c.session.listsAllNodes(assigned.Replicas) {
-				return 0, errReplicaAssignment
-			}
+		var e *proto.Error
+		if assignment, e = c.session.topicAssignment(requested); e != nil {
+			return 0, e
 		}
-		requested.NumPartitions = int32(len(requested.ReplicaAssignment))
-		requested.ReplicationFactor = int16(len(requested.ReplicaAssignment[0].Replicas))
+		partitions, factor = len(assignment), len(assignment[0])
 	case requested.NumPartitions == 0 || requested.NumPartitions < -1:
 		return 0, proto.CodeInvalidPartitionCount.Errorf(
 			"invalid number of partitions %d: must be at least 1, or -1 for the broker's default",
@@ -56,11 +56,7 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
 			requested.ReplicationFactor)
 	}
-	factor := int(max(requested.ReplicationFactor, 0))
-	if len(requested.ReplicaAssignment) == 0 {
-		factor = c.session.promotedFactor(factor)
-	}
-	m.Partitions, m.Replicas = uint32(max(requested.NumPartitions, 0)), uint16(factor)
+	m.Partitions, m.Replicas = uint32(partitions), uint16(factor)
 	if factor == 0 {
 		factor = c.session.replicasOf(&core.Topic{Replicas: c.session.reactor.settings.ReplicasDefault})
 	}
@@ -82,13 +78,13 @@ func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *pro
 	if e := c.session.conn.AllowSettings(m.Name, m.Configs); e != nil {
 		return 0, e
 	}
-	return c.session.admin(q, m)
+	return c.session.admin(q, withAssignment(m, assignment))
 }
 
 func (c *createTopicsParts) done(part int, a *mail.Response, e *proto.Error) {
 	t := &c.response.Topics[part]
 	if e != nil {
-		t.ErrorCode, t.ErrorMessage = int16(codeOf(e)), &e.Text
+		t.ErrorCode, t.ErrorMessage = creationErrorOf(e, len(c.request.Topics[part].ReplicaAssignment) > 0)
 		t.NumPartitions, t.ReplicationFactor = -1, -1
 		return
 	}

@@ -133,7 +133,7 @@ func (s *session) listTransactions(m *kmsg.ListTransactionsRequest) {
 	l := &transactionListing{session: s, filter: filter,
 		topic: s.reactor.View().TopicByName(core.TransactionsTopic)}
 	l.response.UnknownStateFilters = unknown
-	if lacksLeader(l.topic) {
+	if s.lacksLeader(l.topic) {
 		l.fail(codeCoordinatorNotAvailable)
 	}
 	l.proceed()

@@ -94,7 +94,7 @@ func (s scope) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 
 // allow authorizes a topic that need not exist. A request with both name and ID is rejected later.
 func (s scope) allow(name string, id core.TopicID) *proto.Error {
-	if name != "" || id == (core.TopicID{}) || s.conn.Unrestricted() {
+	if name != "" || id == (core.TopicID{}) || s.conn.Unrestricted() && s.View().TopicByID(id) == nil {
 		return s.conn.Allow(proto.ResourceTopic, name, s.permission)
 	}
 	_, e := s.conn.AllowTopicID(id, s.permission)

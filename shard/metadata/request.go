@@ -38,14 +38,18 @@ func (s *Service) handle(r *mail.Request) {
 	if limited, ok := r.Body.(*mail.Limited); ok {
 		r.Body, s.quota = limited.Body, limited.Quota
 	}
+	rules := s.shard.Options.Rules
+	if assigned, ok := r.Body.(*mail.Assigned); ok {
+		r.Body, rules.Assignment = assigned.Body, assigned.Replicas
+	}
 	var err *proto.Error
 	switch body := r.Body.(type) {
 	case *proto.CreateTopicRequest:
-		err = s.create(r, body)
+		err = s.create(r, body, rules)
 	case *proto.DeleteTopicRequest:
 		err = s.delete(r, body)
 	case *proto.AlterTopicRequest:
-		err = s.alter(r, body)
+		err = s.alter(r, body, rules)
 	case *proto.AlterQueueRequest:
 		err = s.alterQueue(r, body)
 	case *proto.AlterClusterRequest:
@@ -72,8 +76,7 @@ func (s *Service) handle(r *mail.Request) {
 	}
 }
 
-func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
-	rules := s.shard.Options.Rules
+func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest, rules cluster.Rules) *proto.Error {
 	for c := range s.decider.pending() {
 		if other, ok := c.command.(*cluster.TopicCreate); ok && other.Placement != nil && s.state.View().TopicByName(other.Name) == nil {
 			rules.Proposed = append(rules.Proposed, other.Placement)
@@ -122,8 +125,8 @@ func (s *Service) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto
 		body.TimeoutMs))
 }
 
-func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Error {
-	command, topic, err := s.state.PlanAlter(body, s.shard.Options.Rules)
+func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest, rules cluster.Rules) *proto.Error {
+	command, topic, err := s.state.PlanAlter(body, rules)
 	if err == nil {
 		err = s.checkGrowth(command, topic.Name, command.Partitions)
 	}
