@@ -47,7 +47,6 @@ balanced. To cancel a move, run this command with the partition's current nodes.
 		for i := 0; i < len(nodes) && err == nil; i++ {
 			nodes[i], err = nodeArgument((*to)[i])
 		}
-		slices.Sort(nodes)
 		return &clusterCommand{
 			change:   pulsemq.MovePartition(p.topic, p.number, nodes),
 			concerns: func(m pulsemq.Move) bool { return p == partitionName{m.Topic, m.Partition} },
@@ -58,7 +57,7 @@ balanced. To cancel a move, run this command with the partition's current nodes.
 				switch {
 				case now.Topic != "" && now.Leader == 0:
 					return "", nil
-				case !slices.Equal(now.Replicas, nodes):
+				case !slices.Equal(now.Replicas, slices.Sorted(slices.Values(nodes))):
 					return "", fmt.Errorf("the move was canceled or a node went down: %s", text)
 				}
 				return text, nil

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -14,12 +12,17 @@ import (
 // listGroups returns the groups that this node coordinates, or did until a moment ago. Clients query
 // every node.
 func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
+	s.checkCoordinators(core.GroupsTopic, func(topic *core.Topic, ok bool) {
+		if ok {
+			s.listGroupsOf(topic, m)
+		} else {
+			s.respond(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
+		}
+	})
+}
+
+func (s *session) listGroupsOf(topic *core.Topic, m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
-	topic := s.reactor.View().TopicByName(core.GroupsTopic)
-	if s.lacksLeader(topic) {
-		s.respond(&kmsg.ListGroupsResponse{ErrorCode: int16(codeCoordinatorNotAvailable)})
-		return
-	}
 	add := func(a *mail.Response, e *proto.Error) {
 		if e != nil {
 			response.ErrorCode = int16(codeCoordinatorLoading)
@@ -39,16 +42,6 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 		p.steps = append(p.steps, step{q, add})
 	}
 	p.respond(response)
-}
-
-// lacksLeader reports whether a partition of a coordinators' topic may have no leader that clients can ask. Each
-// node lists only the partitions that it leads, so a client would take the sum of their lists for complete.
-// A node that has crashed disappears from Metadata before its partitions have new leaders.
-func (s *session) lacksLeader(topic *core.Topic) bool {
-	r := s.reactor
-	return r.Stale() || topic != nil && slices.ContainsFunc(topic.Partitions, func(p core.TopicPartition) bool {
-		return p.Leader == 0 || p.Leader != r.settings.NodeID && r.settings.Unreachable(p.Leader)
-	})
 }
 
 func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {

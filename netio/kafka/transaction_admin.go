@@ -130,13 +130,13 @@ func (s *session) listTransactions(m *kmsg.ListTransactionsRequest) {
 		s.respond(&kmsg.ListTransactionsResponse{ErrorCode: int16(codeInvalidRegularExpression)})
 		return
 	}
-	l := &transactionListing{session: s, filter: filter,
-		topic: s.reactor.View().TopicByName(core.TransactionsTopic)}
-	l.response.UnknownStateFilters = unknown
-	if s.lacksLeader(l.topic) {
-		l.fail(codeCoordinatorNotAvailable)
-	}
-	l.proceed()
+	s.checkCoordinators(core.TransactionsTopic, func(topic *core.Topic, ok bool) {
+		l := &transactionListing{session: s, filter: filter, topic: topic}
+		if l.response.UnknownStateFilters = unknown; !ok {
+			l.fail(codeCoordinatorNotAvailable)
+		}
+		l.proceed()
+	})
 }
 
 // transactionListing is a ListTransactions request in progress.

@@ -115,3 +115,7 @@ type Lagging map[core.PartitionID][]core.NodeID
 // MetadataEpoch asks the metadata shard for an epoch that includes every change committed before
 // the request. The response has the same type.
 type MetadataEpoch struct{ Epoch uint64 }
+
+// ConfirmLeaders asks the metadata shard for a topic that includes every change committed before the request. It
+// fails unless all of the topic's leaders are running. The response is a *core.Topic, which may be nil.
+type ConfirmLeaders struct{ Topic string }

@@ -24,6 +24,9 @@ func (s *Service) Receive(r *mail.Request) {
 		s.handle(r)
 	case *proto.AlterQueueRequest:
 		s.admitQueueChange(r, body)
+	case *mail.ConfirmLeaders:
+		r.Wait = confirmationReadTime
+		s.decider.admit(*r)
 	case proto.RemoteAction: // a flush or a verification
 		s.remote.requestCheck()
 		s.shard.Reply(r, &proto.AlterRemoteResponse{})
@@ -64,6 +67,8 @@ func (s *Service) handle(r *mail.Request) {
 		s.autoCreate(r, body)
 	case *mail.MetadataEpoch:
 		s.shard.Reply(r, &mail.MetadataEpoch{Epoch: s.state.Epoch()})
+	case *mail.ConfirmLeaders:
+		s.confirmLeaders(r, body)
 	case *mail.CreateGroupsTopic:
 		s.createCoordinatorTopic(r, s.state.PlanGroups)
 	case *mail.CreateTransactionsTopic:

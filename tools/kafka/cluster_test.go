@@ -91,3 +91,32 @@ func TestClusterFailover(t *testing.T) {
 		})
 	}
 }
+
+// The other nodes must not wait until they have noticed that a coordinator is gone.
+func TestGroupListingsAreCompleteOrFail(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t)
+	b := nodes[0]
+	admin := newClient(t, b)
+	createTopic(t, admin, "orders", 3)
+	member := newMember(t, b, "first")
+	consume(t, member, spread(t, b, "orders", "a", "b", "c")...)
+	awaitCommitted(t, admin, "billing", "orders", 3)
+	member.Close()
+	coordinator, _ := coordinatorOf(t, nodes, "billing")
+	must(t, coordinator.Halt())
+	groups := 0
+	for _, b := range nodes {
+		if b != coordinator {
+			c := dial(t, b.kafka)
+			processtest.Eventually(t, func() bool {
+				listed := c.ask(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse)
+				groups += len(listed.Groups)
+				return listed.ErrorCode == 0
+			})
+		}
+	}
+	if groups == 0 {
+		t.Error("both remaining nodes responded without an error, but neither listed the group")
+	}
+}
