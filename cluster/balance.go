@@ -86,7 +86,8 @@ func (p *planner) smallestFirst(topic *core.Topic) []int {
 }
 
 // eachReplicaMove visits the ways to move one of a partition's replicas, with the number of racks that
-// the partition would gain. A pinned partition can only return to its nodes, which counts as gaining a rack.
+// the partition would gain. A pinned partition can only return to its nodes. That has the same priority as
+// gaining a rack.
 func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 	has := make([]int, 0, core.ReplicasMax)
 	for _, node := range move.Voters {
@@ -95,7 +96,7 @@ func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 		}
 		has = append(has, p.at(node))
 	}
-	pin := p.m.pin(move.Partition())
+	pin := p.pin(move)
 	for i, from := range has {
 		rest := append(append(make([]int, 0, core.ReplicasMax), has[:i]...), has[i+1:]...)
 		for to := range p.nodes {
@@ -244,7 +245,7 @@ func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards 
 				dest, best = to, g
 			}
 		}
-		if dest >= 0 && (yields || balance && best.worthwhile(totals) && p.m.pin(id) == nil) &&
+		if dest >= 0 && (yields || balance && best.worthwhile(totals) && p.pin(&move) == nil) &&
 			pass.admits(shards.get(from, id)-shards.get(dest, id)) {
 			shards.add(from, id, -1)
 			shards.add(dest, id, 1)

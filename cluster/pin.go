@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A partition that was created with an explicit replica assignment is pinned. Its pin lists the assigned nodes,
+// A partition that was created on nodes that its client chose is pinned. Its pin lists the assigned nodes,
 // with the preferred leader first. Failovers, drains and rebuilds ignore pins. Balancing moves a pinned partition
 // only toward its pin. Pins need core.LevelRecovery. See ADR 160.
 
@@ -39,8 +39,10 @@ func (m *Metadata) partitionRepin(c *PartitionRepin, change *Change) *proto.Erro
 	if m.pin(c.Partition) == nil || !m.validReplicas(target) {
 		return proto.CodeInvalidRequest.Errorf("the partition or one of the nodes %v no longer exists", c.Pin)
 	}
+	if m.pin(c.Partition)[0] != c.Pin[0] {
+		m.repinEpoch = m.epoch
+	}
 	m.setPin(c.Partition, c.Pin)
-	m.repinEpoch = m.epoch
 	return m.partitionsPlan(&PartitionsPlan{Items: []Plan{{c.Partition, target}}}, change)
 }
 
@@ -104,7 +106,8 @@ func (m *Metadata) placeAssigned(partitions int, topic *core.Topic, rules Rules)
 			leader = slices.IndexFunc(nodes, rules.Up)
 		}
 		placed[i] = Replicas{Leader: nodes[leader], Voters: slices.Sorted(slices.Values(nodes))}
-		if m.featureLevel >= core.LevelRecovery {
+		// Release 0.5 accepted a list of all nodes, and balanced such partitions onto new nodes.
+		if m.featureLevel >= core.LevelRecovery && len(nodes) < len(m.nodes) {
 			placed[i].Pin = nodes
 		}
 	}
@@ -125,8 +128,8 @@ func (m *Metadata) assignmentProblem(nodes []core.NodeID, replicas int, rules Ru
 			return fmt.Sprintf("there is no node with ID %d", int32(id))
 		case slices.Contains(nodes[:i], id):
 			return fmt.Sprintf("node %d is listed twice, but each replica needs its own node", id)
-		case n.IsLeaving() && len(nodes) < len(m.nodes): // the replica would be moved away at once
-			return fmt.Sprintf("node %d is being drained or replaced; choose another node", id)
+		case n.Decommissioning:
+			return fmt.Sprintf("node %d is being decommissioned; choose another node", id)
 		}
 	}
 	if !slices.ContainsFunc(nodes, rules.Up) {
@@ -135,12 +138,21 @@ func (m *Metadata) assignmentProblem(nodes []core.NodeID, replicas int, rules Ru
 	return ""
 }
 
+// pin returns a partition's pin, unless the removal of a node or a new replication factor has made it obsolete.
+func (p *planner) pin(move *Move) []core.NodeID {
+	pin := p.m.pin(move.Partition())
+	if len(pin) != move.Topic.Factor(len(p.nodes)) || slices.ContainsFunc(pin, func(id core.NodeID) bool { return p.m.Node(id) == nil }) {
+		return nil
+	}
+	return pin
+}
+
 // restorePreferredLeaders transfers each pinned partition to its preferred leader, if that node may lead.
 func (p *planner) restorePreferredLeaders() {
 	p.m.pins.all(func(id core.PartitionID, pin []core.NodeID) bool {
 		if topic, number, _ := p.m.Partition(id); topic != nil {
 			move := p.newMove(topic, int(number))
-			if move.Leader != pin[0] && move.Target == nil && slices.Contains(move.Voters, pin[0]) &&
+			if p.pin(&move) != nil && move.Leader != pin[0] && move.Target == nil && slices.Contains(move.Voters, pin[0]) &&
 				p.nodes[p.at(pin[0])].mayLead {
 				move.To, move.Transferee = move.Voters, pin[0]
 				p.add(move)

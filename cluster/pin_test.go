@@ -59,14 +59,14 @@ func wantPlacement(t *testing.T, m *Metadata, want string) {
 
 func TestInvalidAssignmentsAreRejected(t *testing.T) {
 	m := newPinningCluster(t, 4).Metadata
-	applyAll(t, m, &NodeDrain{4, true})
+	applyAll(t, m, &NodeDecommission{4})
 	for says, a := range map[string]assignment{
 		"no node with ID 11": {{11, 12, 13}},
 		"listed twice":       {{1, 2, 1}},
 		"must have 2":        {{1, 2}, {1}},
 		"lists 0 nodes":      {{}},
 		"are down":           {{1}, {3}},
-		"being drained":      {{1, 4}},
+		"decommissioned":     {{1, 4}},
 	} {
 		_, err := planAssigned(m, down(3), a)
 		rejected(t, says, err, proto.CodeInvalidReplicationFactor, says)
@@ -128,4 +128,21 @@ func TestAnAssignmentIsNotPinnedDuringAnUpgrade(t *testing.T) {
 	}
 	createAssigned(t, m, down(), assignment{{3}, {3}})
 	wantPlacement(t, m, "3[3] 3[3]")
+}
+
+func TestAListOfAllNodesIsNotAPin(t *testing.T) {
+	m := newPinningCluster(t, 3).Metadata
+	createAssigned(t, m, down(), assignment{{2, 1, 3}})
+	if wantPlacement(t, m, "2[1 2 3]"); m.pins.size != 0 {
+		t.Error("the partition is pinned, so it would never move to a new node")
+	}
+}
+
+func TestBalancingIgnoresObsoletePins(t *testing.T) {
+	c := newPinningCluster(t, 3)
+	createAssigned(t, c.Metadata, down(), assignment{{1}, {1}, {1}})
+	c.settle(&FactorSet{topicID(99), 3}, &BalanceSet{On: true})
+	if n := c.Node(1).Leaders; n != 1 {
+		t.Errorf("node 1 leads %d partitions, want 1", n)
+	}
 }

@@ -17,6 +17,8 @@ import (
 const (
 	// readsBytesMax limits a connection's reads to about 1,000 names.
 	readsBytesMax = 80 << 10
+	// readsShare limits the reads of all connections to a part of their budget, which subscriptions need more.
+	readsShare = 4
 	// readBytes is the memory of a read without its name, including the list's spare capacity.
 	readBytes = 64
 	// readPrefixesMax is low, because checking a prefix visits every rule that may have changed.
@@ -72,15 +74,18 @@ func (c *Conn) recordRead(kind readKind, name string) {
 	}
 	bytes := readBytes + len(name)
 	if r.prefixes > readPrefixesMax || r.memory.Bytes()+bytes > readsBytesMax ||
+		c.reactor.auth.readsBytes+bytes > c.reactor.Memory.Subscriptions.ReservationMax()/readsShare ||
 		!c.reactor.Memory.Subscriptions.ReserveLarge(&r.memory, c.MemoryPrincipal(), bytes) {
 		c.dropReads()
 		return
 	}
+	c.reactor.auth.readsBytes += bytes
 	r.list = slices.Insert(r.list, at, read{kind, strings.Clone(name)})
 }
 
 // dropReads frees the list, and keeps it from growing again.
 func (c *Conn) dropReads() {
+	c.reactor.auth.readsBytes -= c.login.reads.memory.Bytes()
 	c.reactor.Memory.Subscriptions.Release(&c.login.reads.memory)
 	c.login.reads = reads{overflowed: true}
 }

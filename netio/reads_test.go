@@ -85,3 +85,10 @@ func TestADenyClosesAConnectionWhoseReadsDoNotFit(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedReadAllocatesNothing(t *testing.T) {
+	c, _, _ := newGuardedFixture(proto.AccessQuota{}, proto.RightConsume).connect(true)
+	if n := testing.AllocsPerRun(10, func() { c.AllowTopic(testTopic, proto.RightConsume) }); n != 0 {
+		t.Errorf("got %v allocations, want none", n)
+	}
+}

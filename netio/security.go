@@ -69,6 +69,8 @@ type authState struct {
 	deadLetters []access.DeadLetterRoute // nil if the policy has no denies
 	version     uint64                   // starts at 1, and rises when policy or deadLetters changes
 
+	readsBytes int // the memory of all connections' reads
+
 	// anonymous holds the authorizations of anonymous connections to which a deny applies, by Policy.ACLKey.
 	anonymous map[string]*authorization
 

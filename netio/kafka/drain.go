@@ -9,9 +9,12 @@ import (
 // A stopping node rejects most requests with an error that sends the client to another node. Admin requests
 // have no error that every client retries, so the node serves them until it closes the connection, as Kafka does.
 
-// adminDrainTime is how long a stopping node starts admin requests. Without a limit, busy clients could
-// delay the shutdown until its timeout.
-const adminDrainTime = int64(time.Second)
+// A stopping node starts admin requests for adminStartTime, and waits for them until adminFinishTime. Otherwise,
+// busy clients or a lost quorum could delay the shutdown until its timeout.
+const (
+	adminStartTime  = int64(time.Second)
+	adminFinishTime = int64(5 * time.Second)
+)
 
 func isAdmin(a api) bool {
 	switch a {
@@ -24,15 +27,15 @@ func isAdmin(a api) bool {
 	return false
 }
 
-// tooLateFor reports whether the connection must be closed instead of starting a request.
-func (r *reactor) tooLateFor(a api) bool {
-	if r.Phase() == netio.Serving || !isAdmin(a) {
+// tooLateFor reports whether a is an admin request, and the node has been stopping for at least limit.
+func (r *reactor) tooLateFor(a api, limit int64) bool {
+	if r.Phase() == netio.Serving {
 		return false
 	}
-	if r.adminUntil == 0 {
-		r.adminUntil = r.Uptime() + adminDrainTime
+	if r.stoppingSince == nil {
+		r.stoppingSince = new(r.Uptime())
 	}
-	return r.Uptime() >= r.adminUntil
+	return isAdmin(a) && r.Uptime()-*r.stoppingSince >= limit
 }
 
 // rejectsForShutdown reports whether the request in progress may send no more work to the shards.

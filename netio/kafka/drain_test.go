@@ -28,9 +28,21 @@ func TestAStoppingNodeServesAdminRequestsForALimitedTime(t *testing.T) {
 	if got := ask(b, produce(9, -1, testBatch(t, "a"), 0), &kmsg.ProduceResponse{}).Topics[0].Partitions[0]; got.ErrorCode != int16(codeNotLeader) {
 		t.Errorf("Produce got error %d, want NOT_LEADER_OR_FOLLOWER", got.ErrorCode)
 	}
-	b.clock.now += adminDrainTime
+	b.clock.now += adminStartTime
 	b.reactor.Tick()
 	if b.receive(request(1, create)); !b.session.ended || !b.reactor.Drained() {
 		t.Error("a late request delays the shutdown")
+	}
+}
+
+func TestAStuckAdminRequestDoesNotBlockTheShutdown(t *testing.T) {
+	b := newBench(t)
+	b.reactor.Drain()
+	if b.receive(request(1, &kmsg.DeleteTopicsRequest{Version: 1, TopicNames: []string{"orders"}})); b.reactor.Drained() {
+		t.Error("the node doesn't wait for the request")
+	}
+	b.clock.now += adminFinishTime
+	if b.reactor.Turn(); !b.reactor.Drained() {
+		t.Error("the node still waits for the request")
 	}
 }

@@ -107,13 +107,13 @@ func (s *session) trim() {
 const idleTimeout = int64(10 * time.Minute)
 
 // Busy reports whether a response is outstanding. It ignores a rebalance, which can take minutes
-// and must not delay shutdown.
+// and must not delay shutdown, and an admin request that is overdue.
 func (s *session) Busy() bool {
 	if s.exchanges.Len() == 0 {
 		return false
 	}
 	first := (*s.exchanges.Front()).api
-	return first != apiJoinGroup && first != apiSyncGroup
+	return first != apiJoinGroup && first != apiSyncGroup && !s.reactor.tooLateFor(first, adminFinishTime)
 }
 
 // OnClose releases the session's resources.

@@ -52,7 +52,7 @@ type reactor struct {
 	lagging      mail.Lagging
 	laggingUntil int64 // Reactor.Uptime
 
-	adminUntil int64 // Reactor.Uptime; see tooLateFor
+	stoppingSince *int64 // Reactor.Uptime; see tooLateFor
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {

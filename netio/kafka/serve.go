@@ -13,7 +13,7 @@ func (s *session) serve(x *exchange) {
 		s.saslRaw(x)
 		return
 	}
-	if s.reactor.tooLateFor(x.api) {
+	if s.reactor.tooLateFor(x.api, adminStartTime) {
 		s.end("", nil)
 		return
 	}

@@ -35,18 +35,18 @@ func TestExplicitReplicaAssignment(t *testing.T) {
 	if err := create(1, map[int32][]int32{0: {1}}); err != kerr.InvalidRequest {
 		t.Errorf("an assignment with a partition count: got %v, want INVALID_REQUEST", err)
 	}
-	must(t, create(-1, map[int32][]int32{0: {3, 2, 1}, 1: {3, 1, 2}}))
+	must(t, create(-1, map[int32][]int32{0: {3, 2}, 1: {3, 1}}))
 	if err := grow(2); err != kerr.InvalidReplicaAssignment {
 		t.Errorf("a new partition with too few replicas: got %v, want INVALID_REPLICA_ASSIGNMENT", err)
 	}
-	must(t, grow(2, 3, 1))
+	must(t, grow(2, 3))
 	c.ask(&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "canary",
-		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 1, Replicas: []int32{1, 3, 2}}}}}})
+		Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 1, Replicas: []int32{1, 3}}}}}})
 	got := ""
 	for _, p := range awaitBrokers(t, nodes[0], 3).Topics[0].Partitions {
 		got += fmt.Sprint(p.Replicas)
 	}
-	if want := "[3 2 1][1 3 2][2 3 1]"; got != want {
+	if want := "[3 2][1 3][2 3]"; got != want {
 		t.Errorf("the replicas are %s, want %s", got, want)
 	}
 }
