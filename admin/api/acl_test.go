@@ -55,7 +55,7 @@ func TestDeniedReplaysAndSchedulesNameTheirTopic(t *testing.T) {
 	const replay = `POST /dead-letters/t.dead/replay {"execute":true}`
 	ops := withLogins(t).as("ops", secret)
 	ops.expect(`POST /queues {"name":"t","group":"g","partitions":1}`, "201")
-	ops.expect(`POST /topics/t/messages {"messages":[{},{"delay_seconds":9000}]}`, "200")
+	ops.expect(`POST /topics/t/messages {"messages":[{"value":"a"},{"delay_seconds":9000}]}`, "200")
 	ops.expect(settling("g", ops.lease("g", "t", 1)[0], "reject"), "204")
 	ops.await("GET /dead-letters", `200 "records":1`, `200 "records":0`)
 	shop := ops.as("shop", decode[Secret](ops, `POST /users {"name":"shop"}`).Secret)
