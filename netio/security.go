@@ -69,6 +69,8 @@ type authState struct {
 	deadLetters []access.DeadLetterRoute // nil if the policy has no denies
 	version     uint64                   // starts at 1, and rises when policy or deadLetters changes
 
+	readsBytes int // the memory of all connections' reads
+
 	// anonymous holds the authorizations of anonymous connections to which a deny applies, by Policy.ACLKey.
 	anonymous map[string]*authorization
 
@@ -103,7 +105,8 @@ type loginState struct {
 	authorization *authorization   // nil until authenticated, unless a deny applies
 	version       uint64           // authState.version at the last checkAccess
 	proxy         bool             // see Conn.DetectProxy
-	hasRead       bool             // has used the consume or join permission
+	reads         reads
+	lostRead      string // see Conn.LostRead
 
 	exchange *login.Exchange
 	stepping bool
