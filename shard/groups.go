@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -41,6 +43,9 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		p.coordinator().ShareGroup(r)
 	case r.Kind == mail.MessageFindSubscriber:
 		p.coordinator().FindSubscriber(r)
+	case r.Kind == mail.MessageOffsetReset:
+		r.Body = slices.Clone(r.Body) // the request waits
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().OffsetReset(r) })
 	case r.Kind == mail.MessageCountGroups:
 		m.groups.CountGroups(p.coordinator(), r)
 	case p.coordinator().ByName[r.Group] == nil:

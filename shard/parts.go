@@ -199,6 +199,7 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageFindGroup:      m.handleGroupMessage,
 				mail.MessageShareGroup:     m.handleGroupMessage,
 				mail.MessageCountGroups:    m.handleGroupMessage,
+				mail.MessageOffsetReset:    m.handleGroupMessage,
 				mail.MessageFindSubscriber: m.handleGroupMessage,
 			},
 			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,

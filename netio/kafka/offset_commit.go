@@ -75,15 +75,14 @@ func hasOffsets(topic authorizedTopic, number int32) bool {
 		int(number) < len(topic.Partitions)
 }
 
-// commitTopic authorizes a commit's topic and group. The group is checked here too, because a commit
-// without any valid partition is not sent to the coordinator.
+// commitTopic authorizes a commit's group and then its topic, as Kafka does. The group is checked here too,
+// because a commit without any valid partition is not sent to the coordinator.
 func (s *session) commitTopic(group, name string) authorizedTopic {
 	onGroup, onTopic := s.memberPermissions(group)
-	topic := s.topic(name, onTopic)
-	if topic.err == nil {
-		topic.err = s.allowGroup(group, onGroup)
+	if err := s.allowGroup(group, onGroup); err != nil {
+		return authorizedTopic{err: err}
 	}
-	return topic
+	return s.topic(name, onTopic)
 }
 
 func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {

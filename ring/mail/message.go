@@ -108,6 +108,10 @@ const (
 	SubscriberNone
 )
 
+// MessageOffsetReset tells Group's coordinator that a native client has reset an offset under the epoch Owner.
+// Body is a progress.Reset. The response follows once the coordinator has stored that. It needs core.LevelRecovery.
+const MessageOffsetReset MessageKind = 0x4d
+
 // MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.

@@ -27,7 +27,7 @@ const groupsPageMax = 1_000
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
-	if c.partition.Commits.Len()+len(c.newReplies)+c.delayedReplies >= groupRepliesMax {
+	if c.overloaded() {
 		c.groups.Reject(r, errOverloadedGroups)
 		return ""
 	}
@@ -93,7 +93,9 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 	if c.shard().TracksGroupTopics() {
 		g.usedTopics = mail.NoTopics()
 	}
-	return c.add(g), nil
+	e = c.add(g)
+	e.hasNoOffsets = c.shard().IndexesOffsets() && e.possibleTopics() == mail.NoTopics()
+	return e, nil
 }
 
 // newGroupSize is an upper bound on the size of an empty group, excluding its name.
@@ -202,7 +204,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	e.noteNativeMember()
 	c.Changed(e)
 	c.reply(r, e, &proto.JoinGroupResponse{MemberEpoch: member.Epoch, GroupEpoch: e.Epoch,
-		Assignment: assignment(e.Group, member)}, nil)
+		Assignment: e.nativeAssignment(member)}, nil)
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 // A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
-//	entry    kind u8 (1 record, 2 tombstone) | name: length uvarint, bytes | body: length uvarint, bytes
+//	entry    kind u8 (1 record, 2 tombstone, 3 index) | name: length uvarint, bytes | body: length uvarint, bytes
 //
 // A command takes effect in memory immediately, but its response waits until the record is durable.
 // Anything a member is told therefore survives the coordinator.
@@ -32,6 +32,9 @@ type Coordinator struct {
 	size       int      // total size of ByName
 	Tally      tally
 	epochFloor int64
+
+	indexes, indexBytes int            // the number of offset indexes, and their size in a state file
+	dirtyIndexes        []*offsetIndex // those with unlogged operations
 
 	extraMemory    int // the total of ByName
 	delayedReplies int // in the pacers of ByName
@@ -76,13 +79,16 @@ type groupState struct {
 	// epochs reserved for Kafka commits: the highest one, and how many are left
 	reserved  struct{ last, left int64 }
 	changedBy map[mail.Address]uint64 // each shard's last request that changed the settings
+
+	index        *offsetIndex // nil until the group needs one
+	hasNoOffsets bool         // the group is new, so its index can start out complete
 }
 
 // groupReply is a response that waits until the state it reports is durable.
 type groupReply struct {
 	request mail.Request
 	group   *groupState
-	body    any // or an *offsetsCall, which then starts and sends its own response
+	body    any // or an rpcReply, or an *offsetsCall, which then continues and sends its own response
 	err     *proto.Error
 }
 
@@ -96,7 +102,11 @@ func (a *groupReply) Committed() {
 }
 
 // Failed responds with an error, because the group's state could not be stored.
-func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Reject(&a.request, err) }
+func (a *groupReply) Failed(err *proto.Error) {
+	if _, isRPC := a.body.(rpcReply); !isRPC { // an RPC is sent again
+		a.group.coordinator.shard().Reject(&a.request, err)
+	}
+}
 
 // heartbeat is a HEARTBEAT that is waiting for a new assignment.
 type heartbeat struct {
@@ -119,6 +129,7 @@ const (
 	groupFrameVersion   = 1
 	groupEntryRecord    = 1
 	groupEntryTombstone = 2
+	groupEntryIndex     = 3 // it needs core.LevelRecovery
 
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2
@@ -149,6 +160,9 @@ func (c *Coordinator) add(g *Group) *groupState {
 	if old := c.ByName[g.Name]; old != nil {
 		c.size, c.extraMemory = c.size-old.size, c.extraMemory-old.extra
 		c.Tally.subtract(&old.tally)
+		if e.index = old.index; e.index != nil {
+			e.index.group = e
+		}
 	} else {
 		i, _ := slices.BinarySearch(c.sorted, g.Name)
 		c.sorted = slices.Insert(c.sorted, i, g.Name)
@@ -164,6 +178,7 @@ func (c *Coordinator) remove(e *groupState) {
 	if c.ByName[e.Name] != e {
 		return
 	}
+	e.dropIndex()
 	delete(c.ByName, e.Name)
 	c.ByName = core.ShrinkMap(c.ByName, &c.peak)
 	c.size, c.extraMemory = c.size-e.size, c.extraMemory-e.extra
@@ -290,9 +305,14 @@ func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto
 	c.respond(&groupReply{request: *r, body: body, err: err})
 }
 
-// inFlight reports whether the group has a record that is appended but not yet durable.
+// inFlight reports whether the group has an appended record, or a change to its index, that is not yet durable.
 func (c *Coordinator) inFlight(e *groupState) bool {
-	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync)
+	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync) || e.index != nil && len(e.index.unlogged) > 0
+}
+
+// overloaded reports whether too many responses are waiting for the disk.
+func (c *Coordinator) overloaded() bool {
+	return c.partition.Commits.Len()+len(c.newReplies)+c.delayedReplies >= groupRepliesMax
 }
 
 func (c *Coordinator) respond(a *groupReply) {
@@ -300,6 +320,8 @@ func (c *Coordinator) respond(a *groupReply) {
 		c.shard().Reject(&a.request, a.err)
 	} else if call, ok := a.body.(*offsetsCall); ok {
 		call.proceed()
+	} else if rpc, ok := a.body.(rpcReply); ok {
+		c.shard().RespondToRPC(rpc.to, rpc.requestID, mail.Message{})
 	} else {
 		c.shard().Reply(&a.request, a.body)
 	}

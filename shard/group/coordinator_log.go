@@ -30,6 +30,9 @@ func (c *Coordinator) Start() {
 			c.count(e)
 		}
 		c.schedule(e)
+		if e.index != nil {
+			e.index.scheduleRefresh(refreshDelay)
+		}
 	}
 	c.armSweep()
 }
@@ -38,6 +41,7 @@ func (c *Coordinator) Start() {
 // epochs that the lost entries issued, so Restored raises all epochs above those. A group may also
 // have used any topic.
 func (c *Coordinator) Restored(era int64) {
+	c.resetIndexes()
 	first := era * epochsPerEra
 	c.epochFloor = max(c.epochFloor, first)
 	for _, e := range c.ByName {
@@ -93,12 +97,7 @@ func (c *Coordinator) flush() bool {
 		m.payload = payload
 		index, err := p.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
 		if err != nil {
-			if errors.Is(err, segment.ErrStoreStopping) {
-				c.failNewReplies(port.StorageError(err))
-				c.dirty = nil
-				return true
-			}
-			return false
+			return c.abandonFlush(err)
 		}
 		for i, e := range c.dirty[:n] {
 			e.record, e.dirty, e.Dirty, e.stored = records[i], false, false, index
@@ -107,6 +106,9 @@ func (c *Coordinator) flush() bool {
 		c.dirty = slices.Delete(c.dirty, 0, n)
 	}
 	c.dirty = core.ShrinkSlice(c.dirty)
+	if err := c.flushIndexes(); err != nil {
+		return c.abandonFlush(err)
+	}
 	// Replies stay in log order. Each waits at most for this turn's last frame.
 	for _, a := range c.newReplies {
 		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, a)
@@ -114,6 +116,17 @@ func (c *Coordinator) flush() bool {
 	clear(c.newReplies)
 	c.newReplies = core.ShrinkSlice(c.newReplies[:0])
 	p.Commits.Advance(&p.Replica)
+	// An offsetsCall that has just continued may have changed an index.
+	return len(c.dirty)+len(c.dirtyIndexes)+len(c.newReplies) == 0 || c.flush()
+}
+
+// abandonFlush fails the waiting responses if an append can never succeed, and reports whether it did.
+func (c *Coordinator) abandonFlush(err error) bool {
+	if !errors.Is(err, segment.ErrStoreStopping) {
+		return false
+	}
+	c.failNewReplies(port.StorageError(err))
+	c.dirty = nil
 	return true
 }
 
@@ -129,7 +142,7 @@ func (c *Coordinator) failNewReplies(err *proto.Error) {
 	fresh := c.newReplies
 	c.newReplies = nil
 	for _, a := range fresh {
-		c.shard().Reject(&a.request, err)
+		a.Failed(err)
 	}
 }
 
@@ -141,6 +154,9 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	for _, name := range c.sorted {
 		e := c.ByName[name]
 		e.failHeartbeats(why)
+		if e.index != nil {
+			e.index.stopRefresh()
+		}
 		c.endDelay(e)
 		m.Wheel.Disarm(&e.timer)
 		if d := e.deletion; d != nil {
@@ -178,6 +194,10 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 				return err
 			}
 			c.add(g).record = slices.Clone(body)
+		case kind == groupEntryIndex:
+			if err := c.replayIndex(string(name), body); err != nil {
+				return err
+			}
 		case kind == groupEntryTombstone && len(body) == 8:
 			if e := c.ByName[string(name)]; e != nil {
 				c.remove(e)
@@ -206,6 +226,9 @@ func (c *Coordinator) AppendState(b []byte) []byte {
 	for _, name := range c.sorted {
 		if record := c.ByName[name].record; record != nil {
 			b = appendGroupEntry(b, groupEntryRecord, name, record)
+			if x := c.ByName[name].index; x != nil {
+				b = x.appendState(b)
+			}
 		}
 	}
 	return b

@@ -204,6 +204,7 @@ func (c *Coordinator) Expire() {
 			break
 		}
 		last = name
+		c.ByName[name].reviewIndex()
 		if e := c.ByName[name]; len(e.Members) == 0 && m.SteadyOf(e.EmptySince) < before &&
 			e.deletion == nil && !e.dirty && (e.neededAt == 0 || e.neededAt < before) &&
 			!strings.HasPrefix(name, proto.ReplayGroupPrefix) { // its dead letters would be replayed again

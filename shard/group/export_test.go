@@ -23,4 +23,7 @@ func (x *Coordinator) StampMillis() int64         { return x.stampMillis() }
 func (x *Coordinator) Wanted(name string, kind Kind) (*groupState, *proto.Error) {
 	return x.getOrCreate(name, kind)
 }
-func (x *Coordinator) Weight() int { return x.size }
+func (x *Coordinator) Weight() int      { return x.size }
+func (x *Coordinator) IndexBytes() *int { return &x.indexBytes }
+
+const IndexBytesMax = indexBytesMax

@@ -68,7 +68,7 @@ func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Mem
 	applied int64) {
 	response := &proto.HeartbeatResponse{GroupEpoch: e.Epoch}
 	if member.Version != applied {
-		a := assignment(e.Group, member)
+		a := e.nativeAssignment(member)
 		response.Assignment = &a
 	}
 	c.reply(r, e, response, nil)

@@ -2,13 +2,11 @@ package group
 
 import (
 	"cmp"
-	"encoding/binary"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
@@ -43,13 +41,16 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
 		if e == nil {
 			c.reply(r, nil, b, nil)
-		} else if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
+			return nil
+		}
+		call.state = e
+		e.startIndex()
+		if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
 			if e.Dirty {
 				c.Changed(e)
 			}
 			c.reply(r, e, call, nil) // an epoch may be used only once it is durable
 		} else {
-			call.usedTopics = e.usedTopics
 			call.proceed()
 		}
 		return nil
@@ -88,6 +89,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		}
 	}
 	call.state = e
+	e.startIndex()
 	e.useTopicsOf(b.Offsets)
 	if call.epoch = e.commitEpoch(); e.Dirty {
 		c.Changed(e)
@@ -97,8 +99,8 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 }
 
 // NeedsConfirmation reports whether a request is a fetch of offsets that a deposed coordinator could
-// get wrong. It could report no offsets for a group or topic that it does not know, or claim a
-// partition under an old epoch (mixed_group.go).
+// get wrong. It could report no offsets for a group or topic that it does not know, miss a deferred
+// commit, or claim a partition under an old epoch (mixed_group.go).
 func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	command := r.Body.(*mail.GroupCommand).Kafka
 	if command == nil {
@@ -106,7 +108,8 @@ func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
-		(c.ByName[command.Group] == nil || b.Op == mail.OffsetsFetchAll || b.Stable && c.shard().transactionsInUse())
+		(c.ByName[command.Group] == nil || b.Op == mail.OffsetsFetchAll || c.shard().IndexesOffsets() ||
+			b.Stable && c.shard().transactionsInUse())
 }
 
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
@@ -183,157 +186,4 @@ func (e *groupState) checkDelete(b *mail.GroupOffsets) bool {
 		}
 	}
 	return known
-}
-
-// offsetsCall queries the partitions for one request. Once started, it needs no coordinator, unless
-// it is part of a transaction. Each connection's limit on requests in flight bounds the number of
-// calls.
-type offsetsCall struct {
-	shard   *Shard
-	request mail.Request
-	group   string
-	view    core.View // for OffsetsFetchAll
-	body    *mail.GroupOffsets
-	epoch   int64 // epoch for writes; 0 for reads
-	native  bool  // the request is a DELETE_OFFSETS
-
-	usedTopics  mail.TopicFilter     // for OffsetsFetchAll
-	claimEpochs []int64              // for each of body.Offsets; nil unless a fetch claims partitions
-	state       *groupState          // for writes
-	transaction *transactionalCommit // nil except for TxnOffsetCommit
-	unstable    bool                 // a partition's wait for a stable offset has timed out
-
-	timer       port.Timer
-	rpcs        []*offsetRPC
-	outstanding int                       // responses outstanding
-	next        int                       // next index in body.Offsets to query
-	found       map[core.PartitionID]bool // partitions with an offset, while shards are queried
-}
-
-// offsetRPC is one request of an offsetsCall. It goes to the partition that the offset field names,
-// or to a whole shard if that field is nil.
-type offsetRPC struct {
-	port.RPC
-	call   *offsetsCall
-	offset *mail.GroupOffset
-}
-
-func (c *offsetsCall) proceed() {
-	if c.transaction != nil {
-		c.transaction.begin()
-		return
-	}
-	if c.body.Op == mail.OffsetsFetchAll {
-		// Leaders may have changed while the request waited, so its own view is not used. The
-		// leaders, their shards and the epoch must all come from one view.
-		c.view, c.found = c.shard.Ports.View(), make(map[core.PartitionID]bool)
-		// Skip nodes that lead nothing. A node that is down soon loses its leaderships, and must
-		// not be waited for.
-		leads := make(map[core.NodeID]bool)
-		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
-		for _, to := range c.shard.shardsToAsk(c.view, c.usedTopics) {
-			if leads[to.Node] {
-				c.send(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
-					Epoch: c.view.Epoch(), Body: c.usedTopics.Body()})
-			}
-		}
-	}
-	c.advance()
-}
-
-func (c *offsetsCall) eachPartition(visit func(t *core.Topic, number int)) {
-	c.view.TopicsAfter("", func(t *core.Topic) bool {
-		for i := 0; i < len(t.Partitions) && !core.IsCoordinatorTopic(t.Name); i++ {
-			visit(t, i)
-		}
-		return true
-	})
-}
-
-func (c *offsetsCall) send(o *mail.GroupOffset, message *mail.Message) {
-	q := &offsetRPC{call: c, offset: o}
-	c.rpcs, message.Group = append(c.rpcs, q), c.group
-	c.outstanding++
-	c.shard.SendRPC(&q.RPC, q, message)
-}
-
-// advance queries the next partitions, and responds after the last.
-func (c *offsetsCall) advance() {
-	m, b := c.shard, c.body
-	if c.found != nil && c.outstanding == 0 {
-		c.eachPartition(func(t *core.Topic, i int) {
-			if c.found[t.Partitions[i].ID] {
-				b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: t,
-					Number: core.PartitionNumber(i), Offset: -1, LastEpoch: -1})
-			}
-		})
-		c.found = nil
-	}
-	for ; c.next < len(b.Offsets) && (c.outstanding == 0 ||
-		c.outstanding < offsetRPCsMax && m.CanSendRPC()); c.next++ {
-		o := &b.Offsets[c.next]
-		if o.RejectCode != kafkaNone {
-			continue
-		}
-		message := mail.Message{Kind: mail.MessageGetOffset,
-			Partition: o.Topic.Partitions[o.Number].ID}
-		switch {
-		case c.transaction != nil:
-			message.Kind, message.Body = mail.MessageStageOffset, c.transaction.stageBody(o)
-		case c.epoch != 0:
-			message.Kind, message.Owner = mail.MessageSetOffset, c.epoch
-			message.Body = progress.AppendOffset(o.Offset, o.LastEpoch, o.Metadata)
-		case c.unstable: // the client will ask again, so do not add more waits
-			o.Code = proto.CodeTransactionBusy
-			continue
-		case b.Stable && progress.TransactionsEnabled(m.Shard):
-			if message.Kind = mail.MessageGetStableOffset; c.claimEpochs != nil {
-				message.Owner = c.claimEpochs[c.next]
-			}
-		}
-		c.send(o, &message)
-	}
-	if c.outstanding > 0 {
-		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
-		return
-	}
-	if c.transaction != nil {
-		c.transaction.confirm()
-		return
-	}
-	m.Wheel.Disarm(&c.timer)
-	if c.native {
-		c.confirmDeletion()
-		return
-	}
-	m.Reply(&c.request, b)
-}
-
-// OnResponse handles the response of a partition or shard.
-func (q *offsetRPC) OnResponse(response *mail.Message) {
-	c, o := q.call, q.offset
-	switch {
-	case o == nil:
-		for ids := response.Body; len(ids) >= 8; ids = ids[8:] {
-			c.found[core.PartitionID(binary.BigEndian.Uint64(ids))] = true
-		}
-	case response.Code != proto.CodeNone || c.epoch != 0:
-		o.Code = response.Code
-		c.unstable = c.unstable || o.Code == proto.CodeTransactionBusy
-	default:
-		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
-	}
-	c.outstanding--
-	c.advance()
-}
-
-// Expire fails the request with a timeout.
-func (c *offsetsCall) Expire() {
-	for _, q := range c.rpcs {
-		q.Cancel()
-	}
-	if c.transaction != nil {
-		c.transaction.cancel()
-	}
-	c.shard.Reject(&c.request, port.ErrTimedOutRequest)
 }

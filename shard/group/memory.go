@@ -22,7 +22,8 @@ const (
 func (c *Coordinator) CountMemory(to *ledger.Usage) { to[ledger.Groups] += c.memory() }
 
 func (c *Coordinator) memory() int {
-	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.extraMemory
+	return len(c.ByName)*groupMemoryBytes + c.size*memoryPerStoredByte + c.extraMemory +
+		c.indexes*indexMemoryBytes + c.indexBytes*memoryPerIndexByte
 }
 
 // extraMemory returns the memory that the size of the record doesn't cover.

@@ -19,6 +19,7 @@ func (m *Shard) transactionsInUse() bool {
 // noteNativeMember records that the group has a native member.
 func (e *groupState) noteNativeMember() {
 	e.hadNativeMember = e.Kind == Stream
+	e.stopIndex()
 	e.updateFetchesClaim()
 }
 

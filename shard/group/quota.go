@@ -72,16 +72,7 @@ func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
 
 // staysDown reports whether a partition's leader is down, and too few replicas are up to replace it.
 func (m *Shard) staysDown(p *core.TopicPartition) bool {
-	if m.Options.Cluster == nil || !m.Ports.Members.Unreachable(p.Leader) {
-		return false
-	}
-	up := 0
-	for _, node := range p.Voters {
-		if !m.Ports.Members.Unreachable(node) {
-			up++
-		}
-	}
-	return 2*up <= len(p.Voters)
+	return m.offline(p) && m.Ports.Members.Unreachable(p.Leader)
 }
 
 // CountGroups handles mail.MessageCountGroups for one of the shard's coordinators.

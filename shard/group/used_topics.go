@@ -27,6 +27,15 @@ func (g *Group) useTopicsOf(offsets []mail.GroupOffset) {
 	}
 }
 
+// possibleTopics returns the topics in which the group may have an offset. If the coordinator's log has ever
+// lost entries, a group that looks new may have older offsets in any topic.
+func (e *groupState) possibleTopics() mail.TopicFilter {
+	if e.coordinator.epochFloor >= epochsPerEra {
+		return mail.TopicFilter{}
+	}
+	return e.usedTopics
+}
+
 // shardsToAsk lists the shards that may have a group's offsets. It omits a node only if that node is
 // down and leads none of the group's topics.
 func (m *Shard) shardsToAsk(view core.View, used mail.TopicFilter) []mail.Address {

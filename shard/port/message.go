@@ -115,6 +115,12 @@ func (s *Shard) TracksGroupTopics() bool {
 	return s.Options.Cluster != nil && view != nil && view.Level() >= core.LevelJobs
 }
 
+// IndexesOffsets reports whether coordinators keep track of the partitions in which groups have offsets.
+func (s *Shard) IndexesOffsets() bool {
+	view := s.Ports.View()
+	return s.Options.Cluster != nil && view != nil && view.Level() >= core.LevelRecovery
+}
+
 // CanSendRPC reports whether there is room for another RPC. Callers that send many must wait until
 // there is.
 func (s *Shard) CanSendRPC() bool { return len(s.messages.rpcs) < pendingRPCsMax }

@@ -48,8 +48,8 @@ func (cs *Log) Receive(request mail.Request) {
 		return
 	}
 	if known.RepeatsSeek(&e) {
-		// This is a retry. The table has only durable seeks, so respond now.
-		cs.respond(r, c.Group, nil)
+		// This is a retry. The table has only durable seeks, so there is nothing to write.
+		cs.confirmSeek(r)
 		return
 	}
 	stale := known.Owner > c.Owner
@@ -115,6 +115,9 @@ func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
 		cs.shard.Reject(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
 	case w.Entry.Kind == offsetstate.Own:
 		cs.respondOwned(r, w.Entry.Group)
+	case w.Entry.Kind == offsetstate.Seek:
+		cs.shard.Counts.Commits++
+		cs.confirmSeek(r)
 	default:
 		cs.shard.Counts.Commits++
 		cs.respond(r, w.Entry.Group, nil)

@@ -1,0 +1,224 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// An offsetsCall records the partitions' responses in the group's offsetIndex, and uses the index in place
+// of the partitions that are offline.
+
+func partitionOf(o *mail.GroupOffset) *core.TopicPartition { return &o.Topic.Partitions[o.Number] }
+
+// offline reports whether too many of a partition's nodes are down for it to have a leader.
+func (m *Shard) offline(p *core.TopicPartition) bool {
+	if m.Options.Cluster == nil {
+		return false
+	}
+	if len(p.Voters) == 0 {
+		return m.Ports.Members.Unreachable(p.Leader)
+	}
+	up := 0
+	for _, node := range p.Voters {
+		if !m.Ports.Members.Unreachable(node) {
+			up++
+		}
+	}
+	return 2*up <= len(p.Voters)
+}
+
+// needsCopy reports whether node failures can take a partition offline and leave the coordinator up. A topic
+// without sync durability waits for all its replicas after a power loss.
+func (c *Coordinator) needsCopy(o *mail.GroupOffset) bool {
+	p, own := partitionOf(o), &c.partition.Topic.Partitions[c.partition.Number]
+	return o.Topic.Config.Durability != core.DurabilitySync || !slices.Equal(p.Voters, own.Voters) ||
+		len(p.Voters) == 0 && p.Leader != own.Leader
+}
+
+func entryFor(o *mail.GroupOffset, state entryState, epoch int64) indexEntry {
+	n := indexEntry{partition: topicPartition{o.Topic.ID, int32(o.Number)}, epoch: epoch,
+		leaderEpoch: partitionOf(o).LeaderEpoch}
+	if n.state = state; state == entryCopied || state == entryDeferred {
+		n.offset, n.lastEpoch, n.metadata = o.Offset, o.LastEpoch, o.Metadata
+	}
+	if state == entryCopied {
+		n.lastEpoch = max(n.lastEpoch, -1) // as the partition stores a progress.ResetMark
+	}
+	return n
+}
+
+// lookUp returns the entry's partition without an offset, or false if the view doesn't have the partition.
+func (n *indexEntry) lookUp(view core.View) (mail.GroupOffset, bool) {
+	t := view.TopicByID(n.partition.topic)
+	return mail.GroupOffset{Topic: t, Number: core.PartitionNumber(n.partition.number), Offset: -1, LastEpoch: -1},
+		t != nil && int(n.partition.number) < len(t.Partitions)
+}
+
+// partitions returns the partitions that have an entry, sorted by topic name and number.
+func (x *offsetIndex) partitions(view core.View) (list []mail.GroupOffset) {
+	for _, n := range x.entries {
+		if o, exists := n.lookUp(view); exists {
+			list = append(list, o)
+		}
+	}
+	slices.SortFunc(list, func(a, b mail.GroupOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(a.Number, b.Number))
+	})
+	return list
+}
+
+// index returns the group's index, or nil if it has none or the coordinator has stopped.
+func (c *offsetsCall) index() *offsetIndex {
+	if c.state.coordinator.partition.Retired {
+		return nil
+	}
+	return c.state.index
+}
+
+// startsConsumer reports whether the request is the kind of fetch that consumers send before they read.
+func (c *offsetsCall) startsConsumer() bool { return c.body.Op == mail.OffsetsFetch && c.body.Stable }
+
+// resolve handles an offset without its partition, if that is possible or necessary.
+func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
+	p := partitionOf(o)
+	offline, deferred := c.shard.offline(p), c.index().deferred(p)
+	switch {
+	case c.background:
+		return offline && c.substitute(o)
+	case c.native:
+		return false
+	case c.epoch == 0 && !c.startsConsumer() && c.hasNoOffset(o):
+		o.Offset, o.LastEpoch = -1, -1
+	case !offline && deferred == nil:
+		return false
+	case !offline && c.epoch != 0 && c.transaction == nil: // the write replaces the deferred commit
+		return !deferred.reachable && c.substitute(o)
+	case c.substitute(o):
+	case c.startsConsumer(), c.epoch == 0 && c.state.hadNativeMember && !c.state.hasOnlyKafkaMembers():
+		// Only this partition fails. Admin clients omit it, which could make a program that is about to
+		// read take it for a missing offset. Those that ask about running SDK consumers only monitor them.
+		o.Code = proto.CodeTransactionBusy
+	default:
+		o.Code = proto.CodePartitionUnavailable
+	}
+	return true
+}
+
+// hasNoOffset reports whether the coordinator knows that the group has no offset in a partition.
+func (c *offsetsCall) hasNoOffset(o *mail.GroupOffset) bool {
+	if x := c.index(); x.complete() {
+		return x.entry(partitionOf(o).ID) == nil
+	}
+	if c.lastTopic != o.Topic {
+		c.lastTopic = o.Topic
+		c.lastTopicUnused = c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)
+	}
+	return c.lastTopicUnused || c.found != nil && !c.found[partitionOf(o).ID]
+}
+
+// substitute handles an offset whose partition is unavailable. It returns false if the index can't.
+func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
+	x, p := c.index(), partitionOf(o)
+	n := x.entry(p.ID)
+	switch {
+	case c.background:
+		if n == nil && x != nil {
+			x.record(p.ID, entryFor(o, entryListed, 0))
+		}
+	case c.transaction != nil, c.claimEpochs != nil:
+		return false
+	case c.epoch != 0:
+		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch ||
+			!x.put(p.ID, entryFor(o, entryDeferred, c.epoch)) {
+			return false
+		}
+		x.scheduleRefresh(refreshRetryDelay)
+	case c.hasNoOffset(o):
+		o.Offset, o.LastEpoch = -1, -1
+	case n == nil || n.state == entryListed || n.outdated(p):
+		return false
+	default:
+		o.Offset, o.LastEpoch, o.Metadata = n.offset, max(n.lastEpoch, -1), n.metadata
+	}
+	o.Code = proto.CodeNone
+	return true
+}
+
+// updateIndex records a partition's response, which is already in q.offset.
+func (q *offsetRPC) updateIndex() {
+	c, o := q.call, q.offset
+	x := c.index()
+	if x == nil {
+		return
+	}
+	if o.Code == proto.CodePartitionUnavailable || o.Code == proto.CodeStorageError ||
+		c.background && q.epoch == 0 && o.Code != proto.CodeNone {
+		c.substitute(o)
+		return
+	}
+	if n := x.deferred(partitionOf(o)); n != nil {
+		n.reachable = true
+		switch {
+		case q.epoch < n.epoch:
+			return
+		case c.transaction != nil && o.Code == proto.CodeNone: // the transaction may abort, so the entry must stay
+			o.Code = proto.CodePartitionUnavailable
+		case c.background && o.Code == proto.CodeStaleEpoch: // a later write has replaced the commit
+			q.record(entryListed)
+		}
+	}
+	switch {
+	case o.Code != proto.CodeNone:
+	case q.epoch != 0:
+		q.recordWrite(x)
+	case x.on():
+		q.recordRead(x)
+	}
+}
+
+func (q *offsetRPC) recordWrite(x *offsetIndex) {
+	id := partitionOf(q.offset).ID
+	if n := x.entry(id); q.call.transaction != nil || x.changedSince(id, q.changes) || n != nil && n.epoch > q.epoch {
+		q.record(entryListed)
+	} else {
+		q.record(q.stateOfResult())
+	}
+}
+
+func (q *offsetRPC) recordRead(x *offsetIndex) {
+	o, p := q.offset, partitionOf(q.offset)
+	n := x.entry(p.ID)
+	// Without a copy, the partition may have a staged offset, which only a stable read waits for.
+	final := !x.changedSince(p.ID, q.changes) && (q.call.body.Stable || n != nil && n.state == entryCopied)
+	switch state := q.stateOfResult(); {
+	case n == nil && state == entryAbsent:
+	case n != nil && n.indexedOffset == entryFor(o, state, 0).indexedOffset:
+	case final:
+		q.record(state)
+	case n == nil || n.state == entryCopied:
+		q.record(entryListed)
+	}
+}
+
+// stateOfResult returns the state of an entry for the offset that the partition has confirmed.
+func (q *offsetRPC) stateOfResult() entryState {
+	switch {
+	case q.offset.Offset < 0 && q.offset.Metadata == "":
+		return entryAbsent
+	case q.call.state.coordinator.needsCopy(q.offset):
+		return entryCopied
+	}
+	return entryListed
+}
+
+func (q *offsetRPC) record(state entryState) {
+	e := q.call.state
+	e.index.record(partitionOf(q.offset).ID, entryFor(q.offset, state, q.epoch))
+	if state == entryListed && e.index.on() && e.coordinator.needsCopy(q.offset) {
+		e.index.scheduleRefresh(refreshDelay)
+	}
+}

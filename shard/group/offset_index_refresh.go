@@ -1,0 +1,175 @@
+package group
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/progress"
+)
+
+// A refresh is an offsetsCall without a client. It forwards an index's deferred commits, and reads the
+// offsets that need a copy. For a partial index, it also searches the group's topics for offsets.
+
+const (
+	refreshDelay      = 10 * time.Millisecond
+	refreshRetryDelay = 500 * time.Millisecond
+
+	// refreshRPCsMax limits how many partitions one refresh queries at a time.
+	refreshRPCsMax = 16
+)
+
+func (x *offsetIndex) scheduleRefresh(delay time.Duration) {
+	if m := x.group.coordinator.shard(); x.refresh == nil && (!x.timer.Armed || m.Now+int64(delay) < x.refreshAt) {
+		x.refreshAt = m.Now + int64(delay)
+		m.Wheel.Arm(&x.timer, x, x.refreshAt)
+	}
+}
+
+func (x *offsetIndex) stopRefresh() {
+	x.group.coordinator.shard().Wheel.Disarm(&x.timer)
+	if call := x.refresh; call != nil {
+		call.cancelRPCs()
+		x.refresh = nil
+	}
+}
+
+// reviewIndex is called regularly. It notices an upgrade, moved replicas and deleted topics.
+func (e *groupState) reviewIndex() {
+	if len(e.Members) > 0 {
+		e.startIndex()
+	}
+	if x := e.index; x.on() && x.viewEpoch != e.coordinator.shard().Ports.View().Epoch() {
+		x.overflowed = false
+		x.scheduleRefresh(refreshRetryDelay)
+	}
+}
+
+// Expire starts a refresh if there is work for one.
+func (x *offsetIndex) Expire() {
+	e, m := x.group, x.group.coordinator.shard()
+	view := m.Ports.View()
+	if m.Stopping {
+		return
+	}
+	if view == nil || m.PendingRPCs() >= offsetRPCsMax { // clients come first
+		x.scheduleRefresh(refreshRetryDelay)
+		return
+	}
+	x.viewEpoch = view.Epoch()
+	offsets, waiting := x.dueOffsets(view)
+	call := &offsetsCall{shard: m, group: e.Name, state: e, view: view, background: true,
+		body:      &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true, Offsets: offsets},
+		searching: x.mode == indexPartial && !x.overflowed}
+	if call.searching {
+		call.addOffsets(e.possibleTopics(), func(p *core.TopicPartition) bool { return x.entries[p.ID] == nil })
+	}
+	if len(offsets) > 0 || call.searching {
+		x.refresh = call
+		call.advance()
+	} else if waiting {
+		x.scheduleRefresh(refreshRetryDelay)
+	}
+}
+
+// dueOffsets lists the entries that a refresh must forward or read, and reports whether others have to
+// wait. It removes the entries of deleted topics.
+func (x *offsetIndex) dueOffsets(view core.View) (offsets []mail.GroupOffset, waiting bool) {
+	c := x.group.coordinator
+	for _, id := range x.sortedIDs() {
+		n := x.entries[id]
+		o, exists := n.lookUp(view)
+		if !exists {
+			if _, deleted := view.Leader(id); deleted {
+				x.record(id, indexEntry{})
+			} else {
+				waiting = true // this node's metadata is behind
+			}
+			continue
+		}
+		if n.state != entryListed && n.outdated(partitionOf(&o)) {
+			x.record(id, entryFor(&o, entryListed, 0))
+		}
+		switch {
+		case n.state == entryCopied, n.state == entryListed && !c.needsCopy(&o):
+		case c.shard().offline(partitionOf(&o)):
+			waiting = true
+		default:
+			offsets = append(offsets, o)
+		}
+	}
+	return offsets, waiting
+}
+
+// endRefresh is called once each partition of the refresh has responded or timed out.
+func (x *offsetIndex) endRefresh() {
+	if x.refresh.searching && !x.overflowed {
+		x.setMode(indexComplete)
+	}
+	x.refresh = nil
+	x.scheduleRefresh(refreshRetryDelay)
+}
+
+// OffsetReset handles mail.MessageOffsetReset.
+func (c *Coordinator) OffsetReset(r *mail.Message) {
+	reset, ok := progress.ParseReset(r.Body)
+	e := c.ByName[r.Group]
+	switch {
+	case !ok:
+		c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeMalformedRequest})
+		return
+	case c.overloaded():
+		return // the partition sends it again
+	case e != nil:
+		if e.useTopics(reset.Topics); e.Dirty {
+			c.Changed(e)
+		}
+		if e.hasNoOffsets {
+			e.startIndex()
+		}
+		x := e.index
+		if n := x.entry(reset.Partition); x != nil && (n == nil || n.state != entryDeferred || n.epoch < r.Owner) {
+			x.record(reset.Partition, indexEntry{indexedOffset: indexedOffset{state: entryListed},
+				partition: topicPartition{reset.Topic, int32(reset.Number)}, epoch: r.Owner})
+			x.scheduleRefresh(refreshDelay)
+		}
+	}
+	c.reply(&mail.Request{}, e, rpcReply{r.From, r.RequestID}, nil)
+}
+
+// rpcReply is the body of a groupReply to another shard.
+type rpcReply struct {
+	to        mail.Address
+	requestID uint64
+}
+
+// nativeAssignment returns an SDK consumer's assignment. It withholds the partitions with a deferred commit,
+// because the consumer would start at the partition's older offset.
+func (e *groupState) nativeAssignment(m *Member) proto.GroupAssignment {
+	a := assignment(e.Group, m)
+	if e.index == nil || len(e.index.entries) == 0 {
+		return a
+	}
+	withheld := make(map[topicPartition]bool)
+	for _, n := range e.index.entries {
+		withheld[n.partition] = n.state == entryDeferred
+	}
+	for i := range a.Topics {
+		t := &a.Topics[i]
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p proto.AssignedPartition) bool {
+			return withheld[topicPartition{t.TopicID, int32(p.Partition)}]
+		})
+	}
+	a.Topics = slices.DeleteFunc(a.Topics, func(t proto.AssignedTopic) bool { return len(t.Partitions) == 0 })
+	return a
+}
+
+// releaseWithheld sends a new assignment to the SDK consumer from which a partition was withheld, if any.
+func (e *groupState) releaseWithheld(p topicPartition) {
+	if m := e.partition(p).Holder; m != nil && m.consumer == nil && !e.index.on() {
+		m.Version = e.nextEpoch()
+		e.coordinator.Changed(e)
+	}
+}
