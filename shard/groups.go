@@ -56,7 +56,13 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 	}
 }
 
-func findGroup(p *partition, r *mail.Message) { p.coordinator().FindGroup(r) }
+func findGroup(p *partition, r *mail.Message) {
+	if r.Kind == mail.MessageTakeover {
+		p.coordinator().Takeover(r)
+	} else {
+		p.coordinator().FindGroup(r)
+	}
+}
 
 // handleOffsetMessage reads or writes a group's offset in a partition, on behalf of its
 // coordinator.

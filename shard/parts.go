@@ -200,6 +200,7 @@ func (m *Machine) partTypes() []partType {
 				mail.MessageShareGroup:     m.handleGroupMessage,
 				mail.MessageCountGroups:    m.handleGroupMessage,
 				mail.MessageOffsetReset:    m.handleGroupMessage,
+				mail.MessageTakeover:       m.handleGroupMessage,
 				mail.MessageFindSubscriber: m.handleGroupMessage,
 			},
 			Turn: port.Turn{port.Appends: m.groups.FlushGroups}, Idle: m.groups.Idle,

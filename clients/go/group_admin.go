@@ -338,6 +338,7 @@ type commit struct {
 	offset   int64
 	epoch    int32
 	metadata string
+	noWait   bool // fail at once if there is no leader
 }
 
 // committed is the result of a commit.
@@ -386,7 +387,7 @@ func (c *Client) commitOffsets(ctx context.Context, group string, commits []comm
 		round := c.commitOnce(ctx, group, commits, seek)
 		commits = nil
 		for _, one := range round {
-			if !leaderless(one.err) || !c.cluster.Several() {
+			if !leaderless(one.err) || one.noWait || !c.cluster.Several() {
 				results = append(results, one)
 				continue
 			}

@@ -152,7 +152,14 @@ func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 	for key, p := range g.owned {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
 			p.processed > p.committed && !p.acks.blocked() {
-			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch})
+			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch,
+				noWait: p.offline})
+		}
+	}
+	// Waiting again for an offline partition would slow down the others. Without others, it does no harm.
+	if !slices.ContainsFunc(commits, func(c commit) bool { return !c.noWait }) {
+		for i := range commits {
+			commits[i].noWait = false
 		}
 	}
 	return commits
@@ -164,12 +171,15 @@ func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error
 	}
 	var failed []error
 	for _, c := range g.client.commitOffsets(ctx, g.group, commits, false) {
-		if c.err == nil || trimmed(c.err, c.offset) {
-			g.mu.Lock()
-			if p := g.owned[c.key]; p != nil && p.owner == c.owner {
+		stored := c.err == nil || trimmed(c.err, c.offset)
+		g.mu.Lock()
+		if p := g.owned[c.key]; p != nil && p.owner == c.owner {
+			if p.offline = !stored && (leaderless(c.err) || errors.Is(c.err, context.DeadlineExceeded)); stored {
 				p.committed = max(p.committed, c.offset)
 			}
-			g.mu.Unlock()
+		}
+		g.mu.Unlock()
+		if stored {
 			continue
 		}
 		g.onRejected(c)
@@ -181,7 +191,7 @@ func (g *GroupConsumer) sendCommits(ctx context.Context, commits []commit) error
 
 // onRejected handles a rejected commit.
 func (g *GroupConsumer) onRejected(c committed) {
-	if staleMetadata(c.err) {
+	if staleMetadata(c.err) || c.noWait {
 		g.client.cluster.RefreshLater(c.key.topic)
 	}
 	if errors.Is(c.err, ErrStaleEpoch) {

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -38,5 +39,21 @@ func TestCommitFailsIfThePartitionIsLostAsItBegins(t *testing.T) {
 	until(t, "the lock is contended", func() bool { return turns.Load() > 5 })
 	if g.Commit(within(t)) == nil {
 		t.Error("Commit returned success, but committed nothing")
+	}
+}
+
+func TestCommitWaitsOnlyOnceForAnOfflinePartition(t *testing.T) {
+	c := replicatedFake(t)
+	c.Node(1).Stop()
+	g := &GroupConsumer{client: connect(t, c, ClientRequestTimeout(time.Hour)), group: "g", atHand: newAtHand(),
+		owned: map[partKey]*groupPart{{"t", 0}: {processed: 3}}}
+	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if g.Commit(short) == nil {
+		t.Fatal("Commit succeeded without a leader")
+	}
+	g.owned[partKey{"t", 1}] = &groupPart{processed: 3}
+	if ctx := within(t); g.Commit(ctx) == nil || ctx.Err() != nil {
+		t.Error("the second Commit must report the offline partition without waiting for it")
 	}
 }

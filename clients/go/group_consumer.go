@@ -77,6 +77,7 @@ type groupPart struct {
 	sought   bool // by GroupOnAssigned
 	paused   bool // by GroupOnAssigned
 	leaving  bool // the partition is being released
+	offline  bool // the last commit gave up waiting for a leader
 	revoked  bool // GroupOnRevoked was called
 }
 

@@ -112,6 +112,10 @@ const (
 // Body is a progress.Reset. The response follows once the coordinator has stored that. It needs core.LevelRecovery.
 const MessageOffsetReset MessageKind = 0x4d
 
+// MessageTakeover is a MessageFindGroup which also reports that a native client has taken over a partition.
+// It needs core.LevelRecovery.
+const MessageTakeover MessageKind = 0x4e
+
 // MessageIsolate asks Group's coordinator to let the partition with the ID Owner run last attempts alone.
 // Records is 1 in the response if it may. With a byte in Body, the partition gives its turn up instead.
 // It needs core.LevelJobs.

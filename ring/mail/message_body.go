@@ -31,6 +31,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	CHECK_FILTER         as SET_OFFSET
 //	FIND_SUBSCRIBER      as SET_OFFSET
 //	OFFSET_RESET         as SET_OFFSET
+//	TAKEOVER             as SET_OFFSET
 //	GET_OFFSET           request u64 | partition u64 | group
 //	GET_STABLE_OFFSET    as SET_OFFSET
 //	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
@@ -63,7 +64,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset:
+		MessageOffsetReset, MessageTakeover:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -114,7 +115,7 @@ func (k MessageKind) Routable() bool {
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
 		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k == MessageCheckFilter ||
-		k == MessageOffsetReset || k.aboutTransactions()
+		k == MessageOffsetReset || k == MessageTakeover || k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -138,7 +139,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset:
+		MessageOffsetReset, MessageTakeover:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageListLagging:
@@ -170,7 +171,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
 		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
-		MessageOffsetReset:
+		MessageOffsetReset, MessageTakeover:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

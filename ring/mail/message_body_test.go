@@ -63,6 +63,8 @@ func vectors(t testing.TB) []struct {
 			Body: []byte("t")}, "00000000000000060000000000000012000000000000000000017467"},
 		{Message{Kind: MessageOffsetReset, RequestID: 6, Partition: 18, Owner: 7, Group: "g",
 			Body: []byte{1}}, "00000000000000060000000000000012000000000000000700010167"},
+		{Message{Kind: MessageTakeover, RequestID: 6, Partition: 18, Group: "g",
+			Body: []byte{1}}, "00000000000000060000000000000012000000000000000000010167"},
 		{Message{Kind: MessageMemory, Body: []byte{1, 2}}, "00000000000000000102"},
 		{Message{Kind: MessageListLagging, RequestID: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},

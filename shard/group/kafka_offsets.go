@@ -44,7 +44,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 			return nil
 		}
 		call.state = e
-		e.startIndex()
+		e.startIndexIfKafka()
 		if call.claimEpochs = e.claimEpochs(b); call.claimEpochs != nil {
 			if e.Dirty {
 				c.Changed(e)

@@ -141,6 +141,13 @@ func (e *groupState) startIndex() {
 	}
 }
 
+// startIndexIfKafka starts the index unless a native client may be committing without being a member.
+func (e *groupState) startIndexIfKafka() {
+	if len(e.Members) > 0 || e.classic != nil && e.index == nil {
+		e.startIndex()
+	}
+}
+
 // stopIndex turns the index off before an SDK consumer can commit.
 func (e *groupState) stopIndex() {
 	if e.hasNoOffsets = false; e.index.on() {

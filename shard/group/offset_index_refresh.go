@@ -1,13 +1,10 @@
 package group
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // A refresh is an offsetsCall without a client. It forwards an index's deferred commits, and reads the
@@ -38,9 +35,7 @@ func (x *offsetIndex) stopRefresh() {
 
 // reviewIndex is called regularly. It notices an upgrade, moved replicas and deleted topics.
 func (e *groupState) reviewIndex() {
-	if len(e.Members) > 0 {
-		e.startIndex()
-	}
+	e.startIndexIfKafka()
 	if x := e.index; x.on() && x.viewEpoch != e.coordinator.shard().Ports.View().Epoch() {
 		x.overflowed = false
 		x.scheduleRefresh(refreshRetryDelay)
@@ -110,66 +105,4 @@ func (x *offsetIndex) endRefresh() {
 	}
 	x.refresh = nil
 	x.scheduleRefresh(refreshRetryDelay)
-}
-
-// OffsetReset handles mail.MessageOffsetReset.
-func (c *Coordinator) OffsetReset(r *mail.Message) {
-	reset, ok := progress.ParseReset(r.Body)
-	e := c.ByName[r.Group]
-	switch {
-	case !ok:
-		c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeMalformedRequest})
-		return
-	case c.overloaded():
-		return // the partition sends it again
-	case e != nil:
-		if e.useTopics(reset.Topics); e.Dirty {
-			c.Changed(e)
-		}
-		if e.hasNoOffsets {
-			e.startIndex()
-		}
-		x := e.index
-		if n := x.entry(reset.Partition); x != nil && (n == nil || n.state != entryDeferred || n.epoch < r.Owner) {
-			x.record(reset.Partition, indexEntry{indexedOffset: indexedOffset{state: entryListed},
-				partition: topicPartition{reset.Topic, int32(reset.Number)}, epoch: r.Owner})
-			x.scheduleRefresh(refreshDelay)
-		}
-	}
-	c.reply(&mail.Request{}, e, rpcReply{r.From, r.RequestID}, nil)
-}
-
-// rpcReply is the body of a groupReply to another shard.
-type rpcReply struct {
-	to        mail.Address
-	requestID uint64
-}
-
-// nativeAssignment returns an SDK consumer's assignment. It withholds the partitions with a deferred commit,
-// because the consumer would start at the partition's older offset.
-func (e *groupState) nativeAssignment(m *Member) proto.GroupAssignment {
-	a := assignment(e.Group, m)
-	if e.index == nil || len(e.index.entries) == 0 {
-		return a
-	}
-	withheld := make(map[topicPartition]bool)
-	for _, n := range e.index.entries {
-		withheld[n.partition] = n.state == entryDeferred
-	}
-	for i := range a.Topics {
-		t := &a.Topics[i]
-		t.Partitions = slices.DeleteFunc(t.Partitions, func(p proto.AssignedPartition) bool {
-			return withheld[topicPartition{t.TopicID, int32(p.Partition)}]
-		})
-	}
-	a.Topics = slices.DeleteFunc(a.Topics, func(t proto.AssignedTopic) bool { return len(t.Partitions) == 0 })
-	return a
-}
-
-// releaseWithheld sends a new assignment to the SDK consumer from which a partition was withheld, if any.
-func (e *groupState) releaseWithheld(p topicPartition) {
-	if m := e.partition(p).Holder; m != nil && m.consumer == nil && !e.index.on() {
-		m.Version = e.nextEpoch()
-		e.coordinator.Changed(e)
-	}
 }

@@ -122,3 +122,17 @@ func TestFullOffsetIndexHidesNoOffset(t *testing.T) {
 	expect(t, "the offset without an entry", n.offsets(mail.OffsetsFetch, "", 0, -1, -1)[1].Offset, 3)
 	expect(t, "the existing copy", n.copied(), 2)
 }
+
+func TestOffsetIndexYieldsToAnOwnerThatNeverJoins(t *testing.T) {
+	n := newCopyingNode(t)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	epoch := n.One(n.GroupRequest("g", &proto.FenceGroupRequest{Group: "g"})).Body.(*proto.FenceGroupResponse).Epoch
+	for _, p := range n.topic.Partitions[:2] {
+		n.Own(p.ID, "g", epoch)
+	}
+	n.offsets(mail.OffsetsFetchAll, "", 0)
+	n.pass(time.Second)
+	n.MustCommittedOffset(n.topic.Partitions[1].ID, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: epoch})
+	expect(t, "the owner's offset", n.offsets(mail.OffsetsFetch, "", 0, -1, -1)[1].Offset, 0)
+	expect(t, "the copy", n.copied(), -2)
+}

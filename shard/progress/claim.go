@@ -27,6 +27,7 @@ type claim struct {
 	group  string
 	epoch  int64
 	topics mail.TopicFilter
+	native bool // a native client may now commit
 }
 
 // claimCheck asks whether the group of a claim exists.
@@ -40,7 +41,7 @@ var claimChecks = port.NewPool[claimCheck]()
 
 // claimed queues a claim after a group has taken over a partition. Consecutive takeovers by one
 // group are merged into one claim.
-func (m *Shard) claimed(e *offsetstate.Entry, topic string) {
+func (m *Shard) claimed(e *offsetstate.Entry, topic string, native bool) {
 	var topics mail.TopicFilter
 	if m.TracksGroupTopics() {
 		topics = mail.OnlyTopic(topic)
@@ -48,9 +49,10 @@ func (m *Shard) claimed(e *offsetstate.Entry, topic string) {
 	if n := m.claims.Len(); n > 0 && m.claims.At(n-1).group == e.Group {
 		last := m.claims.At(n - 1)
 		last.epoch, last.topics = max(last.epoch, e.Epoch), last.topics.Union(topics)
+		last.native = last.native || native
 		return
 	}
-	m.claims.Push(claim{e.Group, e.Epoch, topics})
+	m.claims.Push(claim{e.Group, e.Epoch, topics, native})
 }
 
 // mayCheck reports whether another claim may be checked now.
@@ -67,7 +69,11 @@ func (m *Shard) CheckClaims() {
 		check := claimChecks.Get(m.Shard)
 		check.shard, check.claim = m, c
 		m.checking++
-		m.SendRPC(&check.RPC, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group, Body: c.topics.Body(),
+		kind := mail.MessageFindGroup
+		if c.native && m.IndexesOffsets() {
+			kind = mail.MessageTakeover
+		}
+		m.SendRPC(&check.RPC, check, &mail.Message{Kind: kind, Group: c.group, Body: c.topics.Body(),
 			Partition: coordinator})
 	}
 }

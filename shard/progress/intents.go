@@ -225,7 +225,7 @@ func (cs *Log) EndIntent(id core.IntentID, commit bool) {
 	case in.Kind == offsetstate.Queue:
 		cs.Queues.HoldEnded(in, commit)
 	case applied && in.Kind == offsetstate.Seek:
-		cs.shard.claimed(in, cs.Topic.Name) // the group may have been deleted just before the offset was staged
+		cs.shard.claimed(in, cs.Topic.Name, false) // the group may have been deleted just before the offset was staged
 		fallthrough
 	case applied:
 		cs.shard.Counts.Commits++

@@ -223,7 +223,8 @@ func (f *offsetFrame) Committed() {
 				cs.Queues.Changed(&w.Entry)
 			}
 			if w.Entry.Kind != offsetstate.Delete {
-				cs.shard.claimed(&w.Entry, cs.Topic.Name)
+				_, native := w.Waiter.(*offsetRequest)
+				cs.shard.claimed(&w.Entry, cs.Topic.Name, native && w.Entry.Kind == offsetstate.Own)
 			}
 		}
 		w.Waiter.Written(w, outcome)
