@@ -48,7 +48,7 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().OffsetReset(r) })
 	case r.Kind == mail.MessageCountGroups:
 		m.groups.CountGroups(p.coordinator(), r)
-	case p.coordinator().ByName[r.Group] == nil:
+	case p.coordinator().ByName[r.Group] == nil, r.Kind == mail.MessageTakeover:
 		// Confirm leadership first, because the sender deletes an unknown group's offsets.
 		p.respondConfirmed(r, findGroup)
 	default:

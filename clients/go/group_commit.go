@@ -153,10 +153,10 @@ func (g *GroupConsumer) uncommitted(keys []partKey) (commits []commit) {
 		if (keys == nil || slices.Contains(keys, key)) && p.processed >= 0 &&
 			p.processed > p.committed && !p.acks.blocked() {
 			commits = append(commits, commit{key: key, owner: p.owner, offset: p.processed, epoch: p.epoch,
-				noWait: p.offline})
+				noWait: p.offline && !p.leaving && !p.revoked})
 		}
 	}
-	// Waiting again for an offline partition would slow down the others. Without others, it does no harm.
+	// Waiting again for an offline partition would slow down the others. A commit of only offline partitions still waits.
 	if !slices.ContainsFunc(commits, func(c commit) bool { return !c.noWait }) {
 		for i := range commits {
 			commits[i].noWait = false

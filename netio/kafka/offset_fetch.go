@@ -31,11 +31,25 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 		}
 		groups = append(groups, g)
 	}
-	all := slices.ContainsFunc(groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+	all := slices.ContainsFunc(groups, func(g kmsg.OffsetFetchRequestGroup) bool {
+		return g.Topics == nil || isLagScrape(g.Topics, m.RequireStable)
+	})
 	s.checkView(all, func(current bool) { s.fetchGroups(m, groups, current) })
 }
 
-// checkView reports to next whether this node's metadata is current, if the request asks for all
+// scrapePartitionsMin is the number of partitions from which asking each shard is cheaper than asking each partition.
+const scrapePartitionsMin = 64
+
+// isLagScrape reports whether a request may name many partitions in which the group has no offset.
+func isLagScrape(topics []kmsg.OffsetFetchRequestGroupTopic, stable bool) bool {
+	partitions := 0
+	for _, t := range topics {
+		partitions += len(t.Partitions)
+	}
+	return !stable && partitions >= scrapePartitionsMin
+}
+
+// checkView reports to next whether this node's metadata is current, if the request needs all
 // offsets of a group. To find them, the coordinator asks the partition leaders that the metadata lists,
 // and a former leader would miss offsets that were committed on the new one.
 func (s *session) checkView(all bool, next func(current bool)) {
@@ -60,7 +74,7 @@ func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFe
 		response.Groups[i].Group = g.Group
 		switch {
 		case g.Topics != nil:
-			p.fetchOffsets(g.Topics, m.RequireStable, &response.Groups[i])
+			p.fetchOffsets(g.Topics, m.RequireStable, viewIsCurrent, &response.Groups[i])
 		case viewIsCurrent:
 			p.fetchAllOffsets(m.RequireStable, &response.Groups[i])
 		default:
@@ -75,9 +89,9 @@ func (s *session) fetchGroups(m *kmsg.OffsetFetchRequest, groups []kmsg.OffsetFe
 	})
 }
 
-func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable bool,
+func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic, stable, viewIsCurrent bool,
 	group *kmsg.OffsetFetchResponseGroup) {
-	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: stable}
+	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: stable, Scan: viewIsCurrent && isLagScrape(topics, stable)}
 	var indexes []*fetchedOffset
 	requested := make(map[core.PartitionID]bool)
 	for _, t := range topics {

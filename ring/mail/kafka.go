@@ -67,6 +67,10 @@ type GroupOffsets struct {
 	// may still change it.
 	Stable bool
 
+	// Scan lets an OffsetsFetch first find the partitions that have an offset, as OffsetsFetchAll does. The
+	// node's metadata must be current.
+	Scan bool
+
 	Offsets []GroupOffset
 }
 

@@ -72,7 +72,7 @@ type groupState struct {
 	joinPause   joinPause
 	pacer       *pacer // nil until a record is large
 	report      limitReport
-	// neededAt is when a queue group's expiry was last canceled because its state was still needed.
+	// neededAt is when a queue group's state, or a deferred commit, last kept the group from expiring.
 	// It is in milliseconds of the steady clock.
 	neededAt         int64
 	rebalancingSince int64 // monotonic start of the current rebalance; 0 if stable

@@ -12,7 +12,7 @@ import (
 // offsetIndex lists the partitions in which a Kafka group has an offset. It also has a copy of each offset
 // whose partition can be offline while the coordinator is up (ADR 159). It needs core.LevelRecovery.
 //
-// Invariants: a change to an offset is acknowledged only after the index durably reflects it. SDK consumers
+// Invariants: a Kafka commit or a seek is acknowledged only after the index durably reflects it. SDK consumers
 // commit without the coordinator, so the index is off while the group has any. It then has only deferred
 // entries.
 type offsetIndex struct {
@@ -43,13 +43,13 @@ const (
 	indexComplete           // a partition without an entry has no offset
 )
 
-// entryState says who knows an offset. The values are stored.
+// entryState says where an offset is stored. The values are stored.
 type entryState uint8
 
 const (
 	entryAbsent   entryState = iota // there is no offset
-	entryListed                     // only the partition knows the offset
-	entryCopied                     // both know it
+	entryListed                     // only in the partition
+	entryCopied                     // in the partition and in the entry
 	entryDeferred                   // the coordinator has accepted a commit that the partition doesn't have yet
 )
 
@@ -136,7 +136,8 @@ func (e *groupState) startIndex() {
 	if e.record == nil {
 		c.Changed(e) // the record must come first in the log
 	}
-	if e.openIndex().setMode(mode); mode == indexPartial {
+	e.openIndex().setMode(mode)
+	if mode == indexPartial {
 		e.index.scheduleRefresh(refreshDelay)
 	}
 }
@@ -150,9 +151,11 @@ func (e *groupState) startIndexIfKafka() {
 
 // stopIndex turns the index off before an SDK consumer can commit.
 func (e *groupState) stopIndex() {
-	if e.hasNoOffsets = false; e.index.on() {
+	e.hasNoOffsets = false
+	if e.index.on() {
 		e.index.stopRefresh()
-		if e.index.setMode(indexOff); len(e.index.entries) > 0 {
+		e.index.setMode(indexOff)
+		if len(e.index.entries) > 0 {
 			e.index.scheduleRefresh(refreshDelay)
 		}
 	}
@@ -183,13 +186,14 @@ func (x *offsetIndex) grow(bytes int) {
 	x.group.coordinator.indexBytes += bytes
 }
 
-// reserveIndex reports whether the indexes may grow. It leaves room for a new group, which matters more.
+// reserveIndex reports whether the indexes may grow. New groups matter more, so the indexes of all
+// coordinators together must leave most of the free memory to them.
 func (c *Coordinator) reserveIndex(bytes int) bool {
 	if bytes <= 0 {
 		return true
 	}
-	room := c.partition.StateRoom(ledger.Groups, ledger.NewState) - groupMemoryBytes - memberMemoryBytes
-	if c.indexBytes+bytes > indexBytesMax || bytes*memoryPerIndexByte > room {
+	room := c.partition.StateRoom(ledger.Groups, ledger.NewState) / (2 * len(c.partition.Topic.Partitions))
+	if c.indexBytes+bytes > indexBytesMax || (c.indexBytes+bytes)*memoryPerIndexByte > room {
 		return false
 	}
 	c.shard().Ledger.Add(ledger.Groups, bytes*memoryPerIndexByte)
@@ -237,7 +241,8 @@ func (x *offsetIndex) put(id core.PartitionID, n indexEntry) bool {
 	return true
 }
 
-// record is like put for a change that the partition has already made. Without room, the index keeps less.
+// record is like put for a change that the partition has already made. If there is no room,
+// it omits the copy, or else the entry.
 func (x *offsetIndex) record(id core.PartitionID, n indexEntry) {
 	if x.mode == indexOff {
 		n = indexEntry{}
@@ -245,11 +250,13 @@ func (x *offsetIndex) record(id core.PartitionID, n indexEntry) {
 	if x.put(id, n) {
 		return
 	}
-	if n.indexedOffset = (indexedOffset{state: entryListed}); x.put(id, n) {
+	n.indexedOffset = indexedOffset{state: entryListed}
+	if x.put(id, n) {
 		return
 	}
 	x.apply(id, indexEntry{}) // earlier responses are outdated
-	if x.overflowed = true; x.complete() {
+	x.overflowed = true
+	if x.complete() {
 		x.setMode(indexPartial)
 	}
 }
@@ -258,13 +265,15 @@ func (x *offsetIndex) apply(id core.PartitionID, n indexEntry) {
 	x.changes++
 	n.changedAt = x.changes
 	old := x.entries[id]
-	if x.grow(n.size()); old != nil {
+	x.grow(n.size())
+	if old != nil {
 		x.grow(-old.size())
 	}
 	switch {
 	case n.state == entryAbsent:
 		x.removedAt = x.changes
-		if delete(x.entries, id); len(x.entries) == 0 {
+		delete(x.entries, id)
+		if len(x.entries) == 0 {
 			x.entries = nil
 		}
 	case old != nil:

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -58,19 +57,6 @@ func (n *indexEntry) lookUp(view core.View) (mail.GroupOffset, bool) {
 		t != nil && int(n.partition.number) < len(t.Partitions)
 }
 
-// partitions returns the partitions that have an entry, sorted by topic name and number.
-func (x *offsetIndex) partitions(view core.View) (list []mail.GroupOffset) {
-	for _, n := range x.entries {
-		if o, exists := n.lookUp(view); exists {
-			list = append(list, o)
-		}
-	}
-	slices.SortFunc(list, func(a, b mail.GroupOffset) int {
-		return cmp.Or(cmp.Compare(a.Topic.Name, b.Topic.Name), cmp.Compare(a.Number, b.Number))
-	})
-	return list
-}
-
 // index returns the group's index, or nil if it has none or the coordinator has stopped.
 func (c *offsetsCall) index() *offsetIndex {
 	if c.state.coordinator.partition.Retired {
@@ -78,9 +64,6 @@ func (c *offsetsCall) index() *offsetIndex {
 	}
 	return c.state.index
 }
-
-// startsConsumer reports whether the request is the kind of fetch that consumers send before they read.
-func (c *offsetsCall) startsConsumer() bool { return c.body.Op == mail.OffsetsFetch && c.body.Stable }
 
 // resolve handles an offset without its partition, if that is possible or necessary.
 func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
@@ -91,33 +74,19 @@ func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
 		return offline && c.substitute(o)
 	case c.native:
 		return false
-	case c.epoch == 0 && !c.startsConsumer() && c.hasNoOffset(o):
+	case c.found != nil && !c.found[p.ID]:
 		o.Offset, o.LastEpoch = -1, -1
 	case !offline && deferred == nil:
 		return false
 	case !offline && c.epoch != 0 && c.transaction == nil: // the write replaces the deferred commit
 		return !deferred.reachable && c.substitute(o)
 	case c.substitute(o):
-	case c.startsConsumer(), c.epoch == 0 && c.state.hadNativeMember && !c.state.hasOnlyKafkaMembers():
-		// Only this partition fails. Admin clients omit it, which could make a program that is about to
-		// read take it for a missing offset. Those that ask about running SDK consumers only monitor them.
-		o.Code = proto.CodeTransactionBusy
+	case c.body.Op == mail.OffsetsFetch && c.body.Stable:
+		o.Code = proto.CodeTransactionBusy // the one error that such clients retry for a single partition
 	default:
 		o.Code = proto.CodePartitionUnavailable
 	}
 	return true
-}
-
-// hasNoOffset reports whether the coordinator knows that the group has no offset in a partition.
-func (c *offsetsCall) hasNoOffset(o *mail.GroupOffset) bool {
-	if x := c.index(); x.complete() {
-		return x.entry(partitionOf(o).ID) == nil
-	}
-	if c.lastTopic != o.Topic {
-		c.lastTopic = o.Topic
-		c.lastTopicUnused = c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)
-	}
-	return c.lastTopicUnused || c.found != nil && !c.found[partitionOf(o).ID]
 }
 
 // substitute handles an offset whose partition is unavailable. It returns false if the index can't.
@@ -137,7 +106,7 @@ func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
 			return false
 		}
 		x.scheduleRefresh(refreshRetryDelay)
-	case c.hasNoOffset(o):
+	case n == nil && (x.complete() || c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)):
 		o.Offset, o.LastEpoch = -1, -1
 	case n == nil || n.state == entryListed || n.outdated(p):
 		return false
@@ -161,6 +130,10 @@ func (q *offsetRPC) updateIndex() {
 		return
 	}
 	if n := x.deferred(partitionOf(o)); n != nil {
+		if c.background && !n.reachable && o.Code == proto.CodeGroupFull {
+			c.shard.Ports.Log.Warn("a partition has no room for an offset that was committed while it was offline: delete unused groups",
+				"group", c.group, "topic", o.Topic.Name, "partition", o.Number)
+		}
 		n.reachable = true
 		switch {
 		case q.epoch < n.epoch:

@@ -29,7 +29,11 @@ func (c *Coordinator) OffsetReset(r *mail.Message) {
 			e.startIndex()
 		}
 		x := e.index
-		if n := x.entry(reset.Partition); x != nil && (n == nil || n.state != entryDeferred || n.epoch < r.Owner) {
+		if n := x.entry(reset.Partition); n != nil && n.state == entryDeferred && n.epoch > r.Owner {
+			c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeStaleEpoch})
+			return
+		}
+		if x != nil {
 			x.record(reset.Partition, indexEntry{indexedOffset: indexedOffset{state: entryListed},
 				partition: topicPartition{reset.Topic, int32(reset.Number)}, epoch: r.Owner})
 			x.scheduleRefresh(refreshDelay)

@@ -36,7 +36,7 @@ func (x *offsetIndex) stopRefresh() {
 // reviewIndex is called regularly. It notices an upgrade, moved replicas and deleted topics.
 func (e *groupState) reviewIndex() {
 	e.startIndexIfKafka()
-	if x := e.index; x.on() && x.viewEpoch != e.coordinator.shard().Ports.View().Epoch() {
+	if x := e.index; x.on() && x.refresh == nil && x.viewEpoch != e.coordinator.shard().Ports.View().Epoch() {
 		x.overflowed = false
 		x.scheduleRefresh(refreshRetryDelay)
 	}
@@ -86,6 +86,9 @@ func (x *offsetIndex) dueOffsets(view core.View) (offsets []mail.GroupOffset, wa
 		}
 		if n.state != entryListed && n.outdated(partitionOf(&o)) {
 			x.record(id, entryFor(&o, entryListed, 0))
+		}
+		if n.state == entryDeferred { // the partitions would report no recent commit
+			x.group.neededAt = c.shard().SteadyNow()
 		}
 		switch {
 		case n.state == entryCopied, n.state == entryListed && !c.needsCopy(&o):

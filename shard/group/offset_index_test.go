@@ -14,7 +14,7 @@ import (
 func TestALagScrapeAsksOnlyPartitionsWithAnOffset(t *testing.T) {
 	n := newSplitNode(t)
 	n.offsets(mail.OffsetsCommit, "", -1, 7)
-	b := &mail.GroupOffsets{Op: mail.OffsetsFetch}
+	b := &mail.GroupOffsets{Op: mail.OffsetsFetch, Scan: true}
 	for _, topic := range []*core.Topic{n.topic, n.Create("unread", 12)} {
 		for i := range topic.Partitions {
 			b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(i)})
@@ -132,7 +132,17 @@ func TestOffsetIndexYieldsToAnOwnerThatNeverJoins(t *testing.T) {
 	}
 	n.offsets(mail.OffsetsFetchAll, "", 0)
 	n.pass(time.Second)
+	expect(t, "the copy", n.copied(), -2)
+	n.offsets(mail.OffsetsCommit, "", -1, 8) // turns the index on again
+	n.pass(time.Second)
 	n.MustCommittedOffset(n.topic.Partitions[1].ID, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: epoch})
 	expect(t, "the owner's offset", n.offsets(mail.OffsetsFetch, "", 0, -1, -1)[1].Offset, 0)
-	expect(t, "the copy", n.copied(), -2)
+}
+
+// A mirror seeks with the epoch after the one that it has read from the partition.
+func TestConditionalSeekFailsAfterADeferredCommit(t *testing.T) {
+	n := newCopyingNode(t)
+	expect(t, "the commit", n.whileSilent(mail.OffsetsCommit, 2), 2)
+	_, err := n.CommittedOffset(n.topic.Partitions[0].ID, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g"})
+	shardtest.WantCode(t, err, proto.CodeStaleEpoch)
 }

@@ -30,15 +30,12 @@ type offsetsCall struct {
 	transaction *transactionalCommit // nil except for TxnOffsetCommit
 	unstable    bool                 // a partition's wait for a stable offset has timed out
 
-	lastTopic       *core.Topic // the last one that was looked up in the group's used topics
-	lastTopicUnused bool
-
 	timer       port.Timer
 	rpcs        []*offsetRPC
 	outstanding int                       // responses outstanding
 	next        int                       // next index in body.Offsets to query
 	listing     bool                      // shards are being queried
-	found       map[core.PartitionID]bool // the partitions with an offset; nil unless shards were queried
+	found       map[core.PartitionID]bool // the partitions that may have an offset; nil for all
 	queried     bool                      // the call only waits for the index to be durable
 }
 
@@ -55,7 +52,6 @@ type offsetRPC struct {
 
 // proceed continues the call once the group's state is durable.
 func (c *offsetsCall) proceed() {
-	m, b := c.shard, c.body
 	switch {
 	case c.queried:
 		c.finish()
@@ -63,11 +59,8 @@ func (c *offsetsCall) proceed() {
 	case c.transaction != nil:
 		c.transaction.begin()
 		return
-	case b.Op == mail.OffsetsFetchAll:
+	case c.body.Op == mail.OffsetsFetchAll, c.body.Scan:
 		c.findOffsets()
-	case b.Op == mail.OffsetsFetch && !b.Stable && m.Options.Cluster == nil && len(b.Offsets) > 4*m.Options.Shards:
-		c.view = m.Ports.View() // a single broker has no index, but it has few shards to ask
-		c.askShards()
 	}
 	c.advance()
 }
@@ -77,23 +70,23 @@ func (c *offsetsCall) findOffsets() {
 	// Leaders may have changed while the request waited, so its own view is not used. The
 	// leaders, their shards and the epoch must all come from one view.
 	c.view = c.shard.Ports.View()
-	x, used := c.index(), c.state.usedTopics
-	if x.complete() {
-		c.body.Offsets = x.partitions(c.view)
-		return
-	}
 	offline := false
-	c.eachPartition(used, func(t *core.Topic, i int) { offline = offline || c.shard.offline(&t.Partitions[i]) })
+	c.eachPartition(c.state.usedTopics, func(t *core.Topic, i int) { offline = offline || c.shard.offline(&t.Partitions[i]) })
+	c.listing, c.found = true, make(map[core.PartitionID]bool)
 	if offline { // its shard would not respond
-		c.addOffsets(used, func(*core.TopicPartition) bool { return true })
+		c.assumeUsedTopics()
 	} else {
 		c.askShards()
 	}
 }
 
+// assumeUsedTopics makes the call query every partition of the group's topics.
+func (c *offsetsCall) assumeUsedTopics() {
+	c.eachPartition(c.state.possibleTopics(), func(t *core.Topic, i int) { c.found[t.Partitions[i].ID] = true })
+}
+
 // askShards asks each shard in which of its partitions the group has an offset.
 func (c *offsetsCall) askShards() {
-	c.listing, c.found = true, make(map[core.PartitionID]bool)
 	// Skip nodes that lead nothing. A node that is down soon loses its leaderships, and must
 	// not be waited for.
 	leads, used := make(map[core.NodeID]bool), c.state.usedTopics
@@ -240,7 +233,10 @@ func (c *offsetsCall) Expire() {
 	fails := func(q *offsetRPC) bool { return !q.done && !c.substitute(q.offset) }
 	if c.transaction != nil {
 		c.transaction.cancel()
-	} else if !c.listing && !slices.ContainsFunc(c.rpcs, fails) {
+	} else if c.listing || !slices.ContainsFunc(c.rpcs, fails) {
+		if c.listing {
+			c.assumeUsedTopics()
+		}
 		c.rpcs, c.outstanding = nil, 0
 		c.advance()
 		return

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
 // Reset is the body of mail.MessageOffsetReset:
@@ -61,6 +62,10 @@ func (cs *Log) confirmSeek(r *mail.Request) {
 func (p *resetReport) OnResponse(response *mail.Message) {
 	cs := p.log
 	cs.shard.Wheel.Disarm(&p.timer)
+	if response.Code == proto.CodeStaleEpoch {
+		cs.shard.Reject(&p.request, response.Code.Errorf("a consumer has committed a newer offset, which replaces this one: read the offset again"))
+		return
+	}
 	if response.Code != proto.CodeNone || cs.Retired {
 		p.Expire()
 		return
@@ -71,5 +76,8 @@ func (p *resetReport) OnResponse(response *mail.Message) {
 // Expire tells the client that the outcome is unknown, so that it sends the seek again.
 func (p *resetReport) Expire() {
 	p.rpc.Cancel()
+	// The client may give up. A claim is retried until it arrives, and makes the coordinator discard its copies.
+	c := p.request.Body.(*mail.CommittedOffset)
+	p.log.shard.claimed(&offsetstate.Entry{Group: c.Group, Epoch: c.Owner}, p.log.Topic.Name, true)
 	p.log.shard.Reject(&p.request, port.ErrTimedOutRequest)
 }

@@ -64,9 +64,6 @@ func (s *offlineScene) commit(offsets ...int64) {
 	}
 }
 
-// failedOffset stands for a partition's error.
-const failedOffset = -2
-
 // expectOffsets fetches the offsets as a consumer, a lag exporter and an admin client do.
 func (s *offlineScene) expectOffsets(want ...int64) {
 	s.t.Helper()
@@ -77,7 +74,7 @@ func (s *offlineScene) expectOffsets(want ...int64) {
 		got := map[string]int64{s.topics[0]: -1, s.topics[1]: -1}
 		for _, t := range response.Topics {
 			if got[t.Topic] = t.Partitions[0].Offset; t.Partitions[0].ErrorCode != 0 {
-				got[t.Topic] = failedOffset
+				s.t.Fatalf("%+v failed: %+v", m, t)
 			}
 		}
 		if response.ErrorCode != 0 || got[s.topics[0]] != want[0] || got[s.topics[1]] != want[1] {
@@ -154,8 +151,9 @@ func TestOfflinePartitionReportsNoCopyFromBeforeAnSDKCommit(t *testing.T) {
 		s.stored(owner)
 		s.commitNatively(owner, 7, false)
 		s.goOffline()
-		s.call(s.coordinator(), &proto.HeartbeatRequest{Group: s.group, MemberID: "sdk", MemberEpoch: joined.MemberEpoch})
-		s.expectOffsets(failedOffset, 4)
+		if got := s.callKafka(s.coordinator(), &kmsg.OffsetFetchRequest{Version: 7, Group: s.group}); got.(*kmsg.OffsetFetchResponse).ErrorCode == 0 {
+			t.Fatalf("got %+v, want an error", got)
+		}
 
 		// Without SDK consumers, the coordinator finds the offsets again, as it does after an upgrade.
 		s.call(s.coordinator(), &proto.LeaveGroupRequest{Group: s.group, MemberID: "sdk", MemberEpoch: joined.MemberEpoch})
