@@ -32,7 +32,7 @@ func (s *session) fetchShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest, vi
 		}
 		switch found[i].Group = g.GroupID; {
 		case g.Topics != nil:
-			p.fetchOffsets(topics, false, &found[i])
+			p.fetchOffsets(topics, false, false, &found[i])
 		case viewIsCurrent:
 			p.fetchAllOffsets(false, &found[i])
 		default:
