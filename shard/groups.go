@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -41,9 +43,12 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 		p.coordinator().ShareGroup(r)
 	case r.Kind == mail.MessageFindSubscriber:
 		p.coordinator().FindSubscriber(r)
+	case r.Kind == mail.MessageOffsetReset:
+		r.Body = slices.Clone(r.Body) // the request waits
+		p.respondConfirmed(r, func(p *partition, r *mail.Message) { p.coordinator().OffsetReset(r) })
 	case r.Kind == mail.MessageCountGroups:
 		m.groups.CountGroups(p.coordinator(), r)
-	case p.coordinator().ByName[r.Group] == nil:
+	case p.coordinator().ByName[r.Group] == nil, r.Kind == mail.MessageTakeover:
 		// Confirm leadership first, because the sender deletes an unknown group's offsets.
 		p.respondConfirmed(r, findGroup)
 	default:
@@ -51,7 +56,13 @@ func (m *Machine) handleGroupMessage(r *mail.Message) {
 	}
 }
 
-func findGroup(p *partition, r *mail.Message) { p.coordinator().FindGroup(r) }
+func findGroup(p *partition, r *mail.Message) {
+	if r.Kind == mail.MessageTakeover {
+		p.coordinator().Takeover(r)
+	} else {
+		p.coordinator().FindGroup(r)
+	}
+}
 
 // handleOffsetMessage reads or writes a group's offset in a partition, on behalf of its
 // coordinator.
