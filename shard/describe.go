@@ -28,6 +28,17 @@ func (p *partition) describe(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
+// describeReplicaSize responds with the bytes that a replica stores on this node. It needs no leader or
+// quorum, so it also works for a follower that lags and for a partition that is offline.
+func (m *Machine) describeReplicaSize(r *mail.Request) {
+	local := m.replicas.byID[r.Partition]
+	if local == nil || local.applied.Log == nil {
+		m.Reject(r, m.missingPartitionError(r.Partition))
+		return
+	}
+	m.Reply(r, max(0, local.applied.Log.SizeBytes()))
+}
+
 // partitionStorage describes a log's integrity in wire format. It omits corrupt ranges that lost no
 // readable records or are below the log start.
 func partitionStorage(store *segment.Store, log *segment.Log) *proto.PartitionStorage {

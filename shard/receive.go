@@ -39,6 +39,8 @@ func (m *Machine) Receive(r *mail.Request) {
 		m.reads.Credit(r)
 	case mail.RequestLagging:
 		m.handleLaggingRequest(r)
+	case mail.RequestReplicaSize:
+		m.describeReplicaSize(r)
 	case mail.RequestReturn:
 		m.Returned(r.Batches)
 	case mail.RequestDisconnect:

@@ -292,6 +292,8 @@ func (b *bench) serve(q *mail.Request) {
 			a.Offset = core.Offset(len(b.logs[q.Partition]))
 		}
 		b.handleResponse(q, a)
+	case mail.RequestReplicaSize:
+		b.handleResponse(q, mail.Response{Kind: mail.ResponseAdmin, Body: int64(0)})
 	case mail.RequestDescribe, mail.RequestTrim:
 		b.handleResponse(q, mail.Response{Kind: mail.ResponseDescribe,
 			HighWatermark: core.Offset(len(b.logs[q.Partition]))})

@@ -89,7 +89,8 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p.respond(response)
 }
 
-// describeLogDirs returns the sizes of the partitions that this node leads.
+// describeLogDirs returns the sizes of this node's replicas. It includes followers, because consoles
+// show an error for each replica that is in the metadata and has no size.
 func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 	wanted := make(map[string][]int32)
 	for _, t := range m.Topics {
@@ -105,14 +106,17 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 			if _, requested := slices.BinarySearch(wanted[t.Name], number); !requested && m.Topics != nil {
 				continue
 			}
-			p.add(authorizedTopic{Topic: t}, number, mail.Request{Kind: mail.RequestDescribe,
-				LeaderEpoch: -1},
-				func(a *mail.Response, e *proto.Error) {
-					if e == nil {
-						result.Partitions = append(result.Partitions,
-							partitionSize{Partition: number, Size: a.SizeBytes})
-					}
-				})
+			partition, node := &t.Partitions[number], s.reactor.settings.NodeID
+			if partition.Leader != node && !slices.Contains(partition.Voters, node) {
+				continue
+			}
+			q := mail.Request{Kind: mail.RequestReplicaSize, Partition: partition.ID, LeaderEpoch: -1}
+			p.steps = append(p.steps, step{q, func(a *mail.Response, e *proto.Error) {
+				if e == nil {
+					result.Partitions = append(result.Partitions,
+						partitionSize{Partition: number, Size: a.Body.(int64)})
+				}
+			}})
 		}
 	})
 	s.chargeResponse(len(p.steps) * stepBytes) // a small request can ask for all partitions

@@ -30,6 +30,9 @@ const (
 	RequestVerify
 	// RequestReplicas asks a leader for its followers' progress.
 	RequestReplicas
+	// RequestReplicaSize asks for the size of this node's replica of Partition, whether it leads or
+	// follows. It is answered by ResponseAdmin with an int64.
+	RequestReplicaSize
 	// RequestTrim deletes records before Offset (-1: all that the client can read).
 	RequestTrim
 	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
