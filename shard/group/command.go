@@ -64,13 +64,16 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 // errQuotaUnchecked stops a command that would create a group. It never reaches a client.
 var errQuotaUnchecked = &proto.Error{Code: proto.CodeOverloaded}
 
-// getOrCreate finds or creates a group.
+// getOrCreate finds or creates a group. It cancels a deletion that has not deleted anything yet.
 func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.Error) {
 	e := c.ByName[name]
 	switch {
-	case e != nil && e.deletion != nil:
+	case e != nil && e.deletion != nil && e.deletion.deleting:
 		return nil, errGroupBeingDeleted
 	case e != nil:
+		if e.deletion != nil {
+			e.deletion.cancel(errDeletionCanceled)
+		}
 		return e, nil
 	case c.hasQuota:
 		c.unchecked = name

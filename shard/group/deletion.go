@@ -17,11 +17,18 @@ import (
 // deletion is rejected if the first step finds an open transaction, and waits for one in the second. A
 // crash in between leaves a group without offsets, which is deleted again.
 //
+// The first step changes nothing, and it can't finish while one of the group's partitions is offline.
+// It therefore has a timeout, and a client that uses the group cancels it.
+//
 // A late request cannot harm a new group with the same name, because it deletes nothing owned at an
 // epoch above the old group's.
 
 // deletionsMax bounds the groups of one coordinator whose offsets are being deleted at a time.
 const deletionsMax = 64
+
+// findOffsetsTimeout limits the first step in a cluster. A Kafka client's later requests wait for the
+// deletion, and the deletion counts toward deletionsMax.
+const findOffsetsTimeout = int64(5 * time.Second)
 
 // deletion is a group deletion in progress.
 type deletion struct {
@@ -37,6 +44,7 @@ type deletion struct {
 	timer       port.Timer   // in a cluster, resends after leader changes
 	rpcs        []port.RPC   // one for each shard
 	outstanding int          // responses outstanding
+	deadline    int64        // of the first step; monotonic
 	deleting    bool         // the second step
 	owner       int64        // the highest epoch that owns a partition
 	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
@@ -46,6 +54,12 @@ type deletion struct {
 
 var errOpenTransaction = &proto.Error{Code: proto.CodePartitionUnavailable,
 	Text: "the group was not deleted, because an open transaction has committed offsets or acked jobs for it: try again when it has ended"}
+
+var errOffsetsUnavailable = &proto.Error{Code: proto.CodePartitionUnavailable,
+	Text: "the group was not deleted, because a partition that may have its offsets is unavailable: try again when the partition is back"}
+
+var errDeletionCanceled = &proto.Error{Code: proto.CodePartitionUnavailable,
+	Text: "the group was not deleted, because a client has started to use it: stop its clients and try again"}
 
 func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *proto.Error {
 	e, err := c.existing(b.Group)
@@ -66,7 +80,7 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 // beginDeletion asks every shard for the group's committed offsets.
 func (c *Coordinator) beginDeletion(e *groupState, d *deletion) {
 	d.coordinator, d.group, d.name, d.owner = c, e, e.Name, e.LastEpoch
-	e.deletion = d
+	e.deletion, d.deadline = d, c.shard().Now+findOffsetsTimeout
 	c.deleting++
 	d.broadcast(mail.Message{Kind: mail.MessageFindOffsets, Group: d.name})
 }
@@ -93,9 +107,13 @@ func (d *deletion) broadcast(message mail.Message) {
 const deletionCheckInterval = int64(250 * time.Millisecond)
 
 // Expire restarts the step if partition leaders may have changed since the requests were sent, or a
-// node that it doesn't need has gone down.
+// node that it doesn't need has gone down. It cancels a first step that has timed out.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
+	if !d.deleting && m.Now >= d.deadline {
+		d.cancel(errOffsetsUnavailable)
+		return
+	}
 	if view := m.Ports.View(); view.Epoch() == d.message.Epoch &&
 		len(d.coordinator.groups.shardsToAsk(view, d.group.usedTopics)) == len(d.rpcs) {
 		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
@@ -103,6 +121,16 @@ func (d *deletion) Expire() {
 	}
 	d.cancelRPCs()
 	d.broadcast(d.message)
+}
+
+// cancel ends a deletion in its first step, and leaves the group unchanged.
+func (d *deletion) cancel(why *proto.Error) {
+	d.cancelRPCs()
+	d.group.deletion = nil
+	d.coordinator.deleting--
+	if d.request != nil {
+		d.coordinator.shard().Reject(d.request, why)
+	}
 }
 
 // cancelRPCs cancels the outstanding requests.

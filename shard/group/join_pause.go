@@ -56,7 +56,7 @@ func (p *joinPause) extend(now int64) {
 // groupToJoin finds or creates the group that a client wants to join.
 func (c *Coordinator) groupToJoin(name string, kind Kind, member, instance string) (*groupState, *proto.Error) {
 	if e := c.ByName[name]; e != nil {
-		if e.joinPause.active(c.shard().Now) && e.deletion == nil {
+		if e.joinPause.active(c.shard().Now) {
 			return nil, errJoinsPaused
 		}
 		if err := c.reserveMember(e, member, instance); err != nil {

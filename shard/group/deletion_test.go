@@ -1,0 +1,80 @@
+package group_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// blockUntil drops one kind of message, as a shard with an offline partition does. It returns once
+// trigger has caused such a message.
+func (n *kafkaNode) blockUntil(kind mail.MessageKind, trigger func()) {
+	dropped := false
+	n.Intercept = func(m *mail.Message) bool {
+		dropped = dropped || m.Kind == kind
+		return m.Kind == kind
+	}
+	trigger()
+	n.Until("a dropped message", func() bool { return dropped })
+}
+
+// blockedDeletion commits offset 7, and starts a deletion that stops at a message. It returns the request's ID.
+func (n *kafkaNode) blockedDeletion(kind mail.MessageKind) uint64 {
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	r := n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"})
+	n.blockUntil(kind, func() { n.Send(&r) })
+	return r.ID
+}
+
+func TestAJoinCancelsADeletionThatWaitsForAPartition(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	id := n.blockedDeletion(mail.MessageFindOffsets)
+	n.stable()
+	shardtest.WantCode(t, n.responses[id].Err, proto.CodePartitionUnavailable)
+	n.Intercept = nil
+	n.pass(3 * time.Second)
+	expect(t, "heartbeat", n.beat("a", 1), 0)
+	expect(t, "committed", n.committed(), 7)
+}
+
+// A consumer that assigns its own partitions, as Flink does, commits to a group without members.
+func TestACommitCancelsAnExpiryThatWaitsForAPartition(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	n.blockUntil(mail.MessageFindOffsets, func() { n.Clock.Advance(n.Machines[0].Options.OffsetsRetention + time.Hour) })
+	expect(t, "commit", n.offsets(mail.OffsetsCommit, "", -1, 8)[0].Code, proto.CodeNone)
+	n.Intercept = nil
+	n.pass(2 * time.Minute)
+	expect(t, "committed", n.committed(), 8)
+}
+
+func TestADeletionThatWaitsForAPartitionTimesOut(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	if n.Machines[0].Options.Cluster == nil {
+		t.Skip("only a cluster has offline partitions")
+	}
+	n.blockedDeletion(mail.MessageFindOffsets)
+	n.pass(6 * time.Second)
+	got := n.Responses()
+	if len(got) != 1 {
+		t.Fatalf("got %+v, want one response", got)
+	}
+	shardtest.WantCode(t, got[0].Err, proto.CodePartitionUnavailable)
+	n.Intercept = nil
+	n.pass(3 * time.Second)
+	expect(t, "committed", n.committed(), 7)
+	expect(t, "next deletion", n.One(n.GroupRequest("g", &proto.DeleteGroupRequest{Group: "g"})).Err, nil)
+}
+
+func TestADeletionCannotBeCanceledOnceItDeletesOffsets(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	n.blockedDeletion(mail.MessageDeleteOffsets)
+	n.pass(6 * time.Second)
+	shardtest.WantCode(t, n.One(n.request("a", joinRequest("", "range"))).Err, proto.CodePartitionUnavailable)
+	n.Intercept = nil
+	n.Until("the end of the deletion", func() bool { return len(n.Responses()) == 1 })
+	expect(t, "committed", n.committed(), -1)
+}
