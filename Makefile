@@ -153,6 +153,11 @@ kafka-check: ## Run a part of franz-go's own tests against a broker, reads from 
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
 	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" $(GO_TEST) -count 1 -run 'SuiteOfFranzGo|MigrationFromKafka|OffloadedRecords|ACLDecisions' .
 
+.PHONY: kafka-differences
+kafka-differences: ## Run the same client scenarios on three nodes of PulseMQ and of Kafka: make kafka-differences ONLY=PulseMQ/node-down
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" $(GO_TEST) -count 1 -timeout 20m -run 'TestDifferences/$(ONLY)' . -differences
+
 .PHONY: kafka-suites
 kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
+        target: [soak, memory-limit, vulncheck, cross, kafka, kafka-differences, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
           - {target: memory-limit THREADS=4x2}
           - {target: compatibility}
