@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -18,7 +19,7 @@ import (
 // crash in between leaves a group without offsets, which is deleted again.
 //
 // The first step changes nothing, and it can't finish while one of the group's partitions is offline.
-// It therefore has a timeout, and a client that uses the group cancels it.
+// It therefore times out while a node is down, and a client that uses the group cancels it.
 //
 // A late request cannot harm a new group with the same name, because it deletes nothing owned at an
 // epoch above the old group's.
@@ -26,7 +27,7 @@ import (
 // deletionsMax bounds the groups of one coordinator whose offsets are being deleted at a time.
 const deletionsMax = 64
 
-// findOffsetsTimeout limits the first step in a cluster. A Kafka client's later requests wait for the
+// findOffsetsTimeout limits the first step while a node is down. A Kafka client's later requests wait for the
 // deletion, and the deletion counts toward deletionsMax.
 const findOffsetsTimeout = int64(5 * time.Second)
 
@@ -110,7 +111,8 @@ const deletionCheckInterval = int64(250 * time.Millisecond)
 // node that it doesn't need has gone down. It cancels a first step that has timed out.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
-	if !d.deleting && m.Now >= d.deadline {
+	down := func(b core.Broker) bool { return m.Ports.Members.Unreachable(b.ID) }
+	if !d.deleting && m.Now >= d.deadline && slices.ContainsFunc(m.Ports.View().Brokers(), down) {
 		d.cancel(errOffsetsUnavailable)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -51,13 +52,17 @@ func TestACommitCancelsAnExpiryThatWaitsForAPartition(t *testing.T) {
 	expect(t, "committed", n.committed(), 8)
 }
 
-func TestADeletionThatWaitsForAPartitionTimesOut(t *testing.T) {
+func TestADeletionTimesOutWhileANodeIsDown(t *testing.T) {
 	n := newKafkaNode(t, 2)
 	if n.Machines[0].Options.Cluster == nil {
 		t.Skip("only a cluster has offline partitions")
 	}
 	n.blockedDeletion(mail.MessageFindOffsets)
 	n.pass(6 * time.Second)
+	expect(t, "responses while all nodes are up", len(n.Responses()), 0)
+	n.Machines[0].Ports.Members.SetUnreachable([]core.NodeID{n.View.Brokers()[0].ID})
+	n.pass(time.Second)
+	n.Machines[0].Ports.Members.SetUnreachable(nil)
 	got := n.Responses()
 	if len(got) != 1 {
 		t.Fatalf("got %+v, want one response", got)
