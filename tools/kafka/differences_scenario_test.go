@@ -58,10 +58,9 @@ func (s *scenario) awaitFault() {
 // awaitFailover is like awaitFault, but also waits until the other nodes have noticed the crash. It
 // replaces the admin client, like an operator who starts a tool afterward.
 func (s *scenario) awaitFailover() {
-	if s.fault == nil {
+	if s.awaitFault(); !s.cluster.down {
 		return
 	}
-	s.fault()
 	for _, address := range s.cluster.addresses[:failingNode-1] {
 		awaitBrokers(s.T, &broker{kafka: address}, 2)
 	}
