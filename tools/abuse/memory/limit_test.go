@@ -107,7 +107,7 @@ func overloadFollower(t *testing.T, limitMiB string) {
 	cluster := processtest.NewCluster(t, 3, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
 		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
 	for _, n := range cluster.Nodes {
-		n.Set(follower.threads...)
+		n.Set(slices.Concat(follower.threads, strings.Fields(os.Getenv("MEMORY_SETTINGS")))...)
 	}
 	leader := *follower
 	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:]
