@@ -108,11 +108,11 @@ const (
 	SubscriberNone
 )
 
-// MessageOffsetReset tells Group's coordinator that a native client has reset an offset under the epoch Owner.
+// MessageOffsetReset tells Group's coordinator that a native client is about to seek or take over under the epoch Owner.
 // Body is a progress.Reset. The response follows once the coordinator has stored that. It needs core.LevelRecovery.
 const MessageOffsetReset MessageKind = 0x4d
 
-// MessageTakeover is a MessageFindGroup which also reports that a native client has taken over a partition.
+// MessageTakeover is a MessageFindGroup which also reports that a native client has taken over a partition, or commits there.
 // It needs core.LevelRecovery.
 const MessageTakeover MessageKind = 0x4e
 

@@ -296,7 +296,7 @@ func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.
 		return notEmpty(e)
 	}
 	pause := len(e.Members) > 0 || e.joinPause.active(c.shard().Now)
-	epoch := e.Fence(c.stampMillis())
+	epoch := e.fenceForClient()
 	if pause {
 		e.joinPause.start(epoch, c.shard().Now)
 	}

@@ -69,9 +69,6 @@ func TestSeekCanBeRetried(t *testing.T) {
 	}
 	n.RunUntilIdle()
 	responses := n.Responses()
-	if shardtest.Clustered() && len(responses) == 3 { // only the successes wait for the coordinator
-		responses = append(responses[1:], responses[0])
-	}
 	if len(responses) != 3 || responses[0].Err != nil || responses[1].Err != nil || responses[1].Offset != 3 {
 		t.Fatalf("got %+v, want three responses, and offset 3 in the first two", responses)
 	}

@@ -66,6 +66,7 @@ type indexEntry struct {
 	partition   topicPartition
 	epoch       int64            // of the latest write
 	leaderEpoch core.LeaderEpoch // of the partition, when the entry was logged
+	uncertain   bool             // the commit is deferred, and the log may have lost a later one
 
 	changedAt uint64 // see offsetIndex.changes
 	reachable bool   // the partition has responded since the commit was deferred
@@ -103,6 +104,18 @@ func (x *offsetIndex) deferred(p *core.TopicPartition) *indexEntry {
 		return n
 	}
 	return nil
+}
+
+func (x *offsetIndex) hasDeferred() bool {
+	if x == nil {
+		return false
+	}
+	for _, n := range x.entries { // the order doesn't matter
+		if n.state == entryDeferred {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *offsetIndex) sortedIDs() []core.PartitionID { return slices.Sorted(maps.Keys(x.entries)) }

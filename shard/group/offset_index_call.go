@@ -101,14 +101,14 @@ func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
 	case c.transaction != nil, c.claimEpochs != nil:
 		return false
 	case c.epoch != 0:
-		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch ||
+		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch || c.state.fenceEpoch > c.epoch ||
 			!x.put(p.ID, entryFor(o, entryDeferred, c.epoch)) {
 			return false
 		}
 		x.scheduleRefresh(refreshRetryDelay)
 	case n == nil && (x.complete() || c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)):
 		o.Offset, o.LastEpoch = -1, -1
-	case n == nil || n.state == entryListed || n.outdated(p):
+	case n == nil || n.state == entryListed || n.uncertain || n.outdated(p):
 		return false
 	default:
 		o.Offset, o.LastEpoch, o.Metadata = n.offset, max(n.lastEpoch, -1), n.metadata
@@ -180,6 +180,8 @@ func (q *offsetRPC) recordRead(x *offsetIndex) {
 // stateOfResult returns the state of an entry for the offset that the partition has confirmed.
 func (q *offsetRPC) stateOfResult() entryState {
 	switch {
+	case !q.mayCopy:
+		return entryListed
 	case q.offset.Offset < 0 && q.offset.Metadata == "":
 		return entryAbsent
 	case q.call.state.coordinator.needsCopy(q.offset):

@@ -14,7 +14,10 @@ import (
 //	mode   0x80 + indexMode u8
 //	entry  entryState u8 | partition ID u64 | topic ID | number u32 | leader epoch i32 | epoch i64 |
 //	       offset i64 | last epoch i32 | metadata: length u16, bytes
+//
+// An uncertain entry has storedUncertain in place of entryDeferred.
 const (
+	storedUncertain = entryDeferred + 1
 	indexModeFlag   = 0x80
 	indexEntryBytes = 1 + 8 + 16 + 4 + 4 + 8 + 8 + 4 + 2
 )
@@ -32,7 +35,11 @@ func (n *indexEntry) size() int {
 func appendIndexMode(b []byte, mode indexMode) []byte { return append(b, indexModeFlag|byte(mode)) }
 
 func (n *indexEntry) appendTo(b []byte, id core.PartitionID) []byte {
-	b = binary.BigEndian.AppendUint64(append(b, byte(n.state)), uint64(id))
+	state := n.state
+	if n.uncertain {
+		state = storedUncertain
+	}
+	b = binary.BigEndian.AppendUint64(append(b, byte(state)), uint64(id))
 	b = binary.BigEndian.AppendUint32(append(b, n.partition.topic[:]...), uint32(n.partition.number))
 	b = binary.BigEndian.AppendUint32(b, uint32(n.leaderEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(n.epoch))
@@ -47,6 +54,9 @@ func parseIndexEntry(b []byte) (id core.PartitionID, n indexEntry) {
 	n.leaderEpoch = core.LeaderEpoch(binary.BigEndian.Uint32(b[29:]))
 	n.epoch, n.offset = int64(binary.BigEndian.Uint64(b[33:])), int64(binary.BigEndian.Uint64(b[41:]))
 	n.lastEpoch, n.metadata = int32(binary.BigEndian.Uint32(b[49:])), string(b[indexEntryBytes:])
+	if n.state == storedUncertain {
+		n.state, n.uncertain = entryDeferred, true
+	}
 	return id, n
 }
 
@@ -55,7 +65,7 @@ func indexOperationBytes(b []byte) int {
 	if b[0] >= indexModeFlag && indexMode(b[0]-indexModeFlag) <= indexComplete {
 		return 1
 	}
-	if entryState(b[0]) <= entryDeferred && len(b) >= indexEntryBytes {
+	if entryState(b[0]) <= storedUncertain && len(b) >= indexEntryBytes {
 		if size := indexEntryBytes + int(binary.BigEndian.Uint16(b[indexEntryBytes-2:])); size <= len(b) {
 			return size
 		}
@@ -115,8 +125,11 @@ func (c *Coordinator) replayIndex(name string, b []byte) error {
 		case 1:
 			e.openIndex().applyMode(indexMode(b[0] - indexModeFlag))
 		default:
-			if id, n := parseIndexEntry(b[:size]); e.index != nil {
-				e.index.apply(id, n)
+			id, n := parseIndexEntry(b[:size])
+			if n.state == entryDeferred || e.index.on() {
+				e.openIndex().apply(id, n)
+			} else if e.index != nil { // a gap may have hidden the start of the index
+				e.index.apply(id, indexEntry{})
 			}
 		}
 		b = b[size:]
@@ -133,12 +146,21 @@ func (x *offsetIndex) appendState(b []byte) []byte {
 	return appendGroupEntry(b, groupEntryIndex, x.group.Name, body)
 }
 
-// resetIndexes empties the indexes after the log may have lost changes to them. A refresh fills them again.
+// resetIndexes is called when the log may have lost changes to the indexes. It keeps only the deferred commits,
+// which are stored nowhere else. Their epochs keep them from overwriting later commits.
 func (c *Coordinator) resetIndexes() {
 	for _, e := range c.ByName {
-		if x := e.index; x != nil {
-			x.grow(e.emptyIndexBytes() - x.bytes)
-			x.mode, x.entries = min(x.mode, indexPartial), nil
+		x := e.index
+		if x == nil {
+			continue
+		}
+		x.mode = min(x.mode, indexPartial)
+		for id, n := range x.entries { // the order doesn't matter
+			if n.state == entryDeferred {
+				n.uncertain = true
+			} else {
+				x.apply(id, indexEntry{})
+			}
 		}
 	}
 }

@@ -11,6 +11,18 @@ import (
 // Native clients read and write offsets directly in the partitions. This file keeps them and the
 // offsetIndex consistent.
 
+// fenceForClient fences the group, and returns the epoch for a client that doesn't join. No assignment can
+// withhold a partition from that client, so it gets a guarded epoch if a commit is deferred.
+func (e *groupState) fenceForClient() int64 {
+	e.Fence(e.coordinator.stampMillis())
+	if e.index.hasDeferred() {
+		e.LastEpoch = progress.NextGuardedEpoch(e.LastEpoch)
+		e.Epoch = e.LastEpoch
+	}
+	e.fenceEpoch = e.Epoch
+	return e.Epoch
+}
+
 // OffsetReset handles mail.MessageOffsetReset.
 func (c *Coordinator) OffsetReset(r *mail.Message) {
 	reset, ok := progress.ParseReset(r.Body)
@@ -29,8 +41,12 @@ func (c *Coordinator) OffsetReset(r *mail.Message) {
 			e.startIndex()
 		}
 		x := e.index
-		if n := x.entry(reset.Partition); n != nil && n.state == entryDeferred && n.epoch > r.Owner {
-			c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: proto.CodeStaleEpoch})
+		if n := x.entry(reset.Partition); n != nil && n.state == entryDeferred {
+			code := proto.CodePartitionUnavailable
+			if n.epoch >= r.Owner {
+				code = proto.CodeStaleEpoch
+			}
+			c.shard().RespondToRPC(r.From, r.RequestID, mail.Message{Code: code})
 			return
 		}
 		if x != nil {

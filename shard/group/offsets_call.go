@@ -48,6 +48,7 @@ type offsetRPC struct {
 	epoch   int64  // 0 for a read
 	changes uint64 // offsetIndex.changes when it was sent
 	done    bool
+	mayCopy bool // see progress.MayCopy
 }
 
 // proceed continues the call once the group's state is durable.
@@ -219,7 +220,8 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 	default:
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
 	}
-	if q.done = true; o != nil {
+	q.done, q.mayCopy = true, response.Records == progress.MayCopy
+	if o != nil {
 		q.updateIndex()
 	}
 	c.outstanding--

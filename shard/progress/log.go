@@ -45,6 +45,7 @@ type Log struct {
 	serving        bool // false for the instance that only replays the log
 	staging        staging
 	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
+	resets         map[string]int       // by group, the requests between their resetReport and their result
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's

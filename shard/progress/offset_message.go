@@ -65,7 +65,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 		cs.RememberResume(core.Offset(s.Offset), s.Time)
 	}
 	cs.shard.RespondToRPC(r.From, r.RequestID,
-		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata)})
+		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata), Records: cs.copyPermission(r.Group)})
 }
 
 // SetOffset stores a group's offset. Kafka clients may set one outside the log's range.
@@ -159,7 +159,7 @@ func (w *offsetWrite) Written(_ *Write, outcome offsetstate.Outcome) {
 func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.respond(err.Code) }
 
 func (w *offsetWrite) respond(code proto.Code) {
-	w.log.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: code})
+	w.log.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: code, Records: w.log.copyPermission(w.Entry.Group)})
 }
 
 // claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.

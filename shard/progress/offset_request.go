@@ -12,11 +12,15 @@ import (
 type offsetRequest struct {
 	Write
 	port.RequestTimeout
-	log *Log
+	log      *Log
+	reported bool // counted in Log.resets
 }
 
 // Receive handles one request about a group's offset.
-func (cs *Log) Receive(request mail.Request) {
+func (cs *Log) Receive(request mail.Request) { cs.receive(request, false) }
+
+// receive handles a request before or after its resetReport.
+func (cs *Log) receive(request mail.Request, reported bool) {
 	m, r := cs.shard, &request
 	c := r.Body.(*mail.CommittedOffset)
 	e := offsetstate.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
@@ -50,7 +54,7 @@ func (cs *Log) Receive(request mail.Request) {
 	}
 	if known.RepeatsSeek(&e) {
 		// This is a retry. The table has only durable seeks, so there is nothing to write.
-		cs.confirmSeek(r)
+		cs.respond(r, c.Group, nil)
 		return
 	}
 	stale := known.Owner > c.Owner
@@ -98,9 +102,14 @@ func (cs *Log) Receive(request mail.Request) {
 		return
 	}
 	w := &offsetRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)},
-		log: cs}
+		log: cs, reported: reported}
 	if err := cs.checkRoom(e.Group, w.Growth); err != nil {
 		m.Reject(r, err)
+		return
+	}
+	if reported {
+		cs.countResets(e.Group, 1)
+	} else if cs.reportReset(r, &w.Entry) {
 		return
 	}
 	w.Waiter = w
@@ -108,9 +117,17 @@ func (cs *Log) Receive(request mail.Request) {
 	cs.Write(&w.Write)
 }
 
+// end is called when the write has a result. It reports whether the client is still waiting.
+func (c *offsetRequest) end() bool {
+	if c.reported {
+		c.log.countResets(c.Entry.Group, -1)
+	}
+	return c.Stop()
+}
+
 // Written responds to the client.
 func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
-	if !c.Stop() {
+	if !c.end() {
 		return
 	}
 	cs, r := c.log, &c.Request
@@ -119,9 +136,6 @@ func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
 		cs.shard.Reject(r, StaleOwner(w.Entry.Group, cs.Partition, w.Entry.Epoch, now.Owner))
 	case w.Entry.Kind == offsetstate.Own:
 		cs.respondOwned(r, w.Entry.Group)
-	case w.Entry.Kind == offsetstate.Seek:
-		cs.shard.Counts.Commits++
-		cs.confirmSeek(r)
 	default:
 		cs.shard.Counts.Commits++
 		cs.respond(r, w.Entry.Group, nil)
@@ -130,7 +144,7 @@ func (c *offsetRequest) Written(w *Write, outcome offsetstate.Outcome) {
 
 // Failed responds to a client whose entry was lost.
 func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
-	if c.Stop() {
+	if c.end() {
 		c.log.shard.Reject(&c.Request, err)
 	}
 }

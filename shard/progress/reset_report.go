@@ -34,50 +34,91 @@ func ParseReset(b []byte) (r Reset, ok bool) {
 		core.TopicID(b[12:]), mail.TopicFilter(b[12+len(r.Topic):])}, true
 }
 
-// resetReport is a native client's seek that is stored, and waits for the group's coordinator. Each
+// guardedEpochStep makes its multiples guarded epochs. A takeover under such an epoch is reported in advance,
+// as a seek is, so that it can wait for a deferred commit. Other takeovers don't need the coordinator.
+const guardedEpochStep = 1024
+
+// NextGuardedEpoch returns the first guarded epoch after the given one.
+func NextGuardedEpoch(epoch int64) int64 { return (epoch/guardedEpochStep + 1) * guardedEpochStep }
+
+// MayCopy is the Records field of a response about an offset if the partition will report the next change
+// by a native client.
+const MayCopy = 1
+
+// copyPermission returns MayCopy or 0.
+func (cs *Log) copyPermission(group string) uint32 {
+	if !cs.shard.IndexesOffsets() || cs.resets[group] > 0 {
+		return 0
+	}
+	return MayCopy
+}
+
+// countResets changes a group's number of resets in progress.
+func (cs *Log) countResets(group string, change int) {
+	if cs.resets == nil {
+		cs.resets = make(map[string]int)
+	}
+	cs.resets[group] += change
+	if cs.resets[group] == 0 {
+		delete(cs.resets, group)
+	}
+	if len(cs.resets) == 0 {
+		cs.resets = nil
+	}
+}
+
+// resetReport is a native client's seek or takeover that waits for the group's coordinator. Each
 // connection's limit on requests in flight bounds their number.
 type resetReport struct {
 	rpc     port.RPC
 	timer   port.Timer
 	log     *Log
+	group   string
 	request mail.Request
 }
 
-// confirmSeek responds to a seek once the coordinator knows of it. The coordinator could otherwise keep
-// reporting the old offset, or none, to Kafka clients.
-func (cs *Log) confirmSeek(r *mail.Request) {
-	m, c := cs.shard, r.Body.(*mail.CommittedOffset)
-	coordinator, found := m.coordinatorOf(c.Group)
-	if !found || !m.IndexesOffsets() {
-		cs.respond(r, c.Group, nil)
-		return
+// reportReset delays a request until the coordinator has discarded its copy of the offset. It returns false if
+// the request needs no report. A report after the write could be lost in a crash.
+func (cs *Log) reportReset(r *mail.Request, e *offsetstate.Entry) bool {
+	m := cs.shard
+	guarded := e.Kind == offsetstate.Own && e.Epoch > 0 && e.Epoch%guardedEpochStep == 0
+	if e.Kind != offsetstate.Seek && !guarded || !m.IndexesOffsets() || cs.Table.Window(e.Group) != nil {
+		return false
 	}
-	report, reset := &resetReport{log: cs, request: *r}, Reset{cs.ID, cs.Number, cs.Topic.ID, mail.OnlyTopic(cs.Topic.Name)}
+	coordinator, found := m.coordinatorOf(e.Group)
+	if !found {
+		return false
+	}
+	report := &resetReport{log: cs, group: e.Group, request: *r}
+	reset := Reset{cs.ID, cs.Number, cs.Topic.ID, mail.OnlyTopic(cs.Topic.Name)}
+	cs.countResets(e.Group, 1)
 	m.Wheel.Arm(&report.timer, report, m.Deadline(r))
 	m.SendRPC(&report.rpc, report, &mail.Message{Kind: mail.MessageOffsetReset, Partition: coordinator,
-		Group: c.Group, Owner: c.Owner, Body: reset.body()})
+		Group: e.Group, Owner: e.Epoch, Body: reset.body()})
+	return true
 }
 
-// OnResponse responds to the client.
+// OnResponse continues the request, unless the coordinator has rejected it.
 func (p *resetReport) OnResponse(response *mail.Message) {
-	cs := p.log
-	cs.shard.Wheel.Disarm(&p.timer)
-	if response.Code == proto.CodeStaleEpoch {
-		cs.shard.Reject(&p.request, response.Code.Errorf("a consumer has committed a newer offset, which replaces this one: read the offset again"))
-		return
+	cs, m := p.log, p.log.shard
+	m.Wheel.Disarm(&p.timer)
+	cs.countResets(p.group, -1)
+	switch {
+	case cs.Retired:
+		m.Reject(&p.request, cs.RetiredErr)
+	case response.Code == proto.CodeStaleEpoch:
+		m.Reject(&p.request, response.Code.Errorf("a consumer has committed a newer offset, so nothing was changed: read the offset again"))
+	case response.Code != proto.CodeNone || m.Stopping:
+		m.Reject(&p.request, proto.CodePartitionUnavailable.Errorf("the partition is waiting for the coordinator of group %s, so nothing was changed: try again",
+			core.Quote(p.group)))
+	default:
+		cs.receive(p.request, true)
 	}
-	if response.Code != proto.CodeNone || cs.Retired {
-		p.Expire()
-		return
-	}
-	cs.respond(&p.request, p.request.Body.(*mail.CommittedOffset).Group, nil)
 }
 
-// Expire tells the client that the outcome is unknown, so that it sends the seek again.
+// Expire fails the request.
 func (p *resetReport) Expire() {
 	p.rpc.Cancel()
-	// The client may give up. A claim is retried until it arrives, and makes the coordinator discard its copies.
-	c := p.request.Body.(*mail.CommittedOffset)
-	p.log.shard.claimed(&offsetstate.Entry{Group: c.Group, Epoch: c.Owner}, p.log.Topic.Name, true)
+	p.log.countResets(p.group, -1)
 	p.log.shard.Reject(&p.request, port.ErrTimedOutRequest)
 }

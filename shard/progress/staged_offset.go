@@ -68,7 +68,7 @@ func (cs *Log) stageOffset(transactionalID string, e *offsetstate.Entry, respond
 	case original != nil:
 		fresh, retried = nil, []*offsetstate.Entry{original}
 		original.RetryEpoch = max(original.RetryEpoch, e.Epoch)
-	case cs.ChangeWaits(e.Group):
+	case cs.ChangeWaits(e.Group), cs.resets[e.Group] > 0:
 		err = proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: another consumer is taking over the partition, or its offset is being reset; nothing was changed",
 			core.Quote(e.Group), cs.Number, cs.Topic.Name)
 	}
