@@ -8,7 +8,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -45,7 +44,7 @@ func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
 	c.epochFloor = max(c.epochFloor, first)
 	for _, e := range c.ByName {
-		e.LastEpoch, e.usedTopics = max(e.LastEpoch, first), mail.TopicFilter{}
+		e.LastEpoch = max(e.LastEpoch, first)
 		e.record = e.AppendRecord(nil)
 	}
 }

@@ -192,6 +192,10 @@ func (q *offsetRPC) stateOfResult() entryState {
 
 func (q *offsetRPC) record(state entryState) {
 	e := q.call.state
+	if o := q.offset; q.epoch == 0 && o.Offset >= 0 && !e.usedTopics.MayHave(o.Topic.Name) {
+		e.useTopics(mail.OnlyTopic(o.Topic.Name))
+		e.coordinator.Changed(e)
+	}
 	e.index.record(partitionOf(q.offset).ID, entryFor(q.offset, state, q.epoch))
 	if state == entryListed && e.index.on() && e.coordinator.needsCopy(q.offset) {
 		e.index.scheduleRefresh(refreshDelay)

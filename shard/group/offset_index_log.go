@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -150,6 +151,10 @@ func (x *offsetIndex) appendState(b []byte) []byte {
 // which are stored nowhere else. Their epochs keep them from overwriting later commits.
 func (c *Coordinator) resetIndexes() {
 	for _, e := range c.ByName {
+		if !e.usedTopics.HasAll() { // a lost record may have added a topic
+			e.usedTopics = mail.TopicFilter{}
+			e.record = e.AppendRecord(nil)
+		}
 		x := e.index
 		if x == nil {
 			continue

@@ -59,7 +59,9 @@ func (x *offsetIndex) Expire() {
 		body:      &mail.GroupOffsets{Op: mail.OffsetsFetch, Stable: true, Offsets: offsets},
 		searching: x.mode == indexPartial && !x.overflowed}
 	if call.searching {
-		call.addOffsets(e.possibleTopics(), func(p *core.TopicPartition) bool { return x.entries[p.ID] == nil })
+		// The shards also list offsets in topics that the group's record lacks after a crash or a gap.
+		call.findOffsets()
+		call.assumeUsedTopics()
 	}
 	if len(offsets) > 0 || call.searching {
 		x.refresh = call

@@ -139,7 +139,10 @@ func (c *offsetsCall) send(o *mail.GroupOffset, epoch int64, message *mail.Messa
 func (c *offsetsCall) advance() {
 	m, b, e := c.shard, c.body, c.state
 	if c.listing && c.outstanding == 0 {
-		if c.listing = false; b.Op == mail.OffsetsFetchAll {
+		c.listing = false
+		if c.searching {
+			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] && e.index.entry(p.ID) == nil })
+		} else if b.Op == mail.OffsetsFetchAll {
 			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] })
 		}
 	}

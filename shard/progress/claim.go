@@ -55,6 +55,22 @@ func (m *Shard) claimed(e *offsetstate.Entry, topic string, native bool) {
 	m.claims.Push(claim{e.Group, e.Epoch, topics, native})
 }
 
+// reportOnly is the epoch of a claim that deletes nothing if the group is unknown.
+const reportOnly = -1
+
+// reportCommit tells the coordinator about a native client's first commit since the coordinator could last
+// copy the offset. The commit doesn't wait for that, because it must work without the coordinator.
+func (cs *Log) reportCommit(group string) {
+	m := cs.shard
+	if !m.IndexesOffsets() || m.claims.Len() >= claimsMax/2 { // leave room for takeovers; the next commit tries again
+		return
+	}
+	reported := cs.Table.SwapReported(group, true)
+	if !reported {
+		m.claimed(&offsetstate.Entry{Group: group, Epoch: reportOnly}, cs.Topic.Name, true)
+	}
+}
+
 // mayCheck reports whether another claim may be checked now.
 func (m *Shard) mayCheck() bool { return m.checking < claimChecksMax && m.CanSendRPC() }
 
@@ -95,7 +111,7 @@ func (c *claimCheck) OnResponse(response *mail.Message) {
 	*c = claimCheck{}
 	claimChecks.Put(m.Shard, c)
 	m.checking--
-	if response.Code == proto.CodeUnknownGroup {
+	if response.Code == proto.CodeUnknownGroup && of.epoch != reportOnly {
 		m.deleteOffsets(of.group, of.epoch, &offsetDeletion{shard: m})
 	}
 }

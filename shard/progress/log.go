@@ -218,6 +218,9 @@ func (f *offsetFrame) Committed() {
 		outcome := cs.Table.Apply(&w.Entry)
 		if outcome == offsetstate.Done {
 			cs.changedBy = f.index
+			if w.Entry.Kind == offsetstate.Commit {
+				cs.reportCommit(w.Entry.Group)
+			}
 		}
 		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Kind != offsetstate.Mark && !w.Entry.Staged() {
 			if w.Entry.Kind != offsetstate.Own && cs.Queues != nil {

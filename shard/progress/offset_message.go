@@ -63,6 +63,7 @@ func (cs *Log) GetOffset(r *mail.Message) {
 	s := cs.kafkaState(r.Group)
 	if r.Kind == mail.MessageGetStableOffset { // consumers ask for stable offsets, and lag exporters don't
 		cs.RememberResume(core.Offset(s.Offset), s.Time)
+		cs.Table.SwapReported(r.Group, false)
 	}
 	cs.shard.RespondToRPC(r.From, r.RequestID,
 		mail.Message{Body: AppendOffset(s.Offset, s.LastEpoch, s.Metadata), Records: cs.copyPermission(r.Group)})
@@ -159,6 +160,7 @@ func (w *offsetWrite) Written(_ *Write, outcome offsetstate.Outcome) {
 func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.respond(err.Code) }
 
 func (w *offsetWrite) respond(code proto.Code) {
+	w.log.Table.SwapReported(w.Entry.Group, false)
 	w.log.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: code, Records: w.log.copyPermission(w.Entry.Group)})
 }
 

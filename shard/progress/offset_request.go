@@ -82,9 +82,6 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 	}
 	if e.Kind == offsetstate.Own && known.Owner == c.Owner {
 		// This is a retry. Ownership takes effect only when durable, so respond now.
-		if m.IndexesOffsets() && m.claims.Len() < claimsMax {
-			m.claimed(&e, cs.Topic.Name, true) // the epoch may come from a seek, or the first claim may be lost
-		}
 		cs.respondOwned(r, c.Group)
 		return
 	}

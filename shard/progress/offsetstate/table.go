@@ -82,6 +82,7 @@ type groupEntry struct {
 	startEpoch  int64            // owner epoch of the member that started the group
 	intents     []*Entry         // in log order
 	unreadSince int64            // see NoteUnread; not stored
+	reported    bool             // see SwapReported; not stored
 }
 
 // entryBytes is a group's size in a snapshot, excluding its name and metadata.
@@ -128,6 +129,15 @@ func (t *Table) Walk(limit int, each func(group string, s *State)) (all bool) {
 
 // At returns the group at an index below Groups. Removing a group changes the order.
 func (t *Table) At(index int) (string, State) { return t.list[index].group, t.list[index].State }
+
+// SwapReported records whether a group's coordinator has been told that a native client commits here. It
+// returns the previous value.
+func (t *Table) SwapReported(group string, reported bool) (previous bool) {
+	if s := t.byGroup[group]; s != nil {
+		previous, s.reported = s.reported, reported
+	}
+	return previous
+}
 
 // NoteUnread records whether a group has stopped reading the partition. It returns for how long that has been
 // so without a change to the group's state.
