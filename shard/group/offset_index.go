@@ -66,6 +66,7 @@ type indexEntry struct {
 	partition   topicPartition
 	epoch       int64            // of the latest write
 	leaderEpoch core.LeaderEpoch // of the partition, when the entry was logged
+	uncertain   bool             // the commit is deferred, and the log may have lost a later one
 
 	changedAt uint64 // see offsetIndex.changes
 	reachable bool   // the partition has responded since the commit was deferred
@@ -105,6 +106,18 @@ func (x *offsetIndex) deferred(p *core.TopicPartition) *indexEntry {
 	return nil
 }
 
+func (x *offsetIndex) hasDeferred() bool {
+	if x == nil {
+		return false
+	}
+	for _, n := range x.entries { // the order doesn't matter
+		if n.state == entryDeferred {
+			return true
+		}
+	}
+	return false
+}
+
 func (x *offsetIndex) sortedIDs() []core.PartitionID { return slices.Sorted(maps.Keys(x.entries)) }
 
 func (x *offsetIndex) changedSince(id core.PartitionID, changes uint64) bool {
@@ -142,9 +155,11 @@ func (e *groupState) startIndex() {
 	}
 }
 
-// startIndexIfKafka starts the index unless a native client may be committing without being a member.
+// startIndexIfKafka starts the index if Kafka clients seem to use the group. An empty group's record doesn't
+// name the consumer protocol, but Kafka commits leave a high epoch. A native commit corrects a wrong guess.
 func (e *groupState) startIndexIfKafka() {
-	if len(e.Members) > 0 || e.classic != nil && e.index == nil {
+	usedByKafka := e.classic != nil || e.LastEpoch >= commitEpochsReserved && !e.hadNativeMember
+	if len(e.Members) > 0 || usedByKafka && e.index == nil {
 		e.startIndex()
 	}
 }

@@ -101,14 +101,14 @@ func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
 	case c.transaction != nil, c.claimEpochs != nil:
 		return false
 	case c.epoch != 0:
-		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch ||
+		if c.body.Op != mail.OffsetsCommit || !x.on() || n != nil && n.epoch >= c.epoch || c.state.fenceEpoch > c.epoch ||
 			!x.put(p.ID, entryFor(o, entryDeferred, c.epoch)) {
 			return false
 		}
 		x.scheduleRefresh(refreshRetryDelay)
 	case n == nil && (x.complete() || c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)):
 		o.Offset, o.LastEpoch = -1, -1
-	case n == nil || n.state == entryListed || n.outdated(p):
+	case n == nil || n.state == entryListed || n.uncertain || n.outdated(p):
 		return false
 	default:
 		o.Offset, o.LastEpoch, o.Metadata = n.offset, max(n.lastEpoch, -1), n.metadata
@@ -180,6 +180,8 @@ func (q *offsetRPC) recordRead(x *offsetIndex) {
 // stateOfResult returns the state of an entry for the offset that the partition has confirmed.
 func (q *offsetRPC) stateOfResult() entryState {
 	switch {
+	case !q.mayCopy:
+		return entryListed
 	case q.offset.Offset < 0 && q.offset.Metadata == "":
 		return entryAbsent
 	case q.call.state.coordinator.needsCopy(q.offset):
@@ -190,6 +192,10 @@ func (q *offsetRPC) stateOfResult() entryState {
 
 func (q *offsetRPC) record(state entryState) {
 	e := q.call.state
+	if o := q.offset; q.epoch == 0 && o.Offset >= 0 && !e.usedTopics.MayHave(o.Topic.Name) {
+		e.useTopics(mail.OnlyTopic(o.Topic.Name))
+		e.coordinator.Changed(e)
+	}
 	e.index.record(partitionOf(q.offset).ID, entryFor(q.offset, state, q.epoch))
 	if state == entryListed && e.index.on() && e.coordinator.needsCopy(q.offset) {
 		e.index.scheduleRefresh(refreshDelay)

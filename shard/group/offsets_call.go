@@ -48,6 +48,7 @@ type offsetRPC struct {
 	epoch   int64  // 0 for a read
 	changes uint64 // offsetIndex.changes when it was sent
 	done    bool
+	mayCopy bool // see progress.MayCopy
 }
 
 // proceed continues the call once the group's state is durable.
@@ -138,7 +139,10 @@ func (c *offsetsCall) send(o *mail.GroupOffset, epoch int64, message *mail.Messa
 func (c *offsetsCall) advance() {
 	m, b, e := c.shard, c.body, c.state
 	if c.listing && c.outstanding == 0 {
-		if c.listing = false; b.Op == mail.OffsetsFetchAll {
+		c.listing = false
+		if c.searching {
+			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] && e.index.entry(p.ID) == nil })
+		} else if b.Op == mail.OffsetsFetchAll {
 			c.addOffsets(mail.TopicFilter{}, func(p *core.TopicPartition) bool { return c.found[p.ID] })
 		}
 	}
@@ -219,7 +223,8 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 	default:
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
 	}
-	if q.done = true; o != nil {
+	q.done, q.mayCopy = true, response.Records == progress.MayCopy
+	if o != nil {
 		q.updateIndex()
 	}
 	c.outstanding--

@@ -45,6 +45,7 @@ type Log struct {
 	serving        bool // false for the instance that only replays the log
 	staging        staging
 	marking        []*offsetstate.Entry // Mark entries outside transactions that are not in Table yet
+	resets         map[string]int       // by group, the requests between their resetReport and their result
 }
 
 // NewLog creates the progress log of a partition. The intents function returns the partition's
@@ -217,6 +218,9 @@ func (f *offsetFrame) Committed() {
 		outcome := cs.Table.Apply(&w.Entry)
 		if outcome == offsetstate.Done {
 			cs.changedBy = f.index
+			if w.Entry.Kind == offsetstate.Commit {
+				cs.reportCommit(w.Entry.Group)
+			}
 		}
 		if outcome == offsetstate.Done && w.Entry.Kind != offsetstate.Commit && w.Entry.Kind != offsetstate.Mark && !w.Entry.Staged() {
 			if w.Entry.Kind != offsetstate.Own && cs.Queues != nil {
