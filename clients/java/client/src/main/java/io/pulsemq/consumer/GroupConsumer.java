@@ -129,6 +129,9 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   /**
    * Commits every message returned so far, and waits for the commit to finish. It fails for a
    * partition whose transaction is open, or did not commit since the last poll.
+   *
+   * <p>After a commit times out on an offline partition, later commits store the offsets of the
+   * healthy partitions and report the timeout without waiting again.
    */
   public void commit() {
     boolean owned = handout.markAll();
@@ -149,10 +152,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   public void commitMarked() {
     handout.touch();
     try {
-      cluster.retry(
-          cluster.coordinator(group()),
-          Deadline.after(cluster.settings().requestTimeout()),
-          offsets::commit);
+      offsets.commitAndWait();
     } catch (MqException e) {
       member.wake();
       throw e;

@@ -3,11 +3,13 @@ package io.pulsemq.consumer;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership.Ownership;
@@ -55,6 +57,9 @@ final class GroupOffsets {
     Place processed = Place.UNKNOWN;
     long committed = -1;
 
+    /** The offset at which the application's commit timed out, or -1. */
+    long timedOut = -1;
+
     /** Somebody else has the partition. */
     boolean lost;
 
@@ -62,6 +67,14 @@ final class GroupOffsets {
 
     Progress(Ownership ownership) {
       this.ownership = ownership;
+    }
+
+    boolean needsCommit() {
+      return !lost && !acks.blocked() && processed.offset() > committed;
+    }
+
+    boolean offline() {
+      return timedOut > committed;
     }
 
     /**
@@ -164,20 +177,59 @@ final class GroupOffsets {
             });
   }
 
-  /** Commits what is processed, once, with one request for each leader. */
-  CompletableFuture<Void> commit() {
+  /** Commits for the application, which waits only once for an offline partition. */
+  void commitAndWait() {
+    Deadline deadline = Deadline.after(cluster.settings().requestTimeout());
+    Map<Progress, Long> due;
+    Set<Partition> offline;
+    synchronized (monitor) {
+      due =
+          owned.values().stream()
+              .filter(Progress::needsCommit)
+              .collect(Collectors.toMap(each -> each, each -> each.processed.offset()));
+      offline = offlineAmongHealthy();
+    }
+    CompletableFuture<Void> singleAttempt = commit(offline::contains);
+    try {
+      cluster.retry(
+          cluster.coordinator(group), deadline, () -> commit(each -> !offline.contains(each)));
+      deadline.await(singleAttempt);
+    } catch (MqException e) {
+      if (e.kind() == Kind.TIMEOUT) {
+        synchronized (monitor) {
+          due.forEach((progress, offset) -> progress.timedOut = offset);
+        }
+      } else if (e.retriable()) {
+        throw new MqException(Kind.TIMEOUT, "a partition is still unavailable after a timeout", e);
+      }
+      throw e;
+    }
+  }
+
+  /** Returns the offline partitions, or none if waiting for them would delay no other partition. */
+  private Set<Partition> offlineAmongHealthy() {
+    Set<Partition> offline = where(Progress::offline);
+    Set<Object> down = offline.stream().map(this::leader).collect(Collectors.toSet());
+    boolean anyHealthy =
+        owned.values().stream()
+            .filter(each -> !each.offline())
+            .anyMatch(
+                each -> each.needsCommit() || !down.contains(leader(each.ownership.partition())));
+    return anyHealthy ? offline : Set.of();
+  }
+
+  /** Tries once to commit the selected partitions, with one request for each leader. */
+  CompletableFuture<Void> commit(Predicate<Partition> selected) {
     Map<Object, List<Progress>> byLeader = new HashMap<>();
     synchronized (monitor) {
       owned.forEach(
           (partition, progress) -> {
-            if (!progress.lost
-                && !progress.acks.blocked()
-                && progress.processed.offset() > progress.committed) {
+            if (progress.needsCommit() && selected.test(partition)) {
               byLeader.computeIfAbsent(leader(partition), key -> new ArrayList<>()).add(progress);
             }
           });
       return CompletableFuture.allOf(
-          byLeader.values().stream().map(this::commit).toArray(CompletableFuture<?>[]::new));
+          byLeader.values().stream().map(this::send).toArray(CompletableFuture<?>[]::new));
     }
   }
 
@@ -189,7 +241,7 @@ final class GroupOffsets {
         : topic.leaders().get(partition.number()).node();
   }
 
-  private CompletableFuture<Void> commit(List<Progress> due) {
+  private CompletableFuture<Void> send(List<Progress> due) {
     List<CommitOffsetItem> items =
         due.stream()
             .map(
@@ -221,6 +273,7 @@ final class GroupOffsets {
                           : refusal(items.get(i), answer.items().get(i).error());
                   if (failure == null) {
                     progress.committed = Math.max(progress.committed, items.get(i).offset());
+                    progress.timedOut = -1;
                     continue;
                   }
                   progress.lost |= failure.code() == Code.STALE_EPOCH;

@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -162,7 +163,7 @@ final class StreamMember implements Membership.Listener {
           "no poll for {1}; leaving group {0} until the next poll",
           group(),
           settings.pollInterval());
-      commit(Deadline.after(Membership.GRACE));
+      commit(partition -> true, Deadline.after(Membership.GRACE));
       membership.leave(false, Deadline.never());
       membership = null;
       removed();
@@ -203,7 +204,9 @@ final class StreamMember implements Membership.Listener {
     deadline.await(fetcher, () -> !handout.isWorkingOn(partitions));
     tell(partitions, settings.listener()::onRevoked);
     MqException failure =
-        commit(deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
+        commit(
+            partitions::contains,
+            deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
     forget(partitions);
     return failure;
   }
@@ -287,7 +290,7 @@ final class StreamMember implements Membership.Listener {
     if (committing.isDone()) {
       committing =
           offsets
-              .commit()
+              .commit(partition -> true)
               .exceptionally(
                   error -> {
                     MqException failure = Loop.unwrap(error);
@@ -302,9 +305,9 @@ final class StreamMember implements Membership.Listener {
     }
   }
 
-  private @Nullable MqException commit(Deadline deadline) {
+  private @Nullable MqException commit(Predicate<Partition> selected, Deadline deadline) {
     try {
-      cluster.retry(cluster.coordinator(group()), deadline, offsets::commit);
+      cluster.retry(cluster.coordinator(group()), deadline, () -> offsets.commit(selected));
       return null;
     } catch (MqException e) {
       LOG.log(
