@@ -32,10 +32,12 @@ public sealed class TestBroker : IDisposable
 
     private readonly DirectoryInfo directory = Directory.CreateTempSubdirectory("pulsemq");
     private readonly string[] settings;
+    private readonly string admin;
     private Process? process;
 
-    private TestBroker(string[] settings)
+    private TestBroker(string admin, string[] settings)
     {
+        this.admin = admin;
         this.settings = [.. Small, .. settings];
         AppDomain.CurrentDomain.ProcessExit += DisposeAtExit;
     }
@@ -47,9 +49,13 @@ public sealed class TestBroker : IDisposable
     /// Starts a broker and waits until it is ready. Each setting is a <c>key=value</c> pair from
     /// docs/CONFIG.md.
     /// </summary>
-    public static async Task<TestBroker> StartAsync(params string[] settings)
+    public static Task<TestBroker> StartAsync(params string[] settings) =>
+        StartWithAdmin("127.0.0.1:0", settings);
+
+    /// <summary>Starts a broker whose admin port has the given address.</summary>
+    internal static async Task<TestBroker> StartWithAdmin(string admin, params string[] settings)
     {
-        var broker = new TestBroker(settings);
+        var broker = new TestBroker(admin, settings);
         try
         {
             await broker.RestartAsync().ConfigureAwait(false);
@@ -136,7 +142,7 @@ public sealed class TestBroker : IDisposable
         [
             "--data-dir=" + directory.FullName,
             "--listen=" + Address,
-            "--admin=127.0.0.1:0",
+            "--admin=" + admin,
             .. settings.Select(setting => "--set=" + setting),
         ];
         var program = Environment.GetEnvironmentVariable("PULSEMQ_BIN") ?? "pulsemq";

@@ -153,7 +153,7 @@ public sealed class GroupConsumer : IGroupConsumer
 
     /// <inheritdoc/>
     public Task CommitMarkedAsync(CancellationToken cancel = default) =>
-        cluster.Loop.Run(() => offsets.Commit(), cancel);
+        cluster.Loop.Run(offsets.CommitAndWait, cancel);
 
     /// <inheritdoc/>
     public async Task SeekAsync(

@@ -9,6 +9,13 @@ internal sealed class OwnedPartition(Ownership ownership)
     public Place Processed { get; set; } = Place.Unknown;
     public long Committed { get; set; } = -1;
 
+    /// <summary>The offset at which the application's commit timed out, or -1.</summary>
+    public long TimedOut { get; set; } = -1;
+
+    public bool Offline => TimedOut > Committed;
+
+    public bool NeedsCommit => !Lost && Committable.Offset > Committed;
+
     /// <summary>Somebody else has it.</summary>
     public bool Lost { get; set; }
 
@@ -38,6 +45,7 @@ internal sealed class OwnedPartition(Ownership ownership)
     /// <summary>Records a successful commit, which a seek may have overtaken.</summary>
     public void Confirm(Place place)
     {
+        TimedOut = -1;
         Committed = Math.Max(Committed, place.Offset);
         Resume = place.Offset > Resume.Offset && place.Offset <= Processed.Offset ? place : Resume;
     }
@@ -74,9 +82,47 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     public Task<Place> FetchCommitted(Ownership ownership) =>
         cluster.Retry(ownership.Partition, () => FetchOnce(ownership));
 
-    /// <summary>Commits what is processed, with one request for each leader.</summary>
-    public Task Commit(Deadline? until = null) =>
-        cluster.Retry(cluster.Coordinator(group), CommitOnce, until);
+    /// <summary>Commits the selected partitions, with one request for each leader.</summary>
+    public Task Commit(Func<Partition, bool> selected, Deadline until) =>
+        cluster.Retry(cluster.Coordinator(group), () => CommitOnce(selected), until);
+
+    /// <summary>
+    /// Commits for the application, which waits only once for an offline partition.
+    /// </summary>
+    public async Task CommitAndWait()
+    {
+        var deadline = Deadline.After(cluster.Options.RequestTimeout);
+        var due = Owned.Values.Select(each => (Owned: each, each.Committable.Offset)).ToList();
+        var offline = OfflineAmongHealthy();
+        var singleAttempt = CommitOnce(offline.Contains);
+        Loop.Forget(singleAttempt);
+        try
+        {
+            await Commit(each => !offline.Contains(each), deadline);
+            await deadline.Wait(singleAttempt);
+        }
+        catch (MqException e) when (e.Kind == ErrorKind.Timeout)
+        {
+            due.ForEach(each => each.Owned.TimedOut = each.Offset);
+            throw;
+        }
+        catch (MqException e) when (e.Retriable)
+        {
+            throw new MqException(
+                ErrorKind.Timeout, "a partition is still unavailable after a timeout", e);
+        }
+    }
+
+    /// <summary>
+    /// Returns the offline partitions, or none if waiting for them would delay no other partition.
+    /// </summary>
+    private HashSet<Partition> OfflineAmongHealthy()
+    {
+        var down = Owned.Values.Where(each => each.Offline).Select(Leader).ToHashSet();
+        var anyHealthy = Owned.Values.Any(
+            each => !each.Offline && (each.NeedsCommit || !down.Contains(Leader(each))));
+        return anyHealthy ? [.. Where(each => each.Offline)] : [];
+    }
 
     private async Task<Place> FetchOnce(Ownership ownership)
     {
@@ -94,9 +140,9 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         return new(found.Committed, found.LastEpoch);
     }
 
-    private async Task<bool> CommitOnce()
+    private async Task<bool> CommitOnce(Func<Partition, bool> selected)
     {
-        var due = Owned.Values.Where(each => !each.Lost && each.Committable.Offset > each.Committed);
+        var due = Owned.Values.Where(each => each.NeedsCommit && selected(each.Partition));
         await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same])));
         return true;
     }

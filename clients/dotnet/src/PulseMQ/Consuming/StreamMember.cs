@@ -169,7 +169,7 @@ internal sealed class StreamMember(
         partitions.ForEach(fetcher.Remove);
         await fetcher.Changed.Until(() => !partitions.Any(IsInProgress), deadline);
         await Tell(options.OnRevoked, partitions);
-        var failure = await Commit(deadline);
+        var failure = await Commit(deadline, partitions);
         partitions.ForEach(Forget);
         return failure;
     }
@@ -252,12 +252,12 @@ internal sealed class StreamMember(
         }
     }
 
-    private async Task<MqException?> Commit(Deadline deadline)
+    private async Task<MqException?> Commit(Deadline deadline, List<Partition>? only = null)
     {
         try
         {
             var limit = deadline.AtMost(cluster.Options.ConnectTimeout).AtLeast(Deadline.Grace);
-            await offsets.Commit(limit);
+            await offsets.Commit(each => only?.Contains(each) ?? true, limit);
             return null;
         }
         catch (MqException e)

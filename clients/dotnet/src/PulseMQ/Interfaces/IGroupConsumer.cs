@@ -44,6 +44,10 @@ public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDispos
     void MarkProcessed(ConsumerRecord record);
 
     /// <summary>Commits every message returned so far.</summary>
+    /// <remarks>
+    /// After a commit times out on an offline partition, later commits store the offsets of the
+    /// healthy partitions and report the timeout without waiting again.
+    /// </remarks>
     Task CommitAsync(CancellationToken cancel = default);
 
     /// <summary>Commits only the messages marked as processed.</summary>
