@@ -63,12 +63,12 @@ class OfflinePartitionTest {
       brokers.get(2).kill();
       records.stream().filter(record -> record.offset() == 0).forEach(consumer::markProcessed);
       assertThatThrownBy(consumer::commitMarked).hasMessageContaining("timed out");
-      assertThatThrownBy(consumer::commitMarked).hasMessageContaining("still unavailable");
+      assertThatThrownBy(consumer::commitMarked).hasMessageContaining("no connection");
       try (var other = setup.groupConsumer("g", "replicated")) {
         assertThat(other.poll(1, LONG)).hasSize(1);
       }
       records.forEach(consumer::markProcessed);
-      assertThatThrownBy(consumer::commitMarked).hasMessageContaining("still unavailable");
+      assertThatThrownBy(consumer::commitMarked).hasMessageContaining("no connection");
 
       brokers.get(2).restart();
       for (Partition partition : setup.admin().partitions("t")) {

@@ -74,7 +74,7 @@ final class GroupOffsets {
     }
 
     boolean offline() {
-      return timedOut > committed;
+      return timedOut > committed && needsCommit();
     }
 
     /**
@@ -189,11 +189,18 @@ final class GroupOffsets {
               .collect(Collectors.toMap(each -> each, each -> each.processed.offset()));
       offline = offlineAmongHealthy();
     }
-    CompletableFuture<Void> singleAttempt = commit(offline::contains);
+    // Even a single attempt would take seconds if it had to connect.
+    List<Partition> unreachable =
+        offline.stream().filter(each -> !cluster.probeLeader(each, Lane.GROUP)).toList();
+    CompletableFuture<Void> singleAttempt =
+        commit(each -> offline.contains(each) && !unreachable.contains(each));
     try {
       cluster.retry(
           cluster.coordinator(group), deadline, () -> commit(each -> !offline.contains(each)));
       deadline.await(singleAttempt);
+      if (!unreachable.isEmpty()) {
+        throw new MqException(Kind.CONNECTION, "no connection to the leader of " + unreachable);
+      }
     } catch (MqException e) {
       if (e.kind() == Kind.TIMEOUT) {
         synchronized (monitor) {

@@ -139,6 +139,21 @@ public final class Cluster {
             });
   }
 
+  /** Returns whether a partition's leader is connected. If not, reconnects in the background. */
+  public boolean probeLeader(Partition partition, Lane lane) {
+    Topic topic = metadata.known(partition.topic());
+    if (topic == null || partition.number() >= topic.size()) {
+      return true; // the request will look up the topic
+    }
+    long node = topic.leaders().get(partition.number()).node();
+    if (pool.open().stream().anyMatch(each -> each.hello().nodeId() == node)) {
+      return true;
+    }
+    metadata.refresh(partition.topic());
+    node(node, lane);
+    return false;
+  }
+
   private CompletableFuture<Connection> node(long node, Lane lane) {
     return node != 0
         ? pool.to(node, lane)
