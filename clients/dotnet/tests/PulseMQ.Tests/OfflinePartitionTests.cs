@@ -34,11 +34,11 @@ internal static class OfflinePartitionTests
         third.Kill();
         records.FindAll(record => record.Offset == 0).ForEach(consumer.MarkProcessed);
         await CommitFails("timed out");
-        await CommitFails("still unavailable");
+        await CommitFails("no connection");
         var other = setup.CreateGroupConsumer("g", ["replicated"]);
         Assert.Equal(1, (await other.PollAsync(1, Long)).Count);
         records.ForEach(consumer.MarkProcessed);
-        await CommitFails("still unavailable");
+        await CommitFails("no connection");
 
         await third.RestartAsync();
         await SendToEachPartition();

@@ -12,7 +12,7 @@ internal sealed class OwnedPartition(Ownership ownership)
     /// <summary>The offset at which the application's commit timed out, or -1.</summary>
     public long TimedOut { get; set; } = -1;
 
-    public bool Offline => TimedOut > Committed;
+    public bool Offline => TimedOut > Committed && NeedsCommit;
 
     public bool NeedsCommit => !Lost && Committable.Offset > Committed;
 
@@ -94,12 +94,20 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         var deadline = Deadline.After(cluster.Options.RequestTimeout);
         var due = Owned.Values.Select(each => (Owned: each, each.Committable.Offset)).ToList();
         var offline = OfflineAmongHealthy();
-        var singleAttempt = CommitOnce(offline.Contains);
+
+        // Even a single attempt would take seconds if it had to connect.
+        var unreachable = offline.Where(each => !cluster.ProbeLeader(each, Lane.Group)).ToList();
+        var singleAttempt = CommitOnce(offline.Except(unreachable).ToHashSet().Contains);
         Loop.Forget(singleAttempt);
         try
         {
             await Commit(each => !offline.Contains(each), deadline);
             await deadline.Wait(singleAttempt);
+            if (unreachable is [var first, ..])
+            {
+                throw new MqException(
+                    ErrorKind.Connection, $"no connection to the leader of {first}");
+            }
         }
         catch (MqException e) when (e.Kind == ErrorKind.Timeout)
         {

@@ -55,6 +55,26 @@ internal sealed class Cluster
         }
     }
 
+    /// <summary>
+    /// Returns whether a partition's leader is connected. If not, reconnects in the background.
+    /// </summary>
+    public bool ProbeLeader(Partition partition, Lane lane)
+    {
+        if (Metadata.Known(partition.Topic) is not { } topic || !topic.Has(partition.Number))
+        {
+            return true; // the request will look up the topic
+        }
+
+        if (Pool.Open.Exists(each => each.Hello.NodeId == topic.Leaders[partition.Number].Node))
+        {
+            return true;
+        }
+
+        Loop.Forget(Metadata.Refresh(partition.Topic));
+        Loop.Forget(Leader(partition, lane));
+        return false;
+    }
+
     public Task<Connection> Node(uint node, Lane lane) =>
         node != 0
             ? Pool.To(node, lane)
