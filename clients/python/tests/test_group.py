@@ -202,3 +202,16 @@ async def test_rejections(client: pulsemq.Client) -> None:
     async with client.group_consumer("billing", "orders", session_timeout=0.001) as consumer:
         with pytest.raises(pulsemq.Refused, match="INVALID_TIMEOUT"):
             await anext(consumer)
+
+
+async def test_commit_does_not_wait_for_a_node_that_is_down(
+    client: pulsemq.Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await fill(client, 0, 1)
+    async with client.group_consumer("g", "orders", commit_interval=None) as consumer:
+        await anext(consumer)
+        with monkeypatch.context() as patch:
+            patch.setattr("pulsemq._dialer.Dialer.is_down", lambda *_: True)
+            with pytest.raises(pulsemq.Unreachable, match="still unreachable"):
+                await consumer.commit()
+        await consumer.commit()

@@ -191,6 +191,16 @@ class Cluster:
             self._learn(place, e)
             raise
 
+    async def fail_if_down(self, role: Role, place: Place) -> None:
+        """Fail if a leader is down while other nodes are up, and reconnect in the background."""
+        leaders = (await self.topic(place.topic)).leaders
+        node = leaders[place.number] if place.number < len(leaders) else 0
+        if self.dialer.is_down(role, node) and self.dialer.connections(role):
+            shared(self.node(role, node))
+            error = Unreachable(f"node {node} is still unreachable")
+            self._learn(place, error)
+            raise error
+
     def warn_of_retry(self, place: Place, e: Exception) -> None:
         """Log a read's storage error or outage, at most once a minute. It may need an operator."""
         if isinstance(e, Error) and (e.code == Code.STORAGE_ERROR or isinstance(e, Unreachable)):

@@ -79,6 +79,11 @@ class Dialer:
         links = (link for (its, _), link in self._links.items() if role in (its, None))
         return [link.live for link in links if link.live and not link.live.failure]
 
+    def is_down(self, role: Role, node: int) -> bool:
+        """Return whether the last attempt to reconnect to a node failed."""
+        link = self._links.get((role, self.answered[node])) if node in self.answered else None
+        return link is not None and link.down
+
     async def connect(self, role: Role, address: Address) -> Connection:
         """Give the connection. After a failure, and until its back-off is over, raise that."""
         link = self._links.get((role, address)) or self._links.setdefault((role, address), _Link())

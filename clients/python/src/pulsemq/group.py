@@ -195,6 +195,7 @@ class GroupConsumer(Reading):
         if not p.located or offset <= p.committed or p.acks.blocked:
             return
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, p.processed_epoch, "")
+        await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
             request = CommitOffsetRequest(self._member.group, False, [item])
             error = (await live.ask(request, CommitOffsetResponse)).items[0].error
