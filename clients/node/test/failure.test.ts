@@ -86,3 +86,15 @@ void test('a stream that reads ahead causes a warning', async () => {
     await warned;
   }
 });
+
+void test('a commit does not wait for a node that is down', async (t) => {
+  await client.admin.createQueue('offline');
+  await client.producer().send('offline', 'v');
+  await using consumer = client.groupConsumer('readers', 'offline', { commitInterval: false });
+  await consumer.poll();
+  const { cluster } = consumer as unknown as { cluster: { dialer: { isDown(): boolean } } };
+  const down = t.mock.method(cluster.dialer, 'isDown', () => true);
+  await assert.rejects(consumer.commit(), /still unreachable/);
+  down.mock.restore();
+  await consumer.commit();
+});

@@ -248,7 +248,9 @@ export class GroupConsumer extends Reading {
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
     const blocked = this.all().find((p) => p.acks.blocked)?.place;
-    await Promise.all(this.all().map((p) => this.commitOne(p)));
+    const commits = this.all().map((p) => this.commitOne(p));
+    await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
+    await Promise.all(commits);
     if (blocked)
       throw new PulseError(
         'INVALID_TRANSACTION_STATE',
@@ -264,6 +266,7 @@ export class GroupConsumer extends Reading {
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
     const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];
     const request = { group: this.member.join.group, seek: false, items };
+    await this.cluster.failIfDown('consume', p.place); // waiting would delay the others
     await this.cluster.withLeader('consume', p.place, async (live) => {
       const [item] = (await live.ask(calls.commitOffset, request)).items;
       if (item?.error.code === codes.STALE_EPOCH.number)

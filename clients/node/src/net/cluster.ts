@@ -195,6 +195,16 @@ export class Cluster {
     }
   }
 
+  /** Fails if a leader is down while other nodes are up, and reconnects in the background. */
+  async failIfDown(role: Role, place: Place): Promise<void> {
+    const node = (await this.topic(place.topic)).partitions[place.partition]?.leader ?? 0;
+    if (!this.dialer.isDown(role, node) || !this.dialer.connections(role).length) return;
+    this.node(role, node).catch(ignore);
+    const error = new PulseError('UNREACHABLE', `node ${node} is still unreachable`);
+    this.learn(place, error);
+    throw error;
+  }
+
   /** Warns of a read's storage error or outage, at most once a minute. It may need an operator. */
   warnOfRetry({ topic, partition }: Place, e: PulseError): void {
     if (e.code !== 'STORAGE_ERROR' && e.code !== 'UNREACHABLE') return;

@@ -25,8 +25,11 @@ interface Link {
   retryAt: number;
   live?: Connection;
   ready?: boolean; // live has shaken hands
+  down?: boolean; // the last finished attempt failed
   attempt?: Promise<Connection>; // the last one, which all callers share
 }
+
+const linkKey = (role: Role, { host, port }: Address): string => `${role} ${host} ${port}`;
 
 /** Describes a failed connection attempt, with the cause first. */
 function describe(error: PulseError, peer: string): string {
@@ -63,10 +66,16 @@ export class Dialer {
     return links.flatMap(({ live }) => (live && !live.failure ? live : []));
   }
 
+  /** Returns whether the last attempt to reconnect to a node failed. */
+  isDown(role: Role, node: number): boolean {
+    const address = this.answered.get(node);
+    return !!address && !!this.links.get(linkKey(role, address))?.down;
+  }
+
   /** Gives the connection. After a failure, and until its back-off is over, it throws that. */
   async connect(role: Role, address: Address): Promise<Connection> {
     if (this.closed) throw this.closed;
-    const key = `${role} ${address.host} ${address.port}`;
+    const key = linkKey(role, address);
     const link = this.links.get(key) ?? { role, backoff: new Backoff(50, 2000), retryAt: 0 };
     this.links.set(key, link);
     if (!link.attempt || (link.live?.failure && performance.now() >= link.retryAt)) {
@@ -89,11 +98,12 @@ export class Dialer {
     } catch (e) {
       const error = PulseError.from(e);
       link.retryAt = performance.now() + link.backoff.next();
+      link.down = true;
       live.end(error);
       if (error.code === 'UNAUTHENTICATED' || error.code === 'CLOSED') throw error;
       throw new PulseError('UNREACHABLE', describe(error, show(address)), error.cause);
     }
-    Object.assign(link, { ready: true, retryAt: 0 });
+    Object.assign(link, { ready: true, down: false, retryAt: 0 });
     link.backoff.reset();
     this.answered.set(live.hello.nodeId, address);
     return live;
