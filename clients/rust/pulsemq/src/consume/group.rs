@@ -302,6 +302,8 @@ impl Group {
             items: vec![item],
             ..Default::default()
         };
+        // Waiting for a connection would delay the other partitions.
+        self.reader.0.cluster.fail_if_down(Role::Consume, &place).await?;
         let sent = self.reader.0.cluster.with_leader(Role::Consume, &place, |live| async move {
             let [result] = exactly(live.ask(&request).await?.items)?;
             // One below the earliest offset counts as committed: nothing is left before it.

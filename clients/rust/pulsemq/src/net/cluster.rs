@@ -271,6 +271,19 @@ impl Cluster {
         attempt.await.map_err(|e| self.learn(place, e))
     }
 
+    /// Fails if a leader is down while other nodes are up, and reconnects in the background.
+    pub async fn fail_if_down(self: &Arc<Self>, role: Role, place: &Place) -> Result<()> {
+        let topic = self.topic(&place.name.topic).await?;
+        let node = topic.partition(place.name.partition).map_or(0, |p| p.leader);
+        if !self.dialer.is_down(role, node) || self.dialer.connections(Some(role)).is_empty() {
+            return Ok(());
+        }
+        let cluster = self.clone();
+        self.runtime.spawn(async move { cluster.node(role, node).await });
+        let text = format!("node {node} is still unreachable");
+        Err(self.learn(place, ErrorKind::Unreachable.because(text)))
+    }
+
     /// Logs a read's storage error, at most once a minute. It may need an operator.
     pub fn warn_of_storage_error(&self, place: &Place, e: &Error) {
         let mut state = self.state.lock();

@@ -23,6 +23,7 @@ pub enum Role {
 
 struct Link {
     outcome: Option<Result<Arc<Connection>>>, // of the last attempt; none while that goes on
+    down: bool,                               // the last finished attempt failed
     retry_at: Instant,
     backoff: Backoff,
 }
@@ -73,12 +74,19 @@ impl Dialer {
                 None => false,
             });
             if due {
-                let new = Link { outcome: None, retry_at: now, backoff: Backoff::RECONNECT };
+                let new =
+                    Link { outcome: None, down: false, retry_at: now, backoff: Backoff::RECONNECT };
                 state.links.entry(key.clone()).or_insert(new).outcome = None;
                 tokio::spawn(self.clone().attempt(key.clone()));
             }
         }
         self.state.wait(|state| state.links[&key].outcome.clone()).await
+    }
+
+    /// Returns whether the last attempt to reconnect to a node failed.
+    pub fn is_down(&self, role: Role, node: u32) -> bool {
+        let Some(address) = self.answered(node) else { return false };
+        self.state.lock().links.get(&(role, address)).is_some_and(|link| link.down)
     }
 
     async fn attempt(self: Arc<Self>, key: (Role, Address)) {
@@ -97,6 +105,7 @@ impl Dialer {
         };
         self.state.update(|state| {
             let link = state.links.get_mut(&key).expect("links are never removed");
+            link.down = outcome.is_err();
             match link.outcome.insert(if state.closed { Err(closed()) } else { outcome }) {
                 Ok(live) => {
                     link.backoff.reset();
@@ -142,5 +151,22 @@ impl Dialer {
     pub fn close(&self) {
         self.state.lock().closed = true;
         self.connections(None).iter().for_each(|live| live.end(closed()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_node_is_down_after_a_failed_reconnect() {
+        let bound = tokio::net::TcpSocket::new_v4().unwrap();
+        bound.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address: Address = ("127.0.0.1".into(), bound.local_addr().unwrap().port());
+        let dialer = Dialer::new(ConnectOptions::default());
+        dialer.state.lock().answered.insert(1, address.clone());
+        assert!(!dialer.is_down(Role::Consume, 1));
+        assert!(dialer.clone().connect(Role::Consume, address).await.is_err());
+        assert!(dialer.is_down(Role::Consume, 1));
     }
 }
