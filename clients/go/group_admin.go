@@ -427,7 +427,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 					proto.CommitOffsetItem{TopicID: t.ID, Partition: k.key.number,
 						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch, Metadata: k.metadata})
 			}
-			live, err := c.cluster.Leader(ctx, cluster.RoleProduce, leader)
+			live, err := c.connectForCommits(ctx, leader, list)
 			var response *proto.CommitOffsetResponse
 			if err == nil {
 				response, err = conn.Call[proto.CommitOffsetResponse](ctx, live, request)
@@ -448,4 +448,17 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	}
 	all.Wait()
 	return results
+}
+
+// offlineDialWait is enough to reach a nearby node that has returned. A slower attempt continues in the background.
+const offlineDialWait = 10 * time.Millisecond
+
+// connectForCommits doesn't wait for a node that hangs if all of its partitions are known to be offline.
+func (c *Client) connectForCommits(ctx context.Context, leader uint32, commits []commit) (*conn.Conn, error) {
+	if !slices.ContainsFunc(commits, func(k commit) bool { return !k.noWait }) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, offlineDialWait)
+		defer cancel()
+	}
+	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 }

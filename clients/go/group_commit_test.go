@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/fakebroker"
 )
 
 // The partition is lost as soon as Commit has marked its records as processed and released the lock.
@@ -43,9 +45,14 @@ func TestCommitFailsIfThePartitionIsLostAsItBegins(t *testing.T) {
 }
 
 func TestCommitWaitsOnlyOnceForAnOfflinePartition(t *testing.T) {
+	t.Run("stopped", func(t *testing.T) { commitWhileOffline(t, (*fakebroker.Node).Stop) })
+	t.Run("frozen", func(t *testing.T) { commitWhileOffline(t, (*fakebroker.Node).Stall) })
+}
+
+func commitWhileOffline(t *testing.T, fail func(*fakebroker.Node)) {
 	c := replicatedFake(t)
-	c.Node(1).Stop()
-	g := &GroupConsumer{client: connect(t, c, ClientRequestTimeout(time.Hour)), group: "g", atHand: newAtHand(),
+	fail(c.Node(1))
+	g := &GroupConsumer{client: connect(t, c, ClientRequestTimeout(time.Hour), ClientDialTimeout(time.Hour)), group: "g", atHand: newAtHand(),
 		owned: map[partKey]*groupPart{{"t", 0}: {processed: 3}}}
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
