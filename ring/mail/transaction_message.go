@@ -65,6 +65,18 @@ func (j *Join) IsOwnerCheck() bool { return j.CheckOnly && j.Partition == 0 }
 // OwnerConfirmed is the result of an OwnerCheck that has passed. The intent is all that is rejected.
 const OwnerConfirmed = JoinRejected
 
+// OutcomeQuery returns a Join with which a group's coordinator asks about a staged offset. The result is
+// JoinGranted, JoinCommitted or JoinAborted, or JoinFenced if the outcome is unknown. It needs core.LevelRecovery.
+func OutcomeQuery(partition core.PartitionID, intent core.IntentID) Join {
+	return Join{Intent: intent, Partition: partition, Kind: core.IntentOffset, Number: outcomeQueryNumber, First: -1,
+		CheckOnly: true}
+}
+
+const outcomeQueryNumber = -2
+
+// IsOutcomeQuery reports whether the join comes from OutcomeQuery.
+func (j *Join) IsOutcomeQuery() bool { return j.CheckOnly && j.Number == outcomeQueryNumber }
+
 // JoinResult is a coordinator's response to a Join. The numbers are sent between nodes.
 type JoinResult uint8
 

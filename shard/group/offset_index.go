@@ -32,6 +32,7 @@ type offsetIndex struct {
 	refreshAt int64        // when the timer fires
 	refresh   *offsetsCall // nil unless one is running
 	viewEpoch uint64       // of the last refresh
+	outcomes  outcomePoll
 }
 
 // indexMode says what the absence of an entry means. The values are stored.
@@ -51,6 +52,8 @@ const (
 	entryListed                     // only in the partition
 	entryCopied                     // in the partition and in the entry
 	entryDeferred                   // the coordinator has accepted a commit that the partition doesn't have yet
+	entryStaged                     // it depends on a transaction, and the entry's metadata is a progress.StagedReport
+	entryDecided                    // in the entry, and in the partition once that has the transaction's marker
 )
 
 // indexedOffset is the part of an entry whose changes must be logged.
@@ -79,7 +82,7 @@ const (
 
 	// These estimate the heap of both of a leader's instances.
 	memoryPerIndexByte = 6
-	indexMemoryBytes   = 400
+	indexMemoryBytes   = 500
 )
 
 // outdated reports whether the partition may have lost its history, and with it the entry's offset.

@@ -108,7 +108,7 @@ func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
 		x.scheduleRefresh(refreshRetryDelay)
 	case n == nil && (x.complete() || c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)):
 		o.Offset, o.LastEpoch = -1, -1
-	case n == nil || n.state == entryListed || n.uncertain || n.outdated(p):
+	case n == nil || n.state == entryListed || n.state == entryStaged || n.uncertain || n.outdated(p):
 		return false
 	default:
 		o.Offset, o.LastEpoch, o.Metadata = n.offset, max(n.lastEpoch, -1), n.metadata
@@ -155,8 +155,10 @@ func (q *offsetRPC) updateIndex() {
 
 func (q *offsetRPC) recordWrite(x *offsetIndex) {
 	id := partitionOf(q.offset).ID
-	if n := x.entry(id); q.call.transaction != nil || x.changedSince(id, q.changes) || n != nil && n.epoch > q.epoch {
+	if n := x.entry(id); x.changedSince(id, q.changes) || n != nil && n.epoch > q.epoch {
 		q.record(entryListed)
+	} else if q.call.transaction != nil {
+		q.recordStaged(x)
 	} else {
 		q.record(q.stateOfResult())
 	}

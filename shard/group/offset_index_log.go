@@ -18,7 +18,7 @@ import (
 //
 // An uncertain entry has storedUncertain in place of entryDeferred.
 const (
-	storedUncertain = entryDeferred + 1
+	storedUncertain = entryDecided + 1
 	indexModeFlag   = 0x80
 	indexEntryBytes = 1 + 8 + 16 + 4 + 4 + 8 + 8 + 4 + 2
 )

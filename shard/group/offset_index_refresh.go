@@ -27,6 +27,7 @@ func (x *offsetIndex) scheduleRefresh(delay time.Duration) {
 
 func (x *offsetIndex) stopRefresh() {
 	x.group.coordinator.shard().Wheel.Disarm(&x.timer)
+	x.stopOutcomePoll()
 	if call := x.refresh; call != nil {
 		call.cancelRPCs()
 		x.refresh = nil
@@ -91,6 +92,9 @@ func (x *offsetIndex) dueOffsets(view core.View) (offsets []mail.GroupOffset, wa
 		}
 		if n.state == entryDeferred { // the partitions would report no recent commit
 			x.group.neededAt = c.shard().SteadyNow()
+		}
+		if n.state == entryStaged {
+			x.scheduleOutcomePoll()
 		}
 		switch {
 		case n.state == entryCopied, n.state == entryListed && !c.needsCopy(&o):

@@ -48,7 +48,8 @@ type offsetRPC struct {
 	epoch   int64  // 0 for a read
 	changes uint64 // offsetIndex.changes when it was sent
 	done    bool
-	mayCopy bool // see progress.MayCopy
+	mayCopy bool   // see progress.MayCopy
+	report  string // a progress.StagedReport, if the response has one
 }
 
 // proceed continues the call once the group's state is durable.
@@ -224,6 +225,9 @@ func (q *offsetRPC) OnResponse(response *mail.Message) {
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = progress.ParseOffset(response.Body)
 	}
 	q.done, q.mayCopy = true, response.Records == progress.MayCopy
+	if c.transaction != nil {
+		q.report = string(response.Body)
+	}
 	if o != nil {
 		q.updateIndex()
 	}

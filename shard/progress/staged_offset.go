@@ -36,14 +36,16 @@ func (cs *Log) stageCommit(r mail.Request, e offsetstate.Entry) {
 // StageOffset handles a Kafka client's commit in a transaction, on behalf of the group's coordinator.
 func (cs *Log) StageOffset(r *mail.Message) {
 	from, requestID := r.From, r.RequestID
+	transactionalID, e, ok := parseStageOffset(r.Body)
 	respond := func(err *proto.Error) {
 		var response mail.Message
 		if err != nil {
 			response.Code = err.Code
+		} else {
+			response.Body = cs.reportStaged(&e)
 		}
 		cs.shard.RespondToRPC(from, requestID, response)
 	}
-	transactionalID, e, ok := parseStageOffset(r.Body)
 	if !ok {
 		respond(&proto.Error{Code: proto.CodeMalformedRequest})
 		return

@@ -302,6 +302,7 @@ func (s *state) applyAdd(t *transaction, partition core.PartitionID) {
 
 func (s *state) applyFinish(id *identity, serial uint32) {
 	if at := slices.IndexFunc(id.unfinished, func(t *transaction) bool { return t.serial == serial }); at >= 0 {
+		s.finishedOffsets.add(id.unfinished[at])
 		s.drop(id.unfinished[at])
 		id.unfinished = slices.Delete(id.unfinished, at, at+1)
 	}

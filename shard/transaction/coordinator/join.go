@@ -60,6 +60,10 @@ func (c *Coordinator) joinAll(body []byte) mail.Message {
 	}
 	results := make([]byte, len(joins))
 	for i := range joins {
+		if j := &joins[i]; j.IsOutcomeQuery() {
+			results[i] = byte(c.outcomeOf(intentKey{j.Partition, j.Intent}))
+			continue
+		}
 		result := c.join(&joins[i])
 		if results[i] = byte(result); joins[i].IsOwnerCheck() && result == mail.OwnerConfirmed {
 			continue

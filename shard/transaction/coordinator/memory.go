@@ -15,7 +15,8 @@ const (
 
 // CountMemory implements port.MemoryUser.
 func (c *Coordinator) CountMemory(to *ledger.Usage) {
-	to[ledger.TransactionalIDs] += 2 * (c.idMemoryUsed() + cap(c.forgottenCommits.bits))
+	to[ledger.TransactionalIDs] += 2 * (c.idMemoryUsed() + cap(c.forgottenCommits.bits) +
+		cap(c.finishedOffsets.ring)*finishedOffsetBytes)
 	to[ledger.Transactions] += (c.bytes - c.idBytes()) * memoryPerStoredByte
 }
 

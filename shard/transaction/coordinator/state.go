@@ -28,6 +28,7 @@ type state struct {
 
 	forgottenCommits commitSet
 	resumables       resumables
+	finishedOffsets  finishedOffsets
 }
 
 // identity is a transactional ID.
