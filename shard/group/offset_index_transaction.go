@@ -95,7 +95,8 @@ func (p *outcomePoll) Expire() {
 
 func (p *outcomePoll) send(to core.PartitionID, queries []mail.Join) {
 	m := p.index.group.coordinator.shard()
-	if m.PendingRPCs() >= offsetRPCsMax || slices.ContainsFunc(p.rpcs, func(q *outcomeRPC) bool { return q.coordinator == to }) {
+	// Queries wait for as long as their coordinator is offline, so they must leave room for refreshes.
+	if m.PendingRPCs() >= offsetRPCsMax/2 || slices.ContainsFunc(p.rpcs, func(q *outcomeRPC) bool { return q.coordinator == to }) {
 		return
 	}
 	var body []byte

@@ -62,7 +62,8 @@ const reportOnly = -1
 // copy the offset. The commit doesn't wait for that, because it must work without the coordinator.
 func (cs *Log) reportCommit(group string) {
 	m := cs.shard
-	if !m.IndexesOffsets() || m.claims.Len() >= claimsMax/2 { // leave room for takeovers; the next commit tries again
+	// Reports wait for as long as their coordinator is offline, so they must leave room for takeovers.
+	if !m.IndexesOffsets() || m.checking+m.claims.Len() >= claimChecksMax/2 { // the next commit tries again
 		return
 	}
 	reported := cs.Table.SwapReported(group, true)

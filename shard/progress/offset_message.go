@@ -161,7 +161,11 @@ func (w *offsetWrite) Failed(_ *Write, err *proto.Error) { w.respond(err.Code) }
 
 func (w *offsetWrite) respond(code proto.Code) {
 	w.log.Table.SwapReported(w.Entry.Group, false)
-	w.log.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: code, Records: w.log.copyPermission(w.Entry.Group)})
+	response := mail.Message{Code: code}
+	if !w.log.hasStagedOffset(w.Entry.Group) { // or its transaction could make a copy outdated
+		response.Records = w.log.copyPermission(w.Entry.Group)
+	}
+	w.log.shard.RespondToRPC(w.from, w.requestID, response)
 }
 
 // claimForFetch raises the group's owner epoch to that of the fetch, and then handles the fetch again.
