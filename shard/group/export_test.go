@@ -9,6 +9,7 @@ import (
 
 const DeletionsMax = deletionsMax
 const LooksPerSecond = topicScansPerSecond
+const OffsetRPCsMax = offsetRPCsMax
 const SweepMax = sweepMax
 
 func (x *Coordinator) Add(g *Group) *groupState   { return x.add(g) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -122,4 +123,32 @@ func TestLaterCommitOverridesAStagedOffsetOfAnOfflinePartition(t *testing.T) {
 	expect(t, "while offline", n.copied(), 7)
 	n.pass(7 * time.Second)
 	expect(t, "in the partition", n.committed(), 7)
+}
+
+func TestRetriedCommitMayNotBeCopiedWhileAnOffsetIsStaged(t *testing.T) {
+	n := newCopyingNode(t)
+	var commit mail.Message
+	var response *mail.Message
+	n.Intercept = func(m *mail.Message) bool {
+		if m.Kind == mail.MessageSetOffset {
+			commit = *m
+		} else if m.Kind == mail.MessageResponse && m.To == commit.From && m.RequestID == commit.RequestID {
+			response = new(*m)
+		}
+		return false
+	}
+	retryMayBeCopied := func() bool {
+		response = nil
+		n.Owner(commit.Partition).Message(new(commit))
+		n.RunUntilIdle()
+		expect(t, "the retry succeeded", response != nil && response.Code == proto.CodeNone, true)
+		return response.Records == progress.MayCopy
+	}
+	n.offsets(mail.OffsetsCommit, "", -1, 1)
+	expect(t, "before the transaction", retryMayBeCopied(), true)
+	p := n.NewKafkaTransactionalProducer("p")
+	n.mustCommitIn(p, "", -1, 2)
+	expect(t, "while staged", retryMayBeCopied(), false)
+	p.Abort()
+	expect(t, "after the abort", retryMayBeCopied(), true)
 }
