@@ -32,7 +32,8 @@ doc: |-
   the client has not authenticated within `network.handshake-timeout`.
 
   **Authentication ends** when the token or certificate expires, the password or user is removed, or a consuming
-  connection loses a read permission. The broker closes the connection with LOGIN_ENDED, and the client reconnects with
+  connection loses its permission on a topic or group that it has read.
+  The broker closes the connection with LOGIN_ENDED, and the client reconnects with
   its current credentials. To avoid the interruption, a client can repeat AUTH as the same principal after 80% of
   `lifetime_ms` has elapsed. [Permissions](rights.md) lists what each command requires.
 request:
