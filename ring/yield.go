@@ -1,23 +1,49 @@
 package ring
 
 import (
-	"runtime"
 	"time"
+	_ "unsafe" // for go:linkname
 )
 
-// yieldEvery is less than the 10 ms after which the Go runtime preempts a goroutine.
-const yieldEvery = int64(8 * time.Millisecond)
+const (
+	// timeSlice is less than the 10 ms after which the Go runtime preempts a goroutine, or takes the P
+	// of one that is in a system call.
+	timeSlice = int64(9500 * time.Microsecond)
 
-// Yielder yields to the Go scheduler from a loop that blocks only in system calls. Without it, the
-// loop is preempted, even in the middle of a request, and each preemption makes sysmon go back to
-// waking 10,000 times per second.
+	// sleepMin is how much of its time slice a loop needs before it waits for an event.
+	sleepMin = int64(5500 * time.Microsecond)
+
+	// A loop that has not yielded for quietMin is woken only by its ticks.
+	quietMin = int64(50 * time.Millisecond)
+)
+
+// goyield is like runtime.Gosched, but the goroutine stays on its P, and no idle thread is woken to
+// look for it. The runtime keeps it available to other packages: go.dev/issue/67401.
+//
+//go:linkname goyield runtime.goyield
+func goyield()
+
+// Yielder keeps a loop that blocks only in system calls within its time slice. Otherwise, the loop
+// is preempted, even in the middle of a request. And each time sysmon takes a sleeping loop's P, it
+// wakes up about 60 times in the next few milliseconds (ADR 163).
 type Yielder struct{ at int64 }
 
-// Idle is called with a monotonic time when the loop has nothing to do.
-func (y *Yielder) Idle(now int64) {
-	if since := now - y.at; since >= yieldEvery {
-		if y.at = now; since < 2*yieldEvery { // after a longer sleep, the scheduler has already run
-			runtime.Gosched()
-		}
+// Idle is called with a monotonic time when the loop has nothing to do. It starts a new time slice
+// if a sleep of the given length would outlast the current one.
+func (y *Yielder) Idle(now, sleep int64) {
+	if sleep < timeSlice && (now+sleep-y.at >= timeSlice || now < y.at) {
+		y.at = now
+		goyield()
 	}
+}
+
+// BeforeWait is called before the loop waits for an event. It returns how long the loop may sleep in
+// an ordinary system call. If no event has arrived by then, the loop must release its P.
+func (y *Yielder) BeforeWait(now int64) time.Duration {
+	if now-y.at >= quietMin {
+		y.at = now - timeSlice
+		return 0
+	}
+	y.Idle(now, sleepMin)
+	return time.Duration(y.at + timeSlice - now)
 }

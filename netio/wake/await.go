@@ -42,12 +42,9 @@ func (w *Waker) Await(loop gnet.EventLoop, spin time.Duration) (gotKick bool) {
 		spin = min(spin, w.spin.Time())
 	}
 	for now := began; w.tasks.Load() == 0; now = time.Now() {
-		if !w.Pending() {
-			w.yield.Idle(now.UnixNano())
-		}
 		if now.Sub(began) >= spin && w.state.CompareAndSwap(watched, 0) {
 			w.lend()
-			w.poll(loop, forever)
+			w.sleep(loop, now)
 			w.reclaim()
 			w.spin.Parked(time.Since(began))
 			return false
@@ -60,6 +57,7 @@ func (w *Waker) Await(loop gnet.EventLoop, spin time.Duration) (gotKick bool) {
 			w.spin.Succeeded()
 			return true
 		}
+		w.yield.Idle(now.UnixNano(), int64(time.Millisecond))
 	}
 	if w.state.And(^watched)&kicked != 0 {
 		w.write()
@@ -73,7 +71,7 @@ func (w *Waker) AwaitKick(timeout time.Duration) (gotKick bool) {
 	if timeout <= 0 || w.tasks.Load() > 0 {
 		return false
 	}
-	w.yield.Idle(time.Now().UnixNano())
+	w.yield.Idle(time.Now().UnixNano(), int64(timeout))
 	if w.state.CompareAndSwap(watched, 0) {
 		fd := w.readFD.Load()
 		fds := [1]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}

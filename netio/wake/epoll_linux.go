@@ -38,7 +38,8 @@ func (w *Waker) Epoll(loop gnet.EventLoop) int {
 // poll reports whether the loop gets an event within wait. It does not consume the event.
 func (w *Waker) poll(loop gnet.EventLoop, wait time.Duration) bool {
 	fds := [1]unix.PollFd{{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}}
-	n, _ := unix.Poll(fds[:], int(wait.Milliseconds())) // if interrupted, gnet's own wait follows
+	limit := unix.NsecToTimespec(int64(wait))
+	n, _ := unix.Ppoll(fds[:], &limit, nil)
 	return n > 0
 }
 

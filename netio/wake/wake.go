@@ -14,9 +14,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// forever is the timeout for a poll without a limit.
-const forever = -time.Millisecond
-
 // The bits of Waker.state. If kicked is set without watched, one byte has been or is about to be
 // written to the socket pair, and the bit is cleared only after that byte is read.
 const (
@@ -113,10 +110,16 @@ func (w *Waker) Wait(loop gnet.EventLoop, idle bool) {
 	if idle {
 		w.pollIdle(loop)
 	} else {
-		w.yield.Idle(time.Now().UnixNano())
-		w.poll(loop, forever)
+		w.sleep(loop, time.Now())
 	}
 	w.reclaim()
+}
+
+// sleep blocks until the loop has an event. It keeps the thread's P only until its time slice ends.
+func (w *Waker) sleep(loop gnet.EventLoop, now time.Time) {
+	if limit := w.yield.BeforeWait(now.UnixNano()); limit == 0 || !w.poll(loop, limit) {
+		w.pollIdle(loop)
+	}
 }
 
 // Pending reports whether a kick is pending.

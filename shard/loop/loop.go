@@ -282,7 +282,7 @@ func (l *Loop) park() error {
 		return nil
 	}
 	l.lend(now + timeout)
-	l.yield.Idle(now)
+	l.yield.Idle(now, timeout)
 	err := l.driver.Park(timeout)
 	if l.reclaim(); err == nil {
 		err = l.driver.Flush() // submit what an inline turn left, without waiting for the next turn

@@ -32,7 +32,7 @@ func (l *Loop) spinForWork(start, timeout int64) bool {
 			l.spinner.Succeeded()
 			return true
 		}
-		l.yield.Idle(now)
+		l.yield.Idle(now, parkBusyMax)
 	}
 	return limit >= timeout
 }
