@@ -29,12 +29,13 @@ func goyield()
 type Yielder struct{ at int64 }
 
 // Idle is called with a monotonic time when the loop has nothing to do. It starts a new time slice
-// if a sleep of the given length would outlast the current one.
-func (y *Yielder) Idle(now, sleep int64) {
-	if sleep < timeSlice && (now+sleep-y.at >= timeSlice || now < y.at) {
+// if a sleep of the given length would outlast the current one, and returns the time that is left.
+func (y *Yielder) Idle(now, sleep int64) (left int64) {
+	if now+sleep-y.at >= timeSlice || now < y.at {
 		y.at = now
 		goyield()
 	}
+	return y.at + timeSlice - now
 }
 
 // BeforeWait is called before the loop waits for an event. It returns how long the loop may sleep in
@@ -44,6 +45,5 @@ func (y *Yielder) BeforeWait(now int64) time.Duration {
 		y.at = now - timeSlice
 		return 0
 	}
-	y.Idle(now, sleepMin)
-	return time.Duration(y.at + timeSlice - now)
+	return time.Duration(y.Idle(now, sleepMin))
 }

@@ -27,9 +27,11 @@ const (
 
 	// parkMax is the longest normal sleep, because the store relies on Tick for retention and for
 	// closing idle files. For parkBusyTime after any work, the limit is parkBusyMax, because topics
-	// with batch durability also rely on Tick to meet flush.ms.
+	// with batch durability also rely on Tick to meet flush.ms. If nothing is waiting for a Tick, it is
+	// parkRestMax, which is short enough for the thread to keep its P.
 	parkMax      = int64(100 * time.Millisecond)
 	parkBusyMax  = int64(2 * time.Millisecond)
+	parkRestMax  = int64(9 * time.Millisecond)
 	parkBusyTime = 2 * time.Second
 
 	// parkQuietMax is the longest sleep of a shard that has been idle for parkQuietTime and whose
@@ -282,7 +284,9 @@ func (l *Loop) park() error {
 		return nil
 	}
 	l.lend(now + timeout)
-	l.yield.Idle(now, timeout)
+	if timeout <= parkRestMax {
+		timeout = min(timeout, l.yield.Idle(now, min(timeout, parkBusyMax)))
+	}
 	err := l.driver.Park(timeout)
 	if l.reclaim(); err == nil {
 		err = l.driver.Flush() // submit what an inline turn left, without waiting for the next turn
@@ -314,6 +318,8 @@ func (l *Loop) reclaim() {
 func (l *Loop) parkTimeout() int64 {
 	limit, now := parkMax, l.clock.Monotonic()
 	switch rested := now - l.workedAt; {
+	case rested < int64(parkBusyTime) && l.machine.Idle():
+		limit = parkRestMax
 	case rested < int64(parkBusyTime):
 		limit = parkBusyMax
 	case rested >= int64(parkQuietTime) && l.machine.Idle():

@@ -18,7 +18,7 @@ import (
 
 // longWaitNanos is the timeout above which a wait uses blocking.Syscall6. A recently active shard
 // sleeps for less than this.
-const longWaitNanos = 5e6
+const longWaitNanos = 10e6
 
 type (
 	submission = iouring.SubmissionQueueEntry64
