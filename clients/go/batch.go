@@ -30,6 +30,7 @@ type batch struct {
 	opened   time.Time
 	deadline time.Time
 	flush    bool // do not linger
+	direct   bool // the end of its hold reports the result, instead of the deliverer
 	flushes  []*flush
 
 	numbered bool

@@ -1,6 +1,9 @@
 package pulsemq
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // deliverer reports the results of finished batches, in order, on its own goroutine. It passes the
 // application's callbacks to another goroutine, so that they cannot block it. The producer's buffer
@@ -8,6 +11,7 @@ import "sync"
 type deliverer struct {
 	mailbox[delivery]
 	callbacks *sendCallbacks
+	sawAsync  atomic.Bool // SendAsync has been called
 }
 
 // delivery is a batch whose results are known, or a marker from Flush.
@@ -44,6 +48,19 @@ func (d *deliverer) run(p *Producer) {
 			v.queue.delivered(v.batch)
 		}
 	})
+}
+
+// mayDeliverDirectly reports whether a batch's result can skip the deliverer's goroutine: it only wakes
+// one Send, runs none of the application's code, and can't overtake the result of a SendAsync.
+func (p *Producer) mayDeliverDirectly(b *batch) bool {
+	return len(b.done) == 1 && len(b.flushes) == 0 && !p.deliverer.sawAsync.Load() && p.client.config.tracer == nil
+}
+
+func (p *Producer) deliverDirectly(b *batch) {
+	p.buffer.give(0, 1)
+	for to, result := range b.results {
+		to.done(result, b.err)
+	}
 }
 
 func (d *deliverer) deliver(p *Producer, b *batch) {

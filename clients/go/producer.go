@@ -144,6 +144,9 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 // A callback must not call Flush or Close. It may send, but that can deadlock when the buffer is
 // full, so pass a context with a deadline or use ProducerBufferBlock(false).
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
+	if saw := &p.deliverer.sawAsync; !saw.Load() {
+		saw.Store(true)
+	}
 	return p.submit(ctx, m, receiver{done: done, callback: done != nil})
 }
 
@@ -224,7 +227,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 	}
 	switch {
 	case !look:
-	case to.waits && size <= conn.InlineBytesMax && p.outstanding() == 1:
+	case to.waits && size <= conn.InlineBytesMax && p.outstanding() <= conn.InlineRequestsMax:
 		p.scheduler.stepNow(q) // the caller would only wait for the scheduler to wake up
 	default:
 		p.look(q)

@@ -65,8 +65,9 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 			MinBytes:  uint32(config.fetchBytesMin), MaxWaitMs: uint32(wait.Milliseconds()),
 			MaxBytes: uint32(reserve), MaxRecords: uint32(config.fetchRecords),
 		},
-		Keep: true,
-		Wait: wait,
+		Keep:  true,
+		Wait:  wait,
+		Alone: k.fetches == len(k.parts),
 	}
 	if k.reuse != nil {
 		request.Buffer = k.reuse.buffer

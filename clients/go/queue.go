@@ -335,7 +335,7 @@ func (q *queue) send(b *batch, live *conn.Conn, id [16]byte, epoch int32, now ti
 			TimeoutMs: uint32(max(min(left, q.producer.client.config.requestTimeout).Milliseconds(),
 				1))},
 		Bulk:  b.wire,
-		Alone: q.producer.outstanding() == 1,
+		Alone: q.producer.outstanding() <= conn.InlineRequestsMax,
 	}
 	request.Done = func(payload []byte, err error) bool {
 		q.onResponse(b, payload, err)
@@ -377,7 +377,10 @@ func (q *queue) release(b *batch) {
 		return
 	}
 	q.producer.buffer.give(b.bytes, 0)
-	if b.given {
+	if b.direct {
+		q.producer.deliverDirectly(b)
+	}
+	if b.given || b.direct {
 		b.recycle()
 	}
 }
@@ -404,7 +407,9 @@ func (q *queue) finish(b *batch, err error) {
 	if b.holds == 0 {
 		q.producer.buffer.give(b.bytes, 0)
 	}
-	q.producer.deliverer.push(delivery{queue: q, batch: b})
+	if b.direct = err == nil && b.holds == 1 && q.producer.mayDeliverDirectly(b); !b.direct {
+		q.producer.deliverer.push(delivery{queue: q, batch: b})
+	}
 }
 
 // retryLater pauses sending, with a backoff that grows after each failure.

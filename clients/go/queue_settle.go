@@ -108,7 +108,7 @@ func (t *settler) send() {
 		t.sent = append(t.sent, s)
 	}
 	t.waiting = append(again, t.waiting[n:]...)
-	request := &conn.Request{Message: m, Keep: true}
+	request := &conn.Request{Message: m, Keep: true, Alone: len(l.consumer.ready) == 0 && len(l.held) <= 1}
 	request.Done = func(payload []byte, err error) bool {
 		t.onResponse(m, payload, err)
 		return false

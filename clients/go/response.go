@@ -31,7 +31,12 @@ func (q *queue) onResponse(b *batch, payload []byte, err error) {
 		q.onRejected(b, err)
 	}
 	q.release(b)
+	empty := len(q.inFlight) == 0 && len(q.ready) == 0 && q.open == nil
 	q.mu.Unlock()
+	if empty && err == nil {
+		q.producer.scheduler.stepNow(q) // it only frees its place and its timer, which costs less than a wakeup
+		return
+	}
 	q.producer.look(q)
 }
 

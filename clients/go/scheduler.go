@@ -12,8 +12,8 @@ import (
 type scheduler struct {
 	mu    sync.Mutex
 	dirty []task
+	ended bool
 	wake  chan struct{}
-	stop  chan struct{}
 	done  chan struct{}
 
 	// stepping is held while a task runs, and guards the fields below.
@@ -43,8 +43,8 @@ type taskState struct {
 func (p *taskState) pos() *taskState { return p }
 
 func newScheduler() *scheduler {
-	s := &scheduler{wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{}), timer: time.NewTimer(time.Hour)}
+	s := &scheduler{wake: make(chan struct{}, 1), done: make(chan struct{})}
+	s.timer = time.AfterFunc(time.Hour, s.signal)
 	go s.run()
 	return s
 }
@@ -59,9 +59,14 @@ func (s *scheduler) look(t task) {
 		s.dirty = append(s.dirty, t)
 	}
 	s.mu.Unlock()
-	if listed {
-		return
+	if !listed {
+		s.signal()
 	}
+}
+
+// signal wakes the scheduler. All its events share one channel, because a select costs several times
+// as much as a receive.
+func (s *scheduler) signal() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -94,7 +99,10 @@ func (s *scheduler) setTimer(now time.Time) {
 
 // end stops the scheduler and waits for a step that runs. It is called once.
 func (s *scheduler) end() {
-	close(s.stop)
+	s.mu.Lock()
+	s.ended = true
+	s.mu.Unlock()
+	s.signal()
 	<-s.done
 	s.stepping.Lock() // never unlocked, so that stepNow runs no more steps
 	s.timer.Stop()
@@ -103,8 +111,12 @@ func (s *scheduler) end() {
 func (s *scheduler) run() {
 	defer close(s.done)
 	var taken []task
-	for {
+	for range s.wake {
 		s.mu.Lock()
+		if s.ended {
+			s.mu.Unlock()
+			return
+		}
 		taken, s.dirty = s.dirty, taken[:0]
 		for _, t := range taken {
 			t.pos().dirty = false
@@ -121,20 +133,6 @@ func (s *scheduler) run() {
 		}
 		s.setTimer(now)
 		s.stepping.Unlock()
-		if len(taken) > 0 {
-			select {
-			case <-s.stop:
-				return
-			default:
-				continue // more may have come meanwhile
-			}
-		}
-		select {
-		case <-s.wake:
-		case <-s.timer.C:
-		case <-s.stop:
-			return
-		}
 	}
 }
 

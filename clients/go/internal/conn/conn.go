@@ -169,6 +169,7 @@ func (c *Conn) fail(err error) {
 	first := c.err == nil
 	if first {
 		c.err = err
+		c.wakeWriter()
 	}
 	c.mu.Unlock()
 	if first {

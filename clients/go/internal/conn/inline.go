@@ -2,15 +2,20 @@ package conn
 
 import "net"
 
-// InlineBytesMax is the largest payload that Start writes itself. It fits in any empty socket buffer.
-const InlineBytesMax = bulkCopyMax
+// Start writes a request itself only if all requests in flight, including that one, are within these
+// limits. They fit in any socket buffer.
+const (
+	InlineBytesMax    = bulkCopyMax
+	InlineRequestsMax = 4
+)
 
 // mayWriteInline reports whether r can be written without blocking and without overtaking another
-// frame. If the broker has responded to every request, it has emptied the socket's buffer. The
+// frame. A request that the broker has responded to has left the socket's buffer. The
 // caller must hold the lock.
 func (c *Conn) mayWriteInline(r *Request) bool {
-	idle := !c.writing && len(c.inline) == 0 && len(c.control) == 0 && len(c.waiting) == 0 && len(c.pending) == 0
-	return r.Alone && r.payloadBytes <= InlineBytesMax && idle && isSocket(c.net)
+	idle := !c.writing && len(c.inline) == 0 && len(c.control) == 0 && len(c.waiting) == 0
+	fits := len(c.pending) < InlineRequestsMax && c.window.bytes+uint64(r.payloadBytes) <= InlineBytesMax
+	return r.Alone && fits && idle && isSocket(c.net)
 }
 
 // isSocket reports whether writes go to a socket's buffer. With a custom dialer, any write may block.

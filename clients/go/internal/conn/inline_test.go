@@ -85,3 +85,15 @@ func TestInlineWritesKeepFramesInOrder(t *testing.T) {
 		p.send(h.RequestID, &proto.ProduceResponse{})
 	}
 }
+
+func TestSmallRequestIsWrittenInlineBesideALongPoll(t *testing.T) {
+	c, p := tcpPair(t)
+	startAlone(t, c, 100)
+	p.frame()
+	if err := c.net.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if startAlone(t, c, 100); c.Err() == nil {
+		t.Error("Start returned without writing the request")
+	}
+}

@@ -19,7 +19,7 @@ type Request struct {
 	// Bulk ends the payload and is not copied: it must not change before Done has been called.
 	Bulk []byte
 
-	// Alone says that no other request is about to follow, so Start may write this one itself.
+	// Alone says that another request is unlikely to share its write, so Start may write this one itself.
 	Alone bool
 
 	// Keep gives Done ownership of the payload. Otherwise it is valid only during the call.

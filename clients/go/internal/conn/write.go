@@ -31,12 +31,11 @@ func (c *Conn) write() {
 	for {
 		heads, pieces = c.gather(heads[:0], pieces[:0])
 		if len(heads) == 0 {
-			select {
-			case <-c.wake:
-				continue
-			case <-c.closed:
+			if c.Err() != nil {
 				return
 			}
+			<-c.wake
+			continue
 		}
 		// Slice heads only now, because appending may have reallocated it.
 		buffers = buffers[:0]
