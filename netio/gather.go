@@ -12,6 +12,15 @@ const (
 	steadyPauseMin = 700 * time.Microsecond
 	steadyPauseMax = 950 * time.Microsecond
 
+	// If pauses end more than lateNormal late on average, threads are waiting for a CPU. The pause then
+	// grows by stretchFactor times the excess, up to stretchMax, so that more requests share each wakeup.
+	lateNormal    = 200 * time.Microsecond
+	stretchFactor = 8
+	stretchMax    = 2 * time.Millisecond
+
+	// Requests then also arrive in bursts. They may be early or late by jitterFactor times the stretch.
+	jitterFactor = 16
+
 	// These rates, in requests per second, bound a steady load. Below them, too few requests would
 	// share a pause. Above them, requests gather anyway while the reactor works.
 	steadyRateMin = 2_000
@@ -57,6 +66,7 @@ type steadyLoad struct {
 	requests uint64        // the reactor's total at that time
 	pauses   int           // since that time
 	backoff  time.Duration // how much longer the current measurement lasts
+	late     time.Duration // the moving average of how late pauses end
 
 	updatedAt time.Time
 	graceEnd  time.Time // zero unless the rate has yet to be judged after a stall
@@ -64,21 +74,30 @@ type steadyLoad struct {
 
 // pause returns the time between two reads. It is valid after update has returned true.
 func (s *steadyLoad) pause() time.Duration {
-	return min(max(time.Duration(steadyBatch/s.rate*float64(time.Second)), steadyPauseMin), steadyPauseMax)
+	return min(max(time.Duration(steadyBatch/s.rate*float64(time.Second)), steadyPauseMin), steadyPauseMax) + s.stretch()
+}
+
+// resumed records how late a pause has ended. One long stall counts no more than a short one.
+func (s *steadyLoad) resumed(late time.Duration) { s.late += (min(late, stretchMax) - s.late) / 32 }
+
+// stretch returns how much longer pauses are because the CPUs are overloaded.
+func (s *steadyLoad) stretch() time.Duration {
+	return min(max(0, s.late-lateNormal)*stretchFactor, stretchMax)
 }
 
 // update takes the total number of requests so far, and reports whether the reactor should pause.
 func (s *steadyLoad) update(now time.Time, total uint64) bool {
 	elapsed, count := now.Sub(s.since), float64(total-s.requests)
 	expected := s.rate * elapsed.Seconds()
-	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1
+	jitter := jitterFactor * s.stretch()
+	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1 + s.rate*jitter.Seconds()
 	switch s.pauses++; {
 	case now.Sub(s.updatedAt) >= idleMin:
-		s.rate, s.updatedAt = 0, now
+		s.rate, s.late, s.updatedAt = 0, 0, now
 	case s.recovering(now):
 		return s.rate > 0
 	case s.rate == 0:
-		if count < baselineRequests || elapsed < baselineTime+s.backoff {
+		if count < baselineRequests || elapsed < baselineTime+2*jitter+s.backoff {
 			return false
 		}
 		if rate := count / elapsed.Seconds(); rate >= steadyRateMin && rate <= steadyRateMax {
@@ -100,7 +119,7 @@ func (s *steadyLoad) update(now time.Time, total uint64) bool {
 // recovering reports whether requests may still be catching up after a stall. Another stall doesn't
 // extend that time, so a load that has become sparse is still noticed.
 func (s *steadyLoad) recovering(now time.Time) bool {
-	if s.graceEnd.IsZero() && now.Sub(s.updatedAt) >= stallMin {
+	if s.graceEnd.IsZero() && now.Sub(s.updatedAt) >= stallMin+2*s.stretch() {
 		s.graceEnd = now.Add(stallGrace)
 	} else if !now.Before(s.graceEnd) {
 		s.graceEnd = time.Time{}

@@ -98,3 +98,32 @@ func TestIdleTimeIsNotPartOfTheMeasuredRate(t *testing.T) {
 		t.Error("the pauses have not begun after the idle time")
 	}
 }
+
+func TestPausesGrowOnlyWhileTheReactorWaitsForACPU(t *testing.T) {
+	s := steadyLoad{rate: 10_000}
+	for _, c := range []struct {
+		name       string
+		times      int
+		late, want time.Duration
+	}{
+		{"normal wakeups", 200, 100 * time.Microsecond, steadyPauseMin},
+		{"one stall", 1, time.Second, steadyPauseMin},
+		{"overloaded CPUs", 50, time.Millisecond, steadyPauseMin + stretchMax},
+		{"normal wakeups again", 100, 100 * time.Microsecond, steadyPauseMin},
+	} {
+		for range c.times {
+			s.resumed(c.late)
+		}
+		if got := s.pause(); got != c.want {
+			t.Errorf("%s: the pause is %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestLongerPausesStillEndForClientsThatWait(t *testing.T) {
+	for waiting, most := range map[uint64]float64{1: 0.01, 10: 0.05} {
+		if got := pausedShare(&steadyLoad{late: stretchMax}, 0, waiting); got > most {
+			t.Errorf("%d waiting clients: paused for %.3f of the time, want at most %v", waiting, got, most)
+		}
+	}
+}

@@ -127,7 +127,7 @@ func (l *loop) serve() {
 		l.turn()
 		l.busySince(l.lastTurnAt.Load())
 		began := time.Now()
-		kicked = l.wake.AwaitKick(l.gatherTimeLeft(began)) || l.wake.Await(l.events, l.spin())
+		kicked = l.gather(began) || l.wake.Await(l.events, l.spin())
 		// A loop that gathers requests expects many events at once, and must read them all.
 		l.waited = time.Since(began) >= waitedMin && !l.gathering && l.optimizeFor != core.OptimizeCPU
 		l.roundEvents = 0
@@ -137,6 +137,19 @@ func (l *loop) serve() {
 	if wake.CanWait && len(l.reactor.blocked) > 0 {
 		l.wake.Kick()
 	}
+}
+
+// gather waits for the rest of the current pause, if any. It returns true if a kick has interrupted it.
+func (l *loop) gather(now time.Time) (kicked bool) {
+	left := l.gatherTimeLeft(now)
+	if left <= 0 {
+		return false
+	}
+	kicked = l.wake.AwaitKick(left)
+	if late := time.Since(l.gatherUntil); late >= 0 {
+		l.steady.resumed(late)
+	}
+	return kicked
 }
 
 // gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
