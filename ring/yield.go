@@ -18,7 +18,8 @@ const (
 )
 
 // goyield is like runtime.Gosched, but the goroutine stays on its P, and no idle thread is woken to
-// look for it. The runtime keeps it available to other packages: go.dev/issue/67401.
+// look for it. A goroutine that is locked to its thread still needs one other thread to resume it.
+// The runtime keeps goyield available to other packages: go.dev/issue/67401.
 //
 //go:linkname goyield runtime.goyield
 func goyield()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
@@ -20,8 +21,10 @@ func (c *handClock) Monotonic() int64 { return c.now }
 // An idle shard sleeps longer and longer, because each sleep costs more than the turn after it.
 func TestShardWithoutWorkSleepsLong(t *testing.T) {
 	clock := &handClock{now: 1}
+	config := testConfig(1, 1)
+	config.Durability.Mode, config.Durability.FlushTime = core.DurabilityBatch, 3*time.Second
 	node, err := StartStepwise(StepOptions{
-		Options: Options{Config: testConfig(1, 1), Disks: memDisks{mem.New()}, Clock: clock,
+		Options: Options{Config: config, Disks: memDisks{mem.New()}, Clock: clock,
 			Log: slog.New(slog.DiscardHandler)},
 		Random: rand.NewChaCha8([32]byte{1}), Kicked: func(core.ShardID) {},
 	})
@@ -59,7 +62,16 @@ func TestShardWithoutWorkSleepsLong(t *testing.T) {
 		t.Errorf("%d sleeps in the 2 s behind an idle consumer's requests", n)
 	}
 	node.loops[0].workedAt = clock.now
+	if n := sleeps(2 * time.Second); n < 200 || n > 300 {
+		t.Errorf("%d sleeps in the 2 s after finished work, want one every 9 ms", n)
+	}
+
+	r := attachReactors(t, node.Node)[0]
+	r.send(core.MetadataPartition, mail.Request{Kind: mail.RequestAdmin,
+		Body: &proto.CreateTopicRequest{Name: "orders", Partitions: 1}})
+	sleeps(time.Second)
+	r.produce(node.Views.Load().TopicByName("orders").Partitions[0].ID, "not synced yet")
 	if n := sleeps(2 * time.Second); n < 900 {
-		t.Errorf("%d sleeps in the 2 s behind work", n)
+		t.Errorf("%d sleeps in 2 s while a message waits for flush.ms, want one every 2 ms", n)
 	}
 }
