@@ -45,8 +45,17 @@ func (l *log) store(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		l.bytes += len(e.Data)
 	}
-	// Force a copy, because raft may still hold slices of the old entries.
-	l.entries = append(stored[:len(stored):len(stored)], entries...)
+	l.entries = replaceFrom(l.entries, len(stored), entries)
+}
+
+// replaceFrom returns the first n entries, followed by the added ones. It never overwrites an entry,
+// because raft may still hold slices of them. Only a truncation forces a copy: a copy for every write
+// would make the replay of a log take quadratic time.
+func replaceFrom[E any](entries []E, n int, added []E) []E {
+	if n < len(entries) {
+		entries = entries[:n:n]
+	}
+	return append(entries, added...)
 }
 
 // compact drops applied entries that only lagging members would need.

@@ -128,7 +128,7 @@ func (k *Stored) Apply(w *Write) error {
 				return ErrStoredMalformed
 			}
 		}
-		entries = append(entries[:before:before], added...)
+		entries = replaceFrom(entries, int(before), added)
 	}
 	commit := max(k.HardState.Commit, w.HardState.Commit)
 	k.Snapshot, k.Entries, k.HardState = snapshot, entries, w.HardState

@@ -76,6 +76,50 @@ func TestLaterWritesReplaceEarlierOnes(t *testing.T) {
 	}
 }
 
+// Startup replays tens of thousands of writes, so a write must not copy the entries before it.
+func TestAppendingEntriesTakesLinearWork(t *testing.T) {
+	const writes = 2000
+	var stored Stored
+	var tail log
+	var storedCopies, tailCopies int
+	for i := range writes {
+		w := Write{Entries: entriesFrom(core.Index(i+1), 1, 1)}
+		storedBefore, tailBefore := stored.Entries, tail.entries
+		if err := stored.Apply(&w); err != nil {
+			t.Fatal(err)
+		}
+		tail.store(toRaft(w.Entries))
+		storedCopies += copied(storedBefore, stored.Entries)
+		tailCopies += copied(tailBefore, tail.entries)
+	}
+	if limit := 10 * writes; storedCopies > limit || tailCopies > limit {
+		t.Errorf("%d writes copied %d stored entries and %d of raft's entries, want at most %d of each",
+			writes, storedCopies, tailCopies, limit)
+	}
+}
+
+// copied returns how many elements an append moved to a new array.
+func copied[E any](before, after []E) int {
+	if len(before) > 0 && &before[0] == &after[0] {
+		return 0
+	}
+	return len(before)
+}
+
+func TestTruncationDoesNotChangeEntriesThatRaftHolds(t *testing.T) {
+	s := storage{log: new(log)}
+	s.store(toRaft(entriesFrom(1, 1, 3)))
+	held, err := s.Entries(1, 4, messageBytesMax)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.store(toRaft(entriesFrom(2, 2, 1)))
+	s.store(toRaft(entriesFrom(3, 2, 1)))
+	if got, want := fromRaft(held), entriesFrom(1, 1, 3); !reflect.DeepEqual(got, want) {
+		t.Errorf("raft holds %v, want %v", got, want)
+	}
+}
+
 func FuzzParseWrite(f *testing.F) {
 	w := Write{HardState: HardState{Term: 1, Commit: 4}, Entries: entriesFrom(2, 1, 3),
 		Snapshot: &Snapshot{Index: 1, Term: 1, Members: Members{Voters: []core.NodeID{1}},
