@@ -106,13 +106,19 @@ func (p *Process) wait(reached <-chan struct{}, what string, limit time.Duration
 // saidBytesMax is how much of a log is shown when something fails.
 const saidBytesMax = 8 << 10
 
-// Said is the end of the log. A test's directory is gone when somebody reads what it says.
+// Said returns the end of the log, because a test's directory is gone by the time somebody reads its
+// failure. If SIGQUIT ended the process, Said returns the lines before the dump and a summary of the dump.
 func (p *Process) Said() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
 		return err.Error()
 	}
-	return string(text[max(0, len(text)-saidBytesMax):])
+	stacks := ""
+	base := min(int(p.logBase), len(text))
+	if logged, dump, found := strings.Cut(string(text[base:]), "SIGQUIT: quit\n"); found {
+		text, stacks = text[:base+len(logged)], "goroutines at SIGQUIT:\n"+summarizeDump(dump)
+	}
+	return string(text[max(0, len(text)-saidBytesMax):]) + stacks
 }
 
 // Logged returns everything that this process has logged. Earlier starts are not included.
