@@ -24,6 +24,9 @@ import (
 // readyWait limits a broker's startup.
 const readyWait = time.Minute
 
+// kafkaStarted is in the log of a Kafka node that is ready.
+const kafkaStarted = "Kafka Server started"
+
 // The names of the brokers that speak Kafka's protocol.
 const (
 	namePulseMQ    = "PulseMQ"
@@ -87,6 +90,17 @@ func (f *fixture) startPulseMQ(ctx context.Context, settings ...string) (*proces
 		setArguments(settings...), f.settings)...)
 }
 
+// diskDriverOf returns the driver that a broker's ready line names.
+func diskDriverOf(broker *process.Process) string {
+	for text := range strings.Lines(broker.Logged()) {
+		var line struct{ Msg, Disk string }
+		if json.Unmarshal([]byte(text), &line) == nil && line.Msg == "ready" {
+			return line.Disk
+		}
+	}
+	return ""
+}
+
 func setArguments(settings ...string) (arguments []string) {
 	for _, setting := range settings {
 		arguments = append(arguments, "--set", setting)
@@ -122,13 +136,13 @@ func (f *fixture) startKafka(ctx context.Context, dir string, settings ...string
 	if err != nil {
 		return nil, err
 	}
-	port := func(i int) string { return strings.TrimPrefix(addresses[i], "127.0.0.1:") }
-	p, err := f.launch("tools/kafka/run-kafka", append([]string{f.clients, dir, port(0), port(1)}, settings...)...)
+	p, err := f.launch("tools/kafka/run-kafka",
+		append([]string{f.clients, dir, portOf(addresses[0]), portOf(addresses[1])}, settings...)...)
 	if err != nil {
 		return nil, err
 	}
 	p.Kafka = addresses[0]
-	return p, awaitLog(ctx, p, "Kafka Server started")
+	return p, awaitLog(ctx, p, kafkaStarted)
 }
 
 // awaitLog waits until a starting server logs a text.
@@ -151,6 +165,17 @@ func (d *driver) needKafka() error {
 	}
 	return nil
 }
+
+// kafkaVersion returns the version of the Kafka client in a directory, or "" if there is none.
+func kafkaVersion(jars string) string {
+	found, _ := filepath.Glob(filepath.Join(jars, "kafka-clients-*.jar"))
+	if len(found) == 0 {
+		return ""
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(filepath.Base(found[0]), "kafka-clients-"), ".jar")
+}
+
+func portOf(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
 
 func freeAddresses(count int) (addresses []string, err error) {
 	addresses = make([]string, count)

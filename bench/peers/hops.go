@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -38,7 +39,7 @@ type hopClients struct {
 }
 
 var (
-	ourHops  = []hopPath{{"PulseMQ stream", startStreamHop}, {"PulseMQ queue", startQueueHop}}
+	ourHops  = []hopPath{{"PulseMQ stream", onBroker(hopTopic.stream)}, {"PulseMQ queue", onBroker(hopTopic.queue)}}
 	peerHops = []hopPath{{"Redis streams", startRedisHop}, {"NATS JetStream", startJetStreamHop}}
 	hopPaths = slices.Concat(ourHops, peerHops)
 )
@@ -47,12 +48,25 @@ var (
 type hopLoad struct {
 	rate             int // messages per second
 	warmup, duration time.Duration
+	stallsAllowed    bool // a backlog doesn't end the run
+	// during, if set, runs after the warmup and must return within duration. The load ends with it, and
+	// repeated deliveries are counted instead of failing the run.
+	during func(context.Context) error
+}
+
+// checkHopRate checks the flag -rate. A run keeps a few bytes for every message that it may send.
+func checkHopRate(rate int) error {
+	if rate < 10 || rate > 10_000 {
+		return fmt.Errorf("-rate %d: must be from 10 to 10000", rate)
+	}
+	return nil
 }
 
 // hopPhase is the result of a warmup or of the steady state. Its latency is nil unless it completed.
 type hopPhase struct {
 	rate    float64 // messages that arrived per second
 	latency *report.Latency
+	repeats int // deliveries of messages that had already arrived
 }
 
 // declareHops is the suite that measures the time from a send until a consumer has the message.
@@ -67,7 +81,7 @@ func declareHops(flags *flag.FlagSet) func(context.Context, *fixture) error {
 			if err != nil || rate < 10 || rate > 100_000 {
 				return fmt.Errorf("-rates %s: must be a whole number from 10 to 100000", text)
 			}
-			loads = append(loads, hopLoad{rate, *warmup, *duration})
+			loads = append(loads, hopLoad{rate: rate, warmup: *warmup, duration: *duration})
 		}
 		if _, err := exec.LookPath(redisServer); err != nil {
 			return fmt.Errorf("%w; install Redis first", err)
@@ -140,11 +154,14 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase
 	clock, seen := load.NewClock(), make([]bool, 1+warmupCount+steadyCount)
 	arrived := make(chan int64, len(seen)) // each message's latency
 	var receiving, sending sync.WaitGroup
+	repeats := 0
 	receiving.Go(func() {
 		fail(c.receive(ctx, func(message []byte) {
 			number := int(binary.BigEndian.Uint64(message[jobNumberAt:]))
 			if seen[number] {
-				fail(fmt.Errorf("message %d arrived twice", number))
+				if repeats++; l.during == nil {
+					fail(fmt.Errorf("message %d arrived twice", number))
+				}
 				return
 			}
 			seen[number] = true
@@ -159,10 +176,10 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase
 			fail(err)
 		}
 	}
-	phase := func(first, count int) hopPhase {
-		began, latencies := time.Now(), load.NewLatency()
-		if err := load.Repeat(ctx, l.rate, count, func(sent int) {
-			if sent-len(arrived) > l.rate {
+	phase := func(first, countMax int, during func(context.Context) error) hopPhase {
+		began, latencies, count := time.Now(), load.NewLatency(), 0
+		if err := repeatDuring(ctx, l.rate, countMax, during, func(sent int) {
+			if count++; sent-len(arrived) > l.rate && !l.stallsAllowed {
 				fail(errFellBehind)
 			}
 			sending.Go(func() { send(first + sent) })
@@ -170,6 +187,9 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase
 			fail(err)
 		}
 		defer sending.Wait()
+		if count == 0 || ctx.Err() != nil {
+			return hopPhase{}
+		}
 		for range count {
 			select {
 			case latency := <-arrived:
@@ -179,13 +199,36 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase
 			}
 		}
 		seconds := max(time.Since(began).Seconds(), float64(count)/float64(l.rate)) // at least its schedule
-		return hopPhase{float64(count) / seconds, report.LatencyOf(latencies)}
+		return hopPhase{rate: float64(count) / seconds, latency: report.LatencyOf(latencies)}
 	}
-	phase(0, 1) // this message's arrival shows that the consumer is ready
-	warmup = phase(1, warmupCount)
-	steady = phase(1+warmupCount, steadyCount)
+	phase(0, 1, nil) // this message's arrival shows that the consumer is ready
+	warmup = phase(1, warmupCount, nil)
+	steady = phase(1+warmupCount, steadyCount, l.during)
 	err = context.Cause(ctx)
 	fail(nil)
 	receiving.Wait()
+	steady.repeats = repeats
 	return warmup, steady, err
+}
+
+// repeatDuring is like load.Repeat. If there is an operation, it starts after the first call, and the
+// calls end when it returns.
+func repeatDuring(ctx context.Context, rate, count int, operation func(context.Context) error, do func(int)) error {
+	if operation == nil {
+		return load.Repeat(ctx, rate, count, do)
+	}
+	var operating sync.WaitGroup
+	defer operating.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	finished := errors.New("finished")
+	err := load.Repeat(ctx, rate, count, func(number int) {
+		if do(number); number == 0 {
+			operating.Go(func() { end(cmp.Or(operation(ctx), finished)) })
+		}
+	})
+	if errors.Is(err, finished) {
+		return nil
+	}
+	return cmp.Or(err, fmt.Errorf("the operation took more than %d s", count/rate))
 }

@@ -20,34 +20,58 @@ const (
 	redisServer = "redis-server"
 )
 
-// startPulseMQHop starts a broker and a producer, and returns a second client for the consumer.
-func startPulseMQHop(ctx context.Context, f *fixture) (c hopClients, receiver *pulsemq.Client, _ error) {
-	broker, err := f.startPulseMQ(ctx)
-	if err != nil {
-		return c, nil, err
+// A hopTopic is a topic that the Go SDK creates. Its group has the same name.
+type hopTopic struct {
+	brokers, name string
+	partitions    uint32
+	replicas      uint16
+}
+
+// An sdkHop is hopTopic.stream or hopTopic.queue.
+type sdkHop func(hopTopic, context.Context, *fixture) (hopClients, error)
+
+// onBroker returns a path through one partition of a new broker.
+func onBroker(connect sdkHop) func(context.Context, *fixture) (hopClients, error) {
+	return func(ctx context.Context, f *fixture) (hopClients, error) {
+		broker, err := f.startPulseMQ(ctx)
+		if err != nil {
+			return hopClients{}, err
+		}
+		return connect(hopTopic{broker.Address, hopName, 1, 1}, ctx, f)
 	}
+}
+
+// hopKey returns a message's number, which spreads the messages over the partitions.
+func hopKey(message []byte) []byte { return message[jobNumberAt:][:8] }
+
+// connect starts a producer, and returns a second client for the consumer.
+func (t hopTopic) connect(ctx context.Context, f *fixture) (c hopClients, receiver *pulsemq.Client, err error) {
 	var clients [2]*pulsemq.Client
 	for i := range clients {
-		if clients[i], err = pulsemq.Connect(ctx, broker.Address); err != nil {
+		if clients[i], err = pulsemq.Connect(ctx, t.brokers); err != nil {
 			return c, nil, err
 		}
 		f.stops = append(f.stops, clients[i].Close)
 	}
 	producer, err := clients[0].NewProducer()
 	c.send = func(ctx context.Context, message []byte) error {
-		_, err := producer.Send(ctx, &pulsemq.Message{Topic: hopName, Value: message})
+		m := &pulsemq.Message{Topic: t.name, Value: message}
+		if t.partitions > 1 {
+			m.Key = hopKey(message)
+		}
+		_, err := producer.Send(ctx, m)
 		return err
 	}
 	return c, clients[1], err
 }
 
-func startStreamHop(ctx context.Context, f *fixture) (hopClients, error) {
-	c, receiver, err := startPulseMQHop(ctx, f)
+func (t hopTopic) stream(ctx context.Context, f *fixture) (hopClients, error) {
+	c, receiver, err := t.connect(ctx, f)
 	if err != nil {
 		return c, err
 	}
 	c.receive = func(ctx context.Context, handle func([]byte)) error {
-		consumer, err := receiver.NewGroupConsumer(hopName, pulsemq.GroupTopics(hopName))
+		consumer, err := receiver.NewGroupConsumer(t.name, pulsemq.GroupTopics(t.name))
 		if err != nil {
 			return err
 		}
@@ -59,18 +83,18 @@ func startStreamHop(ctx context.Context, f *fixture) (hopClients, error) {
 		}
 		return nil
 	}
-	_, err = receiver.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: hopName, Partitions: 1,
+	_, err = receiver.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas,
 		Config: map[string]string{"durability": "sync"}})
 	return c, err
 }
 
-func startQueueHop(ctx context.Context, f *fixture) (hopClients, error) {
-	c, receiver, err := startPulseMQHop(ctx, f)
+func (t hopTopic) queue(ctx context.Context, f *fixture) (hopClients, error) {
+	c, receiver, err := t.connect(ctx, f)
 	if err != nil {
 		return c, err
 	}
 	c.receive = func(ctx context.Context, handle func([]byte)) error {
-		worker, err := receiver.NewQueueConsumer(hopName, pulsemq.QueueTopics(hopName))
+		worker, err := receiver.NewQueueConsumer(t.name, pulsemq.QueueTopics(t.name))
 		if err != nil {
 			return err
 		}
@@ -79,7 +103,7 @@ func startQueueHop(ctx context.Context, f *fixture) (hopClients, error) {
 			return nil
 		})
 	}
-	_, err = receiver.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: hopName, Partitions: 1,
+	_, err = receiver.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas,
 		Config: map[string]string{"durability": "sync"}})
 	return c, err
 }

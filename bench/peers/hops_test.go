@@ -66,7 +66,7 @@ func TestHopSteadyStateStartsAfterTheWarmupsBacklog(t *testing.T) {
 		}
 		return fast.send(ctx, message)
 	}
-	warmup, steady, err := hopLoad{1000, 20 * time.Millisecond, 50 * time.Millisecond}.run(t.Context(), cold)
+	warmup, steady, err := hopLoad{rate: 1000, warmup: 20 * time.Millisecond, duration: 50 * time.Millisecond}.run(t.Context(), cold)
 	if check(t, err); steady.latency.Count != 50 {
 		t.Errorf("measured %d messages, want 50", steady.latency.Count)
 	}
@@ -78,6 +78,24 @@ func TestHopSteadyStateStartsAfterTheWarmupsBacklog(t *testing.T) {
 func TestHopRunReportsDuplicatesAndBacklogs(t *testing.T) {
 	for copies, want := range map[int]string{0: "fell behind", 2: "arrived twice"} {
 		_, _, err := hopLoad{rate: 100, duration: time.Minute}.run(t.Context(), copyingHop(copies))
+		wantIn(t, fmt.Sprint(err), want)
+	}
+}
+
+func TestHopLoadEndsWithItsOperationAndCountsRepeats(t *testing.T) {
+	l := hopLoad{rate: 100, duration: time.Hour, stallsAllowed: true, during: func(context.Context) error { return nil }}
+	_, phase, err := l.run(t.Context(), copyingHop(2))
+	if check(t, err); phase.repeats == 0 || int64(phase.repeats) != phase.latency.Count {
+		t.Errorf("got %d repeats of %d messages, want one of each", phase.repeats, phase.latency.Count)
+	}
+}
+
+func TestHopLoadFailsUnlessItCoversItsOperation(t *testing.T) {
+	for want, l := range map[string]hopLoad{
+		"no quorum": {rate: 100, duration: time.Hour, during: func(context.Context) error { return errors.New("no quorum") }},
+		"took more": {rate: 100, during: func(ctx context.Context) error { <-ctx.Done(); return nil }},
+	} {
+		_, _, err := l.run(t.Context(), copyingHop(1))
 		wantIn(t, fmt.Sprint(err), want)
 	}
 }

@@ -50,13 +50,8 @@ func (w fixedRate) connect(ctx context.Context, address string) (_ *rateClient, 
 	if err != nil {
 		return nil, err
 	}
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topic,
-		NumPartitions: int32(w.partitions), ReplicationFactor: 1}}
-	created, err := create.RequestWith(ctx, c.producer)
-	if err == nil {
-		err = kerr.ErrorForCode(created.Topics[0].ErrorCode)
-	}
+	err = createKafkaTopic(ctx, c.producer, kmsg.CreateTopicsRequestTopic{Topic: topic,
+		NumPartitions: int32(w.partitions), ReplicationFactor: 1})
 	if err == nil {
 		c.consumer, err = kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(topic),
 			kgo.MetadataMinAge(100*time.Millisecond))
@@ -66,6 +61,16 @@ func (w fixedRate) connect(ctx context.Context, address string) (_ *rateClient, 
 		return nil, fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	return c, nil
+}
+
+func createKafkaTopic(ctx context.Context, client *kgo.Client, topic kmsg.CreateTopicsRequestTopic) error {
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = append(create.Topics, topic)
+	created, err := create.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(created.Topics[0].ErrorCode)
 }
 
 func (c *rateClient) close() {

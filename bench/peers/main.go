@@ -7,6 +7,10 @@
 //	kafka_tools.go   both brokers under Kafka's own load generators
 //	kafka_rate.go    both brokers at fixed rates, through franz-go
 //	hops.go          the time from a send to its consumer, compared with Redis and NATS
+//	drivers.go       cold latency, warm latency and the peak, with each disk driver
+//	replicas.go      three nodes of PulseMQ and of Kafka, which cluster.go starts
+//	restart.go       the longest delay during a rolling restart of those nodes
+//	simulated.go     collects the simulations of large hosts
 //	transactions.go  the latency of small transactions
 //	sdks.go          each SDK and a Kafka client in the same language
 //	celery.go        one Celery application on PulseMQ and on RabbitMQ
@@ -45,6 +49,10 @@ var suites = []suite{
 	{"kafka", "Kafka's own load generators", declareKafkaTools},
 	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
 	{"hops", "Time from a send to its consumer", declareHops},
+	{"drivers", "Cold and warm brokers with each disk driver", declareDrivers},
+	{"replicas", "Three nodes of PulseMQ and of Kafka", declareReplicas},
+	{"restart", "Delay during a rolling restart", declareRestart},
+	{"simulated", "Large hosts (simulated, not measured on this machine)", declareSimulated},
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
 	{"rabbitmq", "Queues and RabbitMQ's quorum queues", declareQueues},
@@ -109,6 +117,17 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		return err
 	}
 	return errors.Join(err, d.report.WriteTable(out), d.save())
+}
+
+// allOrNothing discards the results of a suite that fails, so that they can't be published.
+func allOrNothing(measure func(context.Context, *fixture) error) func(context.Context, *fixture) error {
+	return func(ctx context.Context, f *fixture) error {
+		err := measure(ctx, f)
+		if err != nil {
+			f.report.Rows = nil
+		}
+		return err
+	}
 }
 
 // checkFlags requires numbers and durations to be positive. Pauses and warmups may also be zero.

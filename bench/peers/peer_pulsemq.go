@@ -45,18 +45,27 @@ func (t *turn) startNodes(ctx context.Context, settings ...string) (string, erro
 		if err != nil {
 			return "", err
 		}
+		t.report.Environment.DiskDriver = diskDriverOf(broker)
 		return broker.Address, nil
 	}
-	// The nodes share one broker's default, which is half of the machine.
-	memory := fmt.Sprintf("memory.limit=%dMiB", t.report.Environment.Memory/2/uint64(t.nodes)>>20)
-	cluster, err := process.NewCluster(filepath.Join(t.programs, "pulsemq"), t.dir, t.nodes,
-		append(setArguments(append(settings, "broker.pin-threads=false", memory)...), t.settings...)...)
+	cluster, err := t.newPulseMQNodes(t.nodes, settings...)
 	if err != nil {
 		return "", err
 	}
-	t.stops = append(t.stops, func() error { cluster.Destroy(); return nil })
 	defer awaitJournals(ctx, t.dir)
 	return cluster.Brokers(), cluster.Start()
+}
+
+// newPulseMQNodes configures a cluster without starting it.
+func (f *fixture) newPulseMQNodes(nodes int, settings ...string) (*process.Cluster, error) {
+	// The nodes share one broker's default, which is half of the machine.
+	memory := fmt.Sprintf("memory.limit=%dMiB", f.report.Environment.Memory/2/uint64(nodes)>>20)
+	cluster, err := process.NewCluster(filepath.Join(f.programs, "pulsemq"), f.dir, nodes,
+		append(setArguments(append(settings, "broker.pin-threads=false", memory)...), f.settings...)...)
+	if err == nil {
+		f.stops = append(f.stops, func() error { cluster.Destroy(); return nil })
+	}
+	return cluster, err
 }
 
 // createTopic creates a topic, and waits until all its replicas are in sync.

@@ -30,26 +30,56 @@ var blocks = []struct {
 	{performance, "nats", "peers", natsBlock},
 	{performance, "languages", "sdks", languagesBlock},
 	{performance, "rabbitmq", "rabbitmq", rabbitMQBlock},
+	{performance, "drivers", "drivers", driversBlock},
+	{performance, "restart", "restart", restartBlock},
+	{performance, "replicas", "replicas", replicasBlock},
+	{performance, "simulated", "simulated", simulatedBlock},
+	{performance, "transactions", "transactions", transactionsBlock},
 }
+
+// fellBehind replaces a latency that would only measure a backlog.
+const fellBehind = "fell behind"
+
+// keptUp reports whether a fixed rate was sustained. The margin is for the wait for a short run's last responses.
+func keptUp(rate report.Figure, offered float64) bool { return rate.Median >= 0.95*offered }
 
 // rawSync names the result for a write and fsync without a broker.
 const rawSync = "raw write+fdatasync, p50"
 
+// headlineBlock leaves out a fixed rate that the machine did not sustain, because that is no steady state.
 func headlineBlock(r *results) string {
 	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
 	latency := func(c *report.Comparison, name string) string {
 		return fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, name, "p50").Median),
 			number(r.figureOf(c, name, "p99").Median))
 	}
-	env := r.table.Environment
-	return table(
-		row{"256-byte messages, fsync before every ack", "Result"},
-		row{"One message at a time", latency(&r.table, "one-sync")},
-		row{"A million messages/s in prebuilt batches, 128 partitions", latency(&r.loads, "million")},
-		row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
-		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
-	) + fmt.Sprintf("\n\nThese are medians of %d short runs on one broker, which shares %d cores (%s) with the client.",
-		r.table.Runs, env.Cores, env.CPUModel)
+	if len(r.table.Row("queue").Warmup) == 0 {
+		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
+	}
+	env, driver := r.table.Environment, r.peers.Environment.DiskDriver
+	rows := []row{{"One message at a time", latency(&r.table, "one-sync")}}
+	if c := &r.drivers; len(c.Rows) > 0 && r.driverKeptUp(driver) {
+		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
+			fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, rowWarm+", p50", driver).Median),
+				number(r.figureOf(c, rowWarm+", p99", driver).Median))})
+	}
+	if keptUp(r.figureOf(&r.loads, "million", "rate"), 1e6) {
+		rows = append(rows, row{"A million messages/s in prebuilt batches, 128 partitions", latency(&r.loads, "million")})
+	}
+	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
+		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))})
+	return table(row{"256-byte messages, fsync before every ack", "Steady state"}, rows...) +
+		fmt.Sprintf("\n\nThe table shows the steady state: medians of %d short runs after a warmup. The one broker uses %s,\n"+
+			"and shares %d cores (%s) with the client.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
+}
+
+// diskDriver describes the driver that a broker with default settings chose.
+func (r *results) diskDriver() string {
+	name := map[string]string{"uring": "io_uring", "posix": "worker threads"}[r.peers.Environment.DiskDriver]
+	if name == "" {
+		r.err = errors.Join(r.err, errors.New("peers.json doesn't name the disk driver; run bench/publish compare"))
+	}
+	return name
 }
 
 func setupBlock(r *results) string {
@@ -57,8 +87,8 @@ func setupBlock(r *results) string {
 	versions := slices.Concat([]string{"PulseMQ " + env.Version}, fastest(&r.peers, "clients", "kafka").Notes,
 		fastest(&r.peers, "singles", "nats").Notes)
 	return fmt.Sprintf("- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
-		"- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
-		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem,
+		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
+		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem, r.diskDriver(),
 		strings.Join(versions, ", "), r.table.Runs, r.table.Duration,
 		env.Time.Format("January 2, 2006"))
 }
@@ -114,7 +144,7 @@ func hopsBlock(r *results) string {
 		for _, path := range hopPaths {
 			switch f := measured.Figure(path.name); {
 			case f == nil:
-				cells = append(cells, "fell behind")
+				cells = append(cells, fellBehind)
 			case len(f.Values) < c.Runs:
 				cells = append(cells, fmt.Sprintf("%s; fell behind in %d of %d runs", spread(*f), c.Runs-len(f.Values), c.Runs))
 			default:
@@ -142,14 +172,17 @@ func ladderBlock(r *results) string {
 }
 
 func loadsBlock(r *results) string {
-	load := func(label, name, rate string) row {
+	load := func(label, name, rate string, offered float64) row {
 		figure := func(what string) report.Figure { return r.figureOf(&r.loads, name, what) }
+		if !keptUp(figure(rate), offered) {
+			return row{label, number(figure(rate).Median) + " of " + number(offered), fellBehind, fellBehind}
+		}
 		return row{label, number(figure(rate).Median), spread(figure("p50")), spread(figure("p99"))}
 	}
 	return table(
 		row{"Workload", "Messages/s", "p50 (ms)", "p99 (ms)"},
-		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate"),
-		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end"),
+		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate", 1e6),
+		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end", 10_000),
 	)
 }
 
@@ -245,9 +278,43 @@ func rabbitMQBlock(r *results) string {
 			c.Row(queueRow(1, queueDrain)).Workload, c.Runs, c.Duration, measuredOn(c.Environment))
 }
 
-// measuredOn names the machine of a section that can be published separately from the setup.
+func simulatedBlock(r *results) string {
+	c := &r.simulated
+	var rows []row
+	for _, s := range simulations {
+		cells := row{s.name, spread(r.figureOf(c, s.name, figureRate)), ""}
+		if p99 := findFigure(c, s.name, "p99"); p99 != nil {
+			cells[2] = spread(*p99)
+		}
+		rows = append(rows, cells)
+	}
+	return table(row{"Simulation", "Simulated messages/s", "Simulated p99 (ms)"}, rows...) +
+		"\n\nThe storage engine's rows come from `segment/latencytest`, and measure one simulated second.\n" +
+		"Simulated with PulseMQ " + c.Environment.Version + "."
+}
+
+func transactionsBlock(r *results) string {
+	c := &r.transactions
+	var rows []row
+	for _, measured := range c.Rows {
+		cells := row{measured.Name, "", "", ""}
+		for i, broker := range []string{namePulseMQ, nameKafkaFsync, nameKafka} {
+			if f := measured.Figure(broker); f != nil {
+				cells[1+i] = spread(*f)
+			}
+		}
+		if measured.Name != diskAlone {
+			rows = append(rows, cells)
+		}
+	}
+	return table(row{"Client and workload", "PulseMQ (ms)", "Kafka with fsync (ms)", "Kafka without (ms)"}, rows...) +
+		fmt.Sprintf("\n\n%s Runs: %d.\n%s", strings.Join(c.Row(diskAlone).Notes, " "), c.Runs, measuredOn(c.Environment))
+}
+
+// measuredOn names the build and machine of a section that can be published separately from the setup.
 func measuredOn(env report.Environment) string {
-	return fmt.Sprintf("Measured on %s, with %d cores (%s).", env.Time.Format("January 2, 2006"), env.Cores, env.CPUModel)
+	return fmt.Sprintf("Measured on %s, with PulseMQ %s on %d cores (%s).", env.Time.Format("January 2, 2006"),
+		env.Version, env.Cores, env.CPUModel)
 }
 
 type row []string

@@ -43,7 +43,8 @@ func writeResults(t *testing.T, missing string) (dir string) {
 			table.Row(row).Record(what, "", 0.2)
 		}
 	}
-	var peers report.Comparison
+	table.Row("queue").RecordWarmup("", 1, nil)
+	peers := report.Comparison{Environment: report.Environment{DiskDriver: "uring"}}
 	for row, rates := range map[string][]float64{"singles: sync, 128 partitions": {900}, "singles: nats, 8 streams": {100},
 		"singles: nats, 128 streams": {400, 500, 600}, "singles: nats-always, 8 streams": {50},
 		"clients: sync, 4 partitions": {2e6, 1234567, 1e6}, "clients: kafka, 4 partitions": {700},
@@ -72,6 +73,52 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 	check(t, publish(root, dir))
 	if read(t, root, readme) != front || read(t, root, performance) != page {
 		t.Error("publishing the same results again changed the documents")
+	}
+}
+
+func TestHeadlineShowsOnlyTheSteadyState(t *testing.T) {
+	c := report.Comparison{}
+	c.Row(rowOffered).Record(figureRate, "", 1000)
+	for name, value := range map[string]float64{rowWarm: 1000, "warm, p50": 2, "warm, p99": 4, "cold, p50": 20, "cold, p99": 40,
+		rowSmallPeak: 2500, rowLargePeak: 3000} {
+		c.Row(name).Record("uring", "", value)
+		c.Row(name).Record("posix", "", value/2)
+	}
+	root, dir := copyDocuments(t), writeResults(t, "nothing")
+	check(t, report.WriteFile(filepath.Join(dir, "drivers.json"), c.WriteJSON))
+	check(t, publish(root, dir))
+	wantIn(t, read(t, root, readme), "steady state", "uses io_uring",
+		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms |\n| Go SDK")
+	wantIn(t, read(t, root, performance), "**Disk driver:** io_uring", "| 0.2 of 1,000,000 | fell behind |",
+		"| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
+}
+
+func TestSectionsAppearWithTheirResults(t *testing.T) {
+	d := newSeries(t, 1).driver
+	for i, what := range []string{figureLongest, figureRate, "p50", "p99", figureRepeats} {
+		for _, path := range restartPaths {
+			d.record(path.name, what, "", float64(i))
+		}
+		for _, side := range slices.Concat(ourReplicas, kafkaReplicas) {
+			d.record(side.name, what, "", float64(i))
+		}
+	}
+	d.record("Java, transaction", nameKafka, "", 7)
+	for _, s := range simulations {
+		wantIn(t, fmt.Sprint(s.record(d, "no tests to run")), "doesn't match")
+		check(t, s.record(d, "5000 messages/s, mean latency 1ms\nwrites 530 MB/s with a p99 of 500µs\n"+
+			"16 shards, 0 idle: 1.50 million messages per second, p99 2ms"))
+	}
+	for name, want := range map[string][]string{
+		"restart":      {"### During a rolling restart", "| Kafka, franz-go | 0 | 3 | 4 |"},
+		"replicas":     {"### Kafka with three replicas", "| PulseMQ | On disk on at least two nodes | 1 | 2 | 3 |"},
+		"simulated":    {"Simulated p99", "| 5,000 |  |", "| 1,500,000 | 2 |", "| 2,000,000 | 0.5 |"},
+		"transactions": {"| Java, transaction |  |  | 7 |"},
+	} {
+		root, dir := copyDocuments(t), t.TempDir()
+		check(t, report.WriteFile(filepath.Join(dir, name+".json"), d.report.WriteJSON))
+		check(t, publish(root, dir))
+		wantIn(t, read(t, root, performance), want...)
 	}
 }
 

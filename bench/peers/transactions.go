@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -50,7 +49,7 @@ func declareTransactions(flags *flag.FlagSet) func(context.Context, *fixture) er
 	flags.DurationVar(&t.backoff, "backoff", time.Millisecond,
 		"pause before a retry in Kafka and the Java clients, whose default is 20 ms for transactions")
 	flags.BoolVar(&t.withKafka, "kafka", true, "also measure Kafka")
-	return func(ctx context.Context, f *fixture) error {
+	return allOrNothing(func(ctx context.Context, f *fixture) error {
 		if t.fixture = f; t.backoff < time.Millisecond {
 			return fmt.Errorf("-backoff %v: must be at least 1ms", t.backoff)
 		}
@@ -64,12 +63,9 @@ func declareTransactions(flags *flag.FlagSet) func(context.Context, *fixture) er
 				err = t.java[i](ctx, broker.Kafka+" verify 0", new(int64))
 			}
 		}
-		if err != nil {
-			t.report.Rows = nil
-		}
 		t.addRatios(namePulseMQ, nameKafkaFsync)
 		return err
-	}
+	})
 }
 
 // start starts the clients and brokers, and lets the JVMs compile their code. Kafka warms up first,
@@ -80,11 +76,10 @@ func (t *transactions) start(ctx context.Context) (err error) {
 	}
 	for _, dir := range []string{"kafka", "clients-3.9"} {
 		jars := filepath.Join(t.clients, dir)
-		found, _ := filepath.Glob(filepath.Join(jars, "kafka-clients-*.jar"))
-		if len(found) == 0 {
+		version := kafkaVersion(jars)
+		if version == "" {
 			return fmt.Errorf("%s has no Kafka client; run tools/kafka/install DIR java", jars)
 		}
-		version := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(found[0]), "kafka-clients-"), ".jar")
 		// The optimizing compiler would need minutes to finish, and take CPU time from the brokers.
 		java, err := t.startJava("-XX:TieredStopAtLevel=1", "-Xms256M", "-Xmx256M", "-cp", jars+"/*",
 			"bench/peers/clients/Transactions.java", "java-"+version, fmt.Sprint(t.backoff.Milliseconds()))
@@ -93,7 +88,8 @@ func (t *transactions) start(ctx context.Context) (err error) {
 		}
 		t.java, t.versions = append(t.java, java), append(t.versions, version)
 	}
-	t.report.Row(diskAlone) // comes before the rows that the warmup adds
+	t.report.Row(diskAlone).Notes = []string{fmt.Sprintf("Each broker warms up for %g s, and Kafka retries after %d ms (its default is 20).",
+		t.warmup.Seconds(), t.backoff.Milliseconds())} // this row comes before the rows that the warmup adds
 	warmUp := func(broker *process.Process, name string) {
 		for began := time.Now(); err == nil && time.Since(began) < t.warmup; {
 			err = t.runJava(ctx, broker, func(client, workload string, median time.Duration) {

@@ -21,6 +21,7 @@ type Environment struct {
 	Kernel   string    `json:"kernel"`
 	// of the broker's data directory; empty if unknown
 	FileSystem string `json:"file_system"`
+	DiskDriver string `json:"disk_driver,omitempty"` // uring or posix, if known
 	DataDir    string `json:"data_folder,omitempty"`
 	Go         string `json:"go_version"`
 	Version    string `json:"pulsebench_version"`
