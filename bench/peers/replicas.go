@@ -76,7 +76,8 @@ func (s replicaSuite) measure(ctx context.Context, f *fixture, start func(contex
 func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side replicaSide,
 	record func(row, figure, unit string, value float64)) error {
 	row := f.report.Row(side.name)
-	row.Workload, row.Notes = keyedLoad(s.rate), list(c.version, "")
+	row.Workload = fmt.Sprintf("%s. Each cluster warms up for up to %g s per load", keyedLoad(s.rate), s.warmup.Seconds())
+	row.Notes = list(c.version, "")
 	if s.rest > 0 {
 		syscall.Sync() // otherwise Kafka's page cache would be written during this turn
 		if err := cmp.Or(sleep(ctx, s.rest), host.Quiet(ctx, f.dir)); err != nil {
