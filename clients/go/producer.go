@@ -27,6 +27,7 @@ type Producer struct {
 	backoff   conn.Backoff
 	buffer    *buffer
 	scheduler *scheduler
+	gate      lingerGate
 	links     *links
 	deliverer *deliverer
 	unwatch   func()

@@ -52,9 +52,9 @@ func producerConfigDefault() producerConfig {
 	}
 }
 
-// ProducerLinger sets how long a batch may wait for more messages while an earlier batch for the
-// same partition is in flight. A message for an idle partition is always sent immediately. The
-// default is 1 ms, and 0 disables lingering.
+// ProducerLinger sets how long a batch may wait for more messages. A batch waits only while its own
+// partition, or at least four others, have requests in flight, so a lone message is sent immediately.
+// The default is 1 ms, and 0 disables lingering.
 func ProducerLinger(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.linger = d }
 }

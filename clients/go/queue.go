@@ -48,6 +48,7 @@ type queue struct {
 	identity *identity
 	sequence int32 // of the next record to be numbered
 
+	linger lingerState
 	taskState
 }
 
@@ -85,6 +86,9 @@ func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
 	b.done = append(b.done, done)
 	b.times = append(b.times, r.Timestamp)
 	b.bytes += int64(size)
+	if b.count() >= config.batchRecords || b.builder.Bytes() >= q.topic.batchBytes() {
+		b.flush, look = true, true
+	}
 	return look, true, nil
 }
 
@@ -93,8 +97,10 @@ func (q *queue) step(now time.Time) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.expire(now)
+	q.producer.gate.beginStep(q)
 	for q.sendOne(now) {
 	}
+	q.producer.gate.endStep(q)
 	return q.next(now)
 }
 
@@ -303,9 +309,11 @@ func (q *queue) candidate(now time.Time) *batch {
 		return q.ready[0]
 	}
 	b := q.open
-	// An idle partition sends at once: see ProducerLinger.
-	if b == nil || len(q.inFlight) > 0 && !b.flush &&
-		now.Before(b.opened.Add(q.producer.config.linger)) {
+	if b == nil {
+		return nil
+	}
+	due := b.flush || !now.Before(b.opened.Add(q.producer.config.linger))
+	if !due && (len(q.inFlight) > 0 || !q.producer.gate.admit(q)) {
 		return nil
 	}
 	q.open = nil

@@ -9,6 +9,7 @@ import (
 // Fault is a failure to inject into one request. The zero value injects nothing.
 type Fault struct {
 	Delay      time.Duration // before anything else
+	Lag        time.Duration // delay the response, but not later requests
 	DropBefore bool          // close the connection without executing the request
 	DropAfter  bool          // execute it, then close without responding
 	// execute it, send this many bytes of the response, then close; 0 disables this

@@ -125,6 +125,9 @@ func (s *session) serve(id uint64, request proto.Message) bool {
 		return false
 	case fault.Silent || response == nil:
 		return true
+	case fault.Lag > 0:
+		time.AfterFunc(fault.Lag, func() { s.send(id, 0, response) })
+		return true
 	case fault.CutResponse > 0:
 		s.send(id, fault.CutResponse, response)
 		return false
