@@ -127,7 +127,8 @@ options! {
     ProducerOptions {
         /// The compression codec for batches.
         compression: Compression = Compression::None,
-        /// How long a message can wait for its batch to fill while another batch is in flight.
+        /// How long a message can wait for its batch to fill. It waits only while its partition, or
+        /// at least four others, have requests in flight, so a lone message is sent immediately.
         linger: Duration = Duration::from_millis(1),
         /// The maximum batch size in bytes, before compression. A larger message is sent in its own
         /// batch.

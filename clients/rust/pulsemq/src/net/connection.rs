@@ -17,10 +17,10 @@ use crate::protocol::*;
 use crate::waiting::Watched;
 use crate::{ConnectOptions, Error, ErrorKind, Result};
 
-const MAGIC: u32 = 0x504d_5131;
+pub(super) const MAGIC: u32 = 0x504d_5131;
 const HEADER_BYTES: usize = 14;
-const ANSWER: u8 = 0x80;
-const ERROR: u8 = 0x7f;
+pub(super) const ANSWER: u8 = 0x80;
+pub(super) const ERROR: u8 = 0x7f;
 const FRAME_BYTES_MAX: usize = 64 << 20; // no broker sends more in one frame
 const READ_BYTES: usize = 4096;
 
@@ -105,13 +105,17 @@ fn disconnected(why: impl std::fmt::Display) -> Error {
     ErrorKind::Disconnected.because(why)
 }
 
-fn decode<M: Structure>(payload: Bytes) -> Result<M> {
+pub(super) fn decode<M: Structure>(payload: Bytes) -> Result<M> {
     Ok(M::read(&mut Reader::new(payload))?)
 }
 
-fn encode<M: Message>(id: u64, message: &M) -> Bytes {
+pub(super) fn encode<M: Message>(id: u64, message: &M) -> Bytes {
+    frame(M::VERSION, M::COMMAND | if M::ANSWER { ANSWER } else { 0 }, id, message)
+}
+
+pub(super) fn frame(version: u8, command: u8, id: u64, message: &impl Structure) -> Bytes {
     let mut frame = BytesMut::with_capacity(128);
-    frame.put_slice(&[0, 0, 0, 0, M::VERSION, M::COMMAND | if M::ANSWER { ANSWER } else { 0 }]);
+    frame.put_slice(&[0, 0, 0, 0, version, command]);
     frame.put_u64(id);
     message.write(&mut frame);
     let length = frame.len() as u32 - 4;

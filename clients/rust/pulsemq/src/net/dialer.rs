@@ -35,9 +35,12 @@ struct State {
     closed: bool,
 }
 
+#[derive(Default)]
 pub struct Dialer {
     pub options: ConnectOptions,
     state: Watched<State>,
+    #[cfg(test)]
+    pub fake: std::sync::OnceLock<super::fake::Fake>,
 }
 
 fn closed() -> Error {
@@ -46,7 +49,7 @@ fn closed() -> Error {
 
 impl Dialer {
     pub fn new(options: ConnectOptions) -> Arc<Self> {
-        Arc::new(Self { options, state: Watched::default() })
+        Arc::new(Self { options, ..Self::default() })
     }
 
     pub fn connections(&self, role: Option<Role>) -> Vec<Arc<Connection>> {
@@ -120,6 +123,11 @@ impl Dialer {
     }
 
     async fn open(&self, address: &Address) -> Result<Arc<Connection>> {
+        #[cfg(test)]
+        if let Some(fake) = self.fake.get() {
+            let stream = fake.dial(address.1.into()).map_err(|e| dial_errors::at(address, e))?;
+            return Ok(Connection::start(stream, &self.options));
+        }
         let unresolved = |_| dial_errors::at(address, io::ErrorKind::NotFound.into());
         let resolved: Vec<_> = lookup_host(address).await.map_err(unresolved)?.collect();
         let socket =

@@ -6,6 +6,8 @@ mod connection;
 mod dial_errors;
 mod dialer;
 mod failover;
+#[cfg(test)]
+pub mod fake;
 #[cfg(feature = "security")]
 mod login;
 #[cfg(feature = "security")]

@@ -7,10 +7,11 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::delivery::Outcome;
+use super::linger::Gate;
 use crate::net::Topic;
 use crate::records::{Batch, Builder, Numbers};
 use crate::waiting::Task;
-use crate::{Compression, Message, Result, Stored, TopicPartition};
+use crate::{Compression, Message, ProducerOptions, Result, Stored, TopicPartition};
 
 /// The number of a batch, and the index of the first record of this part of it.
 pub type BatchId = (u64, usize);
@@ -27,6 +28,12 @@ pub struct PendingBatch {
     pub unsure: u32, // attempts that may have stored it
 }
 
+impl PendingBatch {
+    pub fn is_full(&self, options: &ProducerOptions) -> bool {
+        self.records.count >= options.batch_records || self.records.size() >= options.batch_bytes
+    }
+}
+
 /// The batches of one partition. Numbered ones come before the others.
 pub struct Queue {
     pub name: TopicPartition,
@@ -35,6 +42,8 @@ pub struct Queue {
     /// Of the last failure, until there is a success.
     pub cause: Option<crate::Error>,
     pub wake: Arc<Notify>,
+    /// The batch under which the queue is waiting at the gate.
+    pub waiting: Option<BatchId>,
 }
 
 /// Where the records of a topic go.
@@ -50,6 +59,7 @@ pub struct Buffer {
     pub routes: BTreeMap<Arc<str>, Route>,
     pub queues: Vec<Queue>,
     pub senders: Vec<Task>,
+    pub gate: Gate,
     pub last_batch: u64,
     pub held: usize,   // bytes
     pub failed: usize, // records, since the last flush

@@ -2,8 +2,11 @@
 
 mod buffer;
 mod delivery;
+mod linger;
 mod producer;
 mod sender;
+#[cfg(test)]
+mod tests;
 
 pub use delivery::Delivery;
 pub use producer::Producer;

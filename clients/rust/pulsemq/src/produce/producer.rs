@@ -59,6 +59,7 @@ impl Producer {
         let ending = shared.clone();
         let lifetime = Lifetime::new(cluster, |deadline, _| async move {
             ending.buffer.update(|buffer| buffer.closed = true);
+            ending.buffer.lock().end_lingers();
             _ = timeout_at(deadline, ending.buffer.until(|buffer| buffer.held == 0)).await;
             let e =
                 ErrorKind::Closed.because("the producer was closed before the broker responded");
@@ -147,9 +148,15 @@ impl Producer {
         let (queue, mut filled) = (&mut buffer.queues[chosen], 0);
         if let Some(open) = queue.batches.back_mut().filter(|batch| batch.records.is_open()) {
             let (index, before) = (open.records.count, open.records.size());
-            let takes = index < options.batch_records && now.abs_diff(open.opened_ms) < OPEN_MS_MAX;
+            // The wall clock has already been read, but it can jump.
+            let young = now.abs_diff(open.opened_ms) < OPEN_MS_MAX
+                || open.opened.elapsed() < Duration::from_millis(OPEN_MS_MAX);
+            let takes = index < options.batch_records && young;
             if takes && open.records.add(m, queue.bytes_max) {
                 buffer.held += open.records.size() - before;
+                if open.is_full(options) {
+                    queue.wake.notify_one();
+                }
                 let delivery = Delivery { outcome: open.outcome.clone(), index };
                 return Ok(Attempt::Taken { delivery, filled_batch: false });
             }
@@ -206,6 +213,7 @@ impl Producer {
                 bytes_max: self.shared.options.batch_bytes,
                 cause: None,
                 wake: wake.clone(),
+                waiting: None,
             });
             senders.push(self.shared.cluster.spawn(sender::run(
                 self.shared.clone(),
@@ -221,10 +229,10 @@ impl Producer {
         Some(queue)
     }
 
-    /// Waits for the results of all messages sent so far, and returns how many failed since the
-    /// last flush.
+    /// Sends lingering batches, waits for the results of all messages sent so far, and returns how
+    /// many failed since the last flush.
     pub async fn flush(&self) -> usize {
-        let last = self.shared.buffer.lock().last_batch;
+        let last = self.shared.buffer.lock().end_lingers();
         let done = |queue: &Queue| queue.batches.front().is_none_or(|batch| batch.id.0 > last);
         self.shared
             .buffer

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::buffer::{BatchId, Buffer};
 use super::producer::Shared;
@@ -29,8 +29,7 @@ const UNSURE: [Code; 5] = [
 
 enum Next {
     Send(BatchId, Builder, Numbers),
-    Linger,
-    Wait,
+    Wait(Duration),
 }
 
 struct Sender<'a> {
@@ -70,8 +69,14 @@ pub async fn run(shared: Arc<Shared>, queue: usize, place: Place, wake: Arc<Noti
 
 /// Fails what is out of time, and says when to look again.
 fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
+    let mut expired = false;
     while let Some(head) = buffer.queues[queue].batches.front() {
-        if let Some(left) = timeout.checked_sub(head.opened.elapsed()) {
+        if let Some(left) = timeout.checked_sub(head.opened.elapsed())
+            && !left.is_zero()
+        {
+            if expired && head.attempts == 0 {
+                buffer.free_place(queue);
+            }
             return left;
         }
         let (attempts, fate) =
@@ -83,9 +88,19 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
         let text = format!(
             "{cause}; the send timed out; the message {fate} stored (attempts: {attempts})"
         );
-        buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
+        expired = buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
     }
+    buffer.free_place(queue);
     timeout
+}
+
+/// Waits for a wakeup. `Duration::MAX` sets no timer.
+async fn woken(wake: &Notify, limit: Duration) {
+    if limit == Duration::MAX {
+        wake.notified().await
+    } else {
+        _ = timeout(limit, wake.notified()).await
+    }
 }
 
 fn too_old() -> Error {
@@ -97,13 +112,17 @@ impl Sender<'_> {
     async fn run(&mut self) {
         let buffer = &self.shared.buffer;
         loop {
-            let head = buffer.lock().queues[self.queue].batches.front().map(|batch| batch.id);
-            let Some(head) = head else {
-                self.wake.notified().await;
-                continue;
-            };
-            self.blamed = head;
-            if let Err(e) = self.round().await
+            let admitted = buffer.lock().admit(self.queue, &self.shared.options);
+            match admitted {
+                Ok(head) => self.blamed = head,
+                Err(limit) => {
+                    woken(&self.wake, limit).await;
+                    continue;
+                }
+            }
+            let outcome = self.round().await;
+            buffer.lock().free_place(self.queue);
+            if let Err(e) = outcome
                 && buffer.update(|buffer| self.recover(buffer, &e))
             {
                 self.backoff.wait(&e).await;
@@ -138,7 +157,7 @@ impl Sender<'_> {
     async fn pipeline(&mut self, live: Arc<Connection>, topic: &Topic) -> Result<()> {
         let Shared { cluster, options, .. } = self.shared;
         let most = live.hello().limits.producer_batches_in_flight_max.min(IN_FLIGHT_MAX).into();
-        let (mut failure, mut next) = (None, self.next());
+        let (mut failure, mut next) = (None, self.next(true));
         loop {
             if let Next::Send(id, records, numbers) = next {
                 let (topic_id, partition) = self.place.key();
@@ -156,7 +175,9 @@ impl Sender<'_> {
                     && live.hello().features.iter().all(|f| f != "attributes");
                 let answer = if unknown { Answer::refused(too_old()) } else { live.ask(&request) };
                 self.flight.push_back((id, answer));
-            } else if let Some((id, answer)) = self.flight.front_mut() {
+            } else if let Next::Wait(limit) = next
+                && let Some((id, answer)) = self.flight.front_mut()
+            {
                 let id = *id;
                 tokio::select! {
                     answer = answer => {
@@ -164,34 +185,35 @@ impl Sender<'_> {
                             (failure, self.blamed) = (Some(e), id);
                         }
                     }
-                    () = self.wake.notified() => {}
-                    () = sleep(options.linger), if matches!(next, Next::Linger) => {}
+                    () = woken(&self.wake, limit) => {}
                 }
             } else {
                 return failure.map_or(Ok(()), Err);
             }
             let more = failure.is_none() && self.flight.len() < most && cluster.is_fresh(topic);
-            next = if more { self.next() } else { Next::Wait };
+            next = if more { self.next(false) } else { Next::Wait(Duration::MAX) };
         }
     }
 
-    /// Numbers the batch that may follow those in flight.
-    fn next(&mut self) -> Next {
+    /// Numbers the batch that may follow those in flight. An admitted batch does not linger.
+    fn next(&mut self, admitted: bool) -> Next {
         let mut buffer = self.shared.buffer.lock();
-        let (queue, busy) = (&mut buffer.queues[self.queue], !self.flight.is_empty());
+        let (queue, busy) = (&buffer.queues[self.queue], !self.flight.is_empty());
         let last = self.flight.back().map(|(id, _)| *id);
         let sent = queue.batches.partition_point(|batch| Some(batch.id) <= last);
         // The broker remembers five batches: new ones would push out one that is repeated.
         let repeating = queue.batches.range(..sent).any(|batch| batch.unsure > 1);
-        let (Some(batch), Some(next)) = (queue.batches.get_mut(sent), &mut self.numbers) else {
-            return Next::Wait;
+        let (Some(batch), Some(next)) = (queue.batches.get(sent), &mut self.numbers) else {
+            return Next::Wait(Duration::MAX);
         };
         if (busy && queue.cause.is_some()) || (repeating && batch.numbers.is_none()) {
-            return Next::Wait;
+            return Next::Wait(Duration::MAX);
         }
-        if busy && batch.records.is_open() && batch.opened.elapsed() < self.shared.options.linger {
-            return Next::Linger;
+        if !admitted && let Some(left) = buffer.linger_left(batch, &self.shared.options) {
+            return Next::Wait(left);
         }
+        buffer.take_place(self.queue); // a timeout may have freed it
+        let batch = &mut buffer.queues[self.queue].batches[sent];
         let numbers = *batch.numbers.get_or_insert_with(|| {
             let sequence = next.sequence.wrapping_add(batch.records.count as i32) & i32::MAX;
             std::mem::replace(next, Numbers { sequence, ..*next })

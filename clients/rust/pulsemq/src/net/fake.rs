@@ -1,0 +1,156 @@
+//! An in-memory cluster of three nodes, for tests on tokio's paused clock.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use tokio::io::{self, AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::sync::mpsc;
+
+use super::Cluster;
+use super::connection::{ANSWER, ERROR, MAGIC, decode, encode, frame};
+use crate::protocol::*;
+use crate::waiting::{Task, Watched};
+
+/// A request that the test responds to.
+pub struct Call {
+    pub node: u32,
+    command: u8,
+    id: u64,
+    payload: Bytes,
+    output: mpsc::UnboundedSender<Bytes>,
+}
+
+impl Call {
+    pub fn request<R: Request>(&self) -> R {
+        decode(self.payload.clone()).unwrap()
+    }
+
+    pub fn respond(&self, response: &impl Message) {
+        _ = self.output.send(encode(self.id, response));
+    }
+
+    pub fn reject(&self, code: Code) {
+        self.fail(&Failure { code, ..Default::default() });
+    }
+
+    pub fn fail(&self, failure: &Failure) {
+        _ = self.output.send(frame(1, ERROR | ANSWER, self.id, failure));
+    }
+}
+
+#[derive(Default)]
+pub struct State {
+    /// The partitions that METADATA reports for every topic.
+    pub partitions: Vec<MetadataPartition>,
+    /// The nodes that refuse connections.
+    pub down: Vec<u32>,
+    calls: Vec<Call>,
+    sessions: Vec<(u32, Task)>,
+}
+
+/// A node's port is its ID.
+#[derive(Clone, Default)]
+pub struct Fake(pub Arc<Watched<State>>);
+
+impl Fake {
+    /// Returns a cluster in which node 1 leads all partitions, and a client that is connected to it.
+    pub async fn start(partitions: usize) -> (Self, Arc<Cluster>) {
+        let fake = Self::default();
+        let partition = MetadataPartition { leader: 1, leader_epoch: 1, ..Default::default() };
+        fake.0.lock().partitions = vec![partition; partitions];
+        let cluster = Cluster::new(vec![("fake".into(), 1)], Default::default());
+        _ = cluster.dialer.fake.set(fake.clone());
+        cluster.topic("t").await.unwrap();
+        (fake, cluster)
+    }
+
+    /// Waits for the next request of a type.
+    pub async fn next<R: Request>(&self) -> Call {
+        let found = self.0.wait(|state| {
+            let index = state.calls.iter().position(|call| call.command == R::COMMAND)?;
+            Some(state.calls.remove(index))
+        });
+        let found = tokio::time::timeout(Duration::from_secs(5), found).await;
+        found.unwrap_or_else(|_| panic!("expected a {}", std::any::type_name::<R>()))
+    }
+
+    pub fn disconnect(&self, node: u32) {
+        self.0.lock().sessions.retain(|session| session.0 != node);
+    }
+
+    pub(super) fn dial(&self, node: u32) -> io::Result<DuplexStream> {
+        if self.0.lock().down.contains(&node) {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        let ((client, server), fake) = (io::duplex(1 << 20), self.clone());
+        let session = tokio::spawn(async move { _ = fake.serve(node, server).await });
+        self.0.lock().sessions.push((node, Task(session)));
+        Ok(client)
+    }
+
+    async fn serve(&self, node: u32, stream: DuplexStream) -> io::Result<()> {
+        let (mut reader, mut writer) = io::split(stream);
+        let (output, mut frames) = mpsc::unbounded_channel();
+        let read = async {
+            loop {
+                let mut frame = vec![0; reader.read_u32().await? as usize];
+                reader.read_exact(&mut frame).await?;
+                let mut payload = Bytes::from(frame).split_off(1);
+                let (command, id) = (payload.get_u8(), payload.get_u64());
+                self.receive(Call { node, command, id, payload, output: output.clone() });
+            }
+        };
+        let write = async {
+            while let Some(frame) = frames.recv().await {
+                writer.write_all(&frame).await?;
+            }
+            Ok(())
+        };
+        tokio::select! { end = read => end, end = write => end }
+    }
+
+    fn receive(&self, call: Call) {
+        match call.command {
+            HelloRequest::COMMAND => call.respond(&hello(call.node)),
+            MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
+            PingRequest::COMMAND => call.respond(&PingResponse::default()),
+            InitProducerRequest::COMMAND => call.respond(&InitProducerResponse::default()),
+            _ => self.0.update(|state| state.calls.push(call)),
+        }
+    }
+
+    fn metadata(&self, request: MetadataRequest) -> MetadataResponse {
+        let broker = |port: u16| MetadataBroker {
+            node_id: port.into(),
+            host: "fake".into(),
+            port,
+            ..Default::default()
+        };
+        let partitions = &self.0.lock().partitions;
+        let topic =
+            |name| MetadataTopic { name, partitions: partitions.clone(), ..Default::default() };
+        MetadataResponse {
+            brokers: (1..=3).map(broker).collect(),
+            topics: request.names.into_iter().map(topic).collect(),
+            ..Default::default()
+        }
+    }
+}
+
+fn hello(node_id: u32) -> HelloResponse {
+    HelloResponse {
+        magic: MAGIC,
+        node_id,
+        limits: Limits {
+            frame_bytes_max: 1 << 20,
+            batch_bytes_max: 1 << 20,
+            batch_records_max: 1 << 20,
+            producer_batches_in_flight_max: 5,
+            ..Default::default()
+        },
+        window_bytes: 1 << 20,
+        window_requests: 1024,
+        ..Default::default()
+    }
+}
