@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::TopicPartition;
+use crate::net::TriedLeader;
 use crate::protocol::{Code, Failure, Malformed};
 
 /// The result type of all fallible calls in this crate.
@@ -58,8 +59,9 @@ pub struct Error {
     details: Option<Arc<Failure>>,
     notice: Option<Arc<PartitionNotice>>,
     reason: Option<Arc<Error>>,
-    /// The refusal has named a new leader, which the next call goes to.
+    /// A newer leader is known than the one that was tried. The next call goes to it.
     pub(crate) redirected: bool,
+    pub(crate) tried: Option<Arc<TriedLeader>>,
     // Why no socket could be opened, if that is the error.
     pub(crate) socket: Option<std::io::ErrorKind>,
 }
@@ -75,6 +77,7 @@ impl ErrorKind {
             notice: None,
             reason: None,
             redirected: false,
+            tried: None,
             socket: None,
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::error::require;
-use crate::net::{Cluster, Place};
+use crate::net::{Cluster, Place, follow_redirects};
 use crate::protocol::{
     GroupAssignment, GroupKind, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
 };
@@ -205,8 +205,9 @@ impl Member {
     async fn leave(&self, returning: bool, limit: Duration) {
         let Some(who) = self.state.lock().joined.take() else { return };
         let request = LeaveGroupRequest { returning, ..who };
-        _ = timeout(limit, self.cluster.ask_coordinator(&self.join.group, request, Duration::ZERO))
-            .await;
+        let attempt =
+            || self.cluster.ask_coordinator(&request.group, request.clone(), Duration::ZERO);
+        _ = timeout(limit, follow_redirects(attempt)).await;
     }
 
     pub async fn close(&self, deadline: Instant) {

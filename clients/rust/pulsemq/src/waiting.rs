@@ -117,7 +117,11 @@ impl Backoff {
     pub async fn wait(&mut self, cause: &Error) {
         if !cause.redirected {
             let asked = Duration::from_millis(cause.details().map_or(0, |d| d.wait_ms.into()));
-            sleep(self.pause().max(asked)).await;
+            let pause = self.pause().max(asked);
+            match &cause.tried {
+                Some(leader) => leader.back_off(pause).await,
+                None => sleep(pause).await,
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use super::state::{PartitionId, State};
 use crate::error::{check, exactly, require};
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
-use crate::net::{Cluster, Place, Role};
+use crate::net::{Cluster, Connection, Place, Role, follow_redirects};
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
 use crate::waiting::{Watched, retry};
 use crate::{
@@ -297,18 +297,21 @@ impl Group {
         item: CommitOffsetItem,
     ) -> Result<()> {
         let offset = item.offset;
-        let request = CommitOffsetRequest {
+        let request = &CommitOffsetRequest {
             group: self.name.clone(),
             items: vec![item],
             ..Default::default()
         };
-        // Waiting for a connection would delay the other partitions.
-        self.reader.0.cluster.fail_if_down(Role::Consume, &place).await?;
-        let sent = self.reader.0.cluster.with_leader(Role::Consume, &place, |live| async move {
-            let [result] = exactly(live.ask(&request).await?.items)?;
+        let send = |live: Arc<Connection>| async move {
+            let [result] = exactly(live.ask(request).await?.items)?;
             // One below the earliest offset counts as committed: nothing is left before it.
             let below = result.error.offsets.as_ref().is_some_and(|kept| offset < kept.earliest);
             if below { Ok(()) } else { check(&result.error) }
+        };
+        let sent = follow_redirects(|| async {
+            // Waiting for a connection would delay the other partitions.
+            self.reader.0.cluster.fail_if_down(Role::Consume, &place).await?;
+            self.reader.0.cluster.with_leader(Role::Consume, &place, send).await
         });
         sent.await.inspect_err(|e| self.lose_if_stale(id, e))?;
         self.state()

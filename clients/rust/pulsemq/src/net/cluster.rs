@@ -1,16 +1,18 @@
 //! Brokers and topics, and which broker a request goes to.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::address::{Address, parse_address};
 use super::dialer::Dialer;
-use super::{Connection, Role};
+use super::{Connection, Role, TriedLeader};
 use crate::error::{check, exactly};
 use crate::lifetime::Lifetime;
 use crate::protocol::{self, *};
@@ -20,7 +22,7 @@ use crate::waiting::{Task, Watched, random, unix_millis};
 use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
 /// A partition. The id tells its topic from a namesake.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
     pub name: TopicPartition,
     pub topic_id: [u8; 16],
@@ -82,6 +84,9 @@ pub struct Cluster {
     pub lifetime: Lifetime,
     pub names: Names,
     pub(super) dialer: Arc<Dialer>,
+    /// Notified when a partition gets a newer leader.
+    pub(super) moved: Notify,
+    this: Weak<Self>,
     seeds: Vec<Address>,
     state: Watched<State>,
     looking_up: tokio::sync::Mutex<()>,
@@ -96,8 +101,18 @@ impl Drop for Cluster {
 impl Cluster {
     pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
         let (runtime, dialer) = (Handle::current(), Dialer::new(options));
-        let (lifetime, names, state, looking_up) = Default::default();
-        let made = Arc::new(Self { runtime, lifetime, names, dialer, seeds, state, looking_up });
+        let (lifetime, names, moved, state, looking_up) = Default::default();
+        let made = Arc::new_cyclic(|this| Self {
+            runtime,
+            lifetime,
+            names,
+            dialer,
+            moved,
+            this: this.clone(),
+            seeds,
+            state,
+            looking_up,
+        });
         made.runtime.spawn(super::failover::watch(Arc::downgrade(&made)));
         made
     }
@@ -125,23 +140,28 @@ impl Cluster {
         }
     }
 
-    /// Gives a connection to the broker that answers first.
+    /// Gives a connection to the broker that answers first. A stopping broker is the last resort.
     pub async fn any(&self, role: Role) -> Result<Arc<Connection>> {
-        if let Some(live) = self.dialer.connections(Some(role)).pop() {
+        if let Some(live) = self.serving(role).next() {
             return Ok(live);
         }
         let all: HashSet<_> =
             self.state.lock().brokers.values().chain(&self.seeds).cloned().collect();
         let mut attempts: JoinSet<_> =
             all.into_iter().map(|address| self.dialer.clone().connect(role, address)).collect();
-        let mut reasons = Vec::new();
+        let (mut reasons, mut stopping) = (Vec::new(), None);
         while let Some(Ok(outcome)) = attempts.join_next().await {
             match outcome {
                 Err(e) if e.retriable() => reasons.push(e.to_string()),
+                Ok(live) if live.is_stopping() => stopping = Some(live),
                 outcome => return outcome,
             }
         }
-        Err(ErrorKind::Unreachable.because(reasons.join("; ")))
+        stopping.ok_or_else(|| ErrorKind::Unreachable.because(reasons.join("; ")))
+    }
+
+    fn serving(&self, role: Role) -> impl Iterator<Item = Arc<Connection>> + use<> {
+        self.dialer.connections(Some(role)).into_iter().filter(|live| !live.is_stopping())
     }
 
     pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
@@ -174,7 +194,12 @@ impl Cluster {
         if request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing)) {
             live = self.second_opinion().unwrap_or(live);
         }
-        let answer = live.ask(request).await?;
+        let mut answer = live.ask(request).await;
+        if answer.is_err() && live.is_stopping() {
+            live = self.any(Role::Produce).await?;
+            answer = live.ask(request).await;
+        }
+        let answer = answer?;
         let mut state = self.state.lock();
         state.limits = live.hello().limits.clone();
         state.brokers.extend(answer.brokers.iter().map(|b| (b.node_id, (b.host.clone(), b.port))));
@@ -187,7 +212,7 @@ impl Cluster {
         for address in self.state.lock().brokers.values() {
             self.runtime.spawn(self.dialer.clone().connect(Role::Produce, address.clone()));
         }
-        self.dialer.connections(Some(Role::Produce)).into_iter().min_by_key(|_| random())
+        self.serving(Role::Produce).min_by_key(|_| random())
     }
 
     pub fn known(&self, name: &str) -> Option<Arc<Topic>> {
@@ -212,6 +237,13 @@ impl Cluster {
         }
     }
 
+    /// Doubts a topic because one of its leaders has failed.
+    pub(super) fn suspect(&self, name: &str) {
+        if let Some(topic) = self.state.lock().topics.get_mut(name).map(Arc::make_mut) {
+            (topic.asked, topic.failing) = (None, true);
+        }
+    }
+
     /// Asks a broker for a topic, unless it is known and not old.
     pub async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
         let fresh = || self.known(name).filter(|topic| self.is_fresh(topic));
@@ -230,12 +262,31 @@ impl Cluster {
     }
 
     pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
-        let MetadataTopic { name, topic_id: id, partitions, .. } = found;
+        let MetadataTopic { name, topic_id: id, mut partitions, .. } = found;
+        let mut state = self.state.lock();
+        if let Some(known) = state.topics.get(name.as_str()).filter(|known| known.id == id) {
+            for (new, old) in partitions.iter_mut().zip(&known.partitions) {
+                if new.leader_epoch < old.leader_epoch && !known.failing {
+                    // Metadata can lag behind a hint. After a failure, the hint may be the wrong one.
+                    new.clone_from(old);
+                } else if new.leader_epoch > old.leader_epoch {
+                    self.announce_leader(&state, new.leader);
+                }
+            }
+        }
         let (received, asked) = (Instant::now(), Some(Instant::now()));
         let topic =
             Arc::new(Topic { name: name.into(), id, partitions, received, asked, failing: false });
-        self.state.lock().topics.insert(topic.name.clone(), topic.clone());
+        state.topics.insert(topic.name.clone(), topic.clone());
         topic
+    }
+
+    /// Ends the backoffs that would delay requests to a new leader.
+    fn announce_leader(&self, state: &State, node: u32) {
+        if let Some(address) = state.brokers.get(&node) {
+            self.dialer.end_backoff(address);
+        }
+        self.moved.notify_waiters();
     }
 
     pub(super) fn nodes(&self) -> Vec<u32> {
@@ -259,29 +310,34 @@ impl Cluster {
     where
         F: Future<Output = Result<T>>,
     {
-        let topic = self.topic(&place.name.topic).await?;
-        let attempt = async {
-            if topic.id != place.topic_id {
-                return Err(
-                    ErrorKind::Refused(Code::UNKNOWN_TOPIC).because("the topic was recreated")
-                );
+        loop {
+            let topic = self.topic(&place.name.topic).await?;
+            let found = if topic.id == place.topic_id {
+                topic.partition(place.name.partition)
+            } else {
+                Err(ErrorKind::Refused(Code::UNKNOWN_TOPIC).because("the topic was recreated"))
+            };
+            let found = found.inspect_err(|_| self.doubt(&topic.name))?;
+            let epoch = found.leader_epoch;
+            if let Some(live) = self.dial_leader(role, place, found.leader, epoch).await {
+                let attempt = async { work(live?).await };
+                return attempt.await.map_err(|e| self.learn(place, epoch, e));
             }
-            work(self.node(role, topic.partition(place.name.partition)?.leader).await?).await
-        };
-        attempt.await.map_err(|e| self.learn(place, e))
+        }
     }
 
     /// Fails if a leader is down while other nodes are up, and reconnects in the background.
     pub async fn fail_if_down(self: &Arc<Self>, role: Role, place: &Place) -> Result<()> {
         let topic = self.topic(&place.name.topic).await?;
-        let node = topic.partition(place.name.partition).map_or(0, |p| p.leader);
+        let (node, epoch) =
+            topic.partition(place.name.partition).map_or((0, -1), |p| (p.leader, p.leader_epoch));
         if !self.dialer.is_down(role, node) || self.dialer.connections(Some(role)).is_empty() {
             return Ok(());
         }
         let cluster = self.clone();
         self.runtime.spawn(async move { cluster.node(role, node).await });
         let text = format!("node {node} is still unreachable");
-        Err(self.learn(place, ErrorKind::Unreachable.because(text)))
+        Err(self.learn(place, epoch, ErrorKind::Unreachable.because(text)))
     }
 
     /// Logs a read's storage error, at most once a minute. It may need an operator.
@@ -300,13 +356,19 @@ impl Cluster {
         }
     }
 
-    fn learn(&self, place: &Place, mut e: Error) -> Error {
-        let hint = e.details().and_then(|details| details.leader.as_ref());
-        e.redirected = hint.and_then(|hint| self.follow(place, hint)).is_some();
-        if !e.redirected && e.code() != Code::OVERLOADED && (e.retriable() || e.topic_gone()) {
+    /// Updates the metadata after a failed attempt at the leader of the given epoch.
+    fn learn(&self, place: &Place, epoch: i32, mut e: Error) -> Error {
+        if let Some(hint) = e.details().and_then(|details| details.leader.as_ref()) {
+            self.follow(place, hint);
+        }
+        if e.topic_gone() {
             self.doubt(&place.name.topic);
-            if let Some(topic) = self.state.lock().topics.get_mut(&place.name.topic) {
-                Arc::make_mut(topic).failing |= e.retriable();
+        } else if e.retriable() && e.code() != Code::OVERLOADED {
+            e.redirected = self.knows_newer_leader(place, epoch);
+            if !e.redirected {
+                self.suspect(&place.name.topic);
+                let cluster = AssertUnwindSafe(self.this.clone());
+                e.tried = Some(Arc::new(TriedLeader { cluster, place: place.clone(), epoch }));
             }
         }
         e
@@ -319,6 +381,7 @@ impl Cluster {
         let known = known.filter(|p| hint.node_id != 0 && hint.leader_epoch > p.leader_epoch)?;
         (known.leader, known.leader_epoch) = (hint.node_id, hint.leader_epoch);
         state.brokers.extend(parse_address(&hint.address).map(|address| (hint.node_id, address)));
+        self.announce_leader(&state, hint.node_id);
         Some(())
     }
 

@@ -54,6 +54,7 @@ struct State {
     window: CreditPush,
     unanswered_bytes: u64,
     silence: Duration,
+    stopping: bool,
     failure: Option<Error>,
 }
 
@@ -292,6 +293,7 @@ impl Connection {
             }
             (ERROR, true) => {
                 let refusal = Error::from(decode::<Failure>(payload)?);
+                state.stopping |= refusal.code() == Code::SHUTTING_DOWN;
                 if id == 0 || ENDS_CONNECTION.contains(&refusal.code()) {
                     return Err(refusal);
                 }
@@ -328,6 +330,11 @@ impl Connection {
 
     pub fn is_open(&self) -> bool {
         self.state.lock().failure.is_none()
+    }
+
+    /// Returns whether the broker has said that it is shutting down.
+    pub fn is_stopping(&self) -> bool {
+        self.state.lock().stopping
     }
 
     pub async fn ended(&self) -> Error {

@@ -86,6 +86,13 @@ impl Dialer {
         self.state.wait(|state| state.links[&key].outcome.clone()).await
     }
 
+    /// Ends the reconnect backoff of a node that is known to be up again.
+    pub fn end_backoff(&self, address: &Address) {
+        for (_, link) in self.state.lock().links.iter_mut().filter(|(key, _)| key.1 == *address) {
+            (link.retry_at, link.down) = (Instant::now(), false);
+        }
+    }
+
     /// Returns whether the last attempt to reconnect to a node failed.
     pub fn is_down(&self, role: Role, node: u32) -> bool {
         let Some(address) = self.answered(node) else { return false };

@@ -43,8 +43,10 @@ impl Call {
 pub struct State {
     /// The partitions that METADATA reports for every topic.
     pub partitions: Vec<MetadataPartition>,
-    /// The nodes that refuse connections.
+    /// The nodes that refuse connections, and reject requests with SHUTTING_DOWN.
     pub down: Vec<u32>,
+    /// The nodes that never respond.
+    pub silent: Vec<u32>,
     calls: Vec<Call>,
     sessions: Vec<(u32, Task)>,
 }
@@ -112,6 +114,8 @@ impl Fake {
 
     fn receive(&self, call: Call) {
         match call.command {
+            _ if self.0.lock().silent.contains(&call.node) => {}
+            _ if self.0.lock().down.contains(&call.node) => call.reject(Code::SHUTTING_DOWN),
             HelloRequest::COMMAND => call.respond(&hello(call.node)),
             MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
             PingRequest::COMMAND => call.respond(&PingResponse::default()),

@@ -10,6 +10,9 @@ mod failover;
 pub mod fake;
 #[cfg(feature = "security")]
 mod login;
+mod redirect;
+#[cfg(test)]
+mod tests;
 #[cfg(feature = "security")]
 mod tls;
 
@@ -17,5 +20,6 @@ pub use address::parse_brokers;
 pub use cluster::{Cluster, Place, Topic};
 pub use connection::{Answer, Connection};
 pub use dialer::Role;
+pub use redirect::{TriedLeader, follow_redirects};
 #[cfg(feature = "security")]
 pub use {login::Login, tls::Tls};

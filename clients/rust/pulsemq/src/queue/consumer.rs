@@ -141,7 +141,13 @@ impl Shared {
         loop {
             tokio::select! {
                 _ = ticks.tick() => self.leases.update(|leases| leases.tick(&self.options)),
-                () = self.room.notified() => self.leases.lock().grant(&self.options),
+                () = self.room.notified() => {
+                    let mut leases = self.leases.lock();
+                    leases.grant(&self.options);
+                    if leases.closed {
+                        leases.notify(); // `drain` is waiting for the running jobs
+                    }
+                }
             }
         }
     }
@@ -155,9 +161,16 @@ impl Shared {
         self.lose_all(None);
         let worked = |leases: &Leases| leases.partitions.values().all(|p| p.held.is_empty());
         _ = timeout_at(work_ends, self.leases.until(worked)).await;
-        let told =
-            |leases: &Leases| leases.partitions.values().all(|p| !p.settler.state.lock().busy);
-        _ = timeout(time_to_close(deadline), self.leases.until(told)).await;
+        let busy_settler = || {
+            let leases = self.leases.lock();
+            leases.partitions.values().map(|p| &p.settler).find(|s| s.state.lock().busy).cloned()
+        };
+        let told = async {
+            while let Some(settler) = busy_settler() {
+                settler.idle().await;
+            }
+        };
+        _ = timeout(time_to_close(deadline), told).await;
         let partitions = std::mem::take(&mut self.leases.lock().partitions);
         let mut closings = Vec::new();
         for s in &subscriptions {
@@ -181,6 +194,7 @@ impl Owner for Arc<Shared> {
             return;
         }
         leases.stop(|p| given.get(&p.settler.place) != Some(&p.owner_epoch));
+        self.room.notify_one();
         for kept in leases.partitions.values().filter(|p| p.task.is_some()) {
             given.remove(&kept.settler.place);
         }

@@ -107,6 +107,9 @@ impl Leasing {
         if let Some(route) = state.routes.get_mut(&(push.topic_id, push.partition)) {
             leases.receive(route.partition, &route.settler, &push);
             leases.notify();
+            if leases.ready.is_empty() {
+                queue.room.notify_one(); // jobs of a revoked partition have used up credit
+            }
             if let Some(refusal) = push.error
                 && let Some(end) = route.end.take()
             {
