@@ -289,7 +289,7 @@ impl Cluster {
         self.moved.notify_waiters();
     }
 
-    pub(super) fn nodes(&self) -> Vec<u32> {
+    pub fn nodes(&self) -> Vec<u32> {
         self.state.lock().brokers.keys().copied().collect()
     }
 

@@ -176,7 +176,7 @@ async fn a_group_follows_redirects_when_it_commits_fetches_and_leaves() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closing_worker_acks_at_the_new_leader_and_leaves_at_once() {
+async fn a_closing_worker_extends_and_acks_at_the_new_leader_and_leaves_at_once() {
     let (fake, cluster) = Fake::start(1).await;
     let worker = QueueConsumer::new(&cluster, "g", &["t"], Default::default()).unwrap();
     assign_partition(&fake).await;
@@ -196,11 +196,16 @@ async fn a_closing_worker_acks_at_the_new_leader_and_leaves_at_once() {
     let job = worker.recv().await.unwrap().unwrap();
     drop(worker);
     assert_eq!(accept_lease().await.request::<LeaseRequest>().remove.len(), 1);
+    sleep(250 * MS).await;
+    redirect(&at_once::<SettleRequest>(&fake, 1).await, 2, 2);
+    let extension = at_once::<SettleRequest>(&fake, 2).await;
+    assert_eq!(extension.request::<SettleRequest>().ranges[0].outcome, Settlement::EXTEND);
+    let done = SettleResponse { ranges: vec![Default::default()], ..Default::default() };
+    extension.respond(&done);
     sleep(MS).await;
     let acked = job.ack();
-    redirect(&at_once::<SettleRequest>(&fake, 1).await, 2, 2);
-    let done = SettleResponse { ranges: vec![Default::default()], ..Default::default() };
-    at_once::<SettleRequest>(&fake, 2).await.respond(&done);
+    redirect(&at_once::<SettleRequest>(&fake, 2).await, 3, 3);
+    at_once::<SettleRequest>(&fake, 3).await.respond(&done);
     acked.await.unwrap();
     assert!(accept_lease().await.request::<LeaseRequest>().close);
     at_once::<LeaveGroupRequest>(&fake, 1).await;

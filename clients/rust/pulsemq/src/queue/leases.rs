@@ -19,6 +19,10 @@ pub const TICK: Duration = Duration::from_millis(25);
 const AHEAD_MAX: usize = 8192;
 const AHEAD_BYTES_MAX: usize = 32 << 20;
 
+/// Without a subscription, only a rejected extension shows that a leader has moved. The new leader
+/// waits one second for it before it redelivers the job.
+const EXTEND_UNSUBSCRIBED: Duration = Duration::from_millis(200);
+
 /// So many come one by one first: one that kills the process then takes few others along.
 const FIRST_ALONE: u64 = 32;
 
@@ -207,6 +211,7 @@ impl Leases {
         self.partitions.retain(|_, p| p.task.is_some() || p.busy());
         for p in self.partitions.values_mut() {
             p.give_back(&mut self.ready, due);
+            let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
             p.held.retain(|id, lease| {
                 if lease.found_lost()
                     || lease.begun.is_some_and(|at| now - at > options.handle_timeout)
@@ -214,7 +219,8 @@ impl Leases {
                     self.ready.remove(id);
                     return false;
                 }
-                if due(lease) && lease.extension.is_none() && (p.attached || p.task.is_none()) {
+                let extend = due(lease) || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
+                if extend && lease.extension.is_none() && (p.attached || p.task.is_none()) {
                     lease.extend(&p.settler);
                 }
                 true
