@@ -35,9 +35,12 @@ struct State {
     closed: bool,
 }
 
+#[derive(Default)]
 pub struct Dialer {
     pub options: ConnectOptions,
     state: Watched<State>,
+    #[cfg(test)]
+    pub fake: std::sync::OnceLock<super::fake::Fake>,
 }
 
 fn closed() -> Error {
@@ -46,7 +49,7 @@ fn closed() -> Error {
 
 impl Dialer {
     pub fn new(options: ConnectOptions) -> Arc<Self> {
-        Arc::new(Self { options, state: Watched::default() })
+        Arc::new(Self { options, ..Self::default() })
     }
 
     pub fn connections(&self, role: Option<Role>) -> Vec<Arc<Connection>> {
@@ -81,6 +84,13 @@ impl Dialer {
             }
         }
         self.state.wait(|state| state.links[&key].outcome.clone()).await
+    }
+
+    /// Ends the reconnect backoff of a node that is known to be up again.
+    pub fn end_backoff(&self, address: &Address) {
+        for (_, link) in self.state.lock().links.iter_mut().filter(|(key, _)| key.1 == *address) {
+            (link.retry_at, link.down) = (Instant::now(), false);
+        }
     }
 
     /// Returns whether the last attempt to reconnect to a node failed.
@@ -120,6 +130,11 @@ impl Dialer {
     }
 
     async fn open(&self, address: &Address) -> Result<Arc<Connection>> {
+        #[cfg(test)]
+        if let Some(fake) = self.fake.get() {
+            let stream = fake.dial(address.1.into()).map_err(|e| dial_errors::at(address, e))?;
+            return Ok(Connection::start(stream, &self.options));
+        }
         let unresolved = |_| dial_errors::at(address, io::ErrorKind::NotFound.into());
         let resolved: Vec<_> = lookup_host(address).await.map_err(unresolved)?.collect();
         let socket =

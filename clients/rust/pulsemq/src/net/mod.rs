@@ -6,8 +6,13 @@ mod connection;
 mod dial_errors;
 mod dialer;
 mod failover;
+#[cfg(test)]
+pub mod fake;
 #[cfg(feature = "security")]
 mod login;
+mod redirect;
+#[cfg(test)]
+mod tests;
 #[cfg(feature = "security")]
 mod tls;
 
@@ -15,5 +20,6 @@ pub use address::parse_brokers;
 pub use cluster::{Cluster, Place, Topic};
 pub use connection::{Answer, Connection};
 pub use dialer::Role;
+pub use redirect::{TriedLeader, follow_redirects};
 #[cfg(feature = "security")]
 pub use {login::Login, tls::Tls};
