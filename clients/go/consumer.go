@@ -386,6 +386,7 @@ func (k *Consumer) Buffered() int64 {
 func (k *Consumer) learned(t *cluster.Topic) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	wakeBackoffs(&k.subscriber, k.parts, t)
 	if k.closed || k.follow[t.Name] != t.ID {
 		return
 	}

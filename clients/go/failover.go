@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -40,6 +41,37 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 		wait = max(wait, time.Duration(rejection.WaitMs)*time.Millisecond)
 	}
 	return wait
+}
+
+// cachedLeader returns what the cache knows about a partition. Its Leader is 0 if that is nothing.
+func (c *Client) cachedLeader(key partKey) cluster.Partition {
+	if t := c.cluster.Cached(key.topic); t != nil && int(key.number) < len(t.Partitions) {
+		return t.Partitions[key.number]
+	}
+	return cluster.Partition{}
+}
+
+// hasNewerLeader reports whether a partition has a leader in a later epoch than the one that was tried.
+// That ends a backoff, whichever request has brought the news.
+func (c *Client) hasNewerLeader(key partKey, tried int32) bool {
+	p := c.cachedLeader(key)
+	return p.Leader != 0 && p.LeaderEpoch > tried
+}
+
+// followHint caches the leader that a partition's error names, if any.
+func (c *Client) followHint(key partKey, err error) {
+	if rejection, ok := errors.AsType[*proto.Error](err); ok && rejection.Leader != nil {
+		if t := c.cluster.Cached(key.topic); t != nil {
+			c.cluster.LearnLeader(key.topic, t.ID, key.number, rejection.Leader)
+		}
+	}
+}
+
+// movedFrom applies the hint in a node's error, and reports whether another node now leads the partition.
+func (c *Client) movedFrom(node uint32, key partKey, err error) bool {
+	c.followHint(key, err)
+	leader := c.cachedLeader(key).Leader
+	return errors.Is(err, ErrNotLeader) && leader != 0 && leader != node
 }
 
 // failover decides whether to retry a call to partition leaders. Use it only for idempotent calls.

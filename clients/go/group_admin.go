@@ -102,6 +102,9 @@ func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client,
 			return nil, err
 		}
 		response, err := conn.Call[R, P](ctx, live, request)
+		if t := c.cluster.Cached(groupsTopic); err != nil && t != nil && len(t.Partitions) > 0 {
+			c.followHint(partKey{groupsTopic, proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))}, err)
+		}
 		return response, c.respondedBy(live.Hello.NodeID, err)
 	}, groupsTopic)
 }
@@ -440,6 +443,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 					fail(k, ErrInternal.Errorf("the broker returned %d results for %d commits",
 						len(response.Items), len(list)))
 				default:
+					c.followHint(k.key, response.Items[i].Error.Err())
 					done(k, response.Items[i].Committed,
 						c.respondedBy(leader, response.Items[i].Error.Err()))
 				}

@@ -206,14 +206,16 @@ type taking struct {
 // takeOver fences the partitions' previous owners and starts at the group's committed offsets. A
 // partition that cannot be taken yet stays in fresh and is retried until the next assignment.
 func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, newer func() bool) {
+	redirected := false
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
-		if failures > 0 {
+		if failures > 0 && !redirected {
 			select {
 			case <-time.After(groupRetry.After(failures)):
 			case <-ctx.Done():
 				return
 			}
 		}
+		redirected = false
 		var mu sync.Mutex
 		var list, got []taking
 		found := map[partKey]*proto.FetchOffsetsResult{}
@@ -234,6 +236,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 					rejection := err
 					if err == nil {
 						rejection = g.client.respondedBy(leader, response.Items[i].Error.Err())
+						redirected = g.client.movedFrom(leader, t.key, rejection) || redirected
 					}
 					switch owned, again := g.taken(t, rejection); {
 					case owned:

@@ -182,7 +182,7 @@ func (p *part) step(now time.Time) time.Time {
 		p.end >= 0 && (p.ended || p.next >= p.end) {
 		return time.Time{}
 	}
-	if now.Before(p.notBefore) {
+	if k.backsOff(p.base(), now) {
 		return p.notBefore
 	}
 	again := p.returnToFollower(now)

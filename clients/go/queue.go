@@ -43,6 +43,7 @@ type queue struct {
 	suspended bool // until the topic has been looked up again
 	failures  int
 	notBefore time.Time
+	epoch     int32 // the leader epoch at the last attempt with no batch in flight
 	lastErr   error // why the queue cannot send; nil if it can
 
 	identity *identity
@@ -93,6 +94,9 @@ func (q *queue) step(now time.Time) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.expire(now)
+	if now.Before(q.notBefore) && q.producer.client.hasNewerLeader(partKey{q.topic.name, q.partition}, q.epoch) {
+		q.notBefore = time.Time{}
+	}
 	for q.sendOne(now) {
 	}
 	return q.next(now)
@@ -258,6 +262,9 @@ func (q *queue) sendOne(now time.Time) bool {
 			q.topic.name, q.partition))
 		p.client.cluster.RefreshLater(q.topic.name)
 		return false
+	}
+	if len(q.inFlight) == 0 {
+		q.epoch = leader.LeaderEpoch
 	}
 	live := p.links.get(leader.Leader, q)
 	if live == nil || len(q.inFlight) > 0 && q.conn != live {

@@ -60,10 +60,11 @@ type QueueConsumer struct {
 	acked  []*QueueMessage
 	acking int // like acked, but the ack is still in flight
 	// Outcomes and extensions left over from closed connections.
-	adrift  map[proto.TopicPartition][]*QueueOutcome
-	some    chan struct{} // closed when there may be something for Poll
-	arrived chan struct{} // has an element when one Poll should look for a job
-	timeout time.Duration // the shortest lease seen; 0 none
+	adrift    map[proto.TopicPartition][]*QueueOutcome
+	following int           // calls to follow that are connecting
+	some      chan struct{} // closed when there may be something for Poll
+	arrived   chan struct{} // has an element when one Poll should look for a job
+	timeout   time.Duration // the shortest lease seen; 0 none
 	// Signaled when timeout gets shorter.
 	beats chan struct{}
 	// Topics for which the missing dead-letter topic has already been logged.
@@ -116,6 +117,11 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 		q.scheduler.end()
 		return nil, ErrClosed
 	}
+	context.AfterFunc(q.ctx, c.cluster.Watch(func(t *cluster.Topic) {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		wakeBackoffs(&q.subscriber, q.parts, t)
+	}))
 	q.goroutines.Go(q.belong)
 	q.goroutines.Go(q.extend)
 	if config.onError != nil {
@@ -423,7 +429,7 @@ func (p *queuePart) step(now time.Time) time.Time {
 	if q.parts[p.key()] != p || q.closed || p.subscription != nil || p.checking || p.stopped {
 		return time.Time{}
 	}
-	if !now.Before(p.notBefore) {
+	if !q.backsOff(p.base(), now) {
 		if live, leader := q.leader(p, now); live != nil {
 			q.leasingAt(leader.Leader, live).lease(p)
 		}
@@ -566,6 +572,11 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	for l := range q.all {
 		l.stop()
 	}
+	for tp := range q.adrift {
+		if q.client.cluster.Several() {
+			q.follow(tp)
+		}
+	}
 	q.signal()
 	q.mu.Unlock()
 	defer close(q.ended)
@@ -646,11 +657,11 @@ func waitFor(ctx context.Context, over <-chan struct{}) error {
 
 // awaitRemovals waits for the brokers to confirm that they have stopped leasing. Jobs that
 // are in transit arrive in the meantime and are released. Closing the subscription first would
-// count an attempt for each of them.
+// count an attempt for each of them. It also waits for connections to new leaders.
 func (q *QueueConsumer) awaitRemovals(ctx context.Context) {
 	for {
 		q.mu.Lock()
-		pending, changed := false, q.some
+		pending, changed := q.following > 0, q.some
 		for l := range q.all {
 			pending = pending || l.asking
 		}
@@ -670,6 +681,13 @@ func (q *QueueConsumer) awaitRemovals(ctx context.Context) {
 func (q *QueueConsumer) settled(ctx context.Context) error {
 	q.mu.Lock()
 	var last []*QueueOutcome
+	for _, list := range q.adrift {
+		for _, s := range list {
+			if q.following > 0 && !s.resumes {
+				last = append(last, s)
+			}
+		}
+	}
 	for l := range q.all {
 		for _, t := range l.settlers {
 			last = append(append(last, t.sent...), t.waiting...)

@@ -216,7 +216,7 @@ func (l *leasing) push(payload []byte) {
 		if p := l.parts[tp]; p != nil {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
-		if d.Error.Code == ErrNotLeader && !q.closed && !l.retired {
+		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
 			l.leaderChanged(tp, nil, d.Error)
 			return
 		}

@@ -34,6 +34,8 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 		t.setAdrift(sent, err)
 	}
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
+	case l.consumer.closed || p == nil && l.leaderMoved(tp, err):
+		l.consumer.follow(tp)
 	case p == nil || p.subscription == nil: // the next subscription resumes them
 	case p.subscription == &l.subscription:
 		l.unlease(p)
@@ -82,6 +84,7 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 			s.finish(err)
 			continue
 		case s.resumes && s.message.settled:
+			s.supersede()
 			continue // its outcome is among them
 		case i < len(sent) && !s.resumes:
 			s.again = err
@@ -89,6 +92,14 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 		s.message.adrift = true
 		t.leasing.consumer.setAdrift(t.partition, s)
 	}
+}
+
+// supersede drops an extension that is no longer needed. Close may be waiting for it.
+func (s *QueueOutcome) supersede() {
+	if !s.over && s.done != nil {
+		close(s.done)
+	}
+	s.over = true
 }
 
 func (q *QueueConsumer) setAdrift(tp proto.TopicPartition, s *QueueOutcome) {
@@ -106,6 +117,7 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 	for _, s := range list {
 		m := s.message
 		if m.adrift = false; s.resumes && m.settled || s.over {
+			s.supersede()
 			continue
 		}
 		if m.lease = l; s.resumes {
@@ -125,6 +137,8 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 	case err != nil:
 		m.settled = m.begun.IsZero() // the application never saw it
 		m.lose(err)
+	case m.begun.IsZero() && q.closed:
+		l.release(m)
 	case m.handedOff:
 		l.held[m] = struct{}{}
 	default:
@@ -148,9 +162,12 @@ func (q *QueueConsumer) forgetAdrift(now time.Time, all bool) {
 			case !all && now.Before(m.until):
 				left = append(left, s)
 			case s.resumes && !m.settled:
+				s.supersede()
 				m.settled = m.begun.IsZero()
 				m.lose(ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time"))
-			case !s.resumes:
+			case s.resumes:
+				s.supersede()
+			default:
 				s.finish(errors.Join(s.again,
 					ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time")))
 			}

@@ -101,6 +101,7 @@ func TestQueueLeaderChangesBeforeThePartitionIsAdded(t *testing.T) {
 // leader. The first broker's other partitions must get credit once it responds.
 func TestQueueLeaderChangesWhileAJobIsResumed(t *testing.T) {
 	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
+	q.client = connect(t, fake(t, 1))
 	var tp proto.TopicPartition
 	first, second := idleLeasing(q, tp), idleLeasing(q, tp)
 	m := &QueueMessage{consumer: q}

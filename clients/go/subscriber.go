@@ -57,6 +57,7 @@ type partitionBase struct {
 	stopped      bool
 	failures     int
 	notBefore    time.Time
+	tried        cluster.Partition // the leader of the last attempt
 }
 
 func (b *partitionBase) base() *partitionBase { return b }
@@ -95,6 +96,7 @@ func (r *subscriber) connected(t task, err error) {
 // the partition is rescheduled when one may be available.
 func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster.Partition) {
 	b := p.base()
+	b.tried = cluster.Partition{}
 	t := r.client.cluster.Cached(b.topic)
 	if t == nil || t.ID != b.id || int(b.number) >= len(t.Partitions) {
 		p.unknown(now)
@@ -106,7 +108,26 @@ func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster
 		r.retryLater(p, now, nil)
 		return nil, leader
 	}
+	b.tried = leader
 	return r.links.get(leader.Leader, p), leader
+}
+
+// backsOff reports whether a partition must wait before its next attempt. A newer leader ends the wait.
+func (r *subscriber) backsOff(b *partitionBase, now time.Time) bool {
+	if now.Before(b.notBefore) && b.tried.Leader != 0 && r.client.hasNewerLeader(b.key(), b.tried.LeaderEpoch) {
+		b.notBefore, b.tried = time.Time{}, cluster.Partition{}
+	}
+	return now.Before(b.notBefore)
+}
+
+// wakeBackoffs reschedules a topic's partitions that are backing off, because they may have a new leader.
+func wakeBackoffs[P readPartition](r *subscriber, parts map[partKey]P, t *cluster.Topic) {
+	now := time.Now()
+	for n := range t.Partitions {
+		if p, ok := parts[partKey{t.Name, uint32(n)}]; ok && now.Before(p.base().notBefore) {
+			r.scheduler.look(p)
+		}
+	}
 }
 
 // retryLater backs off a partition. The delay grows with each failure, and is at least the delay

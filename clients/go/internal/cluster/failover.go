@@ -120,6 +120,15 @@ func (c *Cluster) poll(suspect uint32) bool {
 	return true
 }
 
+// hurryLocked ends the reconnect backoff of a broker that has just become a leader, and so is up again.
+func (c *Cluster) hurryLocked(node uint32) {
+	for _, role := range []Role{RoleProduce, RoleConsume} {
+		if l := c.links[linkKey{role: role, node: node}]; l != nil {
+			go l.hurry() // a link takes its own lock before the cluster's
+		}
+	}
+}
+
 // Moved returns a channel that is closed at the next leader change of a known partition.
 func (c *Cluster) Moved() <-chan struct{} {
 	c.mu.Lock()

@@ -236,6 +236,10 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	if t == nil || t.ID != id || int(partition) >= len(t.Partitions) {
 		return false
 	}
+	if p := t.Partitions[partition]; hint != nil && hint.NodeID != 0 && hint.NodeID == p.Leader &&
+		hint.LeaderEpoch == p.LeaderEpoch {
+		return false // another request has brought the same hint, which is no reason to suspect that leader
+	}
 	if hint == nil || hint.NodeID == 0 || t.Partitions[partition].LeaderEpoch >= hint.LeaderEpoch {
 		c.suspectLocked(t.Partitions[partition].Leader)
 		return false
@@ -250,6 +254,7 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 		return false
 	}
 	c.topics[topic] = t.withLeader(partition, hint.NodeID, hint.LeaderEpoch)
+	c.hurryLocked(hint.NodeID)
 	return true
 }
 

@@ -108,6 +108,9 @@ func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error
 		}
 		rejection = e
 		if h.RequestID == 0 {
+			if others := c.options.Failover; others != nil && e.Code == proto.CodeShuttingDown {
+				others.Suspect(c.Hello.NodeID) // the next request then finds the new leaders in the cache
+			}
 			return c.dismissed(e)
 		}
 	}
