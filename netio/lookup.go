@@ -2,12 +2,13 @@ package netio
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Partition finds a partition that this node leads.
+// Partition finds a partition that this node may lead (see CheckMayLead).
 func (r *Reactor) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
 	topic := r.view.TopicByID(core.TopicID(id))
@@ -23,10 +24,19 @@ func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *c
 		return nil, nil, r.UnlessStale(invalidPartition(topic, number))
 	}
 	p := &topic.Partitions[number]
-	if e := r.CheckLeader(p); e != nil {
+	if e := r.CheckMayLead(p); e != nil {
 		return nil, nil, e
 	}
 	return topic, p, nil
+}
+
+// CheckMayLead is like CheckLeader, but leaves the decision to the shard if this node has a replica. The
+// shard learns of a new leader first, and holds requests while it takes over.
+func (r *Reactor) CheckMayLead(p *core.TopicPartition) *proto.Error {
+	if p.Leader == r.settings.NodeID || slices.Contains(p.Voters, r.settings.NodeID) {
+		return nil
+	}
+	return r.CheckLeader(p)
 }
 
 // CheckLeader returns an error if this node does not lead the partition.

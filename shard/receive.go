@@ -13,6 +13,14 @@ func (m *Machine) Receive(r *mail.Request) {
 	if r.Received != 0 {
 		m.counts.Ring.record(m.Now - r.Received)
 	}
+	if s := m.replicas; (m.Now < s.held.until || len(s.held.requests) > 0) && s.holdStream(r) {
+		return
+	}
+	m.route(r)
+}
+
+// route passes a request to the code that handles its kind.
+func (m *Machine) route(r *mail.Request) {
 	switch r.Kind {
 	case mail.RequestProduce:
 		m.counts.Produces++

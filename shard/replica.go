@@ -29,10 +29,10 @@ type localReplica struct {
 	resigned         bool // resigned from the current leader assignment
 	epochEstablished bool // a majority has the first entry of the leader assignment's epoch
 
-	transferee         core.NodeID // the target of a leadership transfer, or 0
-	transfereeCaughtUp bool        // the transferee has all entries, or a forced transfer has timed out
-	transferForced     bool        // see controller.Report.Forced
-	transferDeadline   int64       // monotonic
+	transfer      leaderTransfer
+	drainedEpoch  core.Term // the last epoch in which it drained for a replica move
+	proposedEpoch core.Term // the last epoch for which the controller has proposed it as the leader
+	takeoverUntil int64     // monotonic; see takeoverWait
 
 	parked     core.Queue[parkedRequest] // requests that wait for the replica to serve
 	confirming core.Queue[parkedRequest] // requests that wait for a quorum to confirm the leader
@@ -154,16 +154,18 @@ func (r *localReplica) notLeader() *proto.Error {
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {
 		leader, epoch = r.log.State().Promise.Leader, r.log.State().Promise.Epoch
 	}
-	brokers := m.Ports.Members.Load().Brokers()
-	for _, b := range brokers {
-		if b.ID == leader && leader != m.Options.Rules.Node {
-			err := proto.CodeNotLeader.Errorf("node %d is the leader of partition %d of topic %s",
-				leader,
-				p.Number, p.TopicLabel())
-			err.Leader = &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
-				Address: core.HintAddress(brokers, leader)}
-			return err
-		}
+	hint := m.LeaderHint(leader, core.LeaderEpoch(epoch))
+	if hint != nil && leader != m.Options.Rules.Node {
+		err := proto.CodeNotLeader.Errorf("node %d is the leader of partition %d of topic %s",
+			leader, p.Number, p.TopicLabel())
+		err.Leader = hint
+		return err
+	}
+	if r.serving != nil && r.log.State().IsOpening() { // this node leads the next epoch too
+		err := proto.CodeNotLeader.Errorf("partition %d of topic %s is starting a new leader epoch; try again",
+			p.Number, p.TopicLabel())
+		err.Leader = hint
+		return err
 	}
 	return proto.CodeNotLeader.Errorf("partition %d of topic %s has no leader: a majority of its %d replicas must be up; try again",
 		p.Number, p.TopicLabel(), r.assignment.Voters.Count())

@@ -51,14 +51,14 @@ func (r *localReplica) paused() bool {
 		return false
 	}
 	state := r.log.State()
-	return r.transferee != 0 || r.confirmRound != 0 ||
-		r.serving == nil && (state.IsOpening() || state.IsLeader())
+	return r.transfer.stage >= transferDraining || r.confirmRound != 0 ||
+		r.serving == nil && (state.IsOpening() || state.IsLeader() || r.awaitsAssignment())
 }
 
 // receive handles a request for the partition. After an error, the caller still owns the request.
 func (r *localReplica) receive(q *mail.Request) *proto.Error {
-	// Never hold a request that starts a stream. The client's later credit grants and its
-	// disconnect would overtake it.
+	// Never park a request that starts a stream, because the client's disconnect would overtake it.
+	// Such a request has already waited in holdStream.
 	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 		q.Kind == mail.RequestLease
 	if q.Kind == mail.RequestTrim {
@@ -88,6 +88,7 @@ func (s *replicas) reconfirmLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.assignment.Voters.Count() > 1 {
 			r.confirmRound = s.replicator.ConfirmLeadership(r.log.Slot)
+			r.expectToServe()
 		}
 	}
 }

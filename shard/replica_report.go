@@ -2,7 +2,6 @@ package shard
 
 import (
 	"slices"
-	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/core"
@@ -13,24 +12,14 @@ import (
 // repeated on every tick until the metadata shows its outcome, so it survives a lost message or a
 // controller change.
 
-// transferTimeout is how long a leader pauses new requests while waiting for the transferee to be
-// assigned.
-const transferTimeout = int64(700 * time.Millisecond)
-
 // tick runs the replica's timeouts and reports whether it is still waiting for anything.
 func (r *localReplica) tick() bool {
 	if r.removed {
 		return false
 	}
-	if r.transferee != 0 && r.machine().Now >= r.transferDeadline {
-		if r.transferForced && !r.transfereeCaughtUp && r.canTransferTo(r.transferee) {
-			r.transfereeCaughtUp, r.transferDeadline = true, r.machine().Now+transferTimeout
-		} else {
-			r.transferee, r.transfereeCaughtUp = 0, false
-			r.advance()
-		}
-	}
-	if r.serving == nil && r.log != nil && r.lostState() {
+	r.expireTransfer()
+	r.drainForNewVoters()
+	if r.serving == nil && r.log != nil && (r.lostState() || r.parked.Len() > 0 && !r.paused()) {
 		r.advance()
 	}
 	if r.followerReads != nil && !r.caughtUp() && !r.isReadOnlyLeader() {
@@ -41,21 +30,23 @@ func (r *localReplica) tick() bool {
 	r.report()
 	a := &r.assignment
 	return r.watchOwnScrub() || r.followersScrubbing() ||
-		r.parked.Len()+r.confirming.Len() > 0 || r.transferee != 0 || r.followerReads != nil ||
+		r.parked.Len()+r.confirming.Len() > 0 || r.transfer.stage != transferNone || r.followerReads != nil ||
 		r.isAssignedLeader() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
 }
 
 // report notifies the controller if the replica needs it to act.
 func (r *localReplica) report() {
 	a := &r.assignment
-	report := controller.Report{Partition: r.applied.ID, Epoch: core.LeaderEpoch(a.Epoch), Node: r.transferee}
+	report := controller.Report{Partition: r.applied.ID, Epoch: core.LeaderEpoch(a.Epoch)}
 	switch {
 	case r.resigned:
 		report.Kind = controller.ReportResigned
-	case r.transfereeCaughtUp:
-		report.Kind = controller.ReportTransferReady
+	case r.transfer.stage == transferReady && r.transfer.to != a.Leader:
+		report.Kind, report.Node = controller.ReportTransferReady, r.transfer.to
 	case r.epochEstablished && !a.Active:
 		report.Kind = controller.ReportActive
+	case r.transfer.to == a.Leader && r.transfer.waitsForAcks():
+		return
 	case r.targetsInSync():
 		report.Kind = controller.ReportCaughtUp
 	default:
@@ -81,23 +72,6 @@ func (r *localReplica) position() controller.Report {
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term(), r.epochMin)),
 		Term:  last.Term, Index: last.Index, LeadsOrOpens: r.log.LeadsOrOpens(),
 		Suspect: state.Suspect || r.corrupt()}
-}
-
-// canTransferTo reports whether a node could take over leadership without a pause.
-func (r *localReplica) canTransferTo(node core.NodeID) bool {
-	return r.log != nil && r.log.State().IsLeader() && node != r.assignment.Leader &&
-		r.assignment.Voters.Has(node) && r.log.InSync(node) && !r.log.IsCopying(node)
-}
-
-// transferLeadership pauses new requests until another voter has all entries and is assigned
-// leader.
-func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID, forced bool) {
-	if r.transferee != 0 || core.Term(epoch) != r.assignment.Epoch || !r.canTransferTo(to) {
-		return
-	}
-	r.transferee, r.transferForced, r.transferDeadline = to, forced, r.machine().Now+transferTimeout
-	r.replicas.transferring = append(r.replicas.transferring, r)
-	r.watch()
 }
 
 // queueReport queues a report for the controller.
@@ -128,6 +102,8 @@ func (s *replicas) handleCommands(message *mail.Message) {
 				s.machine.Ports.Log.Warn("cannot transfer leadership to a replica until it is repaired",
 					"topic", r.applied.Topic.Name, "partition", int(r.applied.Number), "node", int(n.Node))
 			}
+		case n.Kind == controller.ReportProposed && r != nil:
+			r.expectToLead(core.Term(n.Epoch))
 		case n.Kind != controller.ReportPositionRequest:
 		case r == nil || r.log == nil || r.applied.replayErr != nil:
 			s.queueReport(controller.Report{Kind: controller.ReportAbsent, Partition: n.Partition})
@@ -145,20 +121,4 @@ func (m *Machine) parseReports(message *mail.Message) []controller.Report {
 			"error", err)
 	}
 	return reports
-}
-
-// TransferLeaderships asks for this shard's leaderships to move to other nodes before shutdown. It
-// returns true once no leadership remains that another node could take over.
-func (m *Machine) TransferLeaderships() bool {
-	s := m.replicas
-	if !m.clustered() {
-		return true
-	}
-	if !s.shuttingDown {
-		s.shuttingDown = true
-		s.queueReport(controller.Report{Kind: controller.ReportIneligible})
-	}
-	return !slices.ContainsFunc(s.bySlot, func(r *localReplica) bool {
-		return r != nil && slices.ContainsFunc(r.assignment.Voters[:], r.canTransferTo)
-	})
 }

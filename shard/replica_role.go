@@ -11,6 +11,9 @@ import (
 func (r *localReplica) assignLeader(a replica.LeaderAssignment) {
 	if a.Epoch != r.assignment.Epoch {
 		r.resigned, r.epochEstablished = false, false
+		if a.Leader == r.machine().Options.Rules.Node {
+			r.expectToServe()
+		}
 	}
 	if r.isAssignedLeader() && a.Leader != r.assignment.Leader {
 		r.replicas.deposedAt = r.machine().metadataEpoch
@@ -50,11 +53,8 @@ func (r *localReplica) advance() {
 	case r.log.MayServe():
 		r.serve()
 	}
-	if r.transferee != 0 && !r.transfereeCaughtUp && r.log.HasWholeLog(r.transferee) {
-		r.transfereeCaughtUp = true
-		r.report()
-	}
 	if !r.paused() {
+		r.replicas.held.changed = true
 		r.release(&r.parked, func(*parkedRequest) bool { return true })
 	}
 }
@@ -73,7 +73,7 @@ func (r *localReplica) serve() {
 func (r *localReplica) stepDown() {
 	r.log.Resign()
 	r.endScrubs(func(*followerScrub) bool { return true })
-	r.transferee, r.transfereeCaughtUp, r.confirmRound = 0, false, 0
+	r.transfer, r.confirmRound = leaderTransfer{}, 0
 	if p := r.serving; p != nil {
 		// Don't fail the unacknowledged batches with NOT_LEADER, which tells the client that
 		// nothing was stored. Other replicas may still commit them.
@@ -87,7 +87,7 @@ func (r *localReplica) stepDown() {
 // remove deletes the replica with its files.
 func (r *localReplica) remove() {
 	s := r.replicas
-	r.removed = true
+	r.removed, r.transfer = true, leaderTransfer{}
 	r.stopFollowerReads()
 	r.endScrubs(func(*followerScrub) bool { return true })
 	s.forget(r.applied.ID)

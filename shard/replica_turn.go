@@ -80,10 +80,9 @@ func (s *replicas) flush() {
 	}
 	s.replicator.Flush()
 	s.advanceQueued()
-	s.transferring = slices.DeleteFunc(s.transferring, func(r *localReplica) bool {
-		r.advance()
-		return r.transferee == 0 || r.transfereeCaughtUp
-	})
+	if s.held.changed {
+		s.resumeStreams()
+	}
 	s.sendReport()
 	s.reportWrites()
 }
@@ -133,6 +132,7 @@ func (s *replicas) tickWatched() {
 		r.watched = r.tick()
 		return !r.watched
 	})
+	s.resumeStreams()
 }
 
 // LeadershipChanged is called when a replica has opened its epoch or stopped leading.

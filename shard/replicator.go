@@ -26,6 +26,7 @@ type replicas struct {
 	dropping     int                       // removed replicas whose files still exist
 	parked       int                       // parked requests, across all replicas
 	reports      []byte                    // this turn's reports to the controller
+	held         heldStreams
 	refills      refills
 	usage        usageReporter
 	timer        port.Timer

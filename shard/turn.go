@@ -108,4 +108,7 @@ func (m *Machine) advance() {
 			p.advance()
 		}
 	}
+	if len(m.replicas.transferring) > 0 {
+		m.replicas.advanceTransfers()
+	}
 }

@@ -77,6 +77,8 @@ type Actions struct {
 	// successor to catch up, and reports ReportTransferReady. A leader that is shutting down does the
 	// same without a request.
 	Transfers []Transfer
+	// Successors lists the leaders that Commands assign in transfers and replica moves.
+	Successors []cluster.LeaderChange
 	// Lost lists the nodes whose downtime has just reached RebuildAfter.
 	Lost []core.NodeID
 	// These count the leaders that Commands replace without a transfer, by reason.
@@ -171,8 +173,10 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	if c.elect(now, m, leaderChange, &o); len(leaderChange.items) > 0 {
 		c.balanceDue = now + int64(healthyAfter)
 	}
+	elected := len(leaderChange.items)
 	c.assignTransferees(now, m, leaderChange)
 	c.promoteLearners(now, m, leaderChange)
+	o.Successors = append(o.Successors, leaderChange.items[elected:]...)
 	c.startWantedTransfers(now, m, &o)
 	c.evacuate(now, m, &o)
 	quiet := len(leaderChange.items) == 0

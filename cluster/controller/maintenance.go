@@ -65,7 +65,7 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChang
 		next.Voters = a.Target
 		leader := a.Leader
 		if !slices.Contains(a.Target, leader) {
-			leader = c.pickTransferee(now, m, &next)
+			leader = cmp.Or(c.leastLoaded(now, m, &next, a.Voters), c.pickTransferee(now, m, &next)) // a learner may lag
 		}
 		if leader != 0 && c.canLead(leader, &next, now) {
 			leaderChange.add(cluster.LeaderChange{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
@@ -88,18 +88,25 @@ func isCurrentEpoch(a *cluster.LeaderAssignment, epoch core.LeaderEpoch) bool {
 // none. A node that avoids leadership is the last resort.
 func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 	a *cluster.LeaderAssignment) (transferee core.NodeID) {
-	least := 0
-	for _, id := range a.Voters {
-		if n := m.Node(id); c.mayTakeOver(now, n, a) && (transferee == 0 || n.Leaders < least) {
-			transferee, least = id, n.Leaders
-		}
-	}
+	transferee = c.leastLoaded(now, m, a, a.Voters)
 	for _, id := range a.Voters {
 		if transferee == 0 && id != a.Leader && !m.Node(id).Draining && c.fit(id, now) && c.canLead(id, a, now) {
 			transferee = id
 		}
 	}
 	return transferee
+}
+
+// leastLoaded returns the eligible voter among the given nodes that leads the fewest partitions, or 0.
+func (c *Controller) leastLoaded(now int64, m *cluster.Metadata, a *cluster.LeaderAssignment,
+	among []core.NodeID) (found core.NodeID) {
+	least := 0
+	for _, id := range a.Voters {
+		if n := m.Node(id); slices.Contains(among, id) && c.mayTakeOver(now, n, a) && (found == 0 || n.Leaders < least) {
+			found, least = id, n.Leaders
+		}
+	}
+	return found
 }
 
 // nextTransferee returns the eligible voter after the one that was tried last, or 0 if there is none. A

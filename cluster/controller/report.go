@@ -43,6 +43,9 @@ const (
 	ReportPositionRequest ReportKind = 64 + iota
 	// ReportTransfer asks the leader of Epoch to transfer leadership to Node.
 	ReportTransfer
+	// ReportProposed tells a node that it is about to be assigned to Epoch, so that it holds the requests
+	// of redirected clients. It grants nothing, and is sent from core.LevelRecovery on.
+	ReportProposed
 )
 
 // Report is an item about one partition, sent between the controller and a shard. A message is a list

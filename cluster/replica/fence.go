@@ -80,7 +80,9 @@ func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 	r.wake(s)
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&responseFenced != 0:
-		r.resign(s, p) // another leader has replaced this node
+		if p.replaced = true; !p.awaitsSuccessor {
+			r.resign(s, p) // another leader has replaced this node
+		}
 	case a.flags&responseRetry != 0:
 		r.becomeProbe(f)
 		r.retries = append(r.retries, followerID{s, uint32(at), f.stream})
@@ -110,6 +112,16 @@ func (r *Replicator) resign(s Slot, p *partition) {
 	r.resetEpoch(s, p)
 	r.markDirty(s, p)
 	r.ports.Owner.Resigned(s, p.Promise.Epoch)
+}
+
+// AwaitSuccessor sets whether a leader that has handed over postpones its resignation when a follower
+// rejects it. A rejection doesn't name the new leader, so clients could not be redirected. The new leader's
+// request for a promise or the metadata does, and ends the epoch. To the protocol, this is a late rejection.
+func (l *Replicated) AwaitSuccessor(wait bool) {
+	p := l.partition()
+	if p.awaitsSuccessor = wait; !wait && p.replaced {
+		l.replicator.resign(l.Slot, p)
+	}
 }
 
 // openEpoch opens an epoch once enough replicas have promised. If one has a newer log, its entries

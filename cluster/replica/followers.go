@@ -101,12 +101,17 @@ func (l *Replicated) KeepsUp() bool {
 		(p.lagsSince == 0 || r.now-p.lagsSince <= lagMax)
 }
 
-// HasWholeLog reports whether the whole log is committed and on a node, so that it can lead at
-// once.
-func (l *Replicated) HasWholeLog(node core.NodeID) bool {
+// CommittedOn returns the last committed index that a node is known to have. For this leader, that is the
+// commit index.
+func (l *Replicated) CommittedOn(node core.NodeID) core.Index {
 	p := l.partition()
-	at := p.followerIndex(node)
-	return at >= 0 && min(p.commit, p.followers[at].acked) >= l.log.LastIndex()
+	if node == p.Node {
+		return p.commit
+	}
+	if at := p.followerIndex(node); at >= 0 {
+		return min(p.commit, p.followers[at].acked)
+	}
+	return 0
 }
 
 // Follower is a leader's view of another replica. Lag counts only committed records.

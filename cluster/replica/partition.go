@@ -55,6 +55,9 @@ type partition struct {
 	awaitedIndex  core.Index
 	stalledChecks uint8
 
+	// awaitsSuccessor is set by AwaitSuccessor, and replaced once that has postponed a resignation.
+	awaitsSuccessor, replaced bool
+
 	// Leader state.
 	closed       Position // the last entry that may be sent; later ones are still being batched
 	openedAt     int64    // monotonic

@@ -198,6 +198,7 @@ func (r *Replicator) resetEpoch(s Slot, p *partition) {
 		p.followers[i].copy = nil // the array is reused, and must not keep a snapshot alive
 	}
 	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
+	p.awaitsSuccessor, p.replaced = false, false
 	p.opened, p.activeReported, p.fetchingTail = false, false, false
 	p.rejected, p.confirmAgain, p.leader.responseDue = false, false, false
 	if p.confirmState == confirmSent {

@@ -85,7 +85,9 @@ func (f *fetch) route(p *fetchPart, rack []byte) {
 			p.preferred = f.session.followerIn(rack, p.partition)
 		}
 	case len(rack) == 0 || !r.inRack(own, rack) || epoch >= 0 && epoch != p.partition.LeaderEpoch:
-		f.fail(p, r.CheckLeader(p.partition))
+		if e := r.CheckMayLead(p.partition); e != nil {
+			f.fail(p, e)
+		}
 	default:
 		if p.follower = true; !slices.Contains(p.partition.Voters, own) { // its replica has moved away
 			f.fail(p, r.CheckLeader(p.partition))

@@ -192,7 +192,7 @@ func (s *session) partition(topic authorizedTopic, number int32) (*core.TopicPar
 	return s.ledPartition(topic, number)
 }
 
-// ledPartition finds a partition that this node leads.
+// ledPartition finds a partition that this node may lead.
 func (s *session) ledPartition(topic authorizedTopic, number int32) (*core.TopicPartition, *proto.Error) {
 	switch {
 	case topic.err != nil:
@@ -201,5 +201,5 @@ func (s *session) ledPartition(topic authorizedTopic, number int32) (*core.Topic
 		return nil, errUnknownPartition
 	}
 	p := &topic.Partitions[number]
-	return p, s.reactor.CheckLeader(p)
+	return p, s.reactor.CheckMayLead(p)
 }

@@ -77,7 +77,7 @@ func groupOf(m proto.Message) (name string, creates bool) {
 
 func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPartition) {
 	r := s.reactor
-	if e := r.CheckLeader(partition); e != nil {
+	if e := r.CheckMayLead(partition); e != nil {
 		s.reject(id, e)
 		return
 	}

@@ -34,6 +34,8 @@ type Node struct {
 	// Unavailable holds one error for each partition that could not be opened.
 	Unavailable []error
 
+	departure departure
+
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
 	dataDir  *datadir.Dir

@@ -245,6 +245,11 @@ func (rn *raftNode) execute(commands controller.Actions) {
 		add(a.Leader, controller.Report{Kind: controller.ReportTransfer, Partition: y.Partition,
 			Epoch: y.Epoch.Epoch, Node: y.To, Forced: rn.isDemoted(a.Leader)})
 	}
+	if rn.service.state.FeatureLevel() >= core.LevelRecovery {
+		for _, next := range commands.Successors {
+			add(next.Leader, controller.Report{Kind: controller.ReportProposed, Partition: next.Partition, Epoch: next.Epoch})
+		}
+	}
 	for i := range messages {
 		rn.shard.SendMessage(&messages[i])
 	}

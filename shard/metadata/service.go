@@ -132,6 +132,13 @@ func (s *Service) Stop() {
 	s.ids.failWaiting(s.shard, port.ErrShuttingDown)
 }
 
+// TransferController asks another node to become the controller, if this node has that role.
+func (s *Service) TransferController() {
+	if s.controllerTerm() != 0 {
+		s.decider.handOver()
+	}
+}
+
 // controllerTerm returns the term in which this node is the controller, or 0 if it is not.
 func (s *Service) controllerTerm() core.Term {
 	if !s.ready {

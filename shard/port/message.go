@@ -15,6 +15,11 @@ const (
 	rpcBackoffMin = 200 * time.Millisecond
 	rpcBackoffMax = 5 * time.Second
 
+	// An RPC that gets NOT_LEADER is resent after rpcRedirectWait, because a planned change of leader takes
+	// only milliseconds. After rpcRedirectsMax such attempts, the normal backoff applies.
+	rpcRedirectWait = 2 * time.Millisecond
+	rpcRedirectsMax = 12
+
 	// pendingRPCsMax is the number of pending RPCs that CanSendRPC allows.
 	pendingRPCsMax = 1024
 
@@ -43,11 +48,12 @@ func (m *messages) init(wall int64) {
 // RPC is a request to a shard that is resent until it gets a response. The caller embeds or
 // keeps it, and can reuse it once it has finished.
 type RPC struct {
-	shard   *Shard // nil while the RPC is not in use
-	handler RPCHandler
-	message mail.Message
-	timer   Timer
-	backoff time.Duration // before it is sent again
+	shard     *Shard // nil while the RPC is not in use
+	handler   RPCHandler
+	message   mail.Message
+	timer     Timer
+	backoff   time.Duration // before it is sent again
+	redirects int           // NOT_LEADER responses so far, up to rpcRedirectsMax
 }
 
 // RPCHandler receives the response to an RPC.
@@ -166,6 +172,11 @@ func (q *RPC) Cancel() {
 // that time.
 func (s *Shard) OnResponse(response *mail.Message) {
 	q := s.messages.rpcs[response.RequestID]
+	if q != nil && response.Code == proto.CodeNotLeader && q.redirects < rpcRedirectsMax {
+		q.redirects++
+		q.backoff = rpcBackoffMin
+		s.Wheel.Arm(&q.timer, q, s.Now+int64(rpcRedirectWait))
+	}
 	if q == nil || response.Code == proto.CodeNotLeader || response.Code == proto.CodeShuttingDown {
 		return
 	}

@@ -64,6 +64,14 @@ type LogWatcher interface {
 	LogAdvanced()
 }
 
+// Drainer is a part with work that a change of leader would interrupt. It starts no such work while
+// Partition.Draining is set. If the leader stays after all, the part gets a call to LogAdvanced.
+type Drainer interface {
+	LogWatcher
+	// Drained reports whether that work has finished.
+	Drained() bool
+}
+
 // ConfigWatcher is a part that reacts to a change of the topic's configuration.
 type ConfigWatcher interface {
 	Configured()

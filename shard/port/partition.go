@@ -31,6 +31,7 @@ type Partition struct {
 	Unavailable error
 	Retired     bool // it no longer serves; late completions must do nothing
 	RetiredErr  *proto.Error
+	Draining    bool // its leadership is about to move; see Drainer
 	Follower    bool // it serves a follower's readers
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
@@ -72,11 +73,27 @@ func (p *Partition) CheckServable(epoch core.LeaderEpoch) *proto.Error {
 	}
 	if current := p.LeaderEpoch(); epoch >= 0 && epoch != current {
 		if epoch < current {
-			return proto.CodeFencedLeaderEpoch.Errorf("leader epoch %d is stale (the current epoch is %d): refresh the metadata",
+			err := proto.CodeFencedLeaderEpoch.Errorf("leader epoch %d is stale (the current epoch is %d): refresh the metadata",
 				epoch, current)
+			if p.Shard.Options.Cluster != nil && !p.Follower {
+				err.Leader = p.Shard.LeaderHint(p.Shard.Options.Rules.Node, current)
+			}
+			return err
 		}
 		return proto.CodeUnknownLeaderEpoch.Errorf("leader epoch %d is newer than this node's epoch, %d: try again",
 			epoch, current)
+	}
+	return nil
+}
+
+// LeaderHint returns the hint that sends a client to a node, or nil if the cluster has no such node.
+func (s *Shard) LeaderHint(leader core.NodeID, epoch core.LeaderEpoch) *proto.LeaderHint {
+	brokers := s.Ports.Members.Load().Brokers()
+	for i := range brokers {
+		if brokers[i].ID == leader {
+			return &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
+				Address: core.HintAddress(brokers, leader)}
+		}
 	}
 	return nil
 }

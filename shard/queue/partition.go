@@ -120,6 +120,14 @@ func (p *Partition) Resume(group string) {
 	}
 }
 
+// Drained implements port.Drainer. A job whose lease is stored but not delivered would lose an attempt, and
+// wait out the next leader's failoverGrace.
+func (p *Partition) Drained() bool {
+	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
+		return slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
+	})
+}
+
 // Stop stops all of the partition's groups and sends their workers the error.
 func (p *Partition) Stop(why *proto.Error) {
 	m := p.shard
