@@ -1,7 +1,6 @@
 package pulsemq
 
 import (
-	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -60,33 +59,5 @@ func TestANewerLeaderEndsTheBackoff(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	}
-}
-
-func TestAClosingWorkerAcksAtTheNewLeader(t *testing.T) {
-	c := fake(t, 2)
-	client := connect(t, c)
-	queued(t, c, client, "jobs", 1, 1)
-	q := queueConsumer(t, client)
-	started, moved := make(chan struct{}), make(chan struct{})
-	go func() {
-		_ = q.Handle(within(t), func(context.Context, *QueueMessage) error {
-			close(started)
-			<-moved
-			return nil
-		})
-	}()
-	<-started
-	closed := make(chan error, 1)
-	go func() { closed <- q.Close(within(t)) }()
-	until(t, "the worker is closing", func() bool {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		return q.closed && !q.subscriptions[1].asking
-	})
-	c.MoveLeader("jobs", 0, 2)
-	close(moved)
-	if err := <-closed; err != nil || c.Requests(proto.CommandSettle) != 2 {
-		t.Errorf("Close returned %v after %d acks, want no error and an ack at each leader", err, c.Requests(proto.CommandSettle))
 	}
 }

@@ -11,8 +11,34 @@ import (
 // A worker that is closing, or has lost a partition to another worker, never subscribes at the partition's
 // new leader. It still sends that leader the outcomes of its jobs, which would otherwise run twice.
 
-// followTimeout is how long a new leader waits for those outcomes.
-const followTimeout = time.Second
+const (
+	// followTimeout is how long a new leader waits for those outcomes.
+	followTimeout = time.Second
+
+	// followInterval is how often such a worker extends its running jobs. No push tells it that their
+	// leader has moved, but a rejected extension does.
+	followInterval = 200 * time.Millisecond
+)
+
+// extendUnsubscribed makes the extensions of those jobs due, and reports whether there are any. The caller
+// must hold the lock.
+func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
+	if !q.client.cluster.Several() {
+		return false
+	}
+	for l := range q.all {
+		for m := range l.held {
+			if m.begun.IsZero() || m.abandoned || m.handedOff || now.Sub(m.begun)+followTimeout >= q.config.handleMax ||
+				l.parts[proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition}] != nil {
+				continue
+			}
+			if found = true; m.until.Sub(now) <= m.AckTimeout { // never shorten a lease
+				m.extendAt = now
+			}
+		}
+	}
+	return found
+}
 
 // leaderMoved applies an error's hint, and reports whether another broker now leads the partition.
 func (l *leasing) leaderMoved(tp proto.TopicPartition, err error) bool {

@@ -86,6 +86,7 @@ func (l *leasing) unlease(p *queuePart) {
 // as delivered when the subscription ends.
 func (l *leasing) stop() {
 	l.take(slices.Collect(maps.Values(l.parts))...)
+	l.consumer.wakeExtend()
 	l.giveBack(func(*QueueMessage) bool { return true })
 }
 

@@ -146,6 +146,7 @@ func (q *QueueConsumer) drop(p *queuePart) {
 	delete(q.parts, p.key())
 	if s := p.subscription; s != nil {
 		s.request.(*leasing).unlease(p)
+		q.wakeExtend()
 	}
 }
 
@@ -167,10 +168,15 @@ func (q *QueueConsumer) loseAll() {
 func (q *QueueConsumer) leaseLasts(timeout time.Duration) {
 	if q.timeout == 0 || timeout < q.timeout {
 		q.timeout = timeout
-		select {
-		case q.beats <- struct{}{}:
-		default:
-		}
+		q.wakeExtend()
+	}
+}
+
+// wakeExtend makes extend check the leases now.
+func (q *QueueConsumer) wakeExtend() {
+	select {
+	case q.beats <- struct{}{}:
+	default:
 	}
 }
 
@@ -185,6 +191,9 @@ func (q *QueueConsumer) extend() {
 		}
 		if q.pace.fixed == 0 && q.pace.credit > q.pace.least {
 			every = min(every, paceAhead/2)
+		}
+		if q.extendUnsubscribed(time.Now()) {
+			every = min(every, followInterval)
 		}
 		q.mu.Unlock()
 		select {

@@ -147,6 +147,8 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 		if m.begun.IsZero() {
 			q.ready = append(q.ready, m)
 			q.signal()
+		} else if l.id == 0 { // see follow
+			q.wakeExtend()
 		}
 	}
 	l.change()

@@ -87,3 +87,38 @@ func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
 		}
 	}
 }
+
+// The worker has left its partitions by the time their leader stops, so no push tells it of the new one.
+func TestClusterClosingWorkerKeepsItsJobsWhenTheirLeaderStops(t *testing.T) {
+	t.Parallel()
+	nodes := processtest.StartCluster(t, 3, clusterSettings...).Nodes
+	client := connect(t, nodes[0])
+	if _, err := client.Admin().CreateTopic(within(t), pulsemq.TopicSpec{Name: "jobs", Partitions: 3}); err != nil {
+		t.Fatal(err)
+	}
+	sendTo(t, client, "jobs", []uint32{0, 1, 2}, 1)
+	q, err := client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"), pulsemq.QueueConcurrency(3))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running atomic.Int64
+	ctx, stopped, results := within(t), make(chan struct{}), make(chan error, 4)
+	go func() {
+		_ = q.Handle(ctx, func(_ context.Context, m *pulsemq.QueueMessage) error {
+			running.Add(1)
+			<-stopped
+			results <- m.Ack().Wait(ctx)
+			return nil
+		})
+	}()
+	processtest.Eventually(t, func() bool { return running.Load() == 3 })
+	go func() { results <- q.Close(ctx) }()
+	_, _ = q.Poll(ctx) // returns once the worker is closing
+	nodes[1].Stop()
+	close(stopped)
+	for range cap(results) {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+}
