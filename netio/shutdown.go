@@ -32,3 +32,12 @@ func (r *Reactor) Drained() bool {
 	}
 	return true
 }
+
+// ResetOnClose makes a reset follow the end of the stream, if the client has received all output. The client's
+// next write then fails. Otherwise that write would succeed and get no response, and the client, which can't
+// know whether the request arrived, would back off before it reconnects.
+func (c *Conn) ResetOnClose() {
+	if s := c.rawSocket; s != nil && !s.closed && c.out.empty() && s.Buffered() == 0 && allDelivered(s.events.Fd()) {
+		_ = s.events.SetLinger(0)
+	}
+}

@@ -61,6 +61,7 @@ func (s *session) Tick() {
 	_, slow := s.conn.Slow()
 	switch {
 	case s.reactor.Phase() == netio.Closing:
+		s.conn.ResetOnClose() // franz-go doesn't read idle connections, and uses them when this node is back
 		s.end("", nil)
 		return
 	case !s.sawRequest && !s.conn.LoggedIn() && s.reactor.Uptime()-s.opened >= settings.HandshakeTimeout:
