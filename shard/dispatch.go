@@ -68,7 +68,7 @@ func (m *Machine) addressee(r *mail.Message, kinds partitionKind) *partition {
 		code = m.missingPartitionError(r.Partition).Code
 	} else if err := p.CheckServable(-1); err != nil {
 		code = err.Code
-	} else if p.local != nil && p.local.transfer.stage == transferReady {
+	} else if p.local != nil && p.local.transfer.rejects(r.Kind) {
 		code = proto.CodeNotLeader // the sender retries, and finds the next leader
 	} else if p.kind&kinds != 0 {
 		return p

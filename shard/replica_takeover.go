@@ -68,15 +68,25 @@ func (s *replicas) awaitsTakeover(q *mail.Request) bool {
 func (s *replicas) holdStream(q *mail.Request) bool {
 	switch q.Kind {
 	case mail.RequestDisconnect, mail.RequestUnwatch, mail.RequestUnsubscribe, mail.RequestUnlease:
-		s.releaseStreams(func(held *mail.Request) bool {
-			return held.Reactor == q.Reactor && held.Conn == q.Conn && (q.Partition == 0 || q.Partition == held.Partition)
-		})
+		s.releaseStreams(func(held *mail.Request) bool { return endsStream(q, held) })
 	}
 	if len(s.held.requests) == heldStreamsMax || !s.awaitsTakeover(q) {
 		return false
 	}
 	s.held.requests = append(s.held.requests, *q)
 	return true
+}
+
+// endsStream reports whether q ends the stream that an earlier request starts.
+func endsStream(q, start *mail.Request) bool {
+	switch {
+	case q.Reactor != start.Reactor || q.Conn != start.Conn:
+		return false
+	case q.Kind == mail.RequestUnwatch:
+		return start.Kind == mail.RequestFetchSet
+	}
+	return q.Kind == mail.RequestDisconnect ||
+		start.Kind != mail.RequestFetch && q.ID == start.ID && (q.Partition == 0 || q.Partition == start.Partition)
 }
 
 // resumeStreams handles the held requests that have nothing left to wait for.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -18,7 +19,7 @@ const (
 	transferTimeout = int64(700 * time.Millisecond)
 
 	// drainTimeout is how long a transfer waits for work that needs more than a commit, such as a read
-	// from the bucket.
+	// from the bucket, or for a pause in the broker's own writes.
 	drainTimeout = int64(100 * time.Millisecond)
 )
 
@@ -37,12 +38,19 @@ type leaderTransfer struct {
 	// to is the transferee. It is the leader itself if the epoch ends because the voters change.
 	to         core.NodeID
 	forced     bool       // see controller.Report.Forced
-	backlogEnd core.Index // the commit index when the transfer was requested
+	backlogEnd core.Index // the index that the transferee needs in this stage
 	since      int64      // monotonic; the start of the timeouts
 }
 
 func (t *leaderTransfer) waitsForAcks() bool {
 	return t.stage == transferCatchingUp || t.stage == transferDraining
+}
+
+// rejects reports whether an RPC must go to the next leader. A drain stops only those that append records,
+// because requests in flight may need the others.
+func (t *leaderTransfer) rejects(kind mail.MessageKind) bool {
+	return t.stage == transferReady ||
+		t.stage == transferDraining && (kind == mail.MessageAppendInternal || kind == mail.MessageRequeue)
 }
 
 // canTransferTo reports whether a node could take over leadership without a pause.
@@ -88,27 +96,40 @@ func (s *replicas) advanceTransfers() {
 func (r *localReplica) advanceTransfer() {
 	t, now := &r.transfer, r.machine().Now
 	if t.stage == transferCatchingUp && (t.forced || r.log.CommittedOn(t.to) >= t.backlogEnd) {
-		t.since = now
+		t.since, t.backlogEnd = now, r.applied.Log.LastIndex()
 		r.setTransferStage(transferDraining)
 	}
-	if t.stage == transferDraining && r.log.CommittedOn(t.to) >= r.applied.Log.LastIndex() &&
-		(r.serving == nil || r.serving.drained() || now-t.since >= drainTimeout) {
+	if t.stage != transferDraining {
+		return
+	}
+	has := r.log.CommittedOn(t.to)
+	if has >= r.applied.Log.LastIndex() && (r.serving == nil || r.serving.drained()) ||
+		has >= t.backlogEnd && now-t.since >= drainTimeout {
 		r.setTransferStage(transferReady)
 		r.report()
 	}
 }
 
-// expireTransfer gives up a transfer that has timed out, unless it is forced.
+// expireTransfer gives up a transfer that has lost its target or has timed out, unless it is forced.
 func (r *localReplica) expireTransfer() {
 	switch t, now := &r.transfer, r.machine().Now; {
-	case t.stage == transferNone || now-t.since < transferTimeout:
+	case t.stage == transferNone:
+	case t.to == r.assignment.Leader && !r.targetsInSync(),
+		t.to != r.assignment.Leader && t.waitsForAcks() && !t.forced && !r.canTransferTo(t.to):
+		r.drainedEpoch = 0
+		r.cancelTransfer()
+	case now-t.since < transferTimeout:
 	case t.forced && t.stage != transferReady && r.canTransferTo(t.to):
 		t.since = now
 		r.setTransferStage(transferReady)
 	default:
-		r.setTransferStage(transferNone)
-		r.advance()
+		r.cancelTransfer()
 	}
+}
+
+func (r *localReplica) cancelTransfer() {
+	r.setTransferStage(transferNone)
+	r.advance()
 }
 
 func (r *localReplica) setTransferStage(stage transferStage) {

@@ -43,7 +43,7 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	return wait
 }
 
-// cachedLeader returns what the cache knows about a partition. Its Leader is 0 if that is nothing.
+// cachedLeader returns a partition's cached metadata. Leader is 0 if it is unknown.
 func (c *Client) cachedLeader(key partKey) cluster.Partition {
 	if t := c.cluster.Cached(key.topic); t != nil && int(key.number) < len(t.Partitions) {
 		return t.Partitions[key.number]
@@ -52,7 +52,7 @@ func (c *Client) cachedLeader(key partKey) cluster.Partition {
 }
 
 // hasNewerLeader reports whether a partition has a leader in a later epoch than the one that was tried.
-// That ends a backoff, whichever request has brought the news.
+// That ends a backoff, whichever request reported the new leader.
 func (c *Client) hasNewerLeader(key partKey, tried int32) bool {
 	p := c.cachedLeader(key)
 	return p.Leader != 0 && p.LeaderEpoch > tried

@@ -61,3 +61,28 @@ func TestANewerLeaderEndsTheBackoff(t *testing.T) {
 		})
 	}
 }
+
+// The worker has an ack left over from its last connection, and still has the stopped leader in its cache.
+func TestAWorkerSendsTheAcksOfARevokedPartition(t *testing.T) {
+	c := fake(t, 2)
+	client := connect(t, c)
+	queued(t, c, client, "jobs", 1, 1)
+	q := queueConsumer(t, client)
+	m, err := q.Poll(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Node(1).Stop()
+	until(t, "the connection is lost", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return m.adrift
+	})
+	m.Ack()
+	q.apply(&proto.GroupAssignment{})
+	c.MoveLeader("jobs", 0, 2)
+	until(t, "the new leader gets the ack", func() bool { return c.Requests(proto.CommandSettle) > 0 })
+	if err := c.Node(1).Start("127.0.0.1:0"); err != nil { // it may be the coordinator, which Close needs
+		t.Fatal(err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -12,7 +13,7 @@ import (
 // new leader. It still sends that leader the outcomes of its jobs, which would otherwise run twice.
 
 const (
-	// followTimeout is how long a new leader waits for those outcomes.
+	// followTimeout is how long a new leader waits for the outcomes of leased jobs.
 	followTimeout = time.Second
 
 	// followInterval is how often such a worker extends its running jobs. No push tells it that their
@@ -20,8 +21,8 @@ const (
 	followInterval = 200 * time.Millisecond
 )
 
-// extendUnsubscribed makes the extensions of those jobs due, and reports whether there are any. The caller
-// must hold the lock.
+// extendUnsubscribed schedules an extension for each running job whose partition has no subscription, and
+// reports whether there are any. The caller must hold the lock.
 func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
 	if !q.client.cluster.Several() {
 		return false
@@ -51,26 +52,47 @@ func (q *QueueConsumer) follow(tp proto.TopicPartition) {
 		return
 	}
 	key := partKey{q.adrift[tp][0].message.Topic, tp.Partition}
-	node := q.client.cachedLeader(key).Leader
-	if node == 0 {
-		return
-	}
 	q.following++
 	go func() {
-		ctx, cancel := context.WithTimeout(q.over, followTimeout)
-		defer cancel()
-		live, err := q.client.cluster.Link(cluster.RoleConsume, node).Probe(ctx)
+		live := q.connectToLeader(key)
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.following--
 		q.signal()
-		if err == nil && q.joined && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
-			l := q.leasingAt(node, live)
+		if live != nil && q.joined && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
+			l := q.leasingAt(live.Hello.NodeID, live)
 			l.names[tp], l.ids[key] = key.topic, tp.TopicID
 			l.resume(tp)
 		}
 		if q.closed && q.following == 0 {
-			q.forgetAdrift(time.Time{}, true)
+			q.failUnsent()
 		}
 	}()
+}
+
+// connectToLeader connects to a partition's leader. It returns nil if that takes longer than followTimeout.
+func (q *QueueConsumer) connectToLeader(key partKey) *conn.Conn {
+	ctx, cancel := context.WithTimeout(q.over, followTimeout)
+	defer cancel()
+	live, _ := retried(ctx, q.client, func() (*conn.Conn, error) {
+		if node := q.client.cachedLeader(key).Leader; node != 0 {
+			return q.client.cluster.Leader(ctx, cluster.RoleConsume, node)
+		}
+		return nil, ErrPartitionUnavailable
+	}, key.topic)
+	return live
+}
+
+// failUnsent ends Close's wait for the outcomes that found no leader. Running jobs continue until their
+// leases end.
+func (q *QueueConsumer) failUnsent() {
+	for _, list := range q.adrift {
+		for _, s := range list {
+			if s.resumes {
+				s.supersede()
+			} else {
+				s.finish(ErrLeaseLost.Errorf("the worker is closing, and could not reach the partition's leader"))
+			}
+		}
+	}
 }

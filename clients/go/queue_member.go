@@ -148,6 +148,9 @@ func (q *QueueConsumer) drop(p *queuePart) {
 		s.request.(*leasing).unlease(p)
 		q.wakeExtend()
 	}
+	if tp := p.topicPartition(); q.joined && len(q.adrift[tp]) > 0 && q.client.cluster.Several() {
+		q.follow(tp)
+	}
 }
 
 // loseAll handles the member's removal from the group. Prefetched messages are released, and

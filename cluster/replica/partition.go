@@ -55,8 +55,8 @@ type partition struct {
 	awaitedIndex  core.Index
 	stalledChecks uint8
 
-	// awaitsSuccessor is set by AwaitSuccessor, and replaced once that has postponed a resignation.
-	awaitsSuccessor, replaced bool
+	awaitsSuccessor bool // see AwaitSuccessor
+	replaced        bool // a follower has rejected this leader, which must resign when that wait ends
 
 	// Leader state.
 	closed       Position // the last entry that may be sent; later ones are still being batched

@@ -253,13 +253,24 @@ func (b *bench) handleResponse(q *mail.Request, a mail.Response) {
 	}
 }
 
+// notLeader returns a follower's error for a request that needs the leader of the first partition.
+func (b *bench) notLeader(q *mail.Request) *proto.Error {
+	if len(b.view.topics) == 0 || q.LeaderEpoch == proto.LeaderEpochAnyReplica {
+		return nil
+	}
+	if p := &b.view.topics[0].Partitions[0]; p.ID == q.Partition {
+		return b.reactor.CheckLeader(p)
+	}
+	return nil
+}
+
 func (b *bench) serve(q *mail.Request) {
 	switch q.Kind {
 	case mail.RequestProduce:
 		batch := proto.Batch(bytes.Clone(q.Slab.Bytes[q.Start : q.Start+q.Bytes]))
 		q.Slab.Release()
-		if b.failing != nil {
-			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: b.failing})
+		if e := cmp.Or(b.failing, b.notLeader(q)); e != nil {
+			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: e})
 			break
 		}
 		offset := len(b.logs[q.Partition])
@@ -275,8 +286,8 @@ func (b *bench) serve(q *mail.Request) {
 			b.fetch(&waiting[i], false)
 		}
 	case mail.RequestFetch:
-		if b.rejection != nil {
-			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: b.rejection})
+		if e := cmp.Or(b.rejection, b.notLeader(q)); e != nil {
+			b.handleResponse(q, mail.Response{Kind: mail.ResponseError, Err: e})
 			break
 		}
 		b.fetch(q, q.BytesMin == 0 || q.Wait == 0)

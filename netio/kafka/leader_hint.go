@@ -98,6 +98,9 @@ func fetchHint(p *fetchPart, e *proto.Error) leaderHint {
 	hint := hintOf(e)
 	if e.Code == proto.CodeFencedLeaderEpoch {
 		hint = leaderHint{int32(p.partition.Leader), int32(p.partition.LeaderEpoch)}
+		if e.Leader != nil { // the shard may be ahead of the reactor's metadata
+			hint = leaderHint{int32(e.Leader.NodeID), e.Leader.LeaderEpoch}
+		}
 	}
 	if hint.epoch <= p.epoch || p.follower && core.LeaderEpoch(hint.epoch) <= p.partition.LeaderEpoch {
 		return leaderHint{}

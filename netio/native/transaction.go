@@ -51,7 +51,7 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 		number = m.(*proto.DescribeTransactionsRequest).Partition
 	}
 	partition := &topic.Partitions[number]
-	if e := r.CheckLeader(partition); e != nil {
+	if e := r.CheckMayLead(partition); e != nil {
 		s.reject(id, e)
 		return
 	}

@@ -16,9 +16,9 @@ const (
 	rpcBackoffMax = 5 * time.Second
 
 	// An RPC that gets NOT_LEADER is resent after rpcRedirectWait, because a planned change of leader takes
-	// only milliseconds. After rpcRedirectsMax such attempts, the normal backoff applies.
+	// only milliseconds. The wait doubles with every second attempt, until the normal backoff takes over.
 	rpcRedirectWait = 2 * time.Millisecond
-	rpcRedirectsMax = 12
+	rpcRedirectsMax = 14
 
 	// pendingRPCsMax is the number of pending RPCs that CanSendRPC allows.
 	pendingRPCsMax = 1024
@@ -173,9 +173,9 @@ func (q *RPC) Cancel() {
 func (s *Shard) OnResponse(response *mail.Message) {
 	q := s.messages.rpcs[response.RequestID]
 	if q != nil && response.Code == proto.CodeNotLeader && q.redirects < rpcRedirectsMax {
-		q.redirects++
 		q.backoff = rpcBackoffMin
-		s.Wheel.Arm(&q.timer, q, s.Now+int64(rpcRedirectWait))
+		s.Wheel.Arm(&q.timer, q, s.Now+int64(rpcRedirectWait)<<(q.redirects/2))
+		q.redirects++
 	}
 	if q == nil || response.Code == proto.CodeNotLeader || response.Code == proto.CodeShuttingDown {
 		return

@@ -223,3 +223,18 @@ func TestPlannedMaintenance(t *testing.T) {
 		s.alter(proto.AlterClusterRequest{Action: proto.ClusterActionEndMaintenance, NodeID: uint32(n.ID)})
 	})
 }
+
+func TestPlannedTransferToANodeThatDies(t *testing.T) {
+	withPlannedScene(t, func(s *plannedScene) {
+		nodes := s.replicas()
+		s.restart(nodes[1]) // it now leads nothing
+		nodes[1].PausedUntil, nodes[1].KeptDown = s.Clock.Elapsed+300e6, true
+		s.Sleep(50e6)
+		s.After(100e6, nodes[1].Kill)
+		s.alter(proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader, Topic: s.topic.Name,
+			NodeID: uint32(nodes[1].ID)})
+		if s.Sleep(1e9); s.replicas()[0] != nodes[0] {
+			t.Errorf("the leader is %v, want %v", s.replicas()[0], nodes[0])
+		}
+	})
+}
