@@ -86,6 +86,7 @@ func (l *leasing) unlease(p *queuePart) {
 // as delivered when the subscription ends.
 func (l *leasing) stop() {
 	l.take(slices.Collect(maps.Values(l.parts))...)
+	l.consumer.wakeExtend()
 	l.giveBack(func(*QueueMessage) bool { return true })
 }
 
@@ -216,7 +217,7 @@ func (l *leasing) push(payload []byte) {
 		if p := l.parts[tp]; p != nil {
 			l.reject(asked{p, p.base().serial}, d.Error)
 		}
-		if d.Error.Code == ErrNotLeader && !q.closed && !l.retired {
+		if d.Error.Code == ErrNotLeader && !l.retired && (!q.closed || l.leaderMoved(tp, d.Error)) {
 			l.leaderChanged(tp, nil, d.Error)
 			return
 		}

@@ -55,6 +55,9 @@ type partition struct {
 	awaitedIndex  core.Index
 	stalledChecks uint8
 
+	awaitsSuccessor bool // see AwaitSuccessor
+	replaced        bool // a follower has rejected this leader, which must resign when that wait ends
+
 	// Leader state.
 	closed       Position // the last entry that may be sent; later ones are still being batched
 	openedAt     int64    // monotonic

@@ -1,0 +1,98 @@
+package pulsemq
+
+import (
+	"context"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A worker that is closing, or has lost a partition to another worker, never subscribes at the partition's
+// new leader. It still sends that leader the outcomes of its jobs, which would otherwise run twice.
+
+const (
+	// followTimeout is how long a new leader waits for the outcomes of leased jobs.
+	followTimeout = time.Second
+
+	// followInterval is how often such a worker extends its running jobs. No push tells it that their
+	// leader has moved, but a rejected extension does.
+	followInterval = 200 * time.Millisecond
+)
+
+// extendUnsubscribed schedules an extension for each running job whose partition has no subscription, and
+// reports whether there are any. The caller must hold the lock.
+func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
+	if !q.client.cluster.Several() {
+		return false
+	}
+	for l := range q.all {
+		for m := range l.held {
+			if m.begun.IsZero() || m.abandoned || m.handedOff || now.Sub(m.begun)+followTimeout >= q.config.handleMax ||
+				l.parts[proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition}] != nil {
+				continue
+			}
+			if found = true; m.until.Sub(now) <= m.AckTimeout { // never shorten a lease
+				m.extendAt = now
+			}
+		}
+	}
+	return found
+}
+
+// leaderMoved applies an error's hint, and reports whether another broker now leads the partition.
+func (l *leasing) leaderMoved(tp proto.TopicPartition, err error) bool {
+	return l.consumer.client.movedFrom(l.node, partKey{l.names[tp], tp.Partition}, err)
+}
+
+// follow sends a partition's leftovers to its leader, without leasing from it. The caller must hold the lock.
+func (q *QueueConsumer) follow(tp proto.TopicPartition) {
+	if len(q.adrift[tp]) == 0 {
+		return
+	}
+	key := partKey{q.adrift[tp][0].message.Topic, tp.Partition}
+	q.following++
+	go func() {
+		live := q.connectToLeader(key)
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.following--
+		q.signal()
+		if live != nil && q.joined && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
+			l := q.leasingAt(live.Hello.NodeID, live)
+			l.names[tp], l.ids[key] = key.topic, tp.TopicID
+			l.resume(tp)
+		}
+		if q.closed && q.following == 0 {
+			q.failUnsent()
+		}
+	}()
+}
+
+// connectToLeader connects to a partition's leader. It returns nil if that takes longer than followTimeout.
+func (q *QueueConsumer) connectToLeader(key partKey) *conn.Conn {
+	ctx, cancel := context.WithTimeout(q.over, followTimeout)
+	defer cancel()
+	live, _ := retried(ctx, q.client, func() (*conn.Conn, error) {
+		if node := q.client.cachedLeader(key).Leader; node != 0 {
+			return q.client.cluster.Leader(ctx, cluster.RoleConsume, node)
+		}
+		return nil, ErrPartitionUnavailable
+	}, key.topic)
+	return live
+}
+
+// failUnsent ends Close's wait for the outcomes that found no leader. Running jobs continue until their
+// leases end.
+func (q *QueueConsumer) failUnsent() {
+	for _, list := range q.adrift {
+		for _, s := range list {
+			if s.resumes {
+				s.supersede()
+			} else {
+				s.finish(ErrLeaseLost.Errorf("the worker is closing, and could not reach the partition's leader"))
+			}
+		}
+	}
+}
