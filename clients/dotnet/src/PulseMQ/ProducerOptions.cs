@@ -26,8 +26,8 @@ public sealed record ProducerOptions
     public Compression Compression { get; init; }
 
     /// <summary>
-    /// Gets how long a message can wait for its batch to fill while another batch is in flight. The
-    /// default is 1 ms.
+    /// Gets how long a message can wait for its batch to fill. A message waits only while its own
+    /// partition, or at least four others, have requests in flight. The default is 1 ms.
     /// </summary>
     public TimeSpan Linger { get; init; } = TimeSpan.FromMilliseconds(1);
 

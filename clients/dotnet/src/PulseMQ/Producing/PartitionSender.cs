@@ -36,12 +36,17 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     private Sequence? next;
     private bool running;
 
+    // The connection to the leader, while Pipeline runs.
+    private Connection? connection;
+
     // Null after a success. While it is not, one batch goes ahead alone.
     private MqException? lastFailure;
 
     public IEnumerable<PendingRecord> Open => batches.SelectMany(b => b.Records).Concat(waiting);
 
     public bool IsGathering => waiting.Count > 0 && !HasFullBatch && lastFailure is null;
+
+    private Linger.Entry Linger => field ??= new(buffer.Linger, TakeTurn);
 
     private bool HasFullBatch =>
         waitingBytes >= batchBytes || waiting.Count >= options.BatchRecords;
@@ -131,33 +136,58 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     /// <summary>Keeps the window full, until something fails and nothing is in flight.</summary>
     private async Task Pipeline(Connection leader)
     {
-        var limits = leader.Hello.Limits;
-        batchBytes = Math.Min(batchBytes, limits.BatchBytesMax);
+        batchBytes = Math.Min(batchBytes, leader.Hello.Limits.BatchBytesMax);
+        connection = leader;
         while (ReportAnswered())
         {
-            Deadline? linger = null;
-            if (leader.IsOpen && batches.All(batch => batch.Failure is null))
+            var due = SendDue();
+            var lingering = due is not null && batches.Count == 0;
+            if (!lingering && !batches.Any(batch => batch.InFlight))
             {
-                var window = lastFailure is null
-                    ? Math.Min(InFlightMax, limits.ProducerBatchesInFlightMax)
-                    : 1;
-                linger = Gather(window, Math.Min(options.BatchRecords, limits.BatchRecordsMax));
-                foreach (var batch in batches.Take(window))
-                {
-                    if (batch is { InFlight: false, Answer: null, Reported: false })
-                    {
-                        _ = Transmit(batch, leader);
-                    }
-                }
+                break;
             }
 
-            if (!batches.Any(batch => batch.InFlight))
-            {
-                return;
-            }
-
-            await changed.Next(linger);
+            // SendOldest may choose this partition, and its pulse must not be missed.
+            var woken = changed.Next(due);
+            buffer.Linger.SendOldest();
+            await woken;
         }
+
+        connection = null;
+        Linger.StopWaiting();
+        Linger.SetBusy(false);
+        buffer.Linger.SendOldest();
+    }
+
+    private void TakeTurn()
+    {
+        SendDue();
+        changed.Pulse();
+    }
+
+    /// <summary>Sends the batches that are due, and returns when the next one is.</summary>
+    private Deadline? SendDue()
+    {
+        Linger.StopWaiting();
+        Linger.SetBusy(batches.Any(batch => batch.InFlight));
+        if (connection is not { IsOpen: true } leader || batches.Any(b => b.Failure is not null))
+        {
+            return null;
+        }
+
+        var limits = leader.Hello.Limits;
+        var window =
+            lastFailure is null ? Math.Min(InFlightMax, limits.ProducerBatchesInFlightMax) : 1;
+        var due = Gather(window, Math.Min(options.BatchRecords, limits.BatchRecordsMax));
+        foreach (var batch in batches.Take(window))
+        {
+            if (batch is { InFlight: false, Answer: null, Reported: false })
+            {
+                _ = Transmit(batch, leader);
+            }
+        }
+
+        return due;
     }
 
     /// <summary>Makes the batches that are due, and says when the next one is.</summary>
@@ -165,10 +195,10 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     {
         while (batches.Count < window && waiting.Count > 0 && !batches.Any(b => b.MaybeStored))
         {
-            var due = waiting.Peek().After(options.Linger);
-            if (batches.Count > 0 && !HasFullBatch && !due.Passed)
+            var oldest = waiting.Peek();
+            if (!HasFullBatch && !Linger.IsDue(oldest.SentAt, idle: batches.Count == 0))
             {
-                return due;
+                return oldest.After(options.Linger);
             }
 
             List<PendingRecord> records = [];
@@ -224,6 +254,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             }
 
             batch.InFlight = true;
+            Linger.SetBusy(true);
             batch.Attempts++;
             batch.Answer = await leader.Call<ProduceResponse>(request.Write, request.TimeoutMs);
             lastFailure = null;

@@ -22,6 +22,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public Cluster Cluster => cluster;
     public ProducerOptions Options => options;
+    public Linger Linger { get; } = new(options.Linger, () => Deadline.Now);
     public bool Closed { get; private set; }
 
     /// <summary>Null if the producer uses the default partitioner.</summary>
@@ -121,6 +122,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public async Task Flush()
     {
+        Linger.Flush();
         var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
         await Task.WhenAll(open.Select(record => (Task)record.Task))
             .ContinueWith(done => done.Exception, TaskScheduler.Default);

@@ -9,7 +9,6 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
-import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
@@ -54,6 +53,7 @@ final class PartitionSender {
 
   private final ProducerContext context;
   private final Partition partition;
+  private final Linger.Entry linger;
   private final Deque<PendingRecord> waiting = new ArrayDeque<>();
   private final Deque<PendingBatch> batches = new ArrayDeque<>();
   private final Backoff backoff = Backoff.retry();
@@ -75,6 +75,7 @@ final class PartitionSender {
   PartitionSender(ProducerContext context, Partition partition) {
     this.context = context;
     this.partition = partition;
+    linger = context.linger().add(this::advance);
     batchBytes = context.settings().batchBytes();
   }
 
@@ -93,6 +94,7 @@ final class PartitionSender {
 
   /** Does whatever can be done now. */
   void advance() {
+    linger.stopWaiting();
     while (!batches.isEmpty()
         && !batches.peek().inFlight
         && (batches.peek().answer != null || batches.peek().isReported())) {
@@ -178,8 +180,8 @@ final class PartitionSender {
     if (waiting.isEmpty()) {
       return false;
     }
-    Deadline due = waiting.peek().after(context.settings().linger());
-    if (batches.isEmpty() || hasFullBatch() || due.passed()) {
+    PendingRecord oldest = waiting.peek();
+    if (hasFullBatch() || linger.isDue(oldest.sentNanos(), batches.isEmpty())) {
       return true;
     }
     if (!lingering) {
@@ -187,7 +189,7 @@ final class PartitionSender {
       context
           .loop()
           .after(
-              due.remaining(),
+              oldest.after(context.settings().linger()).remaining(),
               () -> {
                 lingering = false;
                 advance();
@@ -257,6 +259,7 @@ final class PartitionSender {
     }
     batch.inFlight = true;
     inFlight++;
+    linger.setBusy(true);
     context
         .loop()
         .when(answer, stored -> stored(batch, stored), failure -> refused(batch, failure));
@@ -314,7 +317,9 @@ final class PartitionSender {
   private void attemptEnded(PendingBatch batch) {
     batch.inFlight = false;
     inFlight--;
+    linger.setBusy(inFlight > 0);
     advance();
+    context.linger().sendOldest();
   }
 
   /** Decides about the first batch. Those behind it are sent again, whatever they were told. */

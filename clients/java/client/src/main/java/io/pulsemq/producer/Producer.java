@@ -53,12 +53,15 @@ public class Producer implements AutoCloseable {
       Partitioner partitioner) {}
 
   private Producer(Cluster cluster, Settings settings) {
-    buffer = new SendBuffer(settings);
+    var loop = new Loop("producer", topics);
+    var linger = new Linger(settings.linger, System::nanoTime);
+    buffer = new SendBuffer(settings, nanos -> loop.execute(() -> linger.flush(nanos)));
     context =
         new ProducerContext(
             cluster,
             settings,
-            new Loop("producer", topics),
+            loop,
+            linger,
             buffer,
             new BlockPool(REQUEST_POOL_BYTES),
             new ProducerIds(cluster),
@@ -282,8 +285,8 @@ public class Producer implements AutoCloseable {
     }
 
     /**
-     * Sets how long a message can wait for its batch to fill while another batch is in flight. The
-     * default is 1 ms.
+     * Sets how long a message can wait for its batch to fill. A message waits only while its own
+     * partition, or at least four others, have requests in flight. The default is 1 ms.
      */
     public Builder linger(Duration linger) {
       this.linger = Require.within("linger", linger, Duration.ZERO, Duration.ofHours(1));

@@ -12,6 +12,7 @@ record ProducerContext(
     Cluster cluster,
     Producer.Settings settings,
     Loop loop,
+    Linger linger,
     SendBuffer buffer,
     BlockPool requestPool,
     ProducerIds ids,

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
+import java.util.function.LongConsumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -37,6 +38,7 @@ final class SendBuffer {
   private static final int POOLED_BYTES_MAX = 16 << 10;
 
   private final Producer.Settings settings;
+  private final LongConsumer onFlush;
   private final BlockPool pool;
   private final CallbackThread results = new CallbackThread("results");
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
@@ -54,8 +56,10 @@ final class SendBuffer {
     private int open;
   }
 
-  SendBuffer(Producer.Settings settings) {
+  /** Calls {@code onFlush} with the time of each flush. */
+  SendBuffer(Producer.Settings settings, LongConsumer onFlush) {
     this.settings = settings;
+    this.onFlush = onFlush;
     pool = new BlockPool(settings.bufferBytes());
   }
 
@@ -249,8 +253,9 @@ final class SendBuffer {
         });
   }
 
-  /** A condition on this monitor: everything that was taken until now has its result. */
+  /** Starts a flush. Returns a condition on this monitor: all earlier records have a result. */
   synchronized BooleanSupplier flushed() {
+    onFlush.accept(System.nanoTime());
     generations.removeIf(generation -> generation.open == 0);
     List<Generation> awaited = List.copyOf(generations);
     generations.add(new Generation());

@@ -40,7 +40,7 @@ public record MqProperties(
    *
    * @param batchSize Maximum number of messages in a batch.
    * @param batchBytes Maximum batch size before compression.
-   * @param linger Time to wait for a batch to fill while another is in flight.
+   * @param linger Time to wait for a batch to fill while the producer is busy.
    * @param compression Compression codec for batches.
    * @param bufferMemory Maximum size of unacknowledged messages before sends block.
    * @param deliveryTimeout Maximum time for a send, including retries.

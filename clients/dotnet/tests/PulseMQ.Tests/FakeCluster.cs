@@ -1,0 +1,128 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using System.Threading.Channels;
+
+namespace PulseMQ.Tests;
+
+/// <summary>
+/// Two brokers whose responses come from the test. Their metadata always says that node 1 leads all
+/// eight partitions of every topic, in epoch 1.
+/// </summary>
+internal sealed class FakeCluster : IDisposable
+{
+    public static readonly Guid TopicId = Guid.NewGuid();
+    public static readonly Failure Ok = new() { Code = Code.None, Text = "" };
+    public static readonly ProduceResponse Stored = Empty<ProduceResponse>();
+
+    private readonly TcpListener[] listeners =
+        [new(IPAddress.Loopback, 0), new(IPAddress.Loopback, 0)];
+    private readonly ConcurrentDictionary<int, Channel<Request>> requests = new();
+    private readonly ConcurrentDictionary<int, Action<Request>> handlers = new();
+
+    public FakeCluster()
+    {
+        On<HelloRequest>(request => request.Respond(Hello(request.Node)));
+        On<MetadataRequest>(r => r.Respond(Metadata(r.Frame.As<MetadataRequest>().Names)));
+        On<PingRequest>(request => request.Respond(Empty<PingResponse>()));
+        On<InitProducerRequest>(request => request.Respond(Empty<InitProducerResponse>()));
+        for (var node = 1u; node <= listeners.Length; node++)
+        {
+            listeners[node - 1].Start();
+            Loop.Forget(Serve(node));
+        }
+    }
+
+    /// <summary>Returns a structure whose fields are all zero or empty.</summary>
+    public static T Empty<T>()
+        where T : IStructure<T> => T.Read(new Reader(new byte[256]));
+
+    public string Address(uint node) => $"{listeners[node - 1].LocalEndpoint}";
+
+    /// <summary>Handles all later requests of a type, instead of queuing them for Next.</summary>
+    public void On<T>(Action<Request> handler)
+        where T : IMessage<T> => handlers[T.Command] = handler;
+
+    public Task<Request> Next<T>()
+        where T : IMessage<T> =>
+        Queue(T.Command).Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(20));
+
+    public void Dispose() => Array.ForEach(listeners, listener => listener.Dispose());
+
+    private static HelloResponse Hello(uint node) => Empty<HelloResponse>() with
+    {
+        Magic = 0x504D5131,
+        NodeId = node,
+        WindowBytes = 1 << 20,
+        WindowRequests = 1000,
+        Limits = Empty<Limits>() with
+        {
+            BatchBytesMax = 1 << 20,
+            BatchRecordsMax = 1000,
+            ProducerBatchesInFlightMax = 5,
+        },
+    };
+
+    private static MetadataTopic Topic(string name)
+    {
+        var partition = new MetadataPartition { Leader = 1, LeaderEpoch = 1, Replicas = [1, 2] };
+        MetadataPartition[] partitions = [.. Enumerable.Repeat(partition, 8)];
+        return new() { Error = Ok, Name = name, TopicId = TopicId, Partitions = partitions };
+    }
+
+    private MetadataResponse Metadata(IEnumerable<string> names) => Empty<MetadataResponse>() with
+    {
+        Brokers = [Broker(1), Broker(2)],
+        Topics = [.. names.Select(Topic)],
+    };
+
+    private MetadataBroker Broker(uint node) => new()
+    {
+        NodeId = node,
+        Host = "127.0.0.1",
+        Port = (ushort)((IPEndPoint)listeners[node - 1].LocalEndpoint).Port,
+    };
+
+    private Channel<Request> Queue(int command) =>
+        requests.GetOrAdd(command, _ => Channel.CreateUnbounded<Request>());
+
+    /// <summary>Serves one connection until it closes, and starts a task for the next.</summary>
+    private async Task Serve(uint node)
+    {
+        using var socket = await listeners[node - 1].AcceptTcpClientAsync();
+        Loop.Forget(Serve(node));
+        socket.NoDelay = true;
+        var stream = socket.GetStream();
+        while (true)
+        {
+            var request = new Request(node, stream, await Frame.Read(stream, () => { }));
+            if (handlers.TryGetValue(request.Frame.Command, out var handler))
+            {
+                handler(request);
+            }
+            else
+            {
+                Queue(request.Frame.Command).Writer.TryWrite(request);
+            }
+        }
+    }
+
+    /// <summary>A request that a node has received.</summary>
+    internal sealed record Request(uint Node, Stream Stream, Frame Frame)
+    {
+        private static readonly Lock Writing = new();
+
+        public void Respond<T>(T response)
+            where T : IMessage<T> => Send(T.Command | Frame.AnswerBit, response.Write);
+
+        public void Fail(Failure failure) => Send(Frame.Error, failure.Write);
+
+        private void Send(int command, Action<Writer> message)
+        {
+            lock (Writing)
+            {
+                Frame.Of(command, Frame.Id, message).Write(Stream).AsTask().Wait();
+            }
+        }
+    }
+}
