@@ -6,8 +6,8 @@ using System.Threading.Channels;
 namespace PulseMQ.Tests;
 
 /// <summary>
-/// Two brokers whose responses come from the test. Their metadata always says that node 1 leads all
-/// eight partitions of every topic, in epoch 1.
+/// Two brokers whose responses come from the test. Their metadata says that one node leads all
+/// eight partitions of every topic.
 /// </summary>
 internal sealed class FakeCluster : IDisposable
 {
@@ -33,6 +33,8 @@ internal sealed class FakeCluster : IDisposable
         }
     }
 
+    public (uint Node, int Epoch) Leader { get; set; } = (1, 1);
+
     /// <summary>Returns a structure whose fields are all zero or empty.</summary>
     public static T Empty<T>()
         where T : IStructure<T> => T.Read(new Reader(new byte[256]));
@@ -49,7 +51,7 @@ internal sealed class FakeCluster : IDisposable
 
     public void Dispose() => Array.ForEach(listeners, listener => listener.Dispose());
 
-    private static HelloResponse Hello(uint node) => Empty<HelloResponse>() with
+    public static HelloResponse Hello(uint node) => Empty<HelloResponse>() with
     {
         Magic = 0x504D5131,
         NodeId = node,
@@ -63,9 +65,14 @@ internal sealed class FakeCluster : IDisposable
         },
     };
 
-    private static MetadataTopic Topic(string name)
+    private MetadataTopic Topic(string name)
     {
-        var partition = new MetadataPartition { Leader = 1, LeaderEpoch = 1, Replicas = [1, 2] };
+        var partition = new MetadataPartition
+        {
+            Leader = Leader.Node,
+            LeaderEpoch = Leader.Epoch,
+            Replicas = [1, 2],
+        };
         MetadataPartition[] partitions = [.. Enumerable.Repeat(partition, 8)];
         return new() { Error = Ok, Name = name, TopicId = TopicId, Partitions = partitions };
     }

@@ -83,8 +83,11 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         cluster.Retry(ownership.Partition, () => FetchOnce(ownership));
 
     /// <summary>Commits the selected partitions, with one request for each leader.</summary>
-    public Task Commit(Func<Partition, bool> selected, Deadline until) =>
-        cluster.Retry(cluster.Coordinator(group), () => CommitOnce(selected), until);
+    public Task Commit(Func<Partition, bool> selected, Deadline until)
+    {
+        var pauses = new Pauses(cluster.Metadata);
+        return Cluster.Retry(until, () => CommitOnce(selected, pauses), _ => pauses.Ended);
+    }
 
     /// <summary>
     /// Commits for the application, which waits only once for an offline partition.
@@ -97,7 +100,8 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
 
         // Even a single attempt would take seconds if it had to connect.
         var unreachable = offline.Where(each => !cluster.ProbeLeader(each, Lane.Group)).ToList();
-        var singleAttempt = CommitOnce(offline.Except(unreachable).ToHashSet().Contains);
+        var singleAttempt =
+            CommitOnce(offline.Except(unreachable).ToHashSet().Contains, new(cluster.Metadata));
         Loop.Forget(singleAttempt);
         try
         {
@@ -148,10 +152,10 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         return new(found.Committed, found.LastEpoch);
     }
 
-    private async Task<bool> CommitOnce(Func<Partition, bool> selected)
+    private async Task<bool> CommitOnce(Func<Partition, bool> selected, Pauses pauses)
     {
         var due = Owned.Values.Where(each => each.NeedsCommit && selected(each.Partition));
-        await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same])));
+        await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same], pauses)));
         return true;
     }
 
@@ -162,7 +166,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
             ? topic.Leaders[owned.Partition.Number].Node
             : owned;
 
-    private async Task CommitAtLeader(List<OwnedPartition> due)
+    private async Task CommitAtLeader(List<OwnedPartition> due, Pauses pauses)
     {
         var request = new CommitOffsetRequest
         {
@@ -195,7 +199,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         foreach (var (owned, failure) in failed)
         {
             owned.Lost |= failure.Code == Code.StaleEpoch;
-            cluster.Metadata.Recover(owned.Partition, failure, Backoff.Retry());
+            pauses.Add(owned.Partition, failure);
         }
 
         if (failed is [var first, ..])
@@ -214,4 +218,18 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
             LastEpoch = place.Epoch,
             Metadata = "",
         };
+
+    /// <summary>The pauses before a commit's next attempt, one for each failed partition.</summary>
+    private sealed class Pauses(Metadata metadata)
+    {
+        private readonly Dictionary<Partition, Backoff> backoffs = [];
+
+        public Task Ended { get; private set; } = Task.CompletedTask;
+
+        public void Add(Partition partition, MqException failure)
+        {
+            backoffs.TryAdd(partition, Backoff.Retry());
+            Ended = Task.WhenAll(Ended, metadata.Recover(partition, failure, backoffs[partition]));
+        }
+    }
 }

@@ -31,7 +31,7 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
                 }
 
                 cluster.WarnOfStorageError(partition, e);
-                await Task.Delay(cluster.Metadata.Recover(partition, e, cursor.Backoff));
+                await cluster.Metadata.Recover(partition, e, cursor.Backoff);
             }
             catch (MqException e)
             {

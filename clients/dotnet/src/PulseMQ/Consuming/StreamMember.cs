@@ -205,7 +205,7 @@ internal sealed class StreamMember(
                     break;
                 }
 
-                await Task.Delay(cluster.Metadata.Recover(ownership.Partition, e, backoff));
+                await cluster.Metadata.Recover(ownership.Partition, e, backoff);
             }
         }
 

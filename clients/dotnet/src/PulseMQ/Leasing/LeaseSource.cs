@@ -116,11 +116,12 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                 }
 
                 cluster.WarnOfStorageError(partition, e);
-                await Task.Delay(cluster.Metadata.Recover(partition, e, backoff));
+                await cluster.Metadata.Recover(partition, e, backoff);
             }
         }
 
         running = IsReclaiming = false;
+        inbox.Changed.Pulse();
     }
 
     /// <summary>Has the partition in a subscription, until that fails or is not wanted.</summary>

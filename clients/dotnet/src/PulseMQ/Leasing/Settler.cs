@@ -147,7 +147,7 @@ internal sealed class Settler(
                     throw;
                 }
 
-                await Task.Delay(pause);
+                await pause;
             }
         }
     }

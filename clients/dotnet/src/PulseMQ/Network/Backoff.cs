@@ -4,6 +4,7 @@ namespace PulseMQ.Network;
 internal sealed class Backoff(int millisecondsMin, int millisecondsMax)
 {
     private int failures;
+    private int leaderMoves;
 
     public static Backoff Retry() => new(20, 1000);
 
@@ -15,6 +16,16 @@ internal sealed class Backoff(int millisecondsMin, int millisecondsMax)
         failures += full < millisecondsMax ? 1 : 0;
         return TimeSpan.FromMilliseconds(
             Math.Max(Random.Shared.Next(full / 2, full + 1), failure.Details.WaitMs));
+    }
+
+    /// <summary>
+    /// Returns true once after each move of the leader, so retries without a pause cannot spin.
+    /// </summary>
+    public bool SkipsFor(Leader leader)
+    {
+        var moved = leader.Moves != leaderMoves;
+        leaderMoves = leader.Moves;
+        return moved;
     }
 
     public void Reset() => failures = 0;

@@ -30,6 +30,7 @@ internal sealed class Cluster
     public Metadata Metadata { get; }
     public TransactionNames TransactionNames { get; }
 
+    /// <summary>Connects to the leader, or to its successor if that becomes known first.</summary>
     public async Task<(Guid TopicId, Connection Connection)> Leader(Partition partition, Lane lane)
     {
         var topic = Metadata.Known(partition.Topic);
@@ -38,9 +39,22 @@ internal sealed class Cluster
             topic = await Metadata.Refresh(partition.Topic);
         }
 
-        return topic.Has(partition.Number)
-            ? (topic.Id, await Node(topic.Leaders[partition.Number].Node, lane))
+        var node = topic.Has(partition.Number)
+            ? topic.Leaders[partition.Number].Node
             : throw topic.Lacks(partition.Number);
+        var dialing = Node(node, lane);
+        if (!dialing.IsCompleted)
+        {
+            Loop.Forget(dialing);
+            if (Pool.MayBeDown(node, lane))
+            {
+                Loop.Forget(Metadata.RefreshWithout(node, topic.Name));
+            }
+
+            await Metadata.WaitUnlessMoved(partition, dialing);
+        }
+
+        return dialing.IsCompleted ? (topic.Id, await dialing) : await Leader(partition, lane);
     }
 
     /// <summary>
@@ -173,7 +187,7 @@ internal sealed class Cluster
     public Task<T> Retry<T>(Partition partition, Func<Task<T>> attempt, Deadline? until = null) =>
         Retry(() => partition, attempt, until);
 
-    public async Task<T> Retry<T>(
+    public Task<T> Retry<T>(
         Func<Partition> place,
         Func<Task<T>> attempt,
         Deadline? until,
@@ -181,6 +195,16 @@ internal sealed class Cluster
     {
         var deadline = until ?? Deadline.After(Options.RequestTimeout);
         var backoff = Backoff.Retry();
+        return Retry(deadline, attempt, e => Metadata.Recover(place(), e, backoff), cancel);
+    }
+
+    /// <summary>Retries a request, and waits for "pause" after each failure.</summary>
+    public static async Task<T> Retry<T>(
+        Deadline deadline,
+        Func<Task<T>> attempt,
+        Func<MqException, Task> pause,
+        CancellationToken cancel = default)
+    {
         MqException? last = null;
         do
         {
@@ -194,8 +218,7 @@ internal sealed class Cluster
             catch (MqException e) when (e.Retriable)
             {
                 last = e.Kind == ErrorKind.Timeout ? last : e;
-                var pause = Metadata.Recover(place(), e, backoff);
-                await Task.Delay(deadline.AtMost(pause).Timeout, cancel);
+                await deadline.Sleep(pause(e), cancel);
             }
         }
         while (!deadline.Passed);

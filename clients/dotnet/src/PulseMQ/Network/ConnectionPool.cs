@@ -19,6 +19,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     private readonly Dialer dialer = new(loop, options);
     private readonly Dictionary<(uint Node, Lane Lane), Slot> slots = [];
     private readonly Dictionary<uint, Address> answeredAt = [];
+    private readonly Signal backoffEnded = new(loop);
     private TimeSpan keepalive = options.Keepalive;
 
     public bool Closed { get; private set; }
@@ -54,11 +55,30 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         }
     }
 
-    public Task<Connection> Any()
+    /// <summary>
+    /// Ends the reconnect backoff of a node that has become a leader, and so must be running.
+    /// </summary>
+    public void EndBackoff(uint node)
     {
-        var usable = slots.Where(s => s.Key.Lane == Lane.Produce && s.Value.Open is not null);
-        return To(usable.Select(s => s.Key.Node).Shuffle().FirstOrDefault(AnyNode), Lane.Produce);
+        for (var lane = Lane.Produce; lane <= Lane.Group; lane++)
+        {
+            SlotOf(node, lane).NotBefore = default;
+        }
+
+        backoffEnded.Pulse();
     }
+
+    /// <summary>
+    /// Returns whether a node that is being dialed has lost this connection, or has none at all.
+    /// </summary>
+    public bool MayBeDown(uint node, Lane lane) =>
+        SlotOf(node, lane).WasOpen || !Open.Exists(each => each.Hello.NodeId == node);
+
+    public Task<Connection> Any() => To(Connected().FirstOrDefault(AnyNode), Lane.Produce);
+
+    /// <summary>Returns a connection to another node. The cluster must have one.</summary>
+    public Task<Connection> AnyBut(uint node) =>
+        To(Connected().Concat(Advertised.Keys.Shuffle()).First(each => each != node), Lane.Produce);
 
     public Task<Connection> To(uint node, Lane lane)
     {
@@ -82,12 +102,17 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         Open.ForEach(connection => connection.Close(MqException.Closed("client")));
     }
 
+    private IEnumerable<uint> Connected() =>
+        slots.Where(s => s.Key.Lane == Lane.Produce && s.Value.Open is not null)
+            .Select(s => s.Key.Node)
+            .Shuffle();
+
     private Slot SlotOf(uint node, Lane lane) =>
         slots.GetValueOrDefault((node, lane)) ?? (slots[(node, lane)] = new());
 
     private async Task<Connection> Dial(Slot slot, uint node, Lane lane)
     {
-        await Task.Delay(slot.NotBefore.Timeout);
+        await backoffEnded.Until(() => slot.NotBefore.Passed, slot.NotBefore);
         if (Closed)
         {
             throw MqException.Closed("client");
@@ -148,6 +173,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
             return earlier;
         }
 
+        slot.WasOpen = true;
         return slot.Open = connection;
     }
 
@@ -155,6 +181,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     {
         public Backoff Backoff { get; } = Backoff.Reconnect();
         public Deadline NotBefore { get; set; }
+        public bool WasOpen { get; set; }
         public Task<Connection>? Dialing { get; set; }
         public Connection? Open { get => field is { IsOpen: true } ? field : null; set; }
     }

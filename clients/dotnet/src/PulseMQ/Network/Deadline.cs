@@ -31,6 +31,14 @@ internal readonly record struct Deadline(TimeSpan At)
 
     public Deadline AtMost(TimeSpan time) => At > Now + time ? After(time) : this;
 
+    /// <summary>Waits until a pause ends or this deadline passes.</summary>
+    public async Task Sleep(Task pause, CancellationToken cancel = default)
+    {
+        await pause.WaitAsync(Timeout, cancel)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancel.ThrowIfCancellationRequested();
+    }
+
     public async Task<T> Wait<T>(Task<T> task)
     {
         try

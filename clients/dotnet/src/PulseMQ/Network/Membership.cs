@@ -225,7 +225,7 @@ internal sealed class Membership(
     private async Task Pause(MqException failure, Backoff backoff, Deadline expiry)
     {
         var pause = cluster.Metadata.Recover(cluster.Coordinator(join.Group), failure, backoff);
-        await Task.Delay(expiry.AtMost(pause).Timeout);
+        await expiry.Sleep(pause);
         if (expiry.Passed)
         {
             throw new MqException(ErrorKind.Timeout, "the group session expired", failure);

@@ -1,7 +1,7 @@
 namespace PulseMQ.Network;
 
 /// <summary>A topic's id, and who leads each partition; node 0 while nobody does.</summary>
-internal sealed record Topic(string Name, Guid Id, (uint Node, int Epoch)[] Leaders, ulong Epoch)
+internal sealed record Topic(string Name, Guid Id, Leader[] Leaders, ulong Epoch)
 {
     public Deadline FreshUntil { get; set; } = Deadline.After(TimeSpan.FromMinutes(1));
 
@@ -20,6 +20,8 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 {
     private readonly Dictionary<string, Topic> topics = [];
     private readonly Dictionary<string, Task<Topic>> asking = [];
+    private readonly HashSet<string> askingAnotherNode = [];
+    private readonly Dictionary<Partition, HashSet<TaskCompletionSource>> waiters = [];
     private string clusterId = "";
 
     /// <summary>Asks for these topics, or for all if there is no list.</summary>
@@ -68,6 +70,23 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
         return answer.Topics;
     }
 
+    /// <summary>Refreshes a topic, avoiding a node that may have stopped.</summary>
+    public async Task RefreshWithout(uint node, string name)
+    {
+        if (pool.Advertised.Count > 1 && askingAnotherNode.Add(name))
+        {
+            try
+            {
+                var answer = await Ask(Request([name]), await pool.AnyBut(node));
+                Store(name, answer, answer.Topics[0]);
+            }
+            finally
+            {
+                askingAnotherNode.Remove(name);
+            }
+        }
+    }
+
     public void Forget(string name)
     {
         topics.Remove(name);
@@ -86,31 +105,83 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     }
 
     /// <summary>
-    /// Learns from a failure at a leader, and gives the pause before the next try.
+    /// Learns from a failure at a partition's leader. The task completes when it is time to retry:
+    /// after the backoff, or as soon as a newer leader is known.
     /// </summary>
-    public TimeSpan Recover(Partition partition, MqException failure, Backoff backoff)
+    public Task Recover(Partition partition, MqException failure, Backoff backoff)
     {
-        if (failure.Details.Leader is { NodeId: not 0 } hint
-            && Known(partition.Topic) is { } topic
-            && topic.Has(partition.Number)
-            && hint.LeaderEpoch > topic.Leaders[partition.Number].Epoch)
+        if (failure.Code == Code.Overloaded)
         {
-            topic.Leaders[partition.Number] = (hint.NodeId, hint.LeaderEpoch);
-            if (hint.Address != "")
+            return Task.Delay(backoff.Next(failure));
+        }
+
+        if (Known(partition.Topic) is { } topic && topic.Has(partition.Number))
+        {
+            ref var leader = ref topic.Leaders[partition.Number];
+            leader = failure.Details.Leader is { } hint ? Follow(partition, leader, hint) : leader;
+            if (backoff.SkipsFor(leader))
             {
-                pool.Advertised[hint.NodeId] = Address.Parse(hint.Address);
+                return Task.CompletedTask;
             }
 
-            return TimeSpan.Zero;
+            // Metadata may replace a hinted leader that has failed too, so a wrong hint can't last.
+            leader = leader with { Hinted = false };
+            if (failure.Kind == ErrorKind.Connection || failure.Code == Code.ShuttingDown)
+            {
+                Loop.Forget(RefreshWithout(leader.Node, partition.Topic));
+            }
         }
 
-        if (failure.Code != Code.Overloaded)
+        pool.Widen();
+        Loop.Forget(Refresh(partition.Topic));
+        return WaitUnlessMoved(partition, Task.Delay(backoff.Next(failure)));
+    }
+
+    /// <summary>Waits until a task ends or a newer leader is known. It never fails.</summary>
+    public async Task WaitUnlessMoved(Partition partition, Task task)
+    {
+        var moved = new TaskCompletionSource();
+        var all = waiters.GetValueOrDefault(partition) ?? (waiters[partition] = []);
+        all.Add(moved);
+        await Task.WhenAny(task, moved.Task);
+        if (all.Remove(moved) && all.Count == 0)
         {
-            pool.Widen();
-            Loop.Forget(Refresh(partition.Topic));
+            waiters.Remove(partition);
+        }
+    }
+
+    /// <summary>Returns the leader to cache after a redirect.</summary>
+    private Leader Follow(Partition partition, Leader old, LeaderHint hint)
+    {
+        var hinted = new Leader(hint.NodeId, hint.LeaderEpoch, Hinted: true);
+        if (!hinted.IsNewerThan(old))
+        {
+            return old;
         }
 
-        return backoff.Next(failure);
+        if (hint.Address != "")
+        {
+            pool.Advertised[hint.NodeId] = Address.Parse(hint.Address);
+        }
+
+        return Update(partition, old, hinted);
+    }
+
+    /// <summary>Returns the leader to cache. If it is newer, waiting requests are woken.</summary>
+    private Leader Update(Partition partition, Leader old, Leader next)
+    {
+        if (!next.IsNewerThan(old))
+        {
+            return old.Hinted && old.IsNewerThan(next) ? old : next with { Moves = old.Moves };
+        }
+
+        pool.EndBackoff(next.Node);
+        foreach (var waiter in waiters.GetValueOrDefault(partition) ?? [])
+        {
+            waiter.TrySetResult();
+        }
+
+        return next with { Moves = old.Moves + 1 };
     }
 
     private async Task<Topic> LookUp(string name)
@@ -141,7 +212,15 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
 
         topics.Remove(name);
         MqException.ThrowIfSet(found.Error);
-        var leaders = found.Partitions.Select(each => (each.Leader, each.LeaderEpoch));
-        return topics[name] = new(name, found.TopicId, [.. leaders], answer.MetadataEpoch);
+        var leaders = new Leader[found.Partitions.Count];
+        for (var i = 0; i < leaders.Length; i++)
+        {
+            var listed = new Leader(found.Partitions[i].Leader, found.Partitions[i].LeaderEpoch);
+            leaders[i] = old?.Id == found.TopicId && old.Has(i)
+                ? Update(new(name, i), old.Leaders[i], listed)
+                : listed;
+        }
+
+        return topics[name] = new(name, found.TopicId, leaders, answer.MetadataEpoch);
     }
 }

@@ -331,7 +331,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
     private Task Pause(MqException failure)
     {
         lastFailure = failure;
-        return Task.Delay(cluster.Metadata.Recover(partition, failure, backoff));
+        return cluster.Metadata.Recover(partition, failure, backoff);
     }
 
     private void Sift(PendingBatch first, MqException failure, Predicate<PendingRecord> blamed)

@@ -25,7 +25,6 @@ import io.pulsemq.protocol.FetchOffsetsItem;
 import io.pulsemq.protocol.FetchOffsetsRequest;
 import io.pulsemq.protocol.FetchOffsetsResponse;
 import io.pulsemq.protocol.FetchOffsetsResult;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -33,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -150,7 +150,7 @@ final class GroupOffsets {
   }
 
   /** Returns the pause before the next request for a partition. */
-  Duration recover(Progress progress, MqException failure) {
+  CompletableFuture<Void> recover(Progress progress, MqException failure) {
     return cluster.metadata().recover(progress.ownership.partition(), failure, progress.backoff);
   }
 
@@ -195,8 +195,7 @@ final class GroupOffsets {
     CompletableFuture<Void> singleAttempt =
         commit(each -> offline.contains(each) && !unreachable.contains(each));
     try {
-      cluster.retry(
-          cluster.coordinator(group), deadline, () -> commit(each -> !offline.contains(each)));
+      commit(each -> !offline.contains(each), deadline);
       deadline.await(singleAttempt);
       if (!unreachable.isEmpty()) {
         throw new MqException(Kind.CONNECTION, "no connection to the leader of " + unreachable);
@@ -225,8 +224,29 @@ final class GroupOffsets {
     return anyHealthy ? offline : Set.of();
   }
 
+  /** Commits the selected partitions, and retries until the deadline. */
+  void commit(Predicate<Partition> selected, Deadline deadline) {
+    Map<Progress, Backoff> backoffs = new HashMap<>();
+    Map<Progress, CompletableFuture<Void>> pauses = new HashMap<>();
+    BiConsumer<Progress, MqException> failed =
+        (progress, failure) -> {
+          Backoff backoff = backoffs.computeIfAbsent(progress, key -> Backoff.retry());
+          Partition partition = progress.ownership.partition();
+          pauses.put(progress, cluster.metadata().recover(partition, failure, backoff));
+        };
+    Cluster.retry(
+        deadline,
+        () -> commitOnce(selected, failed),
+        failure -> CompletableFuture.allOf(pauses.values().toArray(CompletableFuture<?>[]::new)));
+  }
+
   /** Tries once to commit the selected partitions, with one request for each leader. */
   CompletableFuture<Void> commit(Predicate<Partition> selected) {
+    return commitOnce(selected, this::recover);
+  }
+
+  private CompletableFuture<Void> commitOnce(
+      Predicate<Partition> selected, BiConsumer<Progress, MqException> failed) {
     Map<Object, List<Progress>> byLeader = new HashMap<>();
     synchronized (monitor) {
       owned.forEach(
@@ -236,7 +256,9 @@ final class GroupOffsets {
             }
           });
       return CompletableFuture.allOf(
-          byLeader.values().stream().map(this::send).toArray(CompletableFuture<?>[]::new));
+          byLeader.values().stream()
+              .map(due -> send(due, failed))
+              .toArray(CompletableFuture<?>[]::new));
     }
   }
 
@@ -248,7 +270,8 @@ final class GroupOffsets {
         : topic.leaders().get(partition.number()).node();
   }
 
-  private CompletableFuture<Void> send(List<Progress> due) {
+  private CompletableFuture<Void> send(
+      List<Progress> due, BiConsumer<Progress, MqException> failed) {
     List<CommitOffsetItem> items =
         due.stream()
             .map(
@@ -284,7 +307,7 @@ final class GroupOffsets {
                     continue;
                   }
                   progress.lost |= failure.code() == Code.STALE_EPOCH;
-                  recover(progress, failure);
+                  failed.accept(progress, failure);
                   if (first == null) {
                     first =
                         new MqException("cannot commit " + progress.ownership.partition(), failure);

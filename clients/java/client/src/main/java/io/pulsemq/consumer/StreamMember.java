@@ -49,8 +49,7 @@ final class StreamMember implements Membership.Listener {
   private final Semaphore wakeups = new Semaphore(0);
 
   // Of the member's thread alone.
-  private final Map<Ownership, CompletableFuture<Cursor>> takeOvers = new HashMap<>();
-  private final Backoff backoff = Backoff.reconnect();
+  private final Map<Ownership, TakeOver> takeOvers = new HashMap<>();
   private CompletableFuture<Void> committing = completedFuture(null);
   private @Nullable Membership membership;
 
@@ -58,6 +57,13 @@ final class StreamMember implements Membership.Listener {
   private @Nullable Deadline closeBy;
   private @Nullable MqException closeFailure;
   private boolean ended;
+
+  /** The attempts to take over one partition. */
+  private static final class TakeOver {
+    final Backoff backoff = Backoff.reconnect();
+    CompletableFuture<Void> pause = completedFuture(null);
+    @Nullable CompletableFuture<Cursor> attempt;
+  }
 
   StreamMember(
       Cluster cluster,
@@ -223,22 +229,31 @@ final class StreamMember implements Membership.Listener {
     Set<Partition> owned = offsets.where(progress -> true);
     List<Ownership> missing =
         target.partitions().stream().filter(each -> !owned.contains(each.partition())).toList();
-    missing.forEach(
-        each -> takeOvers.computeIfAbsent(each, key -> offsets.takeOver(key, settings.start())));
+    for (Ownership each : missing) {
+      TakeOver takeOver = takeOvers.computeIfAbsent(each, key -> new TakeOver());
+      if (takeOver.attempt == null && takeOver.pause.isDone()) {
+        takeOver.attempt = offsets.takeOver(each, settings.start());
+      }
+    }
     Deadline patience = Deadline.after(TAKE_OVER_PATIENCE);
     Duration pause = Deadline.FOREVER;
     Map<Ownership, Cursor> taken = new HashMap<>();
     for (Ownership each : missing) {
+      TakeOver takeOver = takeOvers.get(each);
+      if (takeOver.attempt == null) {
+        continue;
+      }
       try {
-        taken.put(each, patience.await(takeOvers.get(each)));
+        taken.put(each, patience.await(takeOver.attempt));
       } catch (MqException e) {
         if (e.kind() == Kind.TIMEOUT) {
           pause = Duration.ZERO;
         } else if (e.retriable()
             || e.code() == Code.UNKNOWN_TOPIC
             || e.code() == Code.INVALID_PARTITION) {
-          takeOvers.remove(each);
-          pause = cluster.metadata().recover(each.partition(), e, backoff);
+          takeOver.attempt = null;
+          takeOver.pause = cluster.metadata().recover(each.partition(), e, takeOver.backoff);
+          takeOver.pause.thenRun(this::wake);
         } else if (e.code() != Code.STALE_EPOCH) {
           var stopped =
               new Cursor(each.partition(), each.topicId(), settings.start(), Place.UNKNOWN);
@@ -249,7 +264,6 @@ final class StreamMember implements Membership.Listener {
     }
     if (!taken.isEmpty()) {
       takeOvers.keySet().removeAll(taken.keySet());
-      backoff.reset();
       handout.withhold(() -> tell(begin(target, taken), settings.listener()::onAssigned));
     }
     return pause;
@@ -307,7 +321,7 @@ final class StreamMember implements Membership.Listener {
 
   private @Nullable MqException commit(Predicate<Partition> selected, Deadline deadline) {
     try {
-      cluster.retry(cluster.coordinator(group()), deadline, () -> offsets.commit(selected));
+      offsets.commit(selected, deadline);
       return null;
     } catch (MqException e) {
       LOG.log(

@@ -9,6 +9,7 @@ public final class Backoff {
   private final long millisMin;
   private final long millisMax;
   private int failures;
+  private int leaderMoves;
 
   private Backoff(long millisMin, long millisMax) {
     this.millisMin = millisMin;
@@ -33,6 +34,13 @@ public final class Backoff {
     }
     long jittered = ThreadLocalRandom.current().nextLong(full / 2, full + 1);
     return Duration.ofMillis(Math.max(jittered, failure.details().waitMs()));
+  }
+
+  /** Returns true once after each move of the leader, so retries without a pause cannot spin. */
+  boolean skipsFor(Topic.Leader leader) {
+    boolean moved = leader.moves() != leaderMoves;
+    leaderMoves = leader.moves();
+    return moved;
   }
 
   /** Begins anew, after a success. */

@@ -26,6 +26,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** Finds the broker for a request, and knows what has to be closed with the client. */
@@ -134,9 +135,24 @@ public final class Cluster {
               if (number < 0 || number >= topic.size()) {
                 throw topic.lacks(number);
               }
-              return node(topic.leaders().get(number).node(), lane)
-                  .thenApply(connection -> new Route(topic.id(), connection));
+              return connect(topic, partition, lane);
             });
+  }
+
+  /** Connects to the cached leader, or to its successor if that becomes known first. */
+  private CompletableFuture<Route> connect(Topic topic, Partition partition, Lane lane) {
+    Topic.Leader leader = topic.leaders().get(partition.number());
+    CompletableFuture<Route> route =
+        node(leader.node(), lane).thenApply(connection -> new Route(topic.id(), connection));
+    if (route.isDone()) {
+      return route;
+    }
+    CompletableFuture<Void> dialedOrMoved = route.handle((connected, error) -> null);
+    metadata.completeOnMove(partition, leader, dialedOrMoved);
+    if (pool.mayBeDown(leader.node(), lane)) {
+      metadata.refreshWithout(leader.node(), topic.name());
+    }
+    return dialedOrMoved.thenCompose(done -> route.isDone() ? route : leader(partition, lane));
   }
 
   /** Returns whether a partition's leader is connected. If not, reconnects in the background. */
@@ -231,6 +247,14 @@ public final class Cluster {
   public <T> T retry(
       Supplier<Partition> partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
     Backoff backoff = Backoff.retry();
+    return retry(deadline, attempt, e -> metadata.recover(partition.get(), e, backoff));
+  }
+
+  /** Retries a request, and waits for {@code pause} after each failure. */
+  public static <T> T retry(
+      Deadline deadline,
+      Supplier<CompletableFuture<T>> attempt,
+      Function<MqException, CompletableFuture<Void>> pause) {
     MqException last = null;
     do {
       try {
@@ -241,7 +265,7 @@ public final class Cluster {
         }
         if (e.kind() != Kind.TIMEOUT) {
           last = e;
-          deadline.atMost(metadata.recover(partition.get(), e, backoff)).sleep();
+          deadline.sleep(pause.apply(e));
         }
       }
     } while (!deadline.passed());

@@ -41,7 +41,7 @@ final class ConnectionPool {
 
   private static final class Slot {
     final Backoff backoff = Backoff.reconnect();
-    Deadline notBefore = Deadline.after(Duration.ZERO);
+    volatile Deadline notBefore = Deadline.after(Duration.ZERO);
     @Nullable Connection connection;
     @Nullable CompletableFuture<Connection> dialing;
 
@@ -67,6 +67,11 @@ final class ConnectionPool {
     supervisor.every(period, task);
   }
 
+  /** Runs a task on the pool's thread, which holds no producer's or consumer's lock. */
+  void execute(Runnable task) {
+    supervisor.execute(task);
+  }
+
   Set<Connection> open() {
     return open;
   }
@@ -88,15 +93,36 @@ final class ConnectionPool {
     }
   }
 
+  /** Ends the reconnect backoff of a node that has become a leader, and so must be running. */
+  synchronized void endBackoff(long node) {
+    for (Lane lane : Lane.values()) {
+      slot(node, lane).notBefore = Deadline.after(Duration.ZERO);
+    }
+    notifyAll();
+  }
+
+  /** Returns whether a node that is being dialed has lost this connection, or has none at all. */
+  synchronized boolean mayBeDown(long node, Lane lane) {
+    return slot(node, lane).connection != null
+        || open.stream().noneMatch(each -> each.hello().nodeId() == node);
+  }
+
   synchronized CompletableFuture<Connection> any() {
+    return anyBut(ANY);
+  }
+
+  /** Returns a connection to another node. The cluster must have one. */
+  synchronized CompletableFuture<Connection> anyBut(long node) {
     List<Connection> usable = new ArrayList<>();
     slots.forEach(
         (key, slot) -> {
-          if (key.lane == Lane.PRODUCE && slot.isOpen()) {
+          if (key.node != node && key.lane == Lane.PRODUCE && slot.isOpen()) {
             usable.add(slot.connection);
           }
         });
-    return usable.isEmpty() ? to(ANY, Lane.PRODUCE) : completedFuture(pick(usable));
+    return usable.isEmpty()
+        ? to(node == ANY ? ANY : pick(nodesBut(node)), Lane.PRODUCE)
+        : completedFuture(pick(usable));
   }
 
   synchronized CompletableFuture<Connection> to(long node, Lane lane) {
@@ -120,7 +146,7 @@ final class ConnectionPool {
 
   private Connection fill(Slot slot, long node, Lane lane) {
     try {
-      slot.notBefore.await(this, () -> closed);
+      slot.notBefore.await(this, () -> closed || slot.notBefore.passed());
       Connection connection = dial(node, lane);
       slot.backoff.reset();
       return connection;

@@ -108,6 +108,17 @@ public record Deadline(long nanoTime) {
     }
   }
 
+  /** Waits until a pause ends or this deadline passes. */
+  public void sleep(Future<Void> pause) {
+    try {
+      await(pause);
+    } catch (MqException e) {
+      if (e.kind() != Kind.TIMEOUT) {
+        throw e;
+      }
+    }
+  }
+
   /** Waits until it has come. */
   public void sleep() {
     await(new Object(), () -> false);

@@ -62,6 +62,11 @@ public final class Loop implements Executor {
     executor.schedule(() -> run(task), delay.toNanos(), TimeUnit.NANOSECONDS);
   }
 
+  /** Runs the task when a pause ends. */
+  public void after(CompletableFuture<Void> pause, Runnable task) {
+    pause.thenRun(() -> execute(task));
+  }
+
   /** Runs the task again and again, until the result is cancelled. */
   public Future<?> every(Duration period, Runnable task) {
     return executor.scheduleWithFixedDelay(

@@ -215,9 +215,7 @@ public final class Membership {
     if (!failure.retriable()) {
       throw failure;
     }
-    expiry
-        .atMost(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff))
-        .sleep();
+    expiry.sleep(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff));
     if (expiry.passed()) {
       throw new MqException(Kind.TIMEOUT, "the group session expired", failure);
     }

@@ -3,21 +3,28 @@ package io.pulsemq.internal;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.LeaderHint;
 import io.pulsemq.protocol.MetadataBroker;
+import io.pulsemq.protocol.MetadataPartition;
 import io.pulsemq.protocol.MetadataRequest;
 import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.MetadataTopic;
 import io.pulsemq.protocol.TopicSelection;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** The cache of topics and leaders. */
@@ -28,6 +35,8 @@ public final class Metadata {
   private final Declarations declarations;
   private final Map<String, Topic> topics = new ConcurrentHashMap<>();
   private final Map<String, CompletableFuture<Topic>> asking = new ConcurrentHashMap<>();
+  private final Set<String> askingAnotherNode = ConcurrentHashMap.newKeySet();
+  private final Map<Partition, Set<CompletableFuture<Void>>> waiters = new HashMap<>();
   private String clusterId = "";
 
   Metadata(ConnectionPool pool, Declarations declarations) {
@@ -101,6 +110,17 @@ public final class Metadata {
             });
   }
 
+  /** Refreshes a topic in the background, avoiding a node that may have stopped. */
+  void refreshWithout(long node, String name) {
+    if (!pool.nodesBut(node).isEmpty() && askingAnotherNode.add(name)) {
+      pool.anyBut(node)
+          .thenCompose(
+              other -> ask(other, TopicSelection.NAMES, List.of(name), ByteBuffer.allocate(0)))
+          .thenAccept(answer -> store(name, answer, answer.topics().get(0)))
+          .whenComplete((done, error) -> askingAnotherNode.remove(name));
+    }
+  }
+
   /** Drops a topic that this client has changed. */
   public void forget(String name) {
     topics.remove(name);
@@ -128,34 +148,96 @@ public final class Metadata {
             });
   }
 
-  /** Learns from a failure at a partition's leader, and returns the pause before the next try. */
-  public Duration recover(Partition partition, MqException failure, Backoff backoff) {
-    LeaderHint hint = failure.details().leader();
-    if (hint != null && follow(partition, hint)) {
-      if (!hint.address().isEmpty()) {
-        pool.advertise(hint.nodeId(), Address.parse(hint.address()));
-      }
-      return Duration.ZERO;
-    }
+  /**
+   * Learns from a failure at a partition's leader. The result completes when it is time to retry:
+   * after the backoff, or as soon as a newer leader is known.
+   */
+  public CompletableFuture<Void> recover(
+      Partition partition, MqException failure, Backoff backoff) {
+    var ready = new CompletableFuture<Void>();
     if (failure.code() != Code.OVERLOADED) {
+      Topic.Leader leader = follow(partition, failure.details().leader());
+      if (leader != null) {
+        if (backoff.skipsFor(leader)) {
+          return completedFuture(null);
+        }
+        dropHint(partition, leader);
+        completeOnMove(partition, leader, ready);
+        if (failure.kind() == Kind.CONNECTION || failure.code() == Code.SHUTTING_DOWN) {
+          refreshWithout(leader.node(), partition.topic());
+        }
+      }
       pool.widen();
       refresh(partition.topic());
     }
-    return backoff.next(failure);
+    return ready.completeOnTimeout(null, backoff.next(failure).toMillis(), TimeUnit.MILLISECONDS);
   }
 
-  private synchronized boolean follow(Partition partition, LeaderHint hint) {
-    Topic topic = topics.get(partition.topic());
-    if (topic == null
-        || partition.number() >= topic.size()
-        || hint.nodeId() == 0
-        || hint.leaderEpoch() <= topic.leaders().get(partition.number()).epoch()) {
-      return false;
+  /** Completes a future when a newer leader is known, unless something else completes it first. */
+  synchronized void completeOnMove(
+      Partition partition, Topic.Leader from, CompletableFuture<Void> waiter) {
+    Topic.Leader current = leader(partition);
+    if (current != null && current.moves() != from.moves()) {
+      pool.execute(() -> waiter.complete(null));
+    } else {
+      waiters.computeIfAbsent(partition, key -> new HashSet<>()).add(waiter);
+      waiter.thenRun(() -> removeWaiter(partition, waiter));
     }
-    topics.put(
-        topic.name(),
-        topic.with(partition.number(), new Topic.Leader(hint.nodeId(), hint.leaderEpoch())));
-    return true;
+  }
+
+  private synchronized void removeWaiter(Partition partition, CompletableFuture<Void> waiter) {
+    Set<CompletableFuture<Void>> all = waiters.get(partition);
+    if (all.remove(waiter) && all.isEmpty()) {
+      waiters.remove(partition);
+    }
+  }
+
+  private Topic.@Nullable Leader leader(Partition partition) {
+    Topic topic = topics.get(partition.topic());
+    int number = partition.number();
+    return topic == null || number < 0 || number >= topic.size()
+        ? null
+        : topic.leaders().get(number);
+  }
+
+  /** Applies a hint that is newer than the cache, and returns the cached leader. */
+  private synchronized Topic.@Nullable Leader follow(
+      Partition partition, @Nullable LeaderHint hint) {
+    Topic.Leader old = leader(partition);
+    if (old == null || hint == null) {
+      return old;
+    }
+    var hinted = new Topic.Leader(hint.nodeId(), hint.leaderEpoch(), old.moves() + 1, true);
+    if (!hinted.isNewerThan(old)) {
+      return old;
+    }
+    if (!hint.address().isEmpty()) {
+      pool.advertise(hint.nodeId(), Address.parse(hint.address()));
+    }
+    setLeader(partition, hinted);
+    moved(partition, hinted);
+    return hinted;
+  }
+
+  /** Lets metadata replace a hinted leader that has failed too, so a wrong hint cannot last. */
+  private synchronized void dropHint(Partition partition, Topic.Leader failed) {
+    if (failed.hinted() && leader(partition) == failed) {
+      setLeader(partition, new Topic.Leader(failed.node(), failed.epoch(), failed.moves(), false));
+    }
+  }
+
+  private void setLeader(Partition partition, Topic.Leader leader) {
+    Topic topic = topics.get(partition.topic());
+    if (topic != null) {
+      topics.replace(topic.name(), topic.with(partition.number(), leader));
+    }
+  }
+
+  private void moved(Partition partition, Topic.Leader leader) {
+    pool.endBackoff(leader.node());
+    for (CompletableFuture<Void> waiter : waiters.getOrDefault(partition, Set.of())) {
+      pool.execute(() -> waiter.complete(null));
+    }
   }
 
   private synchronized Topic store(String name, MetadataResponse answer, MetadataTopic found) {
@@ -171,14 +253,22 @@ public final class Metadata {
       topics.remove(name);
       throw new MqException("cannot look up topic '" + name + "'", new MqException(found.error()));
     }
-    // A leader that is older than a hint costs one more refusal, which brings the hint again.
-    List<Topic.Leader> leaders =
-        found.partitions().stream()
-            .map(each -> new Topic.Leader(each.leader(), each.leaderEpoch()))
-            .toList();
+    List<Topic.Leader> before =
+        old != null && old.id().equals(found.topicId()) ? old.leaders() : List.of();
+    List<Topic.Leader> leaders = new ArrayList<>();
+    for (MetadataPartition each : found.partitions()) {
+      var listed = new Topic.Leader(each.leader(), each.leaderEpoch(), 0, false);
+      int number = leaders.size();
+      leaders.add(number < before.size() ? before.get(number).update(listed) : listed);
+    }
     var topic =
         new Topic(name, found.topicId(), leaders, answer.metadataEpoch(), Deadline.after(AGE_MAX));
     topics.put(name, topic);
+    for (int i = 0; i < Math.min(before.size(), leaders.size()); i++) {
+      if (leaders.get(i).moves() != before.get(i).moves()) {
+        moved(new Partition(name, i), leaders.get(i));
+      }
+    }
     return topic;
   }
 }

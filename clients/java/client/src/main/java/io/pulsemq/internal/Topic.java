@@ -15,8 +15,27 @@ public record Topic(
   /** Before a topic's name: the topic in whose one partition its scheduled records wait. */
   public static final String SCHEDULE_PREFIX = "__pulsemq.scheduled.";
 
-  /** A leader; node 0 while there is none, epoch -1 if the broker does not say. */
-  public record Leader(long node, int epoch) {}
+  /**
+   * A partition's leader.
+   *
+   * @param node 0 while there is no leader
+   * @param epoch -1 if the broker does not report it
+   * @param moves how often this client has learned of a newer leader
+   * @param hinted whether it comes from a redirect, which older metadata must not undo
+   */
+  public record Leader(long node, int epoch, int moves, boolean hinted) {
+    boolean isNewerThan(Leader other) {
+      return node != 0 && (epoch > other.epoch || epoch == other.epoch && other.node == 0);
+    }
+
+    /** Returns the leader to cache after a metadata response. */
+    Leader update(Leader listed) {
+      int count = listed.isNewerThan(this) ? moves + 1 : moves;
+      return hinted && isNewerThan(listed)
+          ? this
+          : new Leader(listed.node, listed.epoch, count, false);
+    }
+  }
 
   /** The number of partitions. */
   public int size() {

@@ -4,11 +4,11 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
 import io.pulsemq.protocol.Code;
-import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -23,7 +23,7 @@ public record TransactionWrite(
   /** Sends the writes in parallel, and retries them for up to the request timeout. */
   public static void sendAll(Cluster cluster, List<TransactionWrite> writes) {
     Deadline deadline = Deadline.after(cluster.settings().requestTimeout());
-    Backoff backoff = Backoff.retry();
+    Map<TransactionWrite, Backoff> backoffs = new HashMap<>();
     Set<TransactionWrite> lookedUp = new HashSet<>();
     List<TransactionWrite> pending = writes;
     while (!pending.isEmpty()) {
@@ -32,7 +32,7 @@ public record TransactionWrite(
               .map(each -> cluster.leader(each.partition, Lane.PRODUCE).thenCompose(each.attempt))
               .toList();
       List<TransactionWrite> failed = new ArrayList<>();
-      Duration pause = Duration.ZERO;
+      List<CompletableFuture<Void>> pauses = new ArrayList<>();
       for (int i = 0; i < pending.size(); i++) {
         TransactionWrite write = pending.get(i);
         try {
@@ -42,17 +42,15 @@ public record TransactionWrite(
             // The topic may have been recreated with a new ID.
             cluster.metadata().forget(write.partition.topic());
           } else if (e.retriable() && e.kind() != Kind.TIMEOUT && !deadline.passed()) {
-            // The backoff grows once per round, however many writes have failed.
-            Backoff step = failed.isEmpty() ? backoff : Backoff.retry();
-            Duration wait = cluster.metadata().recover(write.partition, e, step);
-            pause = Collections.max(List.of(pause, wait));
+            Backoff backoff = backoffs.computeIfAbsent(write, key -> Backoff.retry());
+            pauses.add(cluster.metadata().recover(write.partition, e, backoff));
           } else {
             throw new MqException("cannot write to " + write.partition, e);
           }
           failed.add(write);
         }
       }
-      deadline.atMost(pause).sleep();
+      pauses.forEach(deadline::sleep);
       pending = failed;
     }
   }

@@ -63,7 +63,7 @@ final class QueueMember implements Membership.Listener {
   private static final class Source {
     final Settler settler;
     final Backoff backoff = Backoff.reconnect();
-    Deadline notBefore = Deadline.after(Duration.ZERO);
+    CompletableFuture<Void> pause = completedFuture(null);
 
     /** What the assignment says, what the subscription has, and what was refused for good. */
     @Nullable Ownership wanted;
@@ -133,9 +133,10 @@ final class QueueMember implements Membership.Listener {
         String memberId = assignment.memberId();
         for (Ownership each : assignment.partitions()) {
           var key = new Key(memberId, each.topicId(), each.partition().number());
-          sources.computeIfAbsent(key, absent -> new Source(new Settler(context, memberId, each)))
-                  .wanted =
-              each;
+          Source source =
+              sources.computeIfAbsent(
+                  key, absent -> new Source(new Settler(context, memberId, each, this::settled)));
+          source.wanted = each;
         }
       }
       reconcile();
@@ -156,6 +157,15 @@ final class QueueMember implements Membership.Listener {
     }
   }
 
+  /** A new subscription gets its first credit once its partitions have nothing left to settle. */
+  private void settled() {
+    for (LeaseSubscription subscription : subscriptions) {
+      if (subscription.fresh) {
+        schedule();
+      }
+    }
+  }
+
   private void reconcile() {
     for (Source source : sources.values()) {
       if (source.busy || Objects.equals(source.added, source.wanted)) {
@@ -163,7 +173,7 @@ final class QueueMember implements Membership.Listener {
       }
       if (source.added != null) {
         remove(source);
-      } else if (source.notBefore.passed() && !source.wanted.equals(source.refused)) {
+      } else if (source.pause.isDone() && !source.wanted.equals(source.refused)) {
         add(source, source.wanted);
       }
     }
@@ -241,7 +251,7 @@ final class QueueMember implements Membership.Listener {
     List<Source> cut = sourcesOf(subscription).toList();
     for (Source source : cut) {
       detach(source, failure);
-      source.notBefore = cut.get(0).notBefore;
+      source.pause = cut.get(0).pause;
     }
   }
 
@@ -257,9 +267,9 @@ final class QueueMember implements Membership.Listener {
         || AWAITED.contains(failure.code())
         || notBegun && !(context.settings().start() instanceof Position.Offset)) {
       context.cluster().warnOfStorageError(source.partition(), failure);
-      source.notBefore =
-          Deadline.after(
-              context.cluster().metadata().recover(source.partition(), failure, source.backoff));
+      source.pause =
+          context.cluster().metadata().recover(source.partition(), failure, source.backoff);
+      loop.after(source.pause, this::schedule);
     } else if (source.wanted != null) {
       source.refused = source.wanted;
       inbox.tell(new PartitionException(source.partition(), failure, true));

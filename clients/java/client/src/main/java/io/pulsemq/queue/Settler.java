@@ -40,6 +40,7 @@ final class Settler {
   final String memberId;
   final Ownership ownership;
   final QueueContext context;
+  private final Runnable onIdle;
   private final Backoff backoff = Backoff.retry();
   private final Deque<Outcome> gathered = new ArrayDeque<>();
   private List<Outcome> sent = List.of();
@@ -55,10 +56,11 @@ final class Settler {
     }
   }
 
-  Settler(QueueContext context, String memberId, Ownership ownership) {
+  Settler(QueueContext context, String memberId, Ownership ownership, Runnable onIdle) {
     this.context = context;
     this.memberId = memberId;
     this.ownership = ownership;
+    this.onIdle = onIdle;
   }
 
   boolean isIdle() {
@@ -117,6 +119,8 @@ final class Settler {
                       new Call<>(Command.SETTLE, request::write, SettleResponse::read)),
               this::answered,
               this::failed);
+    } else {
+      onIdle.run();
     }
   }
 

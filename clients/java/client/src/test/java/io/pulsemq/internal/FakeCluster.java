@@ -37,8 +37,8 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
- * Two brokers whose responses come from the test. Their metadata always says that node 1 leads all
- * eight partitions of every topic, in epoch 1.
+ * Two brokers whose responses come from the test. Their metadata says that one node leads all eight
+ * partitions of every topic. At first, that is node 1 in epoch 1.
  */
 public final class FakeCluster implements AutoCloseable {
   public static final UUID TOPIC_ID = new UUID(1, 1);
@@ -49,6 +49,7 @@ public final class FakeCluster implements AutoCloseable {
   private final List<MetadataBroker> brokers = new ArrayList<>();
   private final Map<Integer, BlockingQueue<Request>> requests = new ConcurrentHashMap<>();
   private final Map<Integer, Consumer<Request>> handlers = new ConcurrentHashMap<>();
+  private volatile MetadataPartition leader = new MetadataPartition(1, 1, List.of(1L, 2L));
 
   /** A request that a node has received. */
   public record Request(int node, Socket socket, int command, long id, ByteBuffer payload) {
@@ -89,6 +90,10 @@ public final class FakeCluster implements AutoCloseable {
 
   public String address(int node) {
     return HOST + ":" + brokers.get(node - 1).port();
+  }
+
+  void setLeader(int node, int epoch) {
+    leader = new MetadataPartition(node, epoch, leader.replicas());
   }
 
   /** Handles all later requests for a command, instead of queuing them for {@link #next}. */
@@ -142,7 +147,7 @@ public final class FakeCluster implements AutoCloseable {
     }
   }
 
-  private static void hello(Request request) {
+  static void hello(Request request) {
     int max = 1 << 20;
     var limits = new Limits(max, max, max, max, max, max, 5, max, max);
     List<String> none = List.of();
@@ -153,7 +158,7 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   private void metadata(Request request) {
-    var partitions = Collections.nCopies(8, new MetadataPartition(1, 1, List.of(1L, 2L)));
+    var partitions = Collections.nCopies(8, leader);
     List<MetadataTopic> topics =
         request.read(MetadataRequest::read).names().stream()
             .map(name -> new MetadataTopic(OK, name, TOPIC_ID, partitions))
