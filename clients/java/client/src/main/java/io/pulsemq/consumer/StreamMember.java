@@ -170,9 +170,11 @@ final class StreamMember implements Membership.Listener {
           group(),
           settings.pollInterval());
       commit(partition -> true, Deadline.after(Membership.GRACE));
+      // The partitions go first, so that the application cannot commit them after the leave.
+      removed();
       membership.leave(false, Deadline.never());
       membership = null;
-      removed();
+      removed(); // The last heartbeat may have brought another assignment.
     }
   }
 

@@ -33,6 +33,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -112,6 +113,23 @@ class HandoverTest {
     acked.get();
     expect(Command.LEAVE_GROUP, 1).respond(new LeaveGroupResponse(1)::write);
     closed.get();
+  }
+
+  @Test
+  void aConsumerThatStopsPollingLosesItsPartitionsBeforeItLeaves() throws Exception {
+    var consumer =
+        client.newGroupConsumer("g").topics("t").pollInterval(Duration.ofSeconds(1)).build();
+    var polling = new FutureTask<>(() -> consumer.poll(1, HOUR));
+    new Thread(polling).start();
+    assign();
+    expect(Command.FETCH_OFFSETS, 1).respond(noOffset(OK)::write);
+    expect(Command.LIST_OFFSETS, 1);
+    assertThat(consumer.assignment()).hasSize(1);
+    polling.cancel(true);
+
+    Request leave = expect(Command.LEAVE_GROUP, 1);
+    assertThat(consumer.assignment()).isEmpty();
+    leave.respond(new LeaveGroupResponse(1)::write);
   }
 
   private Request expect(Command command, int node) throws InterruptedException {
