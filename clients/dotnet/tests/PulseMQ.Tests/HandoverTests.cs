@@ -41,22 +41,14 @@ internal static class HandoverTests
         await closed;
     }
 
-    public static async Task AClosingWorkerSendsItsAckToTheNewLeader()
+    public static async Task AClosingWorkerFinishesItsJobAtTheNewLeader()
     {
         using var fake = new FakeCluster();
         await using var client = new MqClient(fake.Address(1));
         var worker = client.CreateQueueConsumer("g", ["t"]);
         await Assign(fake);
         var subscription = await Expect<LeaseRequest>(fake, 1);
-        var leasing = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        fake.On<LeaseRequest>(request =>
-        {
-            request.Respond(Empty<LeaseResponse>());
-            if (request.Node == 2)
-            {
-                leasing.TrySetResult();
-            }
-        });
+        fake.On<LeaseRequest>(request => request.Respond(Empty<LeaseResponse>()));
         subscription.Respond(Empty<LeaseResponse>());
         var push = Empty<LeasedPush>() with { TopicId = TopicId, TimeoutMs = 3_600_000 };
         subscription.Respond(push with
@@ -64,14 +56,19 @@ internal static class HandoverTests
             Leases = [Empty<LeasedRange>() with { NextOffset = 1, Attempt = 1 }],
             Batches = RecordBatch.Build([new(new("t", [1]))], Compression.None, default),
         });
-        var acked = (await worker.PollAsync(1, Hour))[0].AckAsync();
-        var settle = await Expect<SettleRequest>(fake, 1);
+        var job = (await worker.PollAsync(1, Hour))[0];
         subscription.Respond(push with { Error = Redirect(2, 2), Batches = default });
-        await leasing.Task;
-
-        var closed = worker.CloseAsync(Hour);
-        settle.Fail(Redirect(2, 2));
         var settled = new SettleResponse { Ranges = [Empty<SettledResult>()] };
+        (await Expect<SettleRequest>(fake, 2)).Respond(settled);
+
+        // Without a subscription, only an extension can notice the next move.
+        var closed = worker.CloseAsync(Hour);
+        (await Expect<SettleRequest>(fake, 2)).Fail(Redirect(1, 3));
+        var extension = await Expect<SettleRequest>(fake, 1);
+        var acked = job.AckAsync();
+        extension.Respond(settled);
+        (await Expect<SettleRequest>(fake, 1)).Fail(new() { Code = Code.ShuttingDown, Text = "" });
+        (await Expect<SettleRequest>(fake, 1)).Fail(Redirect(2, 4));
         (await Expect<SettleRequest>(fake, 2)).Respond(settled);
         await acked;
         (await Expect<LeaveGroupRequest>(fake, 1)).Respond(Empty<LeaveGroupResponse>());

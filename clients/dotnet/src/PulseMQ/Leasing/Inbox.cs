@@ -213,6 +213,17 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         }
     }
 
+    public void ExtendRunning(Settler settler)
+    {
+        foreach (var message in working)
+        {
+            if (message.Settler == settler && message.Renewal is not { IsCompleted: false })
+            {
+                Extend(message, message.Lease);
+            }
+        }
+    }
+
     public void Release(Func<QueueMessage, bool> which)
     {
         foreach (var message in waiting.Where(which).ToList())

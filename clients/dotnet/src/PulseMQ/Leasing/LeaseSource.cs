@@ -15,6 +15,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
     private Ownership? wanted;
     private LeaseSubscription? subscription;
     private MqException? detached;
+    private Deadline extendAt;
     private bool running;
 
     public bool IsReclaiming { get; private set; }
@@ -33,6 +34,19 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         {
             running = true;
             cluster.Loop.Start(Run);
+        }
+    }
+
+    /// <summary>
+    /// Extends the running jobs every 200 ms once the partition is not wanted. No push reports that
+    /// its leader has moved, and a new leader reserves those jobs for only a second.
+    /// </summary>
+    public void Tick()
+    {
+        if (wanted is null && extendAt.Passed && cluster.Pool.Advertised.Count > 1)
+        {
+            extendAt = Deadline.After(TimeSpan.FromMilliseconds(200));
+            inbox.ExtendRunning(settler);
         }
     }
 

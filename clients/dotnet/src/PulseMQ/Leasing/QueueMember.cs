@@ -80,6 +80,11 @@ internal sealed class QueueMember
         while (leaving is null)
         {
             Inbox.Tick();
+            foreach (var source in sessions.SelectMany(session => session.Sources))
+            {
+                source.Tick();
+            }
+
             foreach (var former in sessions.FindAll(s => s.MemberId != assignment?.MemberId))
             {
                 if (former.Sources.All(source => source.IsDrained && !source.HoldsMessages))

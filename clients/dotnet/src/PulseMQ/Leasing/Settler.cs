@@ -142,7 +142,8 @@ internal sealed class Settler(
             catch (MqException e) when (e.Retriable && !deadline.Passed)
             {
                 var pause = cluster.Metadata.Recover(ownership.Partition, e, backoff);
-                if (e.Kind != ErrorKind.Connection && e.Code is not (Code.Overloaded or Code.NotLeader))
+                if (e.Kind != ErrorKind.Connection
+                    && e.Code is not (Code.Overloaded or Code.NotLeader or Code.ShuttingDown))
                 {
                     throw;
                 }

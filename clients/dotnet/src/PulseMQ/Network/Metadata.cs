@@ -121,6 +121,12 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
             leader = failure.Details.Leader is { } hint ? Follow(partition, leader, hint) : leader;
             if (backoff.SkipsFor(leader))
             {
+                if (failure.Details.Leader is null)
+                {
+                    // The move may be older than the failed request.
+                    Loop.Forget(Refresh(partition.Topic));
+                }
+
                 return Task.CompletedTask;
             }
 

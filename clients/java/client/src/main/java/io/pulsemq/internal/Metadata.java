@@ -159,6 +159,9 @@ public final class Metadata {
       Topic.Leader leader = follow(partition, failure.details().leader());
       if (leader != null) {
         if (backoff.skipsFor(leader)) {
+          if (failure.details().leader() == null) {
+            refresh(partition.topic()); // The move may be older than the failed request.
+          }
           return completedFuture(null);
         }
         dropHint(partition, leader);

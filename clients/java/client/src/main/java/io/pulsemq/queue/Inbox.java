@@ -259,6 +259,14 @@ final class Inbox {
     }
   }
 
+  void extendRunning(Settler settler) {
+    for (QueueMessage message : working) {
+      if (message.settler == settler && !message.held) {
+        extend(message, message.lease);
+      }
+    }
+  }
+
   void release(Predicate<QueueMessage> which) {
     waiting.stream().filter(which).forEach(QueueMessage::release);
     waiting.removeIf(message -> message.outcome != null);

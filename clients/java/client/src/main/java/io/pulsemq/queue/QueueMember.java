@@ -91,6 +91,7 @@ final class QueueMember implements Membership.Listener {
 
   void start() {
     loop.every(Duration.ofMillis(100), inbox::measure);
+    loop.every(Duration.ofMillis(200), this::extendUnsubscribed);
     loop.every(
         Duration.ofMillis(25),
         () -> {
@@ -324,6 +325,20 @@ final class QueueMember implements Membership.Listener {
           inbox.add(
               new QueueMessage(
                   inbox, source.settler, record, range, Duration.ofMillis(push.timeoutMs())));
+        }
+      }
+    }
+  }
+
+  /**
+   * Extends the running jobs of partitions that the worker no longer leases from. No push reports
+   * that their leader has moved, and a new leader reserves those jobs for only a second.
+   */
+  private void extendUnsubscribed() {
+    if (context.cluster().hasSeveralNodes()) {
+      for (Source source : sources.values()) {
+        if (source.wanted == null && !source.settler.hasUnsentExtension()) {
+          inbox.extendRunning(source.settler);
         }
       }
     }

@@ -67,6 +67,10 @@ final class Settler {
     return !busy;
   }
 
+  boolean hasUnsentExtension() {
+    return gathered.stream().anyMatch(each -> each.range.outcome() == Settlement.EXTEND);
+  }
+
   CompletableFuture<Void> add(
       long offset, long attempt, int outcome, Duration delay, String reason) {
     if (closed) {
@@ -157,6 +161,7 @@ final class Settler {
     boolean again =
         failure.kind() == Kind.CONNECTION
             || failure.code() == Code.OVERLOADED
+            || failure.code() == Code.SHUTTING_DOWN
             || failure.code() == Code.NOT_LEADER;
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);

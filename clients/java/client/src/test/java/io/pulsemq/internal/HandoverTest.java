@@ -13,6 +13,7 @@ import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.protocol.AssignedPartition;
 import io.pulsemq.protocol.AssignedTopic;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CommitOffsetResponse;
 import io.pulsemq.protocol.CommitOffsetResult;
@@ -26,8 +27,10 @@ import io.pulsemq.protocol.LeasedPush;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.LeaveGroupResponse;
 import io.pulsemq.protocol.ProduceResponse;
+import io.pulsemq.protocol.SettleRequest;
 import io.pulsemq.protocol.SettleResponse;
 import io.pulsemq.protocol.SettledResult;
+import io.pulsemq.protocol.Settlement;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -84,31 +87,31 @@ class HandoverTest {
   }
 
   @Test
-  void aClosingWorkerSendsItsAckToTheNewLeader() throws Exception {
+  void aClosingWorkerFinishesItsJobAtTheNewLeader() throws Exception {
     var worker = client.queueConsumer("g", "t");
     assign();
     Request subscription = expect(Command.LEASE, 1);
-    var leasing = new CompletableFuture<Void>();
     var accepted = new LeaseResponse(subscription.id(), List.of());
-    fake.on(
-        Command.LEASE,
-        request -> {
-          request.respond(accepted::write);
-          if (request.node() == 2) {
-            leasing.complete(null);
-          }
-        });
+    fake.on(Command.LEASE, request -> request.respond(accepted::write));
     subscription.respond(accepted::write);
     subscription.send(Command.LEASED.number, job()::write);
-    var acked = worker.poll(1, HOUR).get(0).ack();
-    Request settle = expect(Command.SETTLE, 1);
+    var job = worker.poll(1, HOUR).get(0);
     var moved = new LeasedPush(TOPIC_ID, 0, 1, 0, List.of(), redirect(2, 2), NO_BYTES);
     subscription.send(Command.LEASED.number, moved::write);
-    leasing.get();
-
-    var closed = CompletableFuture.runAsync(worker::close);
-    settle.fail(redirect(2, 2));
     var settled = new SettleResponse(List.of(new SettledResult(OK, 1, 0)));
+    expect(Command.SETTLE, 2).respond(settled::write);
+
+    // Without a subscription, only an extension can notice the next move.
+    var closed = CompletableFuture.runAsync(worker::close);
+    expect(Command.SETTLE, 2).fail(redirect(1, 3));
+    Request settle = expect(Command.SETTLE, 1);
+    var acked = job.ack();
+    while (settle.read(SettleRequest::read).ranges().get(0).outcome() == Settlement.EXTEND) {
+      settle.respond(settled::write);
+      settle = expect(Command.SETTLE, 1);
+    }
+    settle.fail(new Failure(Code.SHUTTING_DOWN.number, ""));
+    expect(Command.SETTLE, 1).fail(redirect(2, 4));
     expect(Command.SETTLE, 2).respond(settled::write);
     acked.get();
     expect(Command.LEAVE_GROUP, 1).respond(new LeaveGroupResponse(1)::write);
