@@ -40,6 +40,7 @@ final class Settler {
   final String memberId;
   final Ownership ownership;
   final QueueContext context;
+  private final Runnable onIdle;
   private final Backoff backoff = Backoff.retry();
   private final Deque<Outcome> gathered = new ArrayDeque<>();
   private List<Outcome> sent = List.of();
@@ -55,14 +56,19 @@ final class Settler {
     }
   }
 
-  Settler(QueueContext context, String memberId, Ownership ownership) {
+  Settler(QueueContext context, String memberId, Ownership ownership, Runnable onIdle) {
     this.context = context;
     this.memberId = memberId;
     this.ownership = ownership;
+    this.onIdle = onIdle;
   }
 
   boolean isIdle() {
     return !busy;
+  }
+
+  boolean hasUnsentExtension() {
+    return gathered.stream().anyMatch(each -> each.range.outcome() == Settlement.EXTEND);
   }
 
   CompletableFuture<Void> add(
@@ -117,6 +123,8 @@ final class Settler {
                       new Call<>(Command.SETTLE, request::write, SettleResponse::read)),
               this::answered,
               this::failed);
+    } else {
+      onIdle.run();
     }
   }
 
@@ -153,6 +161,7 @@ final class Settler {
     boolean again =
         failure.kind() == Kind.CONNECTION
             || failure.code() == Code.OVERLOADED
+            || failure.code() == Code.SHUTTING_DOWN
             || failure.code() == Code.NOT_LEADER;
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
