@@ -23,6 +23,7 @@ import {
   randomPartition,
   snapshot,
 } from './message.js';
+import { SendSlots } from './send-slots.js';
 import { PendingBatch, Sender, type Shared } from './sender.js';
 import { countUnsent } from './unsent.js';
 
@@ -67,8 +68,17 @@ export class Producer {
       deliveryTimeout: 30_000,
     });
     filled.batchRecords = Math.min(filled.batchRecords, cluster.limits.batchRecordsMax);
+    filled.linger = Math.min(filled.linger, openMax);
     const codec = codecFor(filled.compression);
-    this.shared = { ...filled, cluster, codec, held: 0, failed: 0, changed: new Condition() };
+    this.shared = {
+      ...filled,
+      cluster,
+      codec,
+      held: 0,
+      failed: 0,
+      changed: new Condition(),
+      slots: new SendSlots(),
+    };
     cluster.users.add(this);
   }
 
@@ -183,6 +193,7 @@ export class Producer {
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, record, now);
+    if (sender.open?.count === this.shared.batchRecords) sender.endLinger();
     countUnsent(1);
     for (const callback of callbacks)
       if (callback) delivery.observe().then(callback, callback).catch(onError);
@@ -225,6 +236,7 @@ export class Producer {
   /** Waits for all pending results and returns the number of failures since the last flush. */
   async flush({ signal }: Abortable = {}): Promise<number> {
     await race(this.admission, signal);
+    for (const sender of this.senders()) sender.endLinger();
     const began = performance.now();
     for (const s of this.senders()) {
       await this.shared.changed.until(() => (s.batches[0]?.opened ?? Infinity) > began, signal);

@@ -16,6 +16,7 @@ import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
 import { Backoff, Condition } from '../waiting.js';
 import type { Outcome } from './delivery.js';
+import type { SendSlots, SlotRequest } from './send-slots.js';
 import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
@@ -39,6 +40,7 @@ export interface Shared extends Required<ProducerOptions> {
   held: number; // bytes without a result
   failed: number; // records, since the last flush
   changed: Condition;
+  slots: SendSlots;
   identity?: Promise<InitProducerResponse> | undefined;
 }
 
@@ -78,6 +80,8 @@ export class Sender {
   batches: PendingBatch[] = [];
   open: PendingBatch | undefined; // the last one, while it takes records
   bytesMax: number;
+  private openDue = 0; // when the open batch's linger ends
+  private slot: SlotRequest | undefined; // the latest request for a send slot
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
   private identity = anonymous;
@@ -102,10 +106,18 @@ export class Sender {
   }
 
   enqueue(batch: PendingBatch): void {
+    this.endLinger(); // the previous batch is full
     this.batches.push((this.open = batch));
-    this.changed.notify();
+    this.openDue = batch.opened + this.shared.linger;
     if (!this.timer) this.expire();
     if (!this.running) void this.run();
+  }
+
+  /** Sends the open batch as soon as possible. It accepts records until then. */
+  endLinger(): void {
+    this.openDue = 0;
+    this.shared.slots.grant(this.slot);
+    this.changed.notify();
   }
 
   failAll(error: PulseError): void {
@@ -130,13 +142,22 @@ export class Sender {
   }
 
   private async run(): Promise<void> {
+    const { slots } = this.shared;
     this.running = true;
     await setImmediate(); // what is sent in this turn of the event loop goes together
     for (let head; (head = this.batches[0]); this.flight = []) {
+      const due = head === this.open ? this.openDue : 0;
+      if (!slots.tryTake(due)) {
+        await new Promise<void>((wake) => {
+          slots.enqueue((this.slot = { due, wake }));
+        });
+      }
       try {
         const topic = await this.prepare();
         await this.shared.cluster.withLeader('produce', this.place, (l) => this.pipeline(l, topic));
+        slots.release();
       } catch (e) {
+        slots.release();
         this.recover(this.flight[0] ?? head, PulseError.from(e));
         if (this.cause) await this.backoff.wait(this.cause);
       }
@@ -170,6 +191,7 @@ export class Sender {
     if (this.batches[0]) this.send(live, this.batches[0]);
     for (let head; (head = this.flight[0]);) {
       const next = this.next(topic);
+      const now = performance.now();
       if (head.answer instanceof PulseError) {
         await this.changed.until(() => this.flight.every((batch) => batch.answer));
         throw head.answer;
@@ -179,10 +201,10 @@ export class Sender {
         this.backoff.reset();
       } else if (!next) {
         await this.changed.wait();
-      } else if (next === this.open && performance.now() < next.opened + this.shared.linger) {
+      } else if (next === this.open && now < this.openDue) {
         const timer = setTimeout(() => {
           this.changed.notify();
-        }, this.shared.linger);
+        }, this.openDue - now);
         await this.changed.wait();
         clearTimeout(timer);
       } else {

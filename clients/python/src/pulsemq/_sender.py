@@ -60,6 +60,8 @@ class Sender:
         self._producer, self._cluster, self.place = producer, producer._cluster, place
         self.batches: deque[Batch] = deque()
         self.open: Batch | None = None  # the last one, while it takes records
+        self._open_due = 0.0  # when the open batch's linger ends
+        self._slot: asyncio.Future[None] | None = None  # the latest request for a send slot
         self.bytes_max = producer._batch_bytes
         self._flight: deque[tuple[Batch, asyncio.Future[ProduceResponse]]] = deque()
         self._identity: InitProducerResponse | None = None
@@ -70,12 +72,18 @@ class Sender:
         self._task: asyncio.Task[None] | None = None
 
     def enqueue(self, batch: Batch) -> None:
-        self.open = batch
+        self.end_linger()  # the previous batch is full
+        self.open, self._open_due = batch, batch.opened + self._producer._linger
         self.batches.append(batch)
-        self._changed.notify()
         self._task = self._task or spawn(self._run())
         if not self._timer:
             self._timer = asyncio.get_running_loop().call_soon(self._expire)
+
+    def end_linger(self) -> None:
+        """Send the open batch as soon as possible. It accepts records until then."""
+        self._open_due = 0.0
+        self._producer._slots.grant(self._slot)
+        self._changed.notify()
 
     def fail_all(self, error: Exception) -> None:
         while self.batches:
@@ -99,16 +107,22 @@ class Sender:
             self._finish(head, late)
 
     async def _run(self) -> None:
+        slots = self._producer._slots
         while self.batches:
-            self._blamed = self.batches[0]
+            self._blamed, failure = self.batches[0], None
+            self._slot = slots.request(self._open_due if self._blamed is self.open else 0.0)
+            if self._slot:
+                await self._slot
             try:
                 await self._round()
             except Error as e:
                 self._recover(self._blamed, e)
-                if self._cause:
-                    await self._backoff.wait(e)
+                failure = self._cause
             except Exception as e:  # a bug here must not leave anybody waiting
                 self.fail_all(e)
+            slots.release()
+            if failure:
+                await self._backoff.wait(failure)
         self._task = None
 
     async def _round(self) -> None:
@@ -128,8 +142,8 @@ class Sender:
                     await self._receive()
                 elif not (batch := self._next(topic)):
                     await self._changed.wait()
-                elif batch is self.open and monotonic() < batch.opened + self._producer._linger:
-                    await within(self._producer._linger, self._changed.wait())
+                elif batch is self.open and (left := self._open_due - monotonic()) > 0:
+                    await within(left, self._changed.wait())
                 else:
                     self._send(live, batch)
 

@@ -48,7 +48,9 @@ class ProducerOptions(TypedDict, total=False):
     compression: Compression
     """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
     linger: float
-    """How long a batch waits for more messages while an earlier one is in flight. Default: 0.001.
+    """How long a batch may wait for more messages, up to 0.1. Default: 0.001.
+
+    A batch waits only while its own partition, or at least four others, have requests in flight.
     """
     batch_bytes: int
     """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""

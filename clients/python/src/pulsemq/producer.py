@@ -22,6 +22,7 @@ from pulsemq._headers import Headers
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._reply import Reply
+from pulsemq._send_slots import SendSlots
 from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq.delivery import BatchDelivery, Delivery, Outcome
@@ -61,10 +62,12 @@ class Producer(Closing):
         require_one_of("when_full", when_full, "wait", "refuse")
         require_positive(batch_bytes=batch_bytes, batch_records=batch_records)
         require_positive(buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
-        self._cluster, self._compression, self._linger = cluster, compression, linger
+        self._cluster, self._compression = cluster, compression
+        self._linger, self._slots = min(linger, _OPEN_MAX), SendSlots()
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
-        self._plain_records = min(self._batch_records, PLAIN_MAX)
+        # A batch's last record takes the slow path, which ends the linger.
+        self._plain_records = min(self._batch_records - 1, PLAIN_MAX)
         self._buffer_bytes, self._when_full = buffer_bytes, when_full
         self._delivery_timeout, self._interceptors = delivery_timeout, cluster.settings.interceptors
         self._senders: dict[tuple[str, int], Sender] = {}
@@ -197,6 +200,8 @@ class Producer(Closing):
             batch = Batch(Outcome(), 0, now)
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
             sender.enqueue(batch)
+        if batch.count == self._batch_records:
+            sender.end_linger()
         batch.plain_until = plain_until if plain_until and batch.takes_plain() else 0.0
         self._held += size
         delivery = Delivery()
@@ -393,7 +398,13 @@ class Producer(Closing):
         failed, self._failed = self._failed, 0
         return failed
 
+    def _end_lingers(self) -> None:
+        for sender in self._senders.values():
+            if sender.open:
+                sender.end_linger()
+
     async def _drain(self) -> None:
+        self._end_lingers()
         began = monotonic()
         for sender in list(self._senders.values()):
             while sender.batches and sender.batches[0].opened <= began:
@@ -406,6 +417,7 @@ class Producer(Closing):
     async def close(self, timeout: float = 30.0) -> int:
         """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""
         self._closed = True
+        self._end_lingers()
         self._changed.notify()
         await within(timeout, self._changed.until(lambda: self._held == 0))
         for sender in self._senders.values():

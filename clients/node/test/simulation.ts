@@ -1,0 +1,151 @@
+// Runs the client against scripted nodes in simulated time.
+import { syncBuiltinESMExports } from 'node:module';
+import net from 'node:net';
+import type { TestContext } from 'node:test';
+import timers from 'node:timers/promises';
+
+import { Client } from '../src/client.js';
+import { PulseError } from '../src/errors.js';
+import { Cluster } from '../src/net/cluster.js';
+import { type Call, Connection } from '../src/net/connection.js';
+import type { Settings } from '../src/net/dialer.js';
+import { calls } from '../src/protocol/tables.js';
+import { ignore, optional, race } from '../src/waiting.js';
+
+export const ok = { code: 0, text: '' };
+export const stored = { baseOffset: 0n, durability: 2, duplicate: false };
+export const topicId = '0'.repeat(32);
+
+const limits = { batchBytesMax: 1 << 20, batchRecordsMax: 8192, producerBatchesInFlightMax: 5 };
+
+interface Sent<Request> {
+  ms: number;
+  node: number;
+  request: Request;
+}
+
+/** Returns a response, a PulseError, or undefined to never respond. */
+type Handler<Request> = (request: Request, node: number) => unknown;
+
+/** Three nodes that respond in 1 ms. Every topic has the partitions in leaders. */
+export class Nodes {
+  leaders = Array<number>(128).fill(1);
+  epoch = 1;
+  readonly down = new Set<number>();
+  readonly cluster: Cluster;
+  readonly client: Client;
+  private now = 1000;
+  private began = this.now;
+  private log: (Sent<unknown> & { call: object })[] = [];
+  private readonly handlers = new Map<object, Handler<never>>();
+  private readonly restore: (() => void)[] = [];
+
+  static async start(t: TestContext): Promise<Nodes> {
+    const nodes = new Nodes(t);
+    await nodes.finish(nodes.cluster.metadata({}));
+    return nodes;
+  }
+
+  private constructor(private readonly t: TestContext) {
+    this.replaceClockAndNetwork();
+    const times = { connectTimeout: 5000, requestTimeout: 30_000, metadataAge: 60_000 };
+    const settings: Partial<Settings> = {
+      ...times,
+      keepalive: 1e9,
+      interceptors: [],
+      onError: ignore,
+    };
+    this.cluster = new Cluster([{ host: '127.0.0.1', port: 1 }], settings as Settings);
+    this.client = new Client(this.cluster);
+    this.on(calls.hello, ({ magic }, nodeId) => ({
+      magic,
+      nodeId,
+      limits,
+      mechanisms: [],
+      features: [],
+    }));
+    this.on(calls.initProducer, () => ({ producerId: 1n, producerEpoch: 0 }));
+    this.on(calls.produce, () => stored);
+    this.on(calls.metadata, ({ names }) => ({
+      brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: nodeId })),
+      topics: names.map((name) => {
+        const partitions = this.leaders.map((leader) => ({ leader, leaderEpoch: this.epoch }));
+        return { error: ok, name, topicId, partitions };
+      }),
+    }));
+  }
+
+  private replaceClockAndNetwork(): void {
+    const ask = this.ask.bind(this);
+    this.t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+    // Unlike mock.method, this records no calls, which would make the tests slow.
+    const replace = (object: object, name: string, value: unknown): void => {
+      const original: unknown = Reflect.get(object, name);
+      Reflect.set(object, name, value);
+      this.restore.push(() => Reflect.set(object, name, original));
+    };
+    replace(performance, 'now', () => this.now);
+    replace(net, 'connect', () => new net.Socket());
+    replace(timers, 'setTimeout', (ms: number, _: unknown, o?: { signal?: AbortSignal }) =>
+      race(new Promise((resolve) => setTimeout(resolve, ms)), o?.signal),
+    );
+    replace(Connection.prototype, 'ask', function (this: Connection, call: object, request: never) {
+      return optional(ask(this, call, request));
+    });
+    syncBuiltinESMExports();
+    this.t.after(async () => {
+      await this.finish(this.client.close(0));
+      for (const restore of this.restore) restore();
+    });
+  }
+
+  private ask(live: Connection, call: object, request: never): Promise<unknown> {
+    const node = Number(String(Reflect.get(live, 'peer')).at(-1));
+    const id = -++live.lastId;
+    this.log.push({ ms: this.ms, node, call, request });
+    const failure = this.down.has(node) ? new PulseError('DISCONNECTED', 'down') : live.failure;
+    const response = failure ?? this.handlers.get(call)?.(request, node);
+    return new Promise((resolve, reject) => {
+      live.listeners.set(id, reject); // for the end of the connection
+      if (response) setTimeout(response instanceof PulseError ? reject : resolve, 1, response);
+    });
+  }
+
+  on<Request>(call: Call<Request, unknown>, handler: Handler<Request>): void {
+    this.handlers.set(call, handler);
+  }
+
+  get ms(): number {
+    return Math.round(this.now - this.began);
+  }
+
+  /** Forgets the requests so far, and counts milliseconds from now. */
+  resetLog(): void {
+    this.log = [];
+    this.began = this.now;
+  }
+
+  sent<Request>(call: Call<Request, unknown>): Sent<Request>[] {
+    return this.log.filter((sent) => sent.call === call) as Sent<Request>[];
+  }
+
+  /** Advances the clock, and lets the client run before each step. */
+  async run(ms: number): Promise<void> {
+    for (; ms > 0; ms--) {
+      for (let i = 0; i < 3; i++) await timers.setImmediate();
+      this.now += Math.min(ms, 1);
+      this.t.mock.timers.tick(Math.min(ms, 1));
+    }
+  }
+
+  /** Advances the clock until a promise is settled. */
+  async finish<T>(promise: Promise<T>): Promise<T> {
+    const state = { settled: false };
+    void promise.catch(ignore).then(() => (state.settled = true));
+    while (!state.settled) {
+      if (this.ms > 60_000) throw new Error('expected to finish within a simulated minute');
+      await this.run(1);
+    }
+    return promise;
+  }
+}

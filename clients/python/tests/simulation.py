@@ -1,0 +1,143 @@
+"""Runs the client against scripted nodes in simulated time."""
+
+from __future__ import annotations
+
+import asyncio
+import selectors
+import sys
+from collections.abc import Callable, Coroutine
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+
+import pytest
+
+import pulsemq
+from pulsemq._address import Address
+from pulsemq._dialer import Dialer
+from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
+from pulsemq._protocol.metadata import MetadataBroker, MetadataRequest
+from pulsemq._protocol.produce import ProduceRequest
+from pulsemq._protocol.shared import Failure
+from pulsemq._tasks import fail
+from pulsemq.errors import Error
+
+OK = Failure(0, "")
+STORED = SimpleNamespace(base_offset=0, durability=2, duplicate=False, dropped=None)
+
+
+class _Clock(selectors.SelectSelector):
+    """Skips the time that the event loop would sleep."""
+
+    now = 1.0
+
+    def select(self, timeout: float | None = None) -> list[Any]:
+        assert timeout is not None, "expected the test to wait for a timer"
+        assert self.now < 600, "expected the test to finish in ten simulated minutes"
+        self.now += timeout + 1e-9
+        return []
+
+
+class Sent(NamedTuple):
+    ms: int
+    node: int
+    request: Any
+
+
+class Nodes:
+    """Three nodes that respond in 1 ms. Every topic has the partitions in leaders."""
+
+    def __init__(self) -> None:
+        self.leaders, self.epoch = [1] * 128, 1
+        self.down: set[int] = set()
+        self.connections: list[_Connection] = []
+        # Each handler returns a response, an Error, or None to never respond.
+        self.handlers: dict[type, Callable[[int, Any], object]] = {
+            MetadataRequest: self._metadata,
+            InitProducerRequest: lambda *_: InitProducerResponse(1, 0),
+            ProduceRequest: lambda *_: STORED,
+        }
+        self._clock = _Clock()
+        self.reset_log()
+
+    def reset_log(self) -> None:
+        """Forget the requests so far, and count milliseconds from now."""
+        self.log: list[Sent] = []
+        self._began = self._clock.now
+
+    @property
+    def ms(self) -> int:
+        return round((self._clock.now - self._began) * 1000)
+
+    def sent(self, kind: type) -> list[Sent]:
+        return [sent for sent in self.log if isinstance(sent.request, kind)]
+
+    def _metadata(self, _: int, request: MetadataRequest) -> object:
+        partitions = [SimpleNamespace(leader=n, leader_epoch=self.epoch) for n in self.leaders]
+        topics = [
+            SimpleNamespace(error=OK, name=name, topic_id=bytes(16), partitions=partitions)
+            for name in request.names
+        ]
+        brokers = [MetadataBroker(node, "127.0.0.1", node) for node in (1, 2, 3)]
+        return SimpleNamespace(brokers=brokers, topics=topics)
+
+    async def _open(self, _: str, address: Address) -> _Connection:
+        await asyncio.sleep(0.001)
+        if address[1] in self.down:
+            raise ConnectionRefusedError
+        self.connections.append(_Connection(self, address[1]))
+        return self.connections[-1]
+
+
+class _Connection:
+    def __init__(self, nodes: Nodes, node: int) -> None:
+        limits = SimpleNamespace(
+            batch_bytes_max=1 << 20, batch_records_max=8192, producer_batches_in_flight_max=5
+        )
+        self._nodes, self.hello = nodes, SimpleNamespace(node_id=node, limits=limits, features=[])
+        self._answers: list[asyncio.Future[object]] = []
+        self.failure: Error | None = None
+        self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
+        self.last_id = self.silent_ticks = 0
+
+    def ask(self, request: object, *_: object) -> asyncio.Future[object]:
+        nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
+        self.last_id += 1
+        self._answers.append(answer := loop.create_future())
+        nodes.log.append(Sent(nodes.ms, node, request))
+        response = self.failure or nodes.handlers[type(request)](node, request)
+
+        def respond() -> None:
+            if isinstance(response, Error):
+                fail(answer, response)
+            elif response and not answer.done():
+                answer.set_result(response)
+
+        loop.call_later(0.001, respond)
+        return answer
+
+    def tell(self, _: object) -> None:
+        self.silent_ticks = 0
+
+    def end(self, failure: Error) -> None:
+        self.failure = failure
+        for answer in self._answers:
+            fail(answer, failure)
+        while self.listeners:
+            self.listeners.popitem()[1](failure)
+
+
+def simulate(test: Callable[[pulsemq.Client, Nodes], Coroutine[Any, Any, None]]) -> None:
+    nodes = Nodes()
+    loop = asyncio.SelectorEventLoop(nodes._clock)
+
+    async def run() -> None:
+        await test(await pulsemq.connect("127.0.0.1:1"), nodes)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(loop, "time", lambda: nodes._clock.now)
+        patch.setattr(Dialer, "_open", nodes._open)
+        for name, module in list(sys.modules.items()):
+            if name.startswith("pulsemq.") and hasattr(module, "monotonic"):
+                patch.setattr(module, "monotonic", loop.time)
+        with asyncio.Runner(loop_factory=lambda: loop) as runner:
+            runner.run(run())
