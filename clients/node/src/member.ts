@@ -10,7 +10,7 @@ import type { HeartbeatResponse } from './protocol/heartbeat.js';
 import type { JoinGroupRequest, JoinGroupResponse } from './protocol/join-group.js';
 import type { GroupAssignment } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
-import { Backoff, Condition, ignore, limited, race, retry } from './waiting.js';
+import { Backoff, Condition, followRedirects, ignore, limited, race, retry } from './waiting.js';
 
 /**
  * A member that does not leave keeps its partitions from others for a session time-out: it has a
@@ -153,7 +153,7 @@ export class Member {
   private async leave(returning: boolean, ms: number): Promise<void> {
     const who = { ...this.join, returning };
     const left = this.joining?.then(({ memberEpoch }) =>
-      this.cluster.askCoordinator(calls.leaveGroup, { ...who, memberEpoch }),
+      followRedirects(() => this.cluster.askCoordinator(calls.leaveGroup, { ...who, memberEpoch })),
     );
     this.joining = undefined;
     if (left) await limited(ms, (signal) => race(left, signal)).catch(ignore);

@@ -78,6 +78,19 @@ export class Condition {
   }
 }
 
+/** Something that happens once. */
+export class Latch extends Condition {
+  isSet = false;
+
+  set(): void {
+    this.isSet = true;
+    this.notify();
+  }
+}
+
+/** The backoff after one of these errors ends when its latch is set. */
+export const wakeups = new WeakMap<PulseError, Latch>();
+
 /** Counts failures in a row. The wait doubles from least to most, and half of it is chance. */
 export class Backoff {
   private failures = 0;
@@ -99,7 +112,20 @@ export class Backoff {
   async wait(cause?: PulseError, signal?: AbortSignal): Promise<void> {
     if (cause?.redirected) return;
     const ms = Math.max(this.next(), cause?.details?.waitMs ?? 0);
-    await setTimeout(ms, undefined, { signal }).catch(ignore);
+    const wakeup = cause && wakeups.get(cause);
+    if (wakeup) await wakeup.within(ms, () => wakeup.isSet, signal).catch(ignore);
+    else await setTimeout(ms, undefined, { signal }).catch(ignore);
+  }
+}
+
+/** Repeats an attempt only if it failed at a leader that has been replaced. */
+export async function followRedirects<T>(attempt: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (e) {
+      if (!(e instanceof PulseError && e.redirected)) throw e;
+    }
   }
 }
 

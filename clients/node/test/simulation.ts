@@ -9,6 +9,7 @@ import { PulseError } from '../src/errors.js';
 import { Cluster } from '../src/net/cluster.js';
 import { type Call, Connection } from '../src/net/connection.js';
 import type { Settings } from '../src/net/dialer.js';
+import type { Failure } from '../src/protocol/shared.js';
 import { calls } from '../src/protocol/tables.js';
 import { ignore, optional, race } from '../src/waiting.js';
 
@@ -31,7 +32,8 @@ type Handler<Request> = (request: Request, node: number) => unknown;
 export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
-  readonly down = new Set<number>();
+  readonly down = new Set<number>(); // these nodes refuse connections
+  readonly gone = new Set<number>(); // attempts to connect to these nodes hang
   readonly cluster: Cluster;
   readonly client: Client;
   private now = 1000;
@@ -107,12 +109,20 @@ export class Nodes {
     const response = failure ?? this.handlers.get(call)?.(request, node);
     return new Promise((resolve, reject) => {
       live.listeners.set(id, reject); // for the end of the connection
-      if (response) setTimeout(response instanceof PulseError ? reject : resolve, 1, response);
+      if (response && !this.gone.has(node))
+        setTimeout(response instanceof PulseError ? reject : resolve, 1, response);
     });
   }
 
   on<Request>(call: Call<Request, unknown>, handler: Handler<Request>): void {
     this.handlers.set(call, handler);
+  }
+
+  rejectOnNode1(call: object, failure: Failure): void {
+    const usual = this.handlers.get(call);
+    this.handlers.set(call, (request, node) =>
+      node === 1 ? PulseError.refused(failure) : usual?.(request, node),
+    );
   }
 
   get ms(): number {

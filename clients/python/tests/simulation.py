@@ -48,7 +48,8 @@ class Nodes:
 
     def __init__(self) -> None:
         self.leaders, self.epoch = [1] * 128, 1
-        self.down: set[int] = set()
+        self.down: set[int] = set()  # these nodes refuse connections
+        self.gone: set[int] = set()  # attempts to connect to these nodes hang
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
         self.handlers: dict[type, Callable[[int, Any], object]] = {
@@ -81,7 +82,7 @@ class Nodes:
         return SimpleNamespace(brokers=brokers, topics=topics)
 
     async def _open(self, _: str, address: Address) -> _Connection:
-        await asyncio.sleep(0.001)
+        await asyncio.sleep(3600 if address[1] in self.gone else 0.001)
         if address[1] in self.down:
             raise ConnectionRefusedError
         self.connections.append(_Connection(self, address[1]))
@@ -97,6 +98,7 @@ class _Connection:
         self._answers: list[asyncio.Future[object]] = []
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
+        self.on_end: Callable[[], None] = lambda: None
         self.last_id = self.silent_ticks = 0
 
     def ask(self, request: object, *_: object) -> asyncio.Future[object]:
@@ -120,6 +122,7 @@ class _Connection:
 
     def end(self, failure: Error) -> None:
         self.failure = failure
+        self.on_end()
         for answer in self._answers:
             fail(answer, failure)
         while self.listeners:

@@ -11,7 +11,7 @@ import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
 import { warnOfReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord } from '../records/record.js';
-import { Condition, ignore, limited, race, retry } from '../waiting.js';
+import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { at, Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
@@ -261,7 +261,11 @@ export class GroupConsumer extends Reading {
     }
   }
 
-  private async commitOne(p: Partition): Promise<void> {
+  private commitOne(p: Partition): Promise<void> {
+    return followRedirects(() => this.sendCommit(p));
+  }
+
+  private async sendCommit(p: Partition): Promise<void> {
     const { offset, epoch: lastEpoch } = p.processed;
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
     const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];

@@ -16,10 +16,19 @@ import { calls } from '../protocol/tables.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { warn } from '../thrown.js';
-import { ignore, retry } from '../waiting.js';
+import { ignore, Latch, retry, wakeups } from '../waiting.js';
 import { type Address, parseAddress, show } from './address.js';
 import type { Call, Connection } from './connection.js';
 import { Dialer, type Role, type Settings } from './dialer.js';
+
+/**
+ * For this many milliseconds after a leader moves, metadata with a lower epoch is ignored as
+ * outdated. Later it is accepted, so that the client cannot get stuck if a restore lowers the epochs.
+ */
+const metadataLagMax = 5000;
+
+/** If connecting to a leader takes this many milliseconds, the client checks that it still leads. */
+const slowConnect = 10;
 
 /** A partition. The id tells its topic from a namesake. */
 export interface Place extends TopicPartition {
@@ -29,7 +38,12 @@ export interface Place extends TopicPartition {
 export interface Topic extends MetadataTopic {
   freshUntil: number;
   failing?: boolean; // a leader of it has failed since
+  moves: (Latch | undefined)[]; // by partition, set when it next gets a new leader
+  keepNewerUntil: number;
 }
+
+const nextMove = (topic: Topic, partition: number): Latch =>
+  (topic.moves[partition] ??= new Latch());
 
 export const placeIn = ({ name, topicId }: Topic, partition: number): Place => ({
   topic: name,
@@ -68,7 +82,7 @@ export class Cluster {
     private readonly seeds: Address[],
     settings: Settings,
   ) {
-    this.dialer = new Dialer(settings);
+    this.dialer = new Dialer(settings, this.expireTopicsLedBy.bind(this));
   }
 
   get settings(): Settings {
@@ -93,9 +107,10 @@ export class Cluster {
   }
 
   /** Gives a connection to the broker that answers first. */
-  async any(role: Role = 'produce'): Promise<Connection> {
-    const [live] = this.dialer.connections(role);
-    const addresses = [...this.brokers.values(), ...this.seeds];
+  async any(role: Role = 'produce', otherThan?: number): Promise<Connection> {
+    const live = this.dialer.connections(role).find((c) => c.hello.nodeId !== otherThan);
+    const addresses = [...this.brokers].flatMap(([node, at]) => (node === otherThan ? [] : at));
+    if (otherThan === undefined) addresses.push(...this.seeds);
     try {
       return live ?? (await Promise.any(addresses.map((a) => this.dialer.connect(role, a))));
     } catch (e) {
@@ -131,6 +146,20 @@ export class Cluster {
   async metadata(request: Partial<MetadataRequest>, at?: Connection): Promise<MetadataResponse> {
     const failing = request.names?.some((name) => this.topics.get(name)?.failing);
     const live = at ?? (failing ? this.secondOpinion() : undefined) ?? (await this.any());
+    try {
+      return await this.askMetadata(request, live);
+    } catch (e) {
+      const { code } = PulseError.from(e);
+      const stopping = code === 'DISCONNECTED' || code === 'SHUTTING_DOWN';
+      if (at || !stopping || this.brokers.size < 2) throw e;
+      return this.askMetadata(request, await this.any('produce', live.hello.nodeId));
+    }
+  }
+
+  private async askMetadata(
+    request: Partial<MetadataRequest>,
+    live: Connection,
+  ): Promise<MetadataResponse> {
     const answer = await live.ask(calls.metadata, {
       selection: TopicSelection.names,
       names: [],
@@ -165,14 +194,44 @@ export class Cluster {
 
   private async lookUp(name: string): Promise<Topic> {
     const answer = await this.metadata({ names: [name] }).finally(() => this.lookups.delete(name));
-    this.topics.delete(name);
+    if (answer.topics[0]?.error.code) this.topics.delete(name);
     return this.store(PulseError.check(answer.topics[0]));
   }
 
   store(found: MetadataTopic): Topic {
-    const topic = { ...found, freshUntil: performance.now() + this.settings.metadataAge };
+    const old = this.topics.get(found.name);
+    const now = performance.now();
+    const freshUntil = now + this.settings.metadataAge;
+    const topic: Topic = { ...found, freshUntil, moves: [], keepNewerUntil: 0 };
     this.topics.set(topic.name, topic);
+    if (old?.topicId !== topic.topicId) return topic;
+    topic.moves = old.moves;
+    topic.keepNewerUntil = old.keepNewerUntil;
+    for (const [i, p] of topic.partitions.entries()) {
+      const before = old.partitions[i] ?? p;
+      if (p.leaderEpoch < before.leaderEpoch) {
+        if (now < old.keepNewerUntil) topic.partitions[i] = before;
+      } else if (p.leader && (p.leaderEpoch > before.leaderEpoch || !before.leader)) {
+        this.leaderMoved(topic, i, p.leader);
+      }
+    }
     return topic;
+  }
+
+  private leaderMoved(topic: Topic, partition: number, leader: number): void {
+    topic.keepNewerUntil = performance.now() + metadataLagMax;
+    const address = this.brokers.get(leader);
+    if (address) this.dialer.endBackoff(address);
+    topic.moves[partition]?.set();
+    topic.moves[partition] = undefined;
+  }
+
+  /** A node that closes a connection may have handed its partitions over. */
+  private expireTopicsLedBy(node: number): void {
+    for (const topic of this.brokers.size > 1 ? this.topics.values() : []) {
+      if (topic.partitions.some((p) => p.leader === node))
+        topic.freshUntil = Math.min(topic.freshUntil, performance.now());
+    }
   }
 
   /** Does something with a partition's leader, once, and learns from what fails. */
@@ -181,27 +240,54 @@ export class Cluster {
     place: Place,
     work: (live: Connection) => Promise<T>,
   ): Promise<T> {
-    const { topicId, partitions } = await this.topic(place.topic);
+    const topic = await this.topic(place.topic);
+    const { topicId, partitions } = topic;
+    const found = partitions[place.partition];
+    const epoch = found?.leaderEpoch ?? -1;
     try {
-      const found = partitions[place.partition];
       if (topicId !== place.topicId)
         throw new PulseError('UNKNOWN_TOPIC', 'the topic was recreated');
       if (!found)
         throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length} partitions`);
-      return await work(await this.node(role, found.leader));
+      return await work(await this.connectToLeader(role, topic, place.partition));
     } catch (e) {
-      if (e instanceof PulseError) this.learn(place, e);
-      throw e;
+      if (!(e instanceof PulseError)) throw e;
+      // All of a lost connection's partitions share its error, but each has its own leader.
+      const own =
+        e.code === 'DISCONNECTED'
+          ? new PulseError(e.code, e.message.replace('DISCONNECTED: ', ''), e.cause)
+          : e;
+      this.learn(place, epoch, own);
+      throw own;
     }
+  }
+
+  /** Stops waiting if the leader is replaced, because a stopped host may never respond. */
+  private connectToLeader(role: Role, topic: Topic, partition: number): Promise<Connection> {
+    const node = topic.partitions[partition]?.leader ?? 0;
+    const address = this.brokers.get(node);
+    if (!address || this.brokers.size < 2 || this.dialer.isConnected(role, address))
+      return this.node(role, node);
+    const timer = setTimeout(() => void this.topic(topic.name, true).catch(ignore), slowConnect);
+    const done = new AbortController();
+    const moved = async (): Promise<never> => {
+      await nextMove(topic, partition).wait(done.signal);
+      throw new PulseError('NOT_LEADER', "the partition's leader has changed");
+    };
+    return Promise.race([this.node(role, node), moved()]).finally(() => {
+      clearTimeout(timer);
+      done.abort();
+    });
   }
 
   /** Fails if a leader is down while other nodes are up, and reconnects in the background. */
   async failIfDown(role: Role, place: Place): Promise<void> {
-    const node = (await this.topic(place.topic)).partitions[place.partition]?.leader ?? 0;
+    const { partitions } = await this.topic(place.topic);
+    const { leader: node = 0, leaderEpoch = -1 } = partitions[place.partition] ?? {};
     if (!this.dialer.isDown(role, node) || !this.dialer.connections(role).length) return;
     this.node(role, node).catch(ignore);
     const error = new PulseError('UNREACHABLE', `node ${node} is still unreachable`);
-    this.learn(place, error);
+    this.learn(place, leaderEpoch, error);
     throw error;
   }
 
@@ -215,21 +301,35 @@ export class Cluster {
     warn(warning); // not onError, which an application may treat as fatal
   }
 
-  private learn(place: Place, e: PulseError): void {
+  /** Decides when and where to retry a request that failed at the leader with this epoch. */
+  private learn(place: Place, epoch: number, e: PulseError): void {
     const topic = this.topics.get(place.topic);
     if (!topic || e.code === 'OVERLOADED' || !(e.retriable || topicGone(e))) return;
     const known = topic.topicId === place.topicId ? topic.partitions[place.partition] : undefined;
     const hint = e.details?.leader;
-    if (!known || !hint?.nodeId || hint.leaderEpoch <= known.leaderEpoch) {
-      topic.freshUntil = 0;
-      topic.failing = e.retriable;
-      return;
+    if (known && hint?.nodeId && hint.leaderEpoch > known.leaderEpoch) {
+      const address = parseAddress(hint.address);
+      if (address) this.brokers.set(hint.nodeId, address);
+      known.leader = hint.nodeId;
+      known.leaderEpoch = hint.leaderEpoch;
+      this.leaderMoved(topic, place.partition, hint.nodeId);
     }
-    const address = parseAddress(hint.address);
-    if (address) this.brokers.set(hint.nodeId, address);
-    known.leader = hint.nodeId;
-    known.leaderEpoch = hint.leaderEpoch;
-    e.redirected = true;
+    // Another request may have brought the same hint first.
+    e.redirected = e.retriable && !!known?.leader && known.leaderEpoch > epoch;
+    if (e.redirected) return;
+    topic.freshUntil = 0;
+    topic.failing = e.retriable;
+    if (!known || !e.retriable) return;
+    const moved = nextMove(topic, place.partition);
+    wakeups.set(e, moved);
+    if (this.brokers.size > 1) this.lookForNewLeader(place.topic, moved).catch(ignore);
+  }
+
+  private async lookForNewLeader(name: string, moved: Latch): Promise<void> {
+    const topic = await this.topic(name);
+    if (moved.isSet) return;
+    topic.freshUntil = 0; // the next attempt has to look again
+    topic.failing = true;
   }
 
   /** The topic whose partitions keep the groups. It is made with the first group. */

@@ -56,6 +56,7 @@ export class Connection {
   failure: PulseError | undefined;
   /** The timer that renews the token. */
   renewal: NodeJS.Timeout | undefined;
+  onEnd: (() => void) | undefined;
   lastId = 0n;
   silentTicks = 0; // counted by watchLeaders
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
@@ -234,6 +235,7 @@ export class Connection {
     clearInterval(this.watcher);
     clearTimeout(this.renewal);
     this.socket.destroy();
+    this.onEnd?.();
     for (const pending of [...this.pending.values(), ...this.backlog]) pending.reject(failure);
     for (const listener of this.listeners.values()) listener(failure);
     for (const all of [this.pending, this.backlog, this.listeners]) all.clear();

@@ -12,7 +12,8 @@ import { Connection } from './connection.js';
 import { logIn } from './login.js';
 
 /** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
-export type Role = 'produce' | 'consume' | 'coordinate';
+const roles = ['produce', 'consume', 'coordinate'] as const;
+export type Role = (typeof roles)[number];
 
 export type Settings = Filled<
   ConnectOptions,
@@ -53,7 +54,11 @@ export class Dialer {
   private readonly links = new Map<string, Link>();
   readonly #settings: Settings; // it has secrets, which console.log must not show
 
-  constructor(settings: Settings) {
+  /** onLost is called with the node of each connection that ends. */
+  constructor(
+    settings: Settings,
+    private readonly onLost: (node: number) => void,
+  ) {
     this.#settings = settings;
   }
 
@@ -70,6 +75,21 @@ export class Dialer {
   isDown(role: Role, node: number): boolean {
     const address = this.answered.get(node);
     return !!address && !!this.links.get(linkKey(role, address))?.down;
+  }
+
+  isConnected(role: Role, address: Address): boolean {
+    const link = this.links.get(linkKey(role, address));
+    return !!link?.ready && !link.live?.failure;
+  }
+
+  /** Allows an immediate reconnect to a node that is known to be up again. */
+  endBackoff(address: Address): void {
+    for (const role of roles) {
+      const link = this.links.get(linkKey(role, address));
+      if (!link) continue;
+      link.down = false;
+      if (link.retryAt < Infinity) link.retryAt = 0; // otherwise an attempt is running
+    }
   }
 
   /** Gives the connection. After a failure, and until its back-off is over, it throws that. */
@@ -105,6 +125,9 @@ export class Dialer {
     }
     Object.assign(link, { ready: true, down: false, retryAt: 0 });
     link.backoff.reset();
+    live.onEnd = () => {
+      this.onLost(live.hello.nodeId);
+    };
     this.answered.set(live.hello.nodeId, address);
     return live;
   }

@@ -119,7 +119,7 @@ export class LeasedPartition {
         }
       }
     }
-    if (this.stopped) this.giveBack();
+    if (this.stopped) this.releasePrefetched();
     this.leases.arrived.notify();
   }
 
@@ -148,6 +148,11 @@ export class LeasedPartition {
     // Before that is done, what is released would be leased to this member again.
     this.settler.after = this.subscription?.change({ remove: [this.place] }).catch(ignore);
     this.subscription?.end(this);
+    this.releasePrefetched();
+  }
+
+  private releasePrefetched(): void {
     this.giveBack();
+    this.leases.grantSoon(); // the other partitions need the credit that these jobs used
   }
 }

@@ -12,7 +12,7 @@ export const rangesMax = 1024;
 const alike = ['attempt', 'outcome', 'delayMs', 'reason'] as const;
 
 /** After these the outcomes go again, to whoever leads then, as after an ended connection. */
-const again = new Set(['OVERLOADED', 'NOT_LEADER', 'PARTITION_UNAVAILABLE']);
+const again = new Set(['OVERLOADED', 'NOT_LEADER', 'PARTITION_UNAVAILABLE', 'SHUTTING_DOWN']);
 
 export type Done = (error: PulseError | undefined) => void;
 

@@ -6,10 +6,16 @@ import asyncio
 import random
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
+from weakref import WeakKeyDictionary
 
+from pulsemq._tasks import within
 from pulsemq.errors import Error, Refused, Unreachable
 
 T = TypeVar("T")
+
+# The backoff after one of these errors ends when its event is set. The event is not an attribute,
+# because applications pickle errors.
+wakeups: WeakKeyDictionary[Error, asyncio.Event] = WeakKeyDictionary()
 
 
 class Backoff:
@@ -29,10 +35,21 @@ class Backoff:
         return random.uniform(wait / 2, wait)
 
     async def wait(self, cause: Exception | None = None) -> None:
-        if not isinstance(cause, Refused):
+        if not isinstance(cause, Error):
             await asyncio.sleep(self.next())
         elif not cause.redirected:
-            await asyncio.sleep(max(self.next(), cause.details.wait_ms / 1000))
+            least = cause.details.wait_ms / 1000 if isinstance(cause, Refused) else 0
+            await within(max(self.next(), least), wakeups.get(cause, asyncio.Event()).wait())
+
+
+async def follow_redirects(attempt: Callable[[], Awaitable[T]]) -> T:
+    """Repeat an attempt only if it failed at a leader that has been replaced."""
+    while True:
+        try:
+            return await attempt()
+        except Error as e:
+            if not e.redirected:
+                raise
 
 
 async def retry(

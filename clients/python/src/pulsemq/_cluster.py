@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import random
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable
 from datetime import datetime
 from time import monotonic
@@ -13,7 +14,7 @@ from typing import NamedTuple
 
 from pulsemq import _address
 from pulsemq._address import Address
-from pulsemq._backoff import retry
+from pulsemq._backoff import retry, wakeups
 from pulsemq._connection import Connection, M
 from pulsemq._dialer import Dialer, Role, Settings, was_refused
 from pulsemq._partitioner import partition_for
@@ -32,13 +33,20 @@ from pulsemq._protocol.metadata import (
 )
 from pulsemq._tasks import Closing, log, shared
 from pulsemq._wire import Message
-from pulsemq.errors import Closed, Code, Error, Refused, Unreachable
+from pulsemq.errors import Closed, Code, Disconnected, Error, Refused, Unreachable
 from pulsemq.options import Start
 
 # The topic whose partitions keep the groups. It is made with the first group.
 GROUPS = "__groups"
 
 TOPIC_GONE = (Code.UNKNOWN_TOPIC, Code.INVALID_PARTITION)
+
+# For this many seconds after a leader moves, metadata with a lower epoch is ignored as outdated.
+# Later it is accepted, so that the client cannot get stuck if a restore lowers the epochs.
+_METADATA_LAG_MAX = 5.0
+
+# If connecting to a leader takes this many seconds, the client checks whether it still leads.
+_SLOW_CONNECT = 0.01
 
 
 class Place(NamedTuple):
@@ -58,6 +66,9 @@ class Topic:
         self.leaders = [partition.leader for partition in found.partitions]
         self.epochs = [partition.leader_epoch for partition in found.partitions]
         self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
+        # By partition, the event that is set when it next gets a new leader.
+        self.moves: defaultdict[int, asyncio.Event] = defaultdict(asyncio.Event)
+        self.keep_newer_until = 0.0
 
 
 def _node_failure(node: int, failure: Unreachable, *, reached_before: bool) -> Unreachable:
@@ -74,7 +85,8 @@ class Cluster:
     limits: Limits  # once a broker has answered
 
     def __init__(self, seeds: list[Address], settings: Settings) -> None:
-        self._seeds, self.settings, self.dialer = seeds, settings, Dialer(settings)
+        self._seeds, self.settings = seeds, settings
+        self.dialer = Dialer(settings, self._expire_topics_led_by)
         self.brokers: dict[int, Address] = {}
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
@@ -102,13 +114,16 @@ class Cluster:
                 "connect again on this loop, or use pulsemq.sync"
             )
 
-    async def any(self, role: Role = "produce") -> Connection:
+    async def any(self, role: Role = "produce", other_than: int | None = None) -> Connection:
         """Give a connection to the broker that answers first."""
         self.check()
         for live in self.dialer.connections(role):
-            return live
+            if live.hello.node_id != other_than:
+                return live
         failures = []
-        addresses = {*self.brokers.values(), *self._seeds}
+        addresses = {address for node, address in self.brokers.items() if node != other_than}
+        if other_than is None:
+            addresses.update(self._seeds)
         attempts = [shared(self.dialer.connect(role, address)) for address in addresses]
         for attempt in asyncio.as_completed(attempts):
             try:
@@ -148,7 +163,14 @@ class Cluster:
             for address in self.brokers.values():
                 shared(self.dialer.connect("produce", address))
             live = random.choice(self.dialer.connections("produce") or [live])
-        answer = await live.ask(request, MetadataResponse)
+        try:
+            answer = await live.ask(request, MetadataResponse)
+        except Error as e:
+            stopping = isinstance(e, Disconnected) or e.code == Code.SHUTTING_DOWN
+            if not stopping or len(self.brokers) < 2:
+                raise
+            live = await self.any(other_than=live.hello.node_id)
+            answer = await live.ask(request, MetadataResponse)
         self.limits = live.hello.limits
         self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
         return answer
@@ -158,27 +180,53 @@ class Cluster:
         known = self.topics.get(name)
         if known and not refresh and monotonic() < known.fresh_until:
             return known
+        return await asyncio.shield(self._refresh(name))
+
+    def _refresh(self, name: str) -> asyncio.Task[Topic]:
         if name not in self._lookups:
             self._lookups[name] = shared(self._look_up(name))
-        return await asyncio.shield(self._lookups[name])
+        return self._lookups[name]
 
     async def _look_up(self, name: str) -> Topic:
         try:
             answer = await self.metadata(MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0))
         finally:
             del self._lookups[name]
-        self.topics.pop(name, None)
-        Refused.check(answer.topics[0].error)
+        if answer.topics[0].error.code:
+            self.topics.pop(name, None)
+            raise Refused(answer.topics[0].error)
         return self.store(answer.topics[0])
 
     def store(self, found: MetadataTopic) -> Topic:
-        self.topics[found.name] = Topic(found, monotonic() + self.settings.metadata_age)
-        return self.topics[found.name]
+        old, now = self.topics.get(found.name), monotonic()
+        new = self.topics[found.name] = Topic(found, now + self.settings.metadata_age)
+        if old and old.id == new.id:
+            new.moves, new.keep_newer_until = old.moves, old.keep_newer_until
+            for n in range(min(len(old.leaders), len(new.leaders))):
+                if new.epochs[n] < old.epochs[n]:
+                    if now < old.keep_newer_until:
+                        new.leaders[n], new.epochs[n] = old.leaders[n], old.epochs[n]
+                elif new.leaders[n] and (new.epochs[n] > old.epochs[n] or not old.leaders[n]):
+                    self._leader_moved(new, n)
+        return new
+
+    def _leader_moved(self, topic: Topic, number: int) -> None:
+        topic.keep_newer_until = monotonic() + _METADATA_LAG_MAX
+        if address := self.brokers.get(topic.leaders[number]):
+            self.dialer.end_backoff(address)
+        if moved := topic.moves.pop(number, None):
+            moved.set()
+
+    def _expire_topics_led_by(self, node: int) -> None:
+        """A node that closes a connection may have handed its partitions over."""
+        for topic in self.topics.values() if len(self.brokers) > 1 else ():
+            if node in topic.leaders:
+                topic.fresh_until = min(topic.fresh_until, monotonic())
 
     @contextlib.asynccontextmanager
     async def leader(self, role: Role, place: Place) -> AsyncIterator[Connection]:
         """Give the connection to a partition's leader, and learn from what fails with it."""
-        topic = await self.topic(place.topic)
+        topic, epoch = await self.topic(place.topic), -1
         try:
             if topic.id != place.topic_id:
                 raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {place.topic!r} was recreated")
@@ -186,19 +234,41 @@ class Cluster:
                 raise Refused.of(
                     Code.INVALID_PARTITION, f"the topic has {len(topic.leaders)} partitions"
                 )
-            yield await self.node(role, topic.leaders[place.number])
+            epoch = topic.epochs[place.number]
+            yield await self._connect_to_leader(role, topic, place)
+        except Disconnected as e:
+            own = Disconnected(*e.args)  # all of the connection's partitions share the original
+            self._learn(place, epoch, own)
+            raise own from e.__cause__
         except Error as e:
-            self._learn(place, e)
+            self._learn(place, epoch, e)
             raise
+
+    async def _connect_to_leader(self, role: Role, topic: Topic, place: Place) -> Connection:
+        """Stop waiting if the leader is replaced, because a stopped host may never respond."""
+        node = topic.leaders[place.number]
+        address = self.brokers.get(node)
+        if not address or len(self.brokers) < 2 or self.dialer.is_connected(role, address):
+            return await self.node(role, node)
+        connecting, moved = shared(self.node(role, node)), shared(topic.moves[place.number].wait())
+        timer = self._loop.call_later(_SLOW_CONNECT, self._refresh, place.topic)
+        try:
+            await asyncio.wait((connecting, moved), return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            timer.cancel()
+            moved.cancel()
+        if not connecting.done():
+            raise Refused.of(Code.NOT_LEADER, "the partition's leader has changed")
+        return connecting.result()
 
     async def fail_if_down(self, role: Role, place: Place) -> None:
         """Fail if a leader is down while other nodes are up, and reconnect in the background."""
-        leaders = (await self.topic(place.topic)).leaders
-        node = leaders[place.number] if place.number < len(leaders) else 0
+        topic = await self.topic(place.topic)
+        node = topic.leaders[place.number] if place.number < len(topic.leaders) else 0
         if self.dialer.is_down(role, node) and self.dialer.connections(role):
             shared(self.node(role, node))
             error = Unreachable(f"node {node} is still unreachable")
-            self._learn(place, error)
+            self._learn(place, topic.epochs[place.number], error)
             raise error
 
     def warn_of_retry(self, place: Place, e: Exception) -> None:
@@ -209,18 +279,33 @@ class Cluster:
                 self._quiet_until[e.code] = now + 60
                 log.warning("%s; retrying topic %r partition %d", e, place.topic, place.number)
 
-    def _learn(self, place: Place, e: Error) -> None:
+    def _learn(self, place: Place, epoch: int, e: Error) -> None:
+        """Decide when and where to retry a request that failed at the leader with this epoch."""
         topic = self.topics.get(place.topic)
         if not topic or e.code == Code.OVERLOADED or not (e.retriable or e.code in TOPIC_GONE):
             return
-        hint = e.details.leader if isinstance(e, Refused) and place in topic.places else None
-        if not hint or not hint.node_id or hint.leader_epoch <= topic.epochs[place.number]:
+        n = place.number
+        if not e.retriable or topic.id != place.topic_id or n >= len(topic.leaders):
             topic.fresh_until, topic.failing = 0, e.retriable
             return
-        with contextlib.suppress(ValueError):  # without an address that of METADATA holds
-            self.brokers[hint.node_id] = _address.parse(hint.address)[0]
-        topic.leaders[place.number], topic.epochs[place.number] = hint.node_id, hint.leader_epoch
-        e.redirected = True
+        hint = e.details.leader if isinstance(e, Refused) else None
+        if hint and hint.node_id and hint.leader_epoch > topic.epochs[n]:
+            with contextlib.suppress(ValueError):  # without an address that of METADATA holds
+                self.brokers[hint.node_id] = _address.parse(hint.address)[0]
+            topic.leaders[n], topic.epochs[n] = hint.node_id, hint.leader_epoch
+            self._leader_moved(topic, n)
+        # Another request may have brought the same hint first.
+        e.redirected = topic.leaders[n] != 0 and topic.epochs[n] > epoch
+        if not e.redirected:
+            topic.fresh_until, topic.failing = 0, True
+            wakeups[e] = topic.moves[n]
+            if len(self.brokers) > 1:
+                shared(self._look_for_new_leader(place.topic, topic.moves[n]))
+
+    async def _look_for_new_leader(self, name: str, moved: asyncio.Event) -> None:
+        topic = await self.topic(name)
+        if not moved.is_set():  # the next attempt has to look again
+            topic.fresh_until, topic.failing = 0, True
 
     async def ask_partition(
         self, topic: str, number: int, request: Callable[[bytes], Message], kind: type[M]

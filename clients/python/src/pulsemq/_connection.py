@@ -69,6 +69,7 @@ class Connection(asyncio.Protocol):
         self.last_id = 0
         self.failure: Error | None = None
         self.renewal: asyncio.Task[None] | None = None  # renews the token
+        self.on_end: Callable[[], None] = lambda: None
         # Who takes the pushes of a subscription, and at last why the connection has ended.
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
 
@@ -211,6 +212,7 @@ class Connection(asyncio.Protocol):
         if self.renewal:
             self.renewal.cancel()
         self._transport.abort()
+        self.on_end()
         for call in [*self._calls.values(), *(waiting[2] for waiting in self._backlog)]:
             fail(call.answer, failure)
         self._calls.clear()

@@ -6,10 +6,11 @@ import asyncio
 import errno
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from time import monotonic
-from typing import Literal
+from typing import Literal, get_args
 
 from pulsemq import _login
 from pulsemq._address import Address
@@ -69,8 +70,9 @@ def _describe(e: Exception, peer: str) -> str:
 
 
 class Dialer:
-    def __init__(self, settings: Settings) -> None:
-        self._settings = settings
+    def __init__(self, settings: Settings, on_lost: Callable[[int], None]) -> None:
+        """on_lost is called with the node of each connection that ends."""
+        self._settings, self._on_lost = settings, on_lost
         self._links: dict[tuple[Role, Address], _Link] = {}
         self.answered: dict[int, Address] = {}  # where each node was found last
         self.closed = False
@@ -82,7 +84,17 @@ class Dialer:
     def is_down(self, role: Role, node: int) -> bool:
         """Return whether the last attempt to reconnect to a node failed."""
         link = self._links.get((role, self.answered[node])) if node in self.answered else None
-        return link is not None and link.down
+        return link is not None and link.down and link.retry_at > 0
+
+    def is_connected(self, role: Role, address: Address) -> bool:
+        link = self._links.get((role, address))
+        return bool(link and link.live and not link.live.failure)
+
+    def end_backoff(self, address: Address) -> None:
+        """Allow an immediate reconnect to a node that is known to be up again."""
+        for role in get_args(Role):
+            if link := self._links.get((role, address)):
+                link.retry_at = 0
 
     async def connect(self, role: Role, address: Address) -> Connection:
         """Give the connection. After a failure, and until its back-off is over, raise that."""
@@ -111,6 +123,7 @@ class Dialer:
             link.down = False
             log.info("reconnected to %s", peer)
         link.backoff.reset()
+        link.live.on_end = partial(self._on_lost, link.live.hello.node_id)
         self.answered[link.live.hello.node_id] = address
         return link.live
 

@@ -148,7 +148,7 @@ class LeasedPartition:
                 for offset in set(offsets).difference(map(_offset_of, leased)):
                     self.settler.add(offset, (lease.attempt, absent, 0, reason), _ignore)
         if self.stopped:
-            give_back(self.held)
+            self._release_prefetched()
         self._queue._arrived.notify()
 
     def forget(self, message: QueueMessage) -> None:
@@ -186,7 +186,11 @@ class LeasedPartition:
             # Before that is done, what is released would be leased to this member again.
             self.settler.after = self.subscription.change(request)
             self.subscription.end(self, Error("the partition was revoked"))
+        self._release_prefetched()
+
+    def _release_prefetched(self) -> None:
         give_back(self.held)
+        self._queue._grant_soon()  # the other partitions need the credit that these jobs used
 
 
 class Leasing(Subscription[LeasedPartition]):

@@ -8,7 +8,7 @@ import uuid
 from time import monotonic
 from typing import Protocol
 
-from pulsemq._backoff import Backoff, retry
+from pulsemq._backoff import Backoff, follow_redirects, retry
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import M
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
@@ -157,7 +157,7 @@ class Member:
             if self._joining and not self._joining.cancelled():
                 epoch = (await self._joining).member_epoch
                 request = LeaveGroupRequest(self.group, self.id, self._instance, epoch, returning)
-                await self._ask(request, LeaveGroupResponse)
+                await follow_redirects(lambda: self._ask(request, LeaveGroupResponse))
         self._joining = None
 
     async def close(self, deadline: float) -> None:

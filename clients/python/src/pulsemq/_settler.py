@@ -17,7 +17,7 @@ from pulsemq.errors import Code, Error, Refused
 RANGES_MAX = 1024
 
 # After these the outcomes go again, to whoever leads then, as after a connection that has ended.
-_AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE)
+_AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE, Code.SHUTTING_DOWN)
 
 What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
 Done = Callable[[Error | None], None]

@@ -8,7 +8,7 @@ from functools import partial
 from time import monotonic
 from typing import Self, Unpack
 
-from pulsemq._backoff import retry
+from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._fetcher import Partition
 from pulsemq._member import Member, time_to_close
@@ -187,7 +187,7 @@ class GroupConsumer(Reading):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
     async def _commit_all(self) -> list[BaseException]:
-        commits = map(self._commit, self._partitions.values())
+        commits = (follow_redirects(partial(self._commit, p)) for p in self._partitions.values())
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
     async def _commit(self, p: Partition) -> None:
