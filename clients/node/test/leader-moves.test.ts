@@ -166,6 +166,16 @@ for (const [name, failure] of Object.entries({
   });
 }
 
+void test('a closing worker renews a running job at the new leader', async (t) => {
+  const nodes = await Nodes.start(t);
+  const worker = await startWorker(nodes);
+  push(nodes);
+  await nodes.finish(worker.poll());
+  nodes.rejectOnNode1(calls.settle, hint(2));
+  await nodes.finish(worker.close(500));
+  assert.deepEqual(route(nodes, calls.settle), [1, 2, 2]);
+});
+
 void test('a job from a revoked partition returns its credit immediately', async (t) => {
   const nodes = await Nodes.start(t);
   nodes.on(calls.heartbeat, () => (nodes.ms < 20 ? ok : { assignment: assignment(2n, [1]) }));

@@ -194,6 +194,18 @@ def test_a_closing_worker_acks_at_the_new_leader(failure: Failure) -> None:
     simulate(test)
 
 
+def test_a_closing_worker_renews_a_running_job_at_the_new_leader() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        worker, polling = await start_worker(client, nodes)
+        push(nodes)
+        await polling
+        reject_on_node_1(nodes, SettleRequest, hint(2))
+        await worker.close(0.5)
+        assert route(nodes, SettleRequest) == [1, 2, 2]
+
+    simulate(test)
+
+
 def test_a_job_from_a_revoked_partition_returns_its_credit_immediately() -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         worker, _ = await start_worker(client, nodes, 2)

@@ -22,12 +22,19 @@ const waitedOut = new Set<Code>([
   'OFFSET_OUT_OF_RANGE',
 ]);
 
+/**
+ * A stopped partition gets no push when its leader moves, and the new leader reserves running jobs
+ * for only a second. In a cluster, their leases are renewed at this interval to find that leader.
+ */
+const stoppedRenewal = 200;
+
 /** One partition under one membership. Once stopped it lives on until all is settled. */
 export class LeasedPartition {
   readonly settler: Settler;
   readonly held = new Set<QueueMessage>(); // leased and not settled
   subscription: Leasing | undefined; // the last one that it was added to
   attached = false; // it is there, and has taken up what an earlier connection left
+  private renewAllAt = Infinity;
   private readonly running = new AbortController();
   private readonly backoff = new Backoff(50, 2000);
   private readonly storageBackoff = new Backoff(50, 2000); // only a delivery resets it
@@ -134,8 +141,11 @@ export class LeasedPartition {
 
   /** Sees to the leases of which half has passed. */
   tick(now: number): void {
+    const renewAll = now >= this.renewAllAt;
+    if (renewAll) this.renewAllAt = now + stoppedRenewal;
     for (const message of this.held) {
-      if (now < message.extendAt) continue;
+      const renewing = message.extendAt === Infinity;
+      if (renewing || (now < message.extendAt && !renewAll)) continue;
       if (!message.begun) message.settle(Settlement.release, ignore);
       else if (now - message.begun > this.leases.options.handleTimeout) message.lose();
       else if (this.attached || this.stopped) message.keep();
@@ -145,6 +155,7 @@ export class LeasedPartition {
   stop(): void {
     if (this.stopped) return;
     this.running.abort();
+    if (this.leases.cluster.brokers.size > 1) this.renewAllAt = performance.now() + stoppedRenewal;
     // Before that is done, what is released would be leased to this member again.
     this.settler.after = this.subscription?.change({ remove: [this.place] }).catch(ignore);
     this.subscription?.end(this);

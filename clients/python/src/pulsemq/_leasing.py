@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from bisect import bisect_left
 from collections.abc import Iterable
 from itertools import chain
 from operator import itemgetter
+from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from pulsemq import _batch
@@ -30,6 +32,10 @@ if TYPE_CHECKING:
 
 # After these the next assignment or heartbeat tells what has become of the partition.
 _WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP}
+
+# A stopped partition gets no push when its leader moves, and the new leader reserves running jobs
+# for only a second. In a cluster, their leases are renewed at this interval to find that leader.
+_STOPPED_RENEWAL = 0.2
 
 _offset_of = itemgetter(OFFSET)
 
@@ -79,6 +85,7 @@ class LeasedPartition:
         self.subscription: Leasing | None = None  # the last one that it was added to
         self.attached = False  # it is there, and has taken up what an earlier connection left
         self.stopped = False
+        self._renew_all_at = math.inf
         self._storage_backoff = Backoff(0.05, 2.0)  # only a delivery resets it
         self._task = spawn(self._run())
 
@@ -167,7 +174,10 @@ class LeasedPartition:
 
     def tick(self, now: float) -> None:
         """See to the leases of which half has passed."""
-        for message in [m for m in self.held if m._extend_at <= now and not m._extending]:
+        due = now
+        if now >= self._renew_all_at:
+            due, self._renew_all_at = math.inf, now + _STOPPED_RENEWAL
+        for message in [m for m in self.held if m._extend_at <= due and not m._extending]:
             if message._begun is None:
                 give_back([message])
             elif now - message._begun > self._queue._handle_timeout:
@@ -179,6 +189,8 @@ class LeasedPartition:
         if self.stopped:
             return
         self.stopped = True
+        if len(self._queue._cluster.brokers) > 1:
+            self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()
         if self.subscription:
             request = self.subscription.request()
