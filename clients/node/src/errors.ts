@@ -33,7 +33,7 @@ export class PulseError extends Error {
   readonly retriable: boolean;
   /** The details of a broker's error response. */
   details: Failure | undefined;
-  /** Whether the broker named a new leader, which the next call will use. */
+  /** Whether the client knows of a new leader, which the next call will use. */
   redirected = false;
 
   constructor(

@@ -60,8 +60,9 @@ export interface ConnectOptions extends Abortable {
 export interface ProducerOptions {
   compression?: Compression;
   /**
-   * How long a batch may wait for more messages, up to 100 ms. A batch waits only while its own
-   * partition, or at least four others, have requests in flight. Default: 1 ms.
+   * How long a batch may wait for more messages. A batch waits only while its own partition, or at
+   * least four others, have requests in flight. It accepts messages for at most 100 ms.
+   * Default: 1 ms.
    */
   linger?: number;
   /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */

@@ -78,7 +78,7 @@ export class Condition {
   }
 }
 
-/** Something that happens once. */
+/** A one-time event. */
 export class Latch extends Condition {
   isSet = false;
 

@@ -1,4 +1,4 @@
-// The client follows a leader without backing off. Every backoff here lasts an hour.
+// The client follows a leader without backing off. By default, a backoff here lasts an hour.
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 
@@ -184,4 +184,53 @@ void test('a job from a revoked partition returns its credit immediately', async
   await nodes.run(2);
   assert.deepEqual(route(nodes, calls.settle), [1], 'expected the job to be released');
   assert.ok(nodes.sent(calls.lease).some(({ request }) => request.creditRecords));
+});
+
+void test('a lost connection refreshes from another node in the background', async (t) => {
+  const nodes = await Nodes.start(t);
+  nodes.leaders = [2, 1];
+  await nodes.finish(send(nodes));
+  nodes.on(calls.metadata, () => undefined);
+  nodes.resetLog();
+  for (let i = 0; i < 2; i++)
+    (await nodes.finish(nodes.cluster.node('consume', 1))).end(new PulseError('DISCONNECTED', ''));
+  await nodes.finish(send(nodes));
+  assert.deepEqual(route(nodes, calls.metadata), [2]);
+});
+
+void test('an ack survives a rebalance right after a move', async (t) => {
+  const nodes = await Nodes.start(t);
+  nodes.on(calls.heartbeat, () => ok);
+  const worker = await startWorker(nodes);
+  push(nodes);
+  nodes.gone.add(3);
+  nodes.rejectOnNode1(calls.settle, hint(3));
+  const job = await nodes.finish(worker.poll());
+  assert.ok(job);
+  const acked = job.ack();
+  await nodes.run(0.5);
+  push(nodes, hint(3));
+  nodes.on(calls.heartbeat, () => ({ assignment: assignment(2n, []) }));
+  Object.assign(nodes, { leaders: [2], epoch: 3 });
+  await nodes.finish(acked);
+  assert.deepEqual(route(nodes, calls.settle), [1, 2]);
+  assert.ok(!route(nodes, calls.lease).includes(2), 'expected the partition to be revoked');
+});
+
+void test('a closing worker retries until it finds a leader', async (t) => {
+  t.mock.method(Backoff.prototype, 'next', () => 50);
+  const nodes = await Nodes.start(t);
+  const worker = await startWorker(nodes);
+  push(nodes);
+  const job = await nodes.finish(worker.poll());
+  assert.ok(job);
+  const closing = worker.close();
+  nodes.down.add(1);
+  for (const live of nodes.cluster.dialer.connections())
+    live.end(new PulseError('DISCONNECTED', ''));
+  await nodes.run(600);
+  assert.ok(!job.lost, 'expected the job to keep running');
+  Object.assign(nodes, { leaders: [2], epoch: 2 });
+  await nodes.finish(Promise.all([job.ack(), closing]));
+  assert.deepEqual(route(nodes, calls.settle), [2, 2], 'expected an extension and the ack');
 });

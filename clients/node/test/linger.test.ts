@@ -12,7 +12,7 @@ import { Nodes, stored } from './simulation.js';
 /** Returns a producer with an unanswered request on this many partitions, numbered from 100. */
 async function stall(nodes: Nodes, count: number, options: ProducerOptions): Promise<Producer> {
   const producer = nodes.client.producer(options);
-  await nodes.finish(producer.send('t', 'v'));
+  await nodes.finish(producer.send('t', 'v', { partition: 0 }));
   nodes.on(calls.produce, ({ partition }) => (partition < 100 ? stored : undefined));
   for (let i = 0; i < count; i++) await submit(nodes, producer, 100 + i);
   await nodes.run(20);
@@ -97,3 +97,28 @@ for (const code of ['DISCONNECTED', 'TIMED_OUT', 'UNKNOWN_TOPIC'] as const) {
     assert.ok((await requests(nodes)).some(([ms, partition]) => partition === 2 && ms < 10));
   });
 }
+
+for (const connects of [false, true]) {
+  void test(`a partition uses ${connects ? 'a slot after' : 'no slot while'} connecting`, async (t) => {
+    const nodes = await Nodes.start(t);
+    nodes.leaders.fill(3, 100);
+    if (!connects) nodes.gone.add(3);
+    await submit(nodes, await stall(nodes, 4, { linger: 10 }), 0);
+    assert.deepEqual(await requests(nodes), [[connects ? 10 : 0, 0]]);
+  });
+}
+
+void test('a delivery timeout frees the slot', async (t) => {
+  const nodes = await Nodes.start(t);
+  const producer = await stall(nodes, 4, { linger: 10, deliveryTimeout: 100 });
+  assert.equal(await nodes.finish(producer.flush()), 4);
+  nodes.resetLog();
+  await submit(nodes, producer, 0);
+  assert.deepEqual(await requests(nodes), [[0, 0]]);
+});
+
+void test('a long linger applies while the partition has a request in flight', async (t) => {
+  const nodes = await Nodes.start(t);
+  await submit(nodes, await stall(nodes, 1, { linger: 150 }), 100);
+  assert.deepEqual(await requests(nodes), [[150, 100]]);
+});

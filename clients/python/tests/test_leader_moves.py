@@ -1,4 +1,4 @@
-"""The client follows a leader without backing off. Every backoff here lasts an hour."""
+"""The client follows a leader without backing off. By default, a backoff here lasts an hour."""
 
 from __future__ import annotations
 
@@ -215,4 +215,54 @@ def test_a_job_from_a_revoked_partition_returns_its_credit_immediately() -> None
         await asyncio.sleep(0.001)
         assert any(sent.request.credit_records for sent in nodes.sent(LeaseRequest))
 
+    simulate(test)
+
+
+def test_a_lost_connection_refreshes_from_another_node_in_the_background() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.leaders, producer = [2, 1], client.producer()
+        await producer.send("t", "v", partition=0)
+        nodes.handlers[MetadataRequest] = lambda *_: None
+        nodes.reset_log()
+        for _ in range(2):
+            (await client._cluster.node("consume", 1)).end(Disconnected())
+        await producer.send("t", "v", partition=0)
+        assert route(nodes, MetadataRequest) == [2]
+
+    simulate(test)
+
+
+def test_an_ack_survives_a_rebalance_right_after_a_move() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        worker, polling = await start_worker(client, nodes)
+        push(nodes)
+        reject_on_node_1(nodes, SettleRequest, hint(2))
+        acked = (await polling).ack()
+        await asyncio.sleep(0.0005)
+        push(nodes, hint(2))
+        await asyncio.sleep(0.0007)  # the worker is now connecting to node 2
+        await worker._apply({})
+        await acked
+        assert route(nodes, SettleRequest) == [1, 2]
+        assert 2 not in route(nodes, LeaseRequest)
+
+    simulate(test)
+
+
+def test_a_closing_worker_retries_until_it_finds_a_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        worker, polling = await start_worker(client, nodes)
+        push(nodes)
+        job, closing = await polling, asyncio.create_task(worker.close())
+        nodes.down.add(1)
+        for live in nodes.connections:
+            live.end(Disconnected())
+        await asyncio.sleep(0.6)
+        assert not job.lost
+        nodes.leaders, nodes.epoch = [2], 2
+        await job.ack()
+        await closing
+        assert route(nodes, SettleRequest) == [2, 2], "expected an extension and the ack"
+
+    monkeypatch.setattr(Backoff, "next", lambda _: 0.05)
     simulate(test)

@@ -15,7 +15,7 @@ from pulsemq.errors import Code, Disconnected, Error, Refused
 
 async def stall(producer: Producer, nodes: Nodes, partitions: int) -> Producer:
     """Leave a request unanswered on this many partitions, numbered from 100."""
-    await producer.send("t", "v")
+    await producer.send("t", "v", partition=0)
     nodes.handlers[ProduceRequest] = lambda _, r: None if r.partition >= 100 else STORED
     await submit(producer, *range(100, 100 + partitions))
     await asyncio.sleep(0.02)
@@ -94,5 +94,36 @@ def test_a_failed_or_leaderless_partition_frees_its_slot(error: Error) -> None:
         nodes.handlers[ProduceRequest] = lambda _, r: STORED if r.partition else error
         await submit(producer, 0, 1, 2)
         assert next(ms for ms, partition in await requests(nodes) if partition == 2) < 10
+
+    simulate(test)
+
+
+@pytest.mark.parametrize(("connects", "ms"), [(False, 0), (True, 10)])
+def test_a_partition_uses_a_slot_only_once_it_is_connected(connects: bool, ms: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.leaders[100:104] = [3] * 4
+        producer = client.producer(linger=0.01)
+        nodes.gone = set() if connects else {3}
+        await submit(await stall(producer, nodes, 4), 0)
+        assert await requests(nodes) == [(ms, 0)]
+
+    simulate(test)
+
+
+def test_a_delivery_timeout_frees_the_slot() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        producer = await stall(client.producer(linger=0.01, delivery_timeout=0.1), nodes, 4)
+        assert await producer.flush() == 4
+        nodes.reset_log()
+        await submit(producer, 0)
+        assert await requests(nodes) == [(0, 0)]
+
+    simulate(test)
+
+
+def test_a_long_linger_applies_while_the_partition_has_a_request_in_flight() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        await submit(await stall(client.producer(linger=0.15), nodes, 1), 100)
+        assert await requests(nodes) == [(150, 100)]
 
     simulate(test)

@@ -30,6 +30,9 @@ const metadataLagMax = 5000;
 /** If connecting to a leader takes this many milliseconds, the client checks that it still leads. */
 const slowConnect = 10;
 
+/** A node's lost connections cause at most one metadata refresh in this many milliseconds. */
+const lostNodeRefresh = 1000;
+
 /** A partition. The id tells its topic from a namesake. */
 export interface Place extends TopicPartition {
   topicId: string;
@@ -76,13 +79,14 @@ export class Cluster {
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();
   private readonly lookups = new Map<string, Promise<Topic>>();
+  private readonly nextRefresh = new Map<number, number>(); // by lost node, the earliest time
   private readonly quietUntil = { STORAGE_ERROR: 0, UNREACHABLE: 0 }; // when to warn again
 
   constructor(
     private readonly seeds: Address[],
     settings: Settings,
   ) {
-    this.dialer = new Dialer(settings, this.expireTopicsLedBy.bind(this));
+    this.dialer = new Dialer(settings, this.refreshTopicsLedBy.bind(this));
   }
 
   get settings(): Settings {
@@ -227,11 +231,20 @@ export class Cluster {
   }
 
   /** A node that closes a connection may have handed its partitions over. */
-  private expireTopicsLedBy(node: number): void {
-    for (const topic of this.brokers.size > 1 ? this.topics.values() : []) {
-      if (topic.partitions.some((p) => p.leader === node))
-        topic.freshUntil = Math.min(topic.freshUntil, performance.now());
-    }
+  private refreshTopicsLedBy(node: number): void {
+    const now = performance.now();
+    if (this.dialer.closed || this.brokers.size < 2) return;
+    if (now < (this.nextRefresh.get(node) ?? 0)) return;
+    this.nextRefresh.set(node, now + lostNodeRefresh);
+    for (const { name, partitions } of this.topics.values())
+      if (partitions.some((p) => p.leader === node))
+        this.refreshElsewhere(name, node).catch(ignore);
+  }
+
+  /** Asks another node for a topic. A shared lookup might be waiting for the lost one. */
+  private async refreshElsewhere(name: string, node: number): Promise<void> {
+    const answer = await this.askMetadata({ names: [name] }, await this.any('produce', node));
+    this.store(PulseError.check(answer.topics[0]));
   }
 
   /** Does something with a partition's leader, once, and learns from what fails. */

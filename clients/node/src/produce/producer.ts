@@ -24,11 +24,8 @@ import {
   snapshot,
 } from './message.js';
 import { SendSlots } from './send-slots.js';
-import { PendingBatch, Sender, type Shared } from './sender.js';
+import { openMax, PendingBatch, Sender, type Shared } from './sender.js';
 import { countUnsent } from './unsent.js';
-
-/** The records of a batch share the first one's deadline, so it takes others only for so long. */
-const openMax = 100;
 
 /** Scheduled records wait in the one partition of their schedule topic. */
 const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
@@ -68,7 +65,6 @@ export class Producer {
       deliveryTimeout: 30_000,
     });
     filled.batchRecords = Math.min(filled.batchRecords, cluster.limits.batchRecordsMax);
-    filled.linger = Math.min(filled.linger, openMax);
     const codec = codecFor(filled.compression);
     this.shared = {
       ...filled,

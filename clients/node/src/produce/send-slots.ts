@@ -48,6 +48,11 @@ export class SendSlots {
     request.wake = undefined;
   }
 
+  /** Takes a slot even if none is free. */
+  take(): void {
+    this.taken++;
+  }
+
   release(): void {
     if (--this.taken >= slots || !this.waiting.length) return;
     // The caller first gets to queue its next batch, which may be the oldest.

@@ -24,6 +24,9 @@ const damagedRetries = 3;
 export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
 
+/** A batch accepts records for this many ms, because they share the first one's deadline. */
+export const openMax = 100;
+
 /** Failures that leave open whether the batch is stored. */
 const unsure = new Set<Code>([
   'DISCONNECTED',
@@ -82,6 +85,7 @@ export class Sender {
   bytesMax: number;
   private openDue = 0; // when the open batch's linger ends
   private slot: SlotRequest | undefined; // the latest request for a send slot
+  private hasSlot = false;
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
   private identity = anonymous;
@@ -138,7 +142,17 @@ export class Sender {
       const fate = `${head.unsure ? 'may have been' : 'was not'} stored (send attempts: ${head.attempts})`;
       const text = `${this.cause?.message ?? 'the broker did not respond'}; the message ${fate}`;
       this.finish(head, new PulseError('DELIVERY_TIMEOUT', text, this.cause));
+      this.releaseUnusedSlot();
     }
+  }
+
+  private releaseUnusedSlot(): void {
+    if (this.flight.every((batch) => batch.done)) this.releaseSlot();
+  }
+
+  private releaseSlot(): void {
+    if (this.hasSlot) this.shared.slots.release();
+    this.hasSlot = false;
   }
 
   private async run(): Promise<void> {
@@ -146,18 +160,23 @@ export class Sender {
     this.running = true;
     await setImmediate(); // what is sent in this turn of the event loop goes together
     for (let head; (head = this.batches[0]); this.flight = []) {
-      const due = head === this.open ? this.openDue : 0;
+      const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
       if (!slots.tryTake(due)) {
         await new Promise<void>((wake) => {
           slots.enqueue((this.slot = { due, wake }));
         });
       }
+      this.hasSlot = true;
+      // A sender that has to wait for metadata or a connection passes its slot on.
+      void setImmediate().then(() => {
+        this.releaseUnusedSlot();
+      });
       try {
         const topic = await this.prepare();
         await this.shared.cluster.withLeader('produce', this.place, (l) => this.pipeline(l, topic));
-        slots.release();
+        this.releaseSlot();
       } catch (e) {
-        slots.release();
+        this.releaseSlot();
         this.recover(this.flight[0] ?? head, PulseError.from(e));
         if (this.cause) await this.backoff.wait(this.cause);
       }
@@ -223,6 +242,8 @@ export class Sender {
   }
 
   private send(live: Connection, batch: PendingBatch): void {
+    if (!this.hasSlot) this.shared.slots.take();
+    this.hasSlot = true;
     if (batch === this.open) this.open = undefined;
     if (!batch.packed) {
       batch.packed = batch.build(this.shared.codec, this.identity, this.sequence);

@@ -48,6 +48,9 @@ _METADATA_LAG_MAX = 5.0
 # If connecting to a leader takes this many seconds, the client checks whether it still leads.
 _SLOW_CONNECT = 0.01
 
+# A node's lost connections cause at most one metadata refresh in this many seconds.
+_LOST_NODE_REFRESH = 1.0
+
 
 class Place(NamedTuple):
     """A partition. The id tells its topic from a namesake."""
@@ -86,9 +89,10 @@ class Cluster:
 
     def __init__(self, seeds: list[Address], settings: Settings) -> None:
         self._seeds, self.settings = seeds, settings
-        self.dialer = Dialer(settings, self._expire_topics_led_by)
+        self.dialer = Dialer(settings, self._refresh_topics_led_by)
         self.brokers: dict[int, Address] = {}
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
+        self._next_refresh: dict[int, float] = {}  # by lost node, the earliest time
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
@@ -164,13 +168,15 @@ class Cluster:
                 shared(self.dialer.connect("produce", address))
             live = random.choice(self.dialer.connections("produce") or [live])
         try:
-            answer = await live.ask(request, MetadataResponse)
+            return await self._ask_metadata(request, live)
         except Error as e:
             stopping = isinstance(e, Disconnected) or e.code == Code.SHUTTING_DOWN
             if not stopping or len(self.brokers) < 2:
                 raise
-            live = await self.any(other_than=live.hello.node_id)
-            answer = await live.ask(request, MetadataResponse)
+            return await self._ask_metadata(request, await self.any(other_than=live.hello.node_id))
+
+    async def _ask_metadata(self, request: MetadataRequest, live: Connection) -> MetadataResponse:
+        answer = await live.ask(request, MetadataResponse)
         self.limits = live.hello.limits
         self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
         return answer
@@ -217,11 +223,22 @@ class Cluster:
         if moved := topic.moves.pop(number, None):
             moved.set()
 
-    def _expire_topics_led_by(self, node: int) -> None:
+    def _refresh_topics_led_by(self, node: int) -> None:
         """A node that closes a connection may have handed its partitions over."""
-        for topic in self.topics.values() if len(self.brokers) > 1 else ():
+        now = monotonic()
+        if self.dialer.closed or len(self.brokers) < 2 or now < self._next_refresh.get(node, 0):
+            return
+        self._next_refresh[node] = now + _LOST_NODE_REFRESH
+        for name, topic in self.topics.items():
             if node in topic.leaders:
-                topic.fresh_until = min(topic.fresh_until, monotonic())
+                shared(self._refresh_elsewhere(name, node))
+
+    async def _refresh_elsewhere(self, name: str, node: int) -> None:
+        """Ask another node for a topic. A shared lookup might be waiting for the lost one."""
+        request = MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0)
+        answer = await self._ask_metadata(request, await self.any(other_than=node))
+        if not answer.topics[0].error.code:
+            self.store(answer.topics[0])
 
     @contextlib.asynccontextmanager
     async def leader(self, role: Role, place: Place) -> AsyncIterator[Connection]:

@@ -41,6 +41,10 @@ class SendSlots:
             self._taken += 1
             slot.set_result(None)
 
+    def take(self) -> None:
+        """Take a slot even if none is free."""
+        self._taken += 1
+
     def release(self) -> None:
         self._taken -= 1
         if self._waiting and self._taken < _SLOTS:

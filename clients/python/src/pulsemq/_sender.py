@@ -25,6 +25,9 @@ DURABILITY = {0: "none", 1: "batch", 2: "sync"}
 _IN_FLIGHT_MAX = 5
 _DAMAGED_RETRIES = 3
 
+# A batch accepts records for this many seconds, because they share the first one's deadline.
+OPEN_MAX = 0.1
+
 # Failures that leave open whether the batch is stored. None is a connection that has ended.
 _UNSURE = {None, Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR}
 
@@ -62,6 +65,7 @@ class Sender:
         self.open: Batch | None = None  # the last one, while it takes records
         self._open_due = 0.0  # when the open batch's linger ends
         self._slot: asyncio.Future[None] | None = None  # the latest request for a send slot
+        self._has_slot = False
         self.bytes_max = producer._batch_bytes
         self._flight: deque[tuple[Batch, asyncio.Future[ProduceResponse]]] = deque()
         self._identity: InitProducerResponse | None = None
@@ -105,14 +109,28 @@ class Sender:
             )
             late.__cause__ = self._cause
             self._finish(head, late)
+            self._release_unused_slot()
+
+    def _release_unused_slot(self) -> None:
+        if all(batch.done for batch, _ in self._flight):
+            self._release_slot()
+
+    def _release_slot(self) -> None:
+        if self._has_slot:
+            self._has_slot = False
+            self._producer._slots.release()
 
     async def _run(self) -> None:
         slots = self._producer._slots
         while self.batches:
             self._blamed, failure = self.batches[0], None
-            self._slot = slots.request(self._open_due if self._blamed is self.open else 0.0)
+            due = min(self._open_due, self._blamed.opened + OPEN_MAX)
+            self._slot = slots.request(due if self._blamed is self.open else 0.0)
             if self._slot:
                 await self._slot
+            self._has_slot = True
+            # A round that has to wait for metadata or a connection passes its slot on.
+            asyncio.get_running_loop().call_soon(self._release_unused_slot)
             try:
                 await self._round()
             except Error as e:
@@ -120,7 +138,7 @@ class Sender:
                 failure = self._cause
             except Exception as e:  # a bug here must not leave anybody waiting
                 self.fail_all(e)
-            slots.release()
+            self._release_slot()
             if failure:
                 await self._backoff.wait(failure)
         self._task = None
@@ -159,6 +177,9 @@ class Sender:
         return self.batches[sent] if monotonic() < topic.fresh_until else None
 
     def _send(self, live: Connection, batch: Batch) -> None:
+        if not self._has_slot:
+            self._has_slot = True
+            self._producer._slots.take()
         if batch is self.open:
             self.open = None
         if batch.packed is None:

@@ -35,7 +35,7 @@ class Error(Exception):
     Attributes:
         code: The Code that the broker returned, or None if the error originated in the client.
         retriable: Whether the same call may succeed later.
-        redirected: Whether the broker named a new leader, which the next call will use.
+        redirected: Whether the client knows of a new leader, which the next call will use.
     """
 
     code: int | None = None

@@ -48,9 +48,10 @@ class ProducerOptions(TypedDict, total=False):
     compression: Compression
     """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
     linger: float
-    """How long a batch may wait for more messages, up to 0.1. Default: 0.001.
+    """How long a batch may wait for more messages. Default: 0.001.
 
     A batch waits only while its own partition, or at least four others, have requests in flight.
+    It accepts messages for at most 0.1 seconds.
     """
     batch_bytes: int
     """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""

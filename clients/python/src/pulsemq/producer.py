@@ -23,7 +23,7 @@ from pulsemq._partitioner import partition_for
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._reply import Reply
 from pulsemq._send_slots import SendSlots
-from pulsemq._sender import Batch, Sender
+from pulsemq._sender import OPEN_MAX, Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq.delivery import BatchDelivery, Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
@@ -31,9 +31,6 @@ from pulsemq.message import Message, Messages, _encode, _Encoded
 from pulsemq.options import Attributes, require_one_of, require_positive
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
-
-# The records of a batch share the first one's deadline, so it takes others only for so long.
-_OPEN_MAX = 0.1
 
 # A loop that only submits lets the event loop run after so many seconds.
 _TURN_MAX = 0.002
@@ -63,7 +60,7 @@ class Producer(Closing):
         require_positive(batch_bytes=batch_bytes, batch_records=batch_records)
         require_positive(buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
         self._cluster, self._compression = cluster, compression
-        self._linger, self._slots = min(linger, _OPEN_MAX), SendSlots()
+        self._linger, self._slots = linger, SendSlots()
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
         # A batch's last record takes the slow path, which ends the linger.
@@ -191,7 +188,7 @@ class Producer(Closing):
 
         # This is not a method of its own, since calls are what sending costs.
         batch, size = sender.open, 0
-        if batch and batch.count < self._batch_records and now - batch.opened < _OPEN_MAX:
+        if batch and batch.count < self._batch_records and now - batch.opened < OPEN_MAX:
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
         if not batch or not size:
             self._cluster.check()
