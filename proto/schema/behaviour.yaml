@@ -66,7 +66,7 @@ refusals:
     retriable: retry
     final: fail
     rules:
-      - {action: retry, doc: 'Wait for the next periodic commit, which covers this offset. If the application requested the commit, return the error.'}
+      - {action: retry, doc: 'If a newer leader is known, for example from the hint in NOT_LEADER, resend the commit there immediately. Otherwise, wait for the next periodic commit, which covers this offset, or return the error if the application requested the commit.'}
       - {action: look up the topic, codes: [UNKNOWN_TOPIC, INVALID_PARTITION], doc: 'Refresh the metadata, then continue as for "retry".'}
       - {action: succeed or fail, codes: [OFFSET_OUT_OF_RANGE], doc: 'Report success if the offset is below the error''s earliest offset. Fail if it is above the latest offset.'}
       - {action: give up the partition, codes: [STALE_EPOCH], doc: 'Stop reading the partition and notify the application that it was lost.'}
@@ -86,7 +86,7 @@ refusals:
     final: fail
     rules:
       - {action: retry, codes: [OVERLOADED], doc: 'Resend the same outcomes.'}
-      - {action: follow the leader, codes: [NOT_LEADER], doc: 'Lease the partition from its new leader and send the outcomes there, as after a reconnect. The new leader does not redeliver leased records for at least one second. If the client dropped the outcomes instead, the jobs would run twice.'}
+      - {action: follow the leader, codes: [NOT_LEADER, SHUTTING_DOWN], doc: 'Lease the partition from its new leader and send the outcomes there, as after a reconnect. A worker that is closing or no longer has the partition sends them without a LEASE. The new leader does not redeliver leased records for at least one second. If the client dropped the outcomes instead, the jobs would run twice.'}
       - {action: send individually, codes: [INVALID_REQUEST, INVALID_TIMEOUT], doc: 'One outcome was invalid, so none was applied. Send them one at a time so that only the invalid one fails.'}
       - {action: fail, doc: 'Report the error to the caller. Unless the outcome was stored, the lease expires and the record is redelivered.'}
 defaults:
