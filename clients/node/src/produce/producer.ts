@@ -23,11 +23,9 @@ import {
   randomPartition,
   snapshot,
 } from './message.js';
-import { PendingBatch, Sender, type Shared } from './sender.js';
+import { SendSlots } from './send-slots.js';
+import { openMax, PendingBatch, Sender, type Shared } from './sender.js';
 import { countUnsent } from './unsent.js';
-
-/** The records of a batch share the first one's deadline, so it takes others only for so long. */
-const openMax = 100;
 
 /** Scheduled records wait in the one partition of their schedule topic. */
 const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
@@ -68,7 +66,15 @@ export class Producer {
     });
     filled.batchRecords = Math.min(filled.batchRecords, cluster.limits.batchRecordsMax);
     const codec = codecFor(filled.compression);
-    this.shared = { ...filled, cluster, codec, held: 0, failed: 0, changed: new Condition() };
+    this.shared = {
+      ...filled,
+      cluster,
+      codec,
+      held: 0,
+      failed: 0,
+      changed: new Condition(),
+      slots: new SendSlots(),
+    };
     cluster.users.add(this);
   }
 
@@ -183,6 +189,7 @@ export class Producer {
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, record, now);
+    if (sender.open?.count === this.shared.batchRecords) sender.endLinger();
     countUnsent(1);
     for (const callback of callbacks)
       if (callback) delivery.observe().then(callback, callback).catch(onError);
@@ -225,6 +232,7 @@ export class Producer {
   /** Waits for all pending results and returns the number of failures since the last flush. */
   async flush({ signal }: Abortable = {}): Promise<number> {
     await race(this.admission, signal);
+    for (const sender of this.senders()) sender.endLinger();
     const began = performance.now();
     for (const s of this.senders()) {
       await this.shared.changed.until(() => (s.batches[0]?.opened ?? Infinity) > began, signal);

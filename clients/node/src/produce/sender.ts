@@ -16,12 +16,16 @@ import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
 import { Backoff, Condition } from '../waiting.js';
 import type { Outcome } from './delivery.js';
+import type { SendSlots, SlotRequest } from './send-slots.js';
 import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
 const damagedRetries = 3;
 export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
+
+/** A batch accepts records for this many ms, because they share the first one's deadline. */
+export const openMax = 100;
 
 /** Failures that leave open whether the batch is stored. */
 const unsure = new Set<Code>([
@@ -39,6 +43,7 @@ export interface Shared extends Required<ProducerOptions> {
   held: number; // bytes without a result
   failed: number; // records, since the last flush
   changed: Condition;
+  slots: SendSlots;
   identity?: Promise<InitProducerResponse> | undefined;
 }
 
@@ -78,6 +83,9 @@ export class Sender {
   batches: PendingBatch[] = [];
   open: PendingBatch | undefined; // the last one, while it takes records
   bytesMax: number;
+  private openDue = 0; // when the open batch's linger ends
+  private slot: SlotRequest | undefined; // the latest request for a send slot
+  private hasSlot = false;
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
   private identity = anonymous;
@@ -102,10 +110,18 @@ export class Sender {
   }
 
   enqueue(batch: PendingBatch): void {
+    this.endLinger(); // the previous batch is full
     this.batches.push((this.open = batch));
-    this.changed.notify();
+    this.openDue = batch.opened + this.shared.linger;
     if (!this.timer) this.expire();
     if (!this.running) void this.run();
+  }
+
+  /** Sends the open batch as soon as possible. It accepts records until then. */
+  endLinger(): void {
+    this.openDue = 0;
+    this.shared.slots.grant(this.slot);
+    this.changed.notify();
   }
 
   failAll(error: PulseError): void {
@@ -126,17 +142,41 @@ export class Sender {
       const fate = `${head.unsure ? 'may have been' : 'was not'} stored (send attempts: ${head.attempts})`;
       const text = `${this.cause?.message ?? 'the broker did not respond'}; the message ${fate}`;
       this.finish(head, new PulseError('DELIVERY_TIMEOUT', text, this.cause));
+      this.releaseUnusedSlot();
     }
   }
 
+  private releaseUnusedSlot(): void {
+    if (this.flight.every((batch) => batch.done)) this.releaseSlot();
+  }
+
+  private releaseSlot(): void {
+    if (this.hasSlot) this.shared.slots.release();
+    this.hasSlot = false;
+  }
+
   private async run(): Promise<void> {
+    const { slots } = this.shared;
     this.running = true;
     await setImmediate(); // what is sent in this turn of the event loop goes together
     for (let head; (head = this.batches[0]); this.flight = []) {
+      const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
+      if (!slots.tryTake(due)) {
+        await new Promise<void>((wake) => {
+          slots.enqueue((this.slot = { due, wake }));
+        });
+      }
+      this.hasSlot = true;
+      // A sender that has to wait for metadata or a connection passes its slot on.
+      void setImmediate().then(() => {
+        this.releaseUnusedSlot();
+      });
       try {
         const topic = await this.prepare();
         await this.shared.cluster.withLeader('produce', this.place, (l) => this.pipeline(l, topic));
+        this.releaseSlot();
       } catch (e) {
+        this.releaseSlot();
         this.recover(this.flight[0] ?? head, PulseError.from(e));
         if (this.cause) await this.backoff.wait(this.cause);
       }
@@ -170,6 +210,7 @@ export class Sender {
     if (this.batches[0]) this.send(live, this.batches[0]);
     for (let head; (head = this.flight[0]);) {
       const next = this.next(topic);
+      const now = performance.now();
       if (head.answer instanceof PulseError) {
         await this.changed.until(() => this.flight.every((batch) => batch.answer));
         throw head.answer;
@@ -179,10 +220,10 @@ export class Sender {
         this.backoff.reset();
       } else if (!next) {
         await this.changed.wait();
-      } else if (next === this.open && performance.now() < next.opened + this.shared.linger) {
+      } else if (next === this.open && now < this.openDue) {
         const timer = setTimeout(() => {
           this.changed.notify();
-        }, this.shared.linger);
+        }, this.openDue - now);
         await this.changed.wait();
         clearTimeout(timer);
       } else {
@@ -201,6 +242,8 @@ export class Sender {
   }
 
   private send(live: Connection, batch: PendingBatch): void {
+    if (!this.hasSlot) this.shared.slots.take();
+    this.hasSlot = true;
     if (batch === this.open) this.open = undefined;
     if (!batch.packed) {
       batch.packed = batch.build(this.shared.codec, this.identity, this.sequence);
