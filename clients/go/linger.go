@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// lingerPlaces is the number of partitions with requests in flight at which batches of idle
+// lingerSlots is the number of partitions with requests in flight at which batches of idle
 // partitions start to linger.
-const lingerPlaces = 4
+const lingerSlots = 4
 
 // lingerGate decides which open batches of idle partitions skip their linger. A partition takes a
-// place while it has a request in flight, and a free place goes to the oldest waiting batch. Batches
-// that are due bypass the gate, so busy can exceed lingerPlaces.
+// slot while it has a request in flight, and a free slot goes to the oldest waiting batch. Batches
+// that are due bypass the gate, so busy can exceed lingerSlots.
 //
 // Only a queue's step uses the gate, so it needs no lock. A step follows the end of every request.
 type lingerGate struct {
@@ -27,17 +27,17 @@ type lingerState struct {
 	busy bool
 }
 
-// beginStep takes q out of the line. It returns there only if it still lacks nothing but a place, so
+// beginStep takes q out of the line. It returns there only if it is waiting for a slot again, so
 // a queue that can't send never blocks the others.
 func (g *lingerGate) beginStep(q *queue) {
 	g.waiting.set(&q.linger, time.Time{})
 	g.count(q)
 }
 
-// admit reports whether the open batch of q may be sent now. If not, q waits for a place.
+// admit reports whether the open batch of q may be sent now. If not, q waits for a slot.
 func (g *lingerGate) admit(q *queue) bool {
 	opened := q.open.opened
-	if g.busy < lingerPlaces && (len(g.waiting) == 0 || !g.waiting[0].pos().at.Before(opened)) {
+	if g.busy < lingerSlots && (len(g.waiting) == 0 || !g.waiting[0].pos().at.Before(opened)) {
 		return true
 	}
 	q.linger.queue = q
@@ -45,15 +45,15 @@ func (g *lingerGate) admit(q *queue) bool {
 	return false
 }
 
-// endStep offers a free place to the oldest waiting batch, whose step then offers the next one.
+// endStep offers a free slot to the oldest waiting batch, whose step then offers the next one.
 func (g *lingerGate) endStep(q *queue) {
 	g.count(q)
-	if g.busy < lingerPlaces && len(g.waiting) > 0 {
+	if g.busy < lingerSlots && len(g.waiting) > 0 {
 		q.producer.look(g.waiting[0].(*lingerState).queue)
 	}
 }
 
-// count takes or frees the place of q. Batches that have timed out or await a retry need no place.
+// count takes or frees the slot of q. Batches that have timed out or await a retry need no slot.
 func (g *lingerGate) count(q *queue) {
 	if q.linger.busy {
 		g.busy--

@@ -128,7 +128,7 @@ func TestLingerBatchesKeyedMessages(t *testing.T) {
 	})
 }
 
-func TestLingerGivesAFreePlaceToTheOldestBatch(t *testing.T) {
+func TestLingerGivesAFreeSlotToTheOldestBatch(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) {
 		l.occupy(noResponse, 0, 1, 2)
 		l.send(3, 9, 3, 7)
@@ -139,7 +139,7 @@ func TestLingerGivesAFreePlaceToTheOldestBatch(t *testing.T) {
 	})
 }
 
-func TestLingerEndsWithoutAFreePlace(t *testing.T) {
+func TestLingerEndsWithoutAFreeSlot(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) {
 		l.occupy(noResponse, 0, 1, 2, 3)
 		l.send(4)
@@ -153,11 +153,11 @@ func TestLingerEndsWithoutAFreePlace(t *testing.T) {
 	}, ProducerBatchRecords(2))
 }
 
-func TestLingerOfZeroNeedsNoPlace(t *testing.T) {
+func TestLingerOfZeroNeedsNoSlot(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) { l.occupy(noResponse, 0, 1, 2, 3, 4, 5) }, ProducerLinger(0))
 }
 
-func TestLingerPlaceIsFreedByARejection(t *testing.T) {
+func TestLingerSlotIsFreedByARejection(t *testing.T) {
 	for _, code := range []proto.Code{ErrOverloaded, ErrNotAllowed, ErrUnknownTopic} {
 		runLingerTest(t, func(l *lingerTest) {
 			l.cluster.Create("other", 1)
@@ -170,7 +170,7 @@ func TestLingerPlaceIsFreedByARejection(t *testing.T) {
 	}
 }
 
-func TestLingerPlaceIsFreedByATimeout(t *testing.T) {
+func TestLingerSlotIsFreedByATimeout(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) {
 		l.occupy(noResponse, 0, 1, 2, 3)
 		l.expect(time.Second - ackTime)
@@ -180,7 +180,7 @@ func TestLingerPlaceIsFreedByATimeout(t *testing.T) {
 	}, ProducerDeliveryTimeout(time.Second))
 }
 
-func TestLingerPlaceIsFreedByALostConnection(t *testing.T) {
+func TestLingerSlotIsFreedByALostConnection(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) {
 		l.occupy(noResponse, 0, 1, 2, 3)
 		l.send(4)
@@ -190,7 +190,7 @@ func TestLingerPlaceIsFreedByALostConnection(t *testing.T) {
 	}, ProducerRetry(time.Minute, time.Minute))
 }
 
-func TestLingerPlaceIsPassedOnByAPartitionWithoutALeader(t *testing.T) {
+func TestLingerSlotIsPassedOnByAPartitionWithoutALeader(t *testing.T) {
 	runLingerTest(t, func(l *lingerTest) {
 		l.cluster.MoveLeader("t", 4, 0)
 		if _, err := l.producer.client.cluster.Refresh(l.Context(), "t"); err != nil {

@@ -21,6 +21,9 @@ use crate::transaction::Names;
 use crate::waiting::{Task, Watched, random, unix_millis};
 use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
 
+/// How long metadata may lag behind a hint. After that, a lower epoch is believed.
+const HINT_LIFETIME: Duration = Duration::from_secs(1);
+
 /// A partition. The id tells its topic from a namesake.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Place {
@@ -76,6 +79,7 @@ struct State {
     brokers: HashMap<u32, Address>,
     topics: HashMap<Arc<str>, Arc<Topic>>,
     limits: Limits,
+    hinted_at: Option<Instant>,
     warned_at: Option<Instant>, // of a storage error
 }
 
@@ -237,7 +241,7 @@ impl Cluster {
         }
     }
 
-    /// Doubts a topic because one of its leaders has failed.
+    /// Marks a topic's metadata as stale because one of its leaders has failed.
     pub(super) fn suspect(&self, name: &str) {
         if let Some(topic) = self.state.lock().topics.get_mut(name).map(Arc::make_mut) {
             (topic.asked, topic.failing) = (None, true);
@@ -264,10 +268,10 @@ impl Cluster {
     pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
         let MetadataTopic { name, topic_id: id, mut partitions, .. } = found;
         let mut state = self.state.lock();
+        let hinted = state.hinted_at.is_some_and(|at| at.elapsed() < HINT_LIFETIME);
         if let Some(known) = state.topics.get(name.as_str()).filter(|known| known.id == id) {
             for (new, old) in partitions.iter_mut().zip(&known.partitions) {
-                if new.leader_epoch < old.leader_epoch && !known.failing {
-                    // Metadata can lag behind a hint. After a failure, the hint may be the wrong one.
+                if new.leader_epoch < old.leader_epoch && hinted {
                     new.clone_from(old);
                 } else if new.leader_epoch > old.leader_epoch {
                     self.announce_leader(&state, new.leader);
@@ -381,6 +385,7 @@ impl Cluster {
         let known = known.filter(|p| hint.node_id != 0 && hint.leader_epoch > p.leader_epoch)?;
         (known.leader, known.leader_epoch) = (hint.node_id, hint.leader_epoch);
         state.brokers.extend(parse_address(&hint.address).map(|address| (hint.node_id, address)));
+        state.hinted_at = Some(Instant::now());
         self.announce_leader(&state, hint.node_id);
         Some(())
     }

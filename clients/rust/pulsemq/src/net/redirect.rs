@@ -69,7 +69,9 @@ impl Cluster {
     ) -> Option<Result<Arc<Connection>>> {
         let replaced = async {
             sleep(SLOW_DIAL).await;
-            self.doubt(&place.name.topic);
+            if self.nodes().len() > 1 {
+                self.doubt(&place.name.topic);
+            }
             self.newer_leader(place, epoch).await;
         };
         tokio::select! { biased; live = self.node(role, node) => Some(live), () = replaced => None }

@@ -82,13 +82,14 @@ async fn a_hint_without_a_newer_epoch_is_followed_by_a_backoff() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn older_metadata_replaces_a_hint_only_after_a_failure() {
+async fn older_metadata_replaces_a_hint_only_after_a_second() {
     let (fake, cluster) = Fake::start(1).await;
     send(&cluster);
     redirect(&fake.next::<ProduceRequest>().await, 2, 2);
     let call = at_once::<ProduceRequest>(&fake, 2).await;
-    cluster.doubt("t");
+    cluster.suspect("t");
     assert_eq!(cluster.topic("t").await.unwrap().partitions[0].leader, 2);
+    sleep(1000 * MS).await;
     redirect(&call, 1, 1);
     assert_eq!(fake.next::<ProduceRequest>().await.node, 1);
 }
@@ -204,7 +205,8 @@ async fn a_closing_worker_extends_and_acks_at_the_new_leader_and_leaves_at_once(
     extension.respond(&done);
     sleep(MS).await;
     let acked = job.ack();
-    redirect(&at_once::<SettleRequest>(&fake, 2).await, 3, 3);
+    elect(&fake, 3, 3);
+    at_once::<SettleRequest>(&fake, 2).await.reject(Code::SHUTTING_DOWN);
     at_once::<SettleRequest>(&fake, 3).await.respond(&done);
     acked.await.unwrap();
     assert!(accept_lease().await.request::<LeaseRequest>().close);

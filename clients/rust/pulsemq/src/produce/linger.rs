@@ -1,21 +1,21 @@
 //! Deciding when a batch is sent: "Linger" in `docs/protocol/behaviour.md`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::buffer::{BatchId, Buffer, PendingBatch};
 use crate::ProducerOptions;
 
 /// Batches of idle partitions linger while this many partitions are sending.
-const PLACES: usize = 4;
+const SLOTS: usize = 4;
 
-/// A queue takes a place during each attempt to send. Batches that are due don't wait for one, so
-/// more than `PLACES` queues can be busy.
+/// A queue takes a slot while it has requests in flight. Batches that are due don't wait for one, so
+/// more than `SLOTS` queues can be busy.
 #[derive(Default)]
 pub struct Gate {
-    busy: BTreeSet<usize>,
+    busy: BTreeMap<usize, bool>, // true once the queue has sent a request
     waiting: BTreeSet<(BatchId, usize)>, // the oldest first, and at most one per queue
-    flushed: u64,                        // the last batch that a flush waits for
+    flushed: u64,                // the last batch that a flush waits for
 }
 
 impl Buffer {
@@ -33,7 +33,7 @@ impl Buffer {
         }
         let head = self.queues[queue].batches.front().map(|b| (b.id, self.linger_left(b, options)));
         let Gate { busy, waiting, .. } = &mut self.gate;
-        let blocked = |id| busy.len() >= PLACES || waiting.first().is_some_and(|w| w.0 < id);
+        let blocked = |id| busy.len() >= SLOTS || waiting.first().is_some_and(|w| w.0 < id);
         let verdict = match head {
             None => Err(Duration::MAX),
             Some((id, Some(left))) if blocked(id) => {
@@ -42,27 +42,37 @@ impl Buffer {
                 Err(left)
             }
             Some((id, _)) => {
-                self.take_place(queue);
+                busy.insert(queue, false);
                 Ok(id)
             }
         };
-        self.offer_place();
+        self.offer_slot();
         verdict
     }
 
-    pub fn take_place(&mut self, queue: usize) {
-        self.gate.busy.insert(queue);
+    pub fn has_slot_for(&self, queue: usize) -> bool {
+        self.gate.busy.len() < SLOTS || self.gate.busy.contains_key(&queue)
     }
 
-    pub fn free_place(&mut self, queue: usize) {
+    pub fn take_slot(&mut self, queue: usize) {
+        self.gate.busy.insert(queue, true);
+    }
+
+    pub fn free_unused_slot(&mut self, queue: usize) {
+        if self.gate.busy.get(&queue) == Some(&false) {
+            self.free_slot(queue);
+        }
+    }
+
+    pub fn free_slot(&mut self, queue: usize) {
         self.gate.busy.remove(&queue);
-        self.offer_place();
+        self.offer_slot();
     }
 
-    /// Wakes the sender of the oldest waiting batch, which then offers the next free place.
-    fn offer_place(&self) {
+    /// Wakes the sender of the oldest waiting batch, which then offers the next free slot.
+    fn offer_slot(&self) {
         if let Some((_, oldest)) = self.gate.waiting.first()
-            && self.gate.busy.len() < PLACES
+            && self.gate.busy.len() < SLOTS
         {
             self.queues[*oldest].wake.notify_one();
         }

@@ -75,7 +75,7 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
             && !left.is_zero()
         {
             if expired && head.attempts == 0 {
-                buffer.free_place(queue);
+                buffer.free_slot(queue);
             }
             return left;
         }
@@ -90,7 +90,7 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
         );
         expired = buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
     }
-    buffer.free_place(queue);
+    buffer.free_slot(queue);
     timeout
 }
 
@@ -120,8 +120,15 @@ impl Sender<'_> {
                     continue;
                 }
             }
-            let outcome = self.round().await;
-            buffer.lock().free_place(self.queue);
+            let queue = self.queue;
+            // This runs when the round first waits. A lookup or a dial must not hold a slot.
+            let blocked = async {
+                buffer.lock().free_unused_slot(queue);
+                std::future::pending().await
+            };
+            let outcome =
+                tokio::select! { biased; end = self.round() => end, end = blocked => end };
+            buffer.lock().free_slot(self.queue);
             if let Err(e) = outcome
                 && buffer.update(|buffer| self.recover(buffer, &e))
             {
@@ -195,7 +202,7 @@ impl Sender<'_> {
         }
     }
 
-    /// Numbers the batch that may follow those in flight. An admitted batch does not linger.
+    /// Numbers the batch that may follow those in flight. An admitted batch needs only a slot.
     fn next(&mut self, admitted: bool) -> Next {
         let mut buffer = self.shared.buffer.lock();
         let (queue, busy) = (&buffer.queues[self.queue], !self.flight.is_empty());
@@ -209,10 +216,12 @@ impl Sender<'_> {
         if (busy && queue.cause.is_some()) || (repeating && batch.numbers.is_none()) {
             return Next::Wait(Duration::MAX);
         }
-        if !admitted && let Some(left) = buffer.linger_left(batch, &self.shared.options) {
+        if !(admitted && buffer.has_slot_for(self.queue))
+            && let Some(left) = buffer.linger_left(batch, &self.shared.options)
+        {
             return Next::Wait(left);
         }
-        buffer.take_place(self.queue); // a timeout may have freed it
+        buffer.take_slot(self.queue); // it may have been freed since the admission
         let batch = &mut buffer.queues[self.queue].batches[sent];
         let numbers = *batch.numbers.get_or_insert_with(|| {
             let sequence = next.sequence.wrapping_add(batch.records.count as i32) & i32::MAX;

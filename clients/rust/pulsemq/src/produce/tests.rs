@@ -20,7 +20,7 @@ struct Test {
 }
 
 impl Test {
-    /// Partitions 0 to 3 take all places. The returned request is that of partition 3.
+    /// Partitions 0 to 3 take all slots. The returned request is that of partition 3.
     async fn busy(options: ProducerOptions) -> (Self, Call) {
         let (fake, cluster) = Fake::start(16).await;
         fake.0.lock().partitions[15].leader = 0;
@@ -85,7 +85,7 @@ async fn keyed_messages_are_batched_and_a_lone_message_does_not_wait() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_free_place_goes_to_the_oldest_batch_that_has_a_leader() {
+async fn a_free_slot_goes_to_the_oldest_batch_that_has_a_leader() {
     let (test, mut call) = Test::busy(options()).await;
     test.send(&[15, 9, 3, 7]).await;
     for partition in [9, 3, 7] {
@@ -95,7 +95,7 @@ async fn a_free_place_goes_to_the_oldest_batch_that_has_a_leader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_due_batch_needs_no_place() {
+async fn a_due_batch_needs_no_slot() {
     let (test, _) = Test::busy(ProducerOptions { batch_records: 2, ..options() }).await;
     test.send(&[4]).await;
     test.expect(4, 10).await;
@@ -114,7 +114,7 @@ async fn a_due_batch_needs_no_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failure_frees_a_place() {
+async fn a_failure_frees_a_slot() {
     for code in [Some(Code::OVERLOADED), Some(Code::NOT_ALLOWED), Some(Code::UNKNOWN_TOPIC), None] {
         let (test, call) = Test::busy(options()).await;
         test.send(&[4]).await;
@@ -127,9 +127,19 @@ async fn a_failure_frees_a_place() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_timeout_frees_a_place() {
+async fn a_timeout_frees_a_slot() {
     let (test, _) = Test::busy(ProducerOptions { delivery_timeout: 50 * MS, ..options() }).await;
     sleep(48 * MS).await;
     test.send(&[4]).await;
     test.expect(4, 2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_partition_that_is_connecting_takes_no_slot() {
+    let (fake, cluster) = Fake::start(5).await;
+    fake.0.lock().partitions[..4].iter_mut().for_each(|p| p.leader = 2);
+    fake.0.lock().silent.push(2);
+    let test = Test { fake, producer: Producer::new(&cluster, options()).unwrap() };
+    test.send(&[0, 1, 2, 3, 4]).await;
+    test.expect(4, 0).await;
 }

@@ -13,8 +13,13 @@ use crate::{Code, Result};
 pub const RANGES_MAX: usize = 1024;
 
 /// After these the outcomes go again, to whoever leads then. NONE is a connection that has ended.
-const AGAIN: [Code; 4] =
-    [Code::NONE, Code::OVERLOADED, Code::NOT_LEADER, Code::PARTITION_UNAVAILABLE];
+const AGAIN: [Code; 5] = [
+    Code::NONE,
+    Code::OVERLOADED,
+    Code::NOT_LEADER,
+    Code::PARTITION_UNAVAILABLE,
+    Code::SHUTTING_DOWN,
+];
 
 type Done = oneshot::Sender<Result<()>>;
 
