@@ -212,7 +212,7 @@ func (q *queueGroup) enqueue() {
 
 // onHold reports whether deliveries are blocked, even if records are available.
 func (q *queueGroup) onHold() bool {
-	return q.partition.Retired || q.partition.Draining || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
+	return q.partition.Draining || q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.recoveringLocks() || q.download.holdsAll() ||
 		q.partition.Offsets.ChangeWaits(q.name) || q.importing
 }
