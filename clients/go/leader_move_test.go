@@ -72,6 +72,7 @@ func TestAWorkerSendsTheAcksOfARevokedPartition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	q.cancel() // no heartbeat may bring the partition back
 	c.Node(1).Stop()
 	until(t, "the connection is lost", func() bool {
 		q.mu.Lock()
