@@ -172,7 +172,8 @@ func (t *settler) onResponse(request *proto.SettleRequest, payload []byte, err e
 			t.send()
 		})
 		return
-	case errors.Is(err, ErrNotLeader) && !l.retired && (!q.closed || l.leaderMoved(t.partition, err)):
+	case (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrShuttingDown)) && !l.retired &&
+		(!q.closed || l.leaderMoved(t.partition, err)):
 		l.leaderChanged(t.partition, sent, err)
 	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {
