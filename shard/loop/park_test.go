@@ -66,12 +66,19 @@ func TestShardWithoutWorkSleepsLong(t *testing.T) {
 		t.Errorf("%d sleeps in the 2 s after finished work, want one every 9 ms", n)
 	}
 
+	clock.now += time.Now().UnixNano() - clock.Now() // the message carries the real time
 	r := attachReactors(t, node.Node)[0]
 	r.send(core.MetadataPartition, mail.Request{Kind: mail.RequestAdmin,
 		Body: &proto.CreateTopicRequest{Name: "orders", Partitions: 1}})
 	sleeps(time.Second)
-	r.produce(node.Views.Load().TopicByName("orders").Partitions[0].ID, "not synced yet")
+	partition := node.Views.Load().TopicByName("orders").Partitions[0].ID
+	r.produce(partition, "synced at once, with the partition's first checkpoint")
+	sleeps(time.Second)
+	id := r.produce(partition, "not synced yet")
 	if n := sleeps(2 * time.Second); n < 900 {
 		t.Errorf("%d sleeps in 2 s while a message waits for flush.ms, want one every 2 ms", n)
+	}
+	if err := r.respond(id).Err; err != nil {
+		t.Fatal(err)
 	}
 }
