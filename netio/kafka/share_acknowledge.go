@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,6 +64,10 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	part, e := h.part(topic, number)
 	if e == nil {
 		ranges, e = part.outcomes(batches, h.requests)
+		r := h.session.reactor
+		if t := r.View().TopicByID(topic); e != nil && t != nil { // no shard will get to redirect the client
+			e = cmp.Or(r.CheckLeader(&t.Partitions[number]), e)
+		}
 	}
 	if e != nil {
 		failed(e)
