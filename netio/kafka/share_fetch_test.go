@@ -30,3 +30,16 @@ func TestUnsentRecordsOfAForgottenPartitionAreReleased(t *testing.T) {
 		t.Errorf("the shard got %+v, want the release %+v", b.seen, want)
 	}
 }
+
+func TestFollowerRedirectsAnAcknowledgmentOfUnknownRecords(t *testing.T) {
+	for leader, want := range map[core.NodeID]proto.Code{1: proto.CodeLeaseLost, 2: proto.CodeNotLeader} {
+		h, _ := newRackedBench(t, leader).session.shareSessionFor("g", "m", shareEpochOpen)
+		h.requests++
+		var got proto.Code
+		h.acknowledge(new(plan), core.TopicID{1}, 0, []acknowledgement{{AcknowledgeTypes: []int8{1}}},
+			func(e *proto.Error) { got = e.Code })
+		if got != want {
+			t.Errorf("node %d leads: got %v, want %v", leader, got, want)
+		}
+	}
+}
