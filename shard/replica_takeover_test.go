@@ -17,7 +17,7 @@ import (
 func deposedNode(t *testing.T) (*shardtest.Node, core.PartitionID) {
 	n := shardtest.New(t, 1)
 	if !shardtest.Clustered() {
-		t.Skip("a single broker is always the leader")
+		t.Skip("only a cluster changes leaders")
 	}
 	topic := n.Create("t", 1)
 	n.Depose(topic, 0)
