@@ -80,6 +80,7 @@ func (r *Replicator) handleResponse(from core.NodeID, a *response) {
 	r.wake(s)
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&responseFenced != 0:
+		r.becomeProbe(f) // the ack of the rejected batch follows, and must not count
 		if p.replaced = true; !p.awaitsSuccessor {
 			r.resign(s, p) // another leader has replaced this node
 		}
@@ -116,7 +117,7 @@ func (r *Replicator) resign(s Slot, p *partition) {
 
 // AwaitSuccessor sets whether a leader that has handed over postpones its resignation when a follower
 // rejects it. A rejection doesn't name the new leader, so clients could not be redirected. The new leader's
-// request for a promise or the metadata does, and ends the epoch. To the protocol, this is a late rejection.
+// request for a promise or the metadata does, and ends the epoch. That follower's acks stop counting at once.
 func (l *Replicated) AwaitSuccessor(wait bool) {
 	p := l.partition()
 	if p.awaitsSuccessor = wait; !wait && p.replaced {

@@ -465,3 +465,20 @@ func TestCorruptEntriesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+// A follower acks a batch even if it has rejected the batch's entries.
+func TestLeaderThatAwaitsItsSuccessorDoesNotCommitRejectedEntries(t *testing.T) {
+	d := newDirect(3, 1)
+	d.lead()
+	leader := &d.replicators[0].partitions[0]
+	leader.awaitsSuccessor = true
+	for _, r := range d.replicators[1:] {
+		p := &r.partitions[0]
+		p.Fence(leader.Promise.Epoch+1, 2, p.log)
+	}
+	before := leader.commit
+	d.turn(turnFrames(1))
+	if !leader.replaced || leader.commit != before {
+		t.Errorf("replaced is %v and the commit index is %d, want true and %d", leader.replaced, leader.commit, before)
+	}
+}
