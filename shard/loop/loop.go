@@ -329,7 +329,7 @@ func (l *Loop) parkTimeout() int64 {
 		limit = min(limit, arena.ShrinkPauseNanos)
 	}
 	timeout := l.machine.ParkTimeout(limit)
-	l.latency.IdleUntil(now + timeout)
+	l.latency.Idle(now, timeout)
 	return timeout
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
@@ -15,17 +16,22 @@ func TestEventsNameAPauseOfTheBroker(t *testing.T) {
 	b.Ctl.Run("topic create orders --partitions 1")
 	client := b.Connect()
 	ctx, cancel := context.WithCancel(processtest.Context(t))
-	var producer sync.WaitGroup
-	defer producer.Wait()
+	var senders sync.WaitGroup
+	defer senders.Wait()
 	defer cancel()
-	producer.Go(func() {
-		for i := int64(0); ctx.Err() == nil; i++ {
-			if err := processtest.ProduceNumbered(ctx, client, "orders", i, i+1); err != nil && ctx.Err() == nil {
-				t.Error(err)
-				return
+	// The pause must delay a produce request, and not just the creation of a producer.
+	for range 4 {
+		producer, err := client.NewProducer()
+		processtest.Must(t, err)
+		senders.Go(func() {
+			for ctx.Err() == nil {
+				if _, err := producer.Send(ctx, &pulsemq.Message{Topic: "orders"}); err != nil && ctx.Err() == nil {
+					t.Error(err)
+					return
+				}
 			}
-		}
-	})
+		})
+	}
 	b.AwaitMetric(200, "pulsemq_messages_produced_total")
 	processtest.Must(t, b.Pause(1200*time.Millisecond))
 

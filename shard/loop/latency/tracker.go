@@ -62,8 +62,13 @@ func (t *Tracker) synced(journal bool, began, ended int64) {
 // Faulted is called when the current turn has waited for page faults.
 func (t *Tracker) Faulted(took time.Duration) { t.faulted += int64(took) }
 
-// IdleUntil is called between turns, with the time until which the shard may sleep.
-func (t *Tracker) IdleUntil(at int64) { t.dueAt = at }
+// Idle is called between turns, with the time for which the shard may sleep.
+func (t *Tracker) Idle(now, timeout int64) {
+	if t.dueAt != 0 && now-t.dueAt >= stallMin { // it stalled on its way here
+		t.recordGap(span{t.dueAt, now})
+	}
+	t.dueAt = now + timeout
+}
 
 // Responded is called when a turn has handed its responses to the reactors.
 func (t *Tracker) Responded() {

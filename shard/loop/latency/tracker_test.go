@@ -69,7 +69,7 @@ func (s *scene) block(d time.Duration) {
 // run lets time pass in which the shard wakes up on time.
 func (s *scene) run(d time.Duration) {
 	for s.turns(); d > 0; d -= ms {
-		s.tracker.IdleUntil(s.Clock.Monotonic() + int64(ms))
+		s.tracker.Idle(s.Clock.Monotonic(), int64(ms))
 		s.block(ms)
 		s.turns()
 	}
@@ -202,6 +202,16 @@ func TestPauseIsNamedIfTheRequestWaitedInItsSocket(t *testing.T) {
 	s.expect()
 }
 
+func TestPauseIsNamedIfItBeginsJustBeforeTheShardSleeps(t *testing.T) {
+	s := newScene(t)
+	s.Clock.Advance(80 * ms)
+	s.tracker.Idle(s.Clock.Monotonic(), int64(ms))
+	s.run(ms)
+	s.produce(1)
+	s.turns()
+	s.expect("cause=pause took_ms=81 .*pause_ms=80")
+}
+
 func TestWaitForMemoryIsNamed(t *testing.T) {
 	s := newScene(t, "producer.overload", "delay")
 	s.waitForDisk(func() {
@@ -245,7 +255,7 @@ func TestDetectorSleepsWithoutProducers(t *testing.T) {
 	if s.run(time.Duration(beatTime)); awake() {
 		t.Error("the detector still runs long after the last produce")
 	}
-	s.tracker.IdleUntil(s.Clock.Monotonic() + int64(time.Second))
+	s.tracker.Idle(s.Clock.Monotonic(), int64(time.Second))
 	s.block(900 * ms)
 	s.Machines[0].Tick()
 	s.produce(1)
