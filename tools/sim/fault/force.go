@@ -28,9 +28,7 @@ func (c *Injector) forcedRecovery() {
 // LoseNodesSafely chooses nodes to lose, and abandons them once the survivors have all their data. It
 // returns false if no node can be lost.
 func (c *Injector) LoseNodesSafely() bool {
-	c.Once(client.AtRest, func() {})
-	c.Await(world.HealTime, c.Changed)
-	c.Await(world.HealTime, c.Settled)
+	c.awaitRest()
 	if c.Healed || !c.Plan.Combined { // otherwise many producers are running, and some consumer always lags
 		c.eachWorkload(func(view *client.Cluster) {
 			view.WriteAfter = c.Clock.Elapsed // its producers pause, so that slow consumers catch up

@@ -49,6 +49,9 @@ func (c *Injector) lastingFullDisks() {
 	if c.Failed != nil || !c.Has("fill") {
 		return
 	}
+	if c.Clustered {
+		c.awaitRest() // a replaced node cannot get its replicas once the disks are full
+	}
 	undo := c.Fill()
 	c.eachWorkload(func(view *client.Cluster) { view.WriteAfter = math.MaxInt64 })
 	c.Sleep(6e9) // a node looks at its free space every 5 seconds

@@ -197,6 +197,13 @@ func (c *Injector) RunLasting() {
 	c.forcedRecovery()
 }
 
+// awaitRest waits until the operator's changes have finished, and all replicas have caught up.
+func (c *Injector) awaitRest() {
+	c.Once(client.AtRest, func() {})
+	c.Await(world.HealTime, c.Changed)
+	c.Await(world.HealTime, c.Settled)
+}
+
 // anyPartition returns a random partition of any workload, or nil if there is none.
 func (c *Injector) anyPartition() *client.History {
 	var list []*client.History
