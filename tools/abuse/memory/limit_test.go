@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -113,8 +114,16 @@ func overloadFollower(t *testing.T, limitMiB string) {
 	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:]
 	follower.nodes[0].Set("memory.limit=" + limitMiB + "MiB")
 	cluster.Start()
-	_, err := leader.nodes[0].Connect().Admin().CreateTopic(leader.ctx, pulsemq.TopicSpec{Name: "producers", Partitions: 3 * wide})
+	// The replicas are assigned, because balancing would otherwise move leaders away from the only busy node.
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "producers", NumPartitions: -1, ReplicationFactor: -1}
+	for p := range int32(3 * wide) {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{p%3 + 1, (p+1)%3 + 1, (p+2)%3 + 1}})
+	}
+	created, err := ask[*kmsg.CreateTopicsResponse](&leader, new(client),
+		&kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 100_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
 	processtest.Must(t, err)
+	processtest.Must(t, kerr.ErrorForCode(created.Topics[0].ErrorCode))
 	metadata, err := ask[*kmsg.MetadataResponse](&leader, new(client),
 		&kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("producers")}}})
 	processtest.Must(t, err)
