@@ -173,6 +173,26 @@ func TestARequeueNoticesAValueThatArrivesInAnyTurn(t *testing.T) {
 	}
 }
 
+func TestALeaderIsNotDrainedBetweenTheWritesOfARequeue(t *testing.T) {
+	n, id, w := archivedValues(t, "a=1 b=1")
+	p := n.Machines[0].Parts(id).Queue
+	end := p.Replica.LogEndOffset()
+	r := w.Request(mail.RequestSettle)
+	r.Body = &mail.Settle{Group: w.Group, Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementRequeue, 0, 0, 2)}}
+	n.Send(&r)
+	for turn := 0; p.Replica.LogEndOffset() == end; turn++ {
+		if n.Turn(); turn == 100 {
+			t.Fatal("the jobs were not requeued")
+		}
+	}
+	if p.Drained() {
+		t.Error("the partition is drained while the requeued jobs are still dead")
+	}
+	if w.RunUntilIdle(); !p.Drained() {
+		t.Error("the partition is not drained after the requeue")
+	}
+}
+
 func TestArchivedJobsExpireIfTheTopicDeletesUnfinishedJobs(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "retention.bytes", "1MiB")
 	shardtest.ProduceN(n, id, 16, 1, 50_000)

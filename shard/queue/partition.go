@@ -123,6 +123,9 @@ func (p *Partition) Resume(group string) {
 // Drained implements port.Drainer. A job whose lease is stored but not delivered would lose an attempt, and
 // wait out the next leader's failoverGrace.
 func (p *Partition) Drained() bool {
+	if p.archiver != nil && p.archiver.call.request.Kind == mail.MessageRequeue {
+		return false // the jobs would be requeued, and also stay dead
+	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
 	})
