@@ -47,6 +47,11 @@ func (r *localReplica) awaitsAssignment() bool {
 	return r.proposedEpoch > r.assignment.Epoch && r.machine().Now < r.takeoverUntil
 }
 
+// isAboutToLead reports whether the replica expects to start an epoch in a moment.
+func (r *localReplica) isAboutToLead() bool {
+	return r.awaitsAssignment() || r.machine().Now < r.takeoverUntil && r.log != nil && r.log.State().IsOpening()
+}
+
 // awaitsTakeover reports whether q starts a stream from a partition that will serve it in a moment.
 func (s *replicas) awaitsTakeover(q *mail.Request) bool {
 	waits := func(id core.PartitionID) bool {

@@ -163,6 +163,6 @@ func (m *Machine) TransferLeaderships() bool {
 		s.queueReport(controller.Report{Kind: controller.ReportIneligible})
 	}
 	return !slices.ContainsFunc(s.bySlot, func(r *localReplica) bool {
-		return r != nil && slices.ContainsFunc(r.assignment.Voters[:], r.canTransferTo)
+		return r != nil && (r.isAboutToLead() || slices.ContainsFunc(r.assignment.Voters[:], r.canTransferTo))
 	})
 }

@@ -15,6 +15,9 @@ const (
 	// a redirect at once, but backs off after a closed connection.
 	redirectTime = int64(500 * time.Millisecond)
 
+	// arrivalTime is how long a stopping node that leads nothing waits for a leadership that is already on its way.
+	arrivalTime = int64(100 * time.Millisecond)
+
 	// controllerDelay is when, during that time, the node gives up the controller's role. The new leaders
 	// need a controller first, to activate their epochs.
 	controllerDelay = int64(100 * time.Millisecond)
@@ -56,7 +59,7 @@ func (n *Node) RequestTransfer() bool {
 	}
 	d.transferred = done
 	led := slices.ContainsFunc(n.loops, func(l *Loop) bool { return l.transfer.led.Load() })
-	if done && (!led || now-d.transferredAt >= redirectTime) {
+	if waited := now - d.transferredAt; done && (waited >= redirectTime || !led && waited >= arrivalTime) {
 		return true
 	}
 	askController := done && !d.controllerAsked && now-d.transferredAt >= controllerDelay

@@ -164,6 +164,25 @@ func TestPlannedTransfers(t *testing.T) {
 	})
 }
 
+func TestPlannedStopOfANodeThatIsAboutToLead(t *testing.T) {
+	runPlannedScene(t, 1, func(s *plannedScene) {
+		n := s.replicas()[1]
+		s.restart(n) // it now leads nothing
+		for delay := int64(0); delay <= 6e6; delay += 1e6 {
+			leader := s.replicas()[0]
+			s.wait("a connection", func() bool { return s.Admin.ConnTo(leader) != nil })
+			n.KeptDown = true
+			n.HandOver()
+			s.Sleep(delay)
+			s.Admin.ConnTo(leader).Request(&proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader,
+				Topic: s.topic.Name, NodeID: uint32(n.ID)}, func(proto.Message, *proto.Error) {})
+			s.wait("the node to stop", func() bool { return n.State == world.NodeDown })
+			s.start(n)
+			s.Sleep(600e6)
+		}
+	})
+}
+
 // The old leader or the new one applies the metadata later than the other nodes do.
 func TestPlannedTransfersWithASlowerDisk(t *testing.T) {
 	withPlannedScene(t, func(s *plannedScene) {
