@@ -33,7 +33,9 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 		return nil, err
 	}
 	position := dir.Journal(shard)
-	position.Parallel = s.options.Parallel
+	if !s.options.SerialJournalScan {
+		position.Parallel = s.options.Parallel
+	}
 	found, err := replay.Read(position, s.options.CacheBytes, s.log)
 	if err == nil {
 		err = found.CheckLengths()

@@ -86,6 +86,8 @@ type Options struct {
 	ClockJumpNanos int64
 	// Parallel lets startup read and fsync many files concurrently.
 	Parallel core.ParallelFor
+	// SerialJournalScan makes startup read one journal file at a time. That is slower, but delays other users of the disk less.
+	SerialJournalScan bool
 	// StateBytes is how many bytes of frames are appended before a new .state file is written. A
 	// shard with many logs writes them earlier (see stateBudgetLogs).
 	StateBytes int64

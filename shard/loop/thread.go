@@ -177,6 +177,7 @@ func (n *Node) storeOptions() segment.Options {
 	return segment.Options{
 		ScrubBytesPerSecond: int64(storage.ScrubRate) / int64(n.options.Config.Broker.Shards),
 		JournalSharesDrive:  n.journalSharesDrive(),
+		SerialJournalScan:   n.options.Cluster != nil, // other nodes serve meanwhile
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
