@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -42,6 +43,7 @@ func (r *reader) load(offset, limit core.Offset) bool {
 	}
 	r.read.Owner, r.read.Internal, r.busy = r, true, true
 	r.read.Offset, r.read.Limit, r.read.BytesMax = offset, limit, stepBytesMax
+	r.read.RecordsMax = int(min(limit-offset, math.MaxInt32)) // shortens the disk read
 	r.Read(&r.read)
 	return r.done
 }
