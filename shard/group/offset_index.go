@@ -103,7 +103,7 @@ func (x *offsetIndex) entry(id core.PartitionID) *indexEntry {
 
 // deferred returns a partition's entry if it has a commit to forward, and otherwise nil.
 func (x *offsetIndex) deferred(p *core.TopicPartition) *indexEntry {
-	if n := x.entry(p.ID); n != nil && n.state == entryDeferred && !n.outdated(p) {
+	if n := x.entry(p.ID); n != nil && n.state == entryDeferred {
 		return n
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
 // An offsetsCall records the partitions' responses in the group's offsetIndex, and uses the index in place
@@ -182,7 +183,7 @@ func (q *offsetRPC) recordRead(x *offsetIndex) {
 // stateOfResult returns the state of an entry for the offset that the partition has confirmed.
 func (q *offsetRPC) stateOfResult() entryState {
 	switch {
-	case !q.mayCopy:
+	case !q.mayCopy, q.offset.LastEpoch <= progress.LostHistoryMark: // the partition may have lowered that offset
 		return entryListed
 	case q.offset.Offset < 0 && q.offset.Metadata == "":
 		return entryAbsent

@@ -87,7 +87,7 @@ func (x *offsetIndex) dueOffsets(view core.View) (offsets []mail.GroupOffset, wa
 			}
 			continue
 		}
-		if n.state != entryListed && n.outdated(partitionOf(&o)) {
+		if n.state != entryListed && n.state != entryDeferred && n.outdated(partitionOf(&o)) {
 			x.record(id, entryFor(&o, entryListed, 0))
 		}
 		if n.state == entryDeferred { // the partitions would report no recent commit

@@ -180,6 +180,9 @@ func (c *offsetsCall) query(o *mail.GroupOffset) {
 	message, epoch := mail.Message{Kind: mail.MessageGetOffset, Partition: partitionOf(o).ID}, c.epoch
 	if n := c.index().deferred(partitionOf(o)); n != nil && c.background {
 		epoch, o.Offset, o.LastEpoch, o.Metadata = n.epoch, n.offset, n.lastEpoch, n.metadata
+		if n.outdated(partitionOf(o)) {
+			o.LastEpoch = progress.LostHistoryMark - int32(n.leaderEpoch)
+		}
 	}
 	switch {
 	case c.transaction != nil:

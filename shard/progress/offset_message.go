@@ -22,6 +22,11 @@ const LastEpochOfQueues = -2
 // commit. Release 0.3 reads it as -1.
 const ResetMark = -3
 
+// LostHistoryMark is like ResetMark, for a commit that the coordinator accepted before the partition lost history.
+// The offset may now belong to a message that the group has not seen. The request carries this mark minus the
+// partition's leader epoch at the time of the commit. It needs core.LevelRecovery.
+const LostHistoryMark = -4
+
 func AppendOffset(offset int64, lastEpoch int32, metadata string) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
 		uint64(offset))
@@ -77,6 +82,9 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	e := &w.Entry
 	var code proto.Code
 	e.Offset, e.LastEpoch, e.Metadata, code = ParseOffset(r.Body)
+	if e.LastEpoch <= LostHistoryMark {
+		e.Offset = min(e.Offset, int64(cs.endOfHistory(core.Term(LostHistoryMark-e.LastEpoch))))
+	}
 	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
 	e.LastEpoch = max(e.LastEpoch, -1)
 	if reset {
@@ -111,6 +119,14 @@ func (cs *Log) SetOffset(r *mail.Message) {
 		cs.logLateStart(&known, e)
 		cs.Write(&w.Write)
 	}
+}
+
+// endOfHistory returns the offset at which the log continued after the core.LeaderEpochGap that follows an epoch.
+func (cs *Log) endOfHistory(epoch core.Term) core.Offset {
+	if _, end, ok := cs.Replica.Epochs().End(epoch+core.LeaderEpochGap/2, cs.Replica.LogEndOffset()); ok {
+		return end
+	}
+	return cs.Replica.LogStartOffset()
 }
 
 // delaySetOffset handles a reset once the group has no intents.

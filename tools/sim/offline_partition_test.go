@@ -124,6 +124,21 @@ func TestOfflinePartitionKeepsItsOffset(t *testing.T) {
 	}
 }
 
+func TestOfflinePartitionGetsItsDeferredCommitAfterANodeIsAbandoned(t *testing.T) {
+	for _, c := range []struct{ committed, want int64 }{{5, 5}, {1000, 9}} { // 9 messages survive
+		withOfflineScene(t, 2, func(s *offlineScene) {
+			s.commit(3, 4)
+			s.goOffline()
+			s.commit(c.committed, 6)
+			s.call(s.coordinator(), &proto.AlterClusterRequest{Action: proto.ClusterActionAbandon,
+				Replicas: []uint32{uint32(s.victim.ID)}, TimeoutMs: 10_000})
+			s.produce(3)
+			s.Sleep(3e9)
+			s.expectOffsets(c.want, 6)
+		})
+	}
+}
+
 func TestOfflinePartitionHasNoOffsetForANewGroup(t *testing.T) {
 	withOfflineScene(t, 1, func(s *offlineScene) {
 		s.goOffline()
