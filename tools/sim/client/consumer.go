@@ -1,6 +1,8 @@
 package client
 
 import (
+	"strings"
+
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -170,7 +172,7 @@ func (r *Consumer) read(p *Conn, batches []byte, logStart, highWatermark int64) 
 // rejected resets the offset after an error, as a client's reset policy would.
 func (r *Consumer) rejected(p *Conn, e *proto.Error) {
 	h := r.History
-	if e != nil && e.Code == proto.CodeNotLeader && h.Topic.Tiered {
+	if e != nil && e.Code == proto.CodeNotLeader && (h.Topic.Tiered || strings.Contains(e.Text, "tiered storage")) {
 		r.AnyReplica = false // only the leader reads the bucket
 	}
 	switch {
