@@ -270,6 +270,9 @@ func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	p, end := l.partition(), l.log.LastIndex()
 	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
 	p.commit = end
+	for i := range p.followers { // it may be opening an epoch by now, and has compared their logs with the old one
+		p.followers[i].commonKnown = false
+	}
 	r.dropWaits(p)
 	if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
 		p.leader.responseDue = true
