@@ -20,6 +20,7 @@ type archiveCall struct {
 	request  mail.Message
 	next     func(response *mail.Message)
 	deadline int64 // monotonic
+	late     bool  // it was sent during a drain, which rejects a requeue
 	rpc      port.RPC
 	timer    port.Timer
 }
@@ -27,6 +28,7 @@ type archiveCall struct {
 // send is a step that calls next with a successful response.
 func (c *archiveCall) send(request mail.Message, next func(*mail.Message)) {
 	c.request, c.next, c.deadline = request, next, c.archiver.partition.shard.Now+int64(archiveCallTimeout)
+	c.late = c.archiver.partition.Draining
 	c.Expire()
 }
 

@@ -123,7 +123,7 @@ func (p *Partition) Resume(group string) {
 // Drained implements port.Drainer. A job whose lease is stored but not delivered would lose an attempt, and
 // wait out the next leader's failoverGrace.
 func (p *Partition) Drained() bool {
-	if p.archiver != nil && p.archiver.call.request.Kind == mail.MessageRequeue {
+	if a := p.archiver; a != nil && a.call.request.Kind == mail.MessageRequeue && !a.call.late {
 		return false // the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
