@@ -200,11 +200,14 @@ func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
 	}
 	f := &p.followers[at]
 	p.fetchingTail = false
+	r.markDirty(s, p)
+	if !f.commonKnown || t.prev.Index != f.commonIndex {
+		return // this log has changed since the request, so these entries don't show where the two logs diverge
+	}
 	if len(frames) == 0 {
 		r.resign(s, p) // only followers can take a full copy, so the newer replica must lead
 		return
 	}
-	r.markDirty(s, p)
 	for before := t.prev; len(frames) > 0; {
 		h := &r.header
 		payload, rest, err := parseEntry(h, frames, p.id, before, t.epoch)

@@ -39,6 +39,8 @@ type storedNode struct {
 	jobs   []core.Job
 	sum    uint32
 
+	holdsJobs func() bool // may be nil
+
 	restored []core.Term // of the restored frames that were applied
 
 	manifest     *object.Manifest
@@ -147,6 +149,9 @@ func (s *stored) turn() {
 		s.deliver(core.NodeID(i + 1))
 		for _, op := range ops[:n.driver.Reap(ops[:])] {
 			op.Owner.Complete(op)
+		}
+		if n.holdsJobs != nil && n.holdsJobs() {
+			continue
 		}
 		jobs := n.jobs
 		n.jobs = nil

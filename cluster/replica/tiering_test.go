@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/object"
+	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
 // upload makes the log tiered, and commits a manifest that covers all of it.
@@ -51,6 +53,26 @@ func TestEmptyFollowerCopiesOnlyWhatIsNotUploaded(t *testing.T) {
 	s.produce(2)
 	s.planLearner()
 	s.wantTailCopied(20)
+}
+
+func TestReplicaThatIsInstallingACopyCanBecomeTheLeader(t *testing.T) {
+	s := newStored(t, Voters{1})
+	s.produce(20)
+	s.upload(-1)
+	s.produce(2)
+	s.planLearner()
+	n := s.nodes[1]
+	n.holdsJobs = func() (installing bool) {
+		n.store.ReadPiece(n.log, 0, 1, nil, func(_ *transfer.Piece, err error) { installing = errors.Is(err, segment.ErrStoreBusy) })
+		return installing
+	}
+	s.until("the start of the installation", n.holdsJobs)
+	for _, r := range s.replicators {
+		r.ApplyLeaderAssignment(0, LeaderAssignment{Epoch: 2, Leader: 2, Voters: Voters{1, 2}, Base: Voters{1}})
+	}
+	s.until("the old leader's promise", func() bool { return n.partition().followers[0].responded })
+	n.holdsJobs = nil
+	s.until("the new epoch's first entry on the old leader", func() bool { return s.nodes[0].Last().Term == 2 })
 }
 
 func TestLaggingFollowerCopiesPastOffloadedEntries(t *testing.T) {
