@@ -22,7 +22,7 @@ func (p *Partition) Append(batch proto.Batch, o AppendOptions) (base core.Offset
 	s := p.Shard
 	slabs := s.Ports.Slabs
 	if o.Heap {
-		slabs = core.HeapSlabs{}
+		slabs = &s.heapSlabs
 	}
 	room := core.BatchRoomBytes + len(batch) + core.DiskAlignment // padding follows the batch
 	slab := slabs.Get(room)
@@ -48,3 +48,24 @@ func (p *Partition) Append(batch proto.Batch, o AppendOptions) (base core.Offset
 	}
 	return base, err
 }
+
+// heapSlabs allocates slabs on the heap. It keeps one for small batches, such as a transaction marker's, whose
+// slab is released as soon as the log has copied them.
+type heapSlabs struct{ spare *core.Slab }
+
+const spareSlabBytes = 2 * core.DiskAlignment
+
+func (h *heapSlabs) Get(n int) *core.Slab {
+	if n > spareSlabBytes {
+		return core.HeapSlabs{}.Get(n)
+	}
+	if slab := h.spare; slab != nil {
+		h.spare = nil
+		return slab.Issue()
+	}
+	slab := core.HeapSlabs{}.Get(spareSlabBytes)
+	slab.ReturnTo(h)
+	return slab
+}
+
+func (h *heapSlabs) Put(slab *core.Slab) { h.spare = slab }

@@ -57,6 +57,8 @@ type Shard struct {
 	reads       int       // bytes read in this turn
 	readSlice   TimeSlice // begins with the next read if it is zero
 
+	heapSlabs heapSlabs
+
 	// Scratch space, used by one call at a time.
 	batch   Batch
 	Entry   segment.Entry
