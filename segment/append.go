@@ -12,7 +12,8 @@ import (
 // slab. After ErrStoreBusy, core.ErrDiskFull or ErrLogFailed nothing has changed, and the call may
 // be retried.
 func (s *Store) Append(l *Log, e *Entry) error {
-	if err := s.checkAppend(l); err != nil && !(e.Reserve && err == core.ErrDiskFull) {
+	control := e.Bytes == proto.BatchHeaderBytes // such as the empty batch that precedes a Kafka marker
+	if err := s.checkAppend(l, control); err != nil && !(e.Reserve && err == core.ErrDiskFull) {
 		return err
 	}
 	core.Assert(e.BaseOffset == l.end, "a batch is appended at the end")
@@ -23,7 +24,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		}
 	}
 	var err error
-	if s.lowOnMemory(l, e) || !e.Reserve && s.overloads(l) {
+	if !control && (s.lowOnMemory(l, e) || !e.Reserve && s.overloads(l)) {
 		err = ErrStoreBusy
 	} else if int(e.Bytes) >= core.DirectWriteBytesMin {
 		err = s.appendDirect(l, e)
@@ -50,7 +51,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 // space, and is accepted even on a full disk.
 func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	reserve bool) error {
-	if err := s.checkAppend(l); err != nil && !(reserve && err == core.ErrDiskFull) {
+	if err := s.checkAppend(l, true); err != nil && !(reserve && err == core.ErrDiskFull) {
 		return err
 	}
 	if l.openNeeded {
@@ -70,20 +71,20 @@ func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, lev
 }
 
 // checkAppend returns an error if the log cannot accept a local append right now.
-func (s *Store) checkAppend(l *Log) error {
+func (s *Store) checkAppend(l *Log, control bool) error {
 	if err := s.checkWritable(l); err != nil {
 		return err
 	}
 	switch {
 	case l.following:
 		return ErrNotLeader
-	case l.replica != nil && s.logs.overApplyLimit(l):
+	case l.replica != nil && s.logs.overApplyLimit(l, control):
 		s.stats.Busy++
 		return ErrStoreBusy
 	case s.full:
 		return core.ErrDiskFull
 	}
-	return s.checkCapacity(l)
+	return s.checkCapacity(l, control)
 }
 
 // checkWritable returns an error if the log accepts no frames of any kind right now.
@@ -101,15 +102,17 @@ func (s *Store) checkWritable(l *Log) error {
 	return nil
 }
 
-// checkCapacity returns ErrStoreBusy if the log may not buffer more data right now.
-func (s *Store) checkCapacity(l *Log) error {
+// checkCapacity returns ErrStoreBusy if the log may not buffer more data right now. control is set
+// for a leader's entry without records, which may use the headroom.
+func (s *Store) checkCapacity(l *Log, control bool) error {
+	k := &s.tails.cache
 	switch {
 	case s.unsyncedFrames(l) >= pendingFramesMax:
 		s.logs.requestSync(l) // only an fsync frees room
 		s.stats.Busy++
 		return ErrStoreBusy
-	case s.needsBurst(l) && !s.tails.cache.burst.admits(s.environment, l) ||
-		s.tails.cache.overLimit(s.options.CacheBytes) ||
+	case l.dirtyHeadroom.rejects(s.needsBurst(l) && !k.burst.admits(s.environment, l), control) ||
+		k.headroom.rejects(k.overLimit(s.options.CacheBytes), control) ||
 		s.journal.err != nil:
 		s.stats.Busy++
 		return ErrStoreBusy
@@ -142,6 +145,8 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	if l.unsyncedSince == 0 {
 		l.unsyncedSince = s.mono
 	}
+	l.dirtyHeadroom.charge(format.FrameHeaderBytes + int(bytes))
+	l.uncommittedHeadroom.charge(format.FrameHeaderBytes + int(bytes))
 	l.states.bytes += bytes
 	l.states.evictedEnd = format.SealedPoint{}
 	s.snapshots.charge(l, l.states.bytes)

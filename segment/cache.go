@@ -19,6 +19,8 @@ type cache struct {
 	// origins lists, for each reactor, the chunks that are in its slabs.
 	origins [core.ReactorsMax + 1]chunkList
 	packer  packer
+	// headroom is charged for new tail slabs. An entry that fits in its log's tail takes no more memory.
+	headroom headroom
 
 	bytes       int64 // in closed chunks and open tails
 	tailBytes   int64 // the part of bytes that is in open tails

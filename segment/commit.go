@@ -115,14 +115,14 @@ func (s *logLists) apply(l *Log) bool {
 // on the size of excerpts, the parts of unapplied entries that are kept for Replay. When they reach
 // half of that limit, overApplyLimit requests an fsync. Entries are applied only once they are
 // durable, and a low-durability topic might otherwise not be fsynced for a long time.
-func (s *logLists) overApplyLimit(l *Log) bool {
+func (s *logLists) overApplyLimit(l *Log, control bool) bool {
 	u := &l.replica.unapplied
 	excerpts := len(u.excerpts) - u.excerptAt
 	if excerpts >= unappliedExcerptBytesMax/2 {
 		s.requestSync(l)
 	}
-	return l.index-l.replica.applied >= unappliedFramesMax ||
-		excerpts >= unappliedExcerptBytesMax || u.uncommittedBytes >= uncommittedBytesMax
+	return l.index-l.replica.applied >= unappliedFramesMax || excerpts >= unappliedExcerptBytesMax ||
+		l.uncommittedHeadroom.rejects(u.uncommittedBytes >= uncommittedBytesMax, control)
 }
 
 // unappliedFrames keeps the data that Replay needs for frames after the applied index, so that

@@ -115,7 +115,7 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 			s.logs.visitSoon(l)
 			return core.ErrDiskFull
 		}
-		return s.checkCapacity(l)
+		return s.checkCapacity(l, false)
 	}
 	// A full disk can keep the cache full indefinitely, because nothing can be flushed. Control
 	// frames must still get through, as they do on a leader.
@@ -126,7 +126,7 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 		s.stats.Busy++
 		return ErrStoreBusy
 	}
-	return s.checkCapacity(l)
+	return s.checkCapacity(l, false)
 }
 
 // followChunk returns the chunk for a replicated frame, or nil if memory has run out. A large frame

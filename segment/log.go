@@ -120,6 +120,8 @@ type Log struct {
 	tail         logTail
 	writing      logWriting
 
+	dirtyHeadroom, uncommittedHeadroom headroom
+
 	segments    []*segment // ascending; the last one is written to
 	sealed      format.SealedPoint
 	nextSegment core.SegmentNumber

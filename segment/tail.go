@@ -40,8 +40,12 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 				l.tail.size = min(2*l.tail.size, tailBytesMax)
 			}
 		}
-		s.evictWhileCold(int64(max(l.tail.size, need)))
-		slab := s.ports.Slabs.Get(max(l.tail.size, need))
+		size := max(l.tail.size, need)
+		if s.cache.headroom.inUse {
+			size = need
+		}
+		s.evictWhileCold(int64(size))
+		slab := s.ports.Slabs.Get(size)
 		if slab == nil {
 			s.evict(int64(l.tail.size))
 			slab = s.ports.Slabs.Get(need)
@@ -53,6 +57,7 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 			}
 		}
 		l.tail.slab, l.tail.at = slab, 0
+		s.cache.headroom.charge(len(slab.Bytes))
 		s.cache.chargeTail(l, int64(len(slab.Bytes)))
 	}
 	l.tail.slab.Retain()
