@@ -31,6 +31,7 @@ type flatLog struct {
 	reads  []ReadID
 	group  []byte // followers copy entries here, as into a group commit buffer
 	at     int
+	busy   bool // it rejects replicated entries
 }
 
 func (l *flatLog) Last() Position { return l.last }
@@ -67,6 +68,9 @@ func (l *flatLog) OpenEpoch(epoch core.Term, _ *Voters) (core.Index, bool) {
 }
 
 func (l *flatLog) AppendReplicated(h *format.FrameHeader, payload []byte) bool {
+	if l.busy {
+		return false
+	}
 	if l.at+len(payload) > len(l.group) {
 		l.at = 0
 	}

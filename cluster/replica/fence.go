@@ -208,6 +208,10 @@ func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
 		r.resign(s, p) // only followers can take a full copy, so the newer replica must lead
 		return
 	}
+	for i := range p.followers {
+		// The others are asked again where their logs diverge. Even an append that fails may truncate this log.
+		p.followers[i].commonKnown = i == at
+	}
 	for before := t.prev; len(frames) > 0; {
 		h := &r.header
 		payload, rest, err := parseEntry(h, frames, p.id, before, t.epoch)
@@ -225,9 +229,5 @@ func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
 		}
 		before, frames = e.At, rest
 		f.commonIndex = h.Index
-		for i := range p.followers {
-			// The point where the other logs diverge may have moved, so they are asked again.
-			p.followers[i].commonKnown = i == at
-		}
 	}
 }
