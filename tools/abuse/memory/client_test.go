@@ -2,6 +2,7 @@ package memory
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -27,6 +28,9 @@ type client struct {
 	kafka net.Conn
 	node  int     // its index in scenario.nodes
 	next  *client // for the next node, in a ring
+
+	scenario *scenario
+	calledAt time.Time // when its last call ended
 }
 
 func (s *scenario) dial(node int) (*client, error) {
@@ -35,7 +39,21 @@ func (s *scenario) dial(node int) (*client, error) {
 		return nil, err
 	}
 	s.t.Cleanup(func() { l.Close() })
-	return &client{Link: l, node: node}, nil
+	return &client{Link: l, node: node, scenario: s, calledAt: time.Now()}, nil
+}
+
+// Call uses a new connection after a long pause. Nothing answers the broker's PINGs between calls, so the broker
+// closes a connection while its load is busy with the other nodes.
+func (c *client) Call(ctx context.Context, request, response proto.Message) error {
+	if time.Since(c.calledAt) > time.Duration(c.Hello().KeepaliveMs)*time.Millisecond {
+		fresh, err := c.scenario.dial(c.node)
+		if err != nil {
+			return err
+		}
+		c.Link = fresh.Link
+	}
+	defer func() { c.calledAt = time.Now() }()
+	return c.Link.Call(ctx, request, response)
 }
 
 // dialAll returns a ring of clients, with one for each node.
@@ -146,6 +164,15 @@ func ask[Response kmsg.Response](s *scenario, c *client, request kmsg.Request) (
 		return response, err
 	}
 	return response, response.ReadFrom(body)
+}
+
+// confirmed sends a request to a transaction coordinator. One that has just moved doesn't know the connection, and
+// challenges the client to send the request a second time.
+func (s *scenario) confirmed(send func() error) error {
+	if err := send(); s.cluster == nil || !errors.Is(err, kerr.ConcurrentTransactions) {
+		return err
+	}
+	return send()
 }
 
 // findCoordinator makes the broker create the topic for groups (0) or transactions (1).

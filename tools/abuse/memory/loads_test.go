@@ -128,17 +128,24 @@ func (s *scenario) transactions(topic string, n, partitions int, end bool) (int,
 	all := firstPartitions(partitions)
 	return s.attempt(n, 16, func(c *client, i int) error {
 		id := fmt.Sprint(topic, "-", i)
-		p, err := ask[*kmsg.InitProducerIDResponse](s, c,
-			&kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &id, TransactionTimeoutMillis: 3_600_000})
-		if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); err != nil || partitions == 0 {
+		var p *kmsg.InitProducerIDResponse
+		err := s.confirmed(func() (err error) {
+			p, err = ask[*kmsg.InitProducerIDResponse](s, c,
+				&kmsg.InitProducerIDRequest{Version: 1, TransactionalID: &id, TransactionTimeoutMillis: 3_600_000})
+			return cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		})
+		if err != nil || partitions == 0 {
 			return err
 		}
-		added, err := ask[*kmsg.AddPartitionsToTxnResponse](s, c, &kmsg.AddPartitionsToTxnRequest{Version: 2, TransactionalID: id,
-			ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: all}}})
-		if err == nil {
-			err = kerr.ErrorForCode(added.Topics[0].Partitions[0].ErrorCode)
-		}
+		err = s.confirmed(func() error {
+			added, err := ask[*kmsg.AddPartitionsToTxnResponse](s, c, &kmsg.AddPartitionsToTxnRequest{Version: 2, TransactionalID: id,
+				ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: all}}})
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(added.Topics[0].Partitions[0].ErrorCode)
+		})
 		if err != nil {
 			return err
 		}
@@ -146,9 +153,12 @@ func (s *scenario) transactions(topic string, n, partitions int, end bool) (int,
 		if !end {
 			return written
 		}
-		ended, err := ask[*kmsg.EndTxnResponse](s, c, &kmsg.EndTxnRequest{Version: 2, TransactionalID: id,
-			ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: written == nil && i%4 > 0})
-		return cmp.Or(err, kerr.ErrorForCode(ended.ErrorCode), written)
+		err = s.confirmed(func() error {
+			ended, err := ask[*kmsg.EndTxnResponse](s, c, &kmsg.EndTxnRequest{Version: 2, TransactionalID: id,
+				ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: written == nil && i%4 > 0})
+			return cmp.Or(err, kerr.ErrorForCode(ended.ErrorCode))
+		})
+		return cmp.Or(err, written)
 	})
 }
 
