@@ -157,6 +157,9 @@ func (r *Reactor) View() core.View { return r.view }
 // Refresh loads any View that was published after the event began.
 func (r *Reactor) Refresh() { r.view = r.views.Load() }
 
+// LastLost returns the node that was lost last, or nil if it is connected again.
+func (r *Reactor) LastLost() *mail.LostNode { return r.views.LastLost() }
+
 // Phase returns the reactor's stage of shutdown.
 func (r *Reactor) Phase() Phase { return r.phase }
 

@@ -28,13 +28,37 @@ func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
 			serve(s, m)
 			return
 		}
-		r.laggingUntil = r.Uptime() + laggingAgeMax // other sessions do not wait for it
+		r.laggingUntil = r.Uptime() + laggingAgeMax
+		r.laggingRefresh.start(s)
 		q := mail.Request{Kind: mail.RequestLagging, Partition: core.MetadataPartition}
 		p := &plan{session: s, steps: []step{{q, func(a *mail.Response, e *proto.Error) {
-			if e == nil {
+			if r.laggingRefresh.end(); e == nil {
 				r.lagging = a.Body.(mail.Lagging)
 			}
 		}}}}
 		p.next(func() { serve(s, m) })
 	}
+}
+
+// laggingWaitMax limits the wait for another session's refresh, because that session may end first.
+const laggingWaitMax = int64(100 * time.Millisecond)
+
+// laggingRefresh is a refresh of the cache that is in flight.
+type laggingRefresh struct {
+	until   int64
+	waiting []*session // to resume at its end
+}
+
+func (l *laggingRefresh) start(s *session) {
+	l.end()
+	l.until = s.reactor.Uptime() + laggingWaitMax
+}
+
+func (l *laggingRefresh) end() {
+	for _, s := range l.waiting {
+		if !s.ended {
+			s.conn.AwaitTurn()
+		}
+	}
+	*l = laggingRefresh{}
 }

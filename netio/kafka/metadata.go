@@ -11,8 +11,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// metadata responds from the View. It first creates missing topics if both the client and
-// topics.auto-create allow that.
 func (s *session) metadata(m *kmsg.MetadataRequest) {
 	m.Topics = distinct(m.Topics, func(t kmsg.MetadataRequestTopic) string {
 		if byID(&t) {
@@ -20,6 +18,13 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		}
 		return *t.Topic
 	})
+	s.call = &failoverWait{session: s, request: m, began: s.reactor.Now()}
+	s.call.resume()
+}
+
+// serveMetadata responds from the View. It first creates missing topics if both the client and
+// topics.auto-create allow that.
+func (s *session) serveMetadata(m *kmsg.MetadataRequest) {
 	var missing []string
 	if m.Version < 4 || m.AllowAutoTopicCreation {
 		for i := range m.Topics {

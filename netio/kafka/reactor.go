@@ -49,8 +49,9 @@ type reactor struct {
 	missing              missingTopics
 	nextOldFormatWarning int64 // Reactor.Uptime
 
-	lagging      mail.Lagging
-	laggingUntil int64 // Reactor.Uptime
+	lagging        mail.Lagging
+	laggingUntil   int64 // Reactor.Uptime
+	laggingRefresh laggingRefresh
 
 	stoppingSince *int64 // Reactor.Uptime; see tooLateFor
 }

@@ -55,7 +55,26 @@ type Views struct {
 	newest      atomic.Pointer[core.View]
 	unreachable atomic.Pointer[[]core.NodeID]
 	stale       atomic.Pointer[string]
+	lost        atomic.Pointer[LostNode]
 }
+
+// LostNode is another node whose connection has broken, which is the first sign of a crash.
+type LostNode struct {
+	Node core.NodeID
+	At   int64 // monotonic
+}
+
+// SetConnected records that the connection to a node has opened or closed. Only one thread may call it.
+func (v *Views) SetConnected(node core.NodeID, connected bool, now int64) {
+	if !connected {
+		v.lost.Store(&LostNode{node, now})
+	} else if lost := v.LastLost(); lost != nil && lost.Node == node {
+		v.lost.Store(nil)
+	}
+}
+
+// LastLost returns the node that was lost last, or nil if it is connected again.
+func (v *Views) LastLost() *LostNode { return v.lost.Load() }
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }

@@ -38,6 +38,8 @@ type peerLinks struct {
 	handoff *handoff
 	log     *slog.Logger
 
+	setConnected func(node core.NodeID, connected bool) // may be nil
+
 	dialed   map[core.NodeID]*connection
 	accepted map[link.Address]*connection
 
@@ -167,6 +169,12 @@ func (l *peerLinks) receive(r replicator) bool {
 	return count > 0
 }
 
+func (l *peerLinks) report(node core.NodeID, connected bool) {
+	if l.setConnected != nil {
+		l.setConnected(node, connected)
+	}
+}
+
 func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 	switch p.Kind {
 	case mail.PacketOpened:
@@ -174,6 +182,7 @@ func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 		if p.Dialed {
 			l.dialed[p.Peer.Node] = c
 			r.Connected(p.Peer.Node, p.Shards)
+			l.report(p.Peer.Node, true)
 		} else {
 			l.accepted[p.Peer] = c
 		}
@@ -181,6 +190,7 @@ func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 		if p.Dialed {
 			delete(l.dialed, p.Peer.Node)
 			r.Disconnected(p.Peer.Node)
+			l.report(p.Peer.Node, false)
 		} else {
 			delete(l.accepted, p.Peer)
 		}

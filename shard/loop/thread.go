@@ -122,6 +122,11 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
+		if id == 0 {
+			out.peers.setConnected = func(node core.NodeID, connected bool) {
+				n.Views.SetConnected(node, connected, n.options.Clock.Monotonic())
+			}
+		}
 	}
 	loop := &Loop{
 		id: id, driver: driver, disk: disk, waker: n.wakers[id], workers: workers,
