@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Limits on a replicated log's unapplied entries. Beyond them, appends return ErrStoreBusy.
+// Limits on a replicated log's unapplied entries. Beyond them and the headroom, appends return ErrStoreBusy.
 const (
 	// unappliedFramesMax is how many entries a leader may append beyond its applied index. It is
 	// part of the format, because impliedCommit relies on it: no release may allow more.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -24,26 +25,40 @@ type failoverWait struct {
 
 func (w *failoverWait) resume() {
 	s := w.session
-	// A client can notice a crash before this node does. A refresh asks all nodes, so it then takes long enough.
-	if refresh := &s.reactor.laggingRefresh; s.reactor.Uptime() < refresh.until {
-		if !w.queued {
-			w.queued, refresh.waiting = true, append(refresh.waiting, s)
-		}
+	if s.reactor.Phase() == netio.Serving && (w.awaitsRefresh() || w.awaitsSuccessor()) {
 		return
-	}
-	if lost := s.reactor.LastLost(); lost != nil && s.reactor.Now()-min(lost.At, w.began) < failoverWaitMax {
-		if s.reactor.Refresh(); w.needsSuccessorOf(lost.Node) {
-			return
-		}
 	}
 	s.call = nil
 	s.serveMetadata(w.request)
 }
 
+// awaitsRefresh reports whether another session is asking all nodes for their lagging replicas. A client can notice
+// a crash before this node does. The refresh waits for the crashed node, which gives this one time to notice.
+func (w *failoverWait) awaitsRefresh() bool {
+	r := w.session.reactor
+	if r.Uptime() >= r.laggingRefresh.until {
+		return false
+	}
+	if !w.queued {
+		w.queued, r.laggingRefresh.waiting = true, append(r.laggingRefresh.waiting, w.session)
+	}
+	return true
+}
+
+func (w *failoverWait) awaitsSuccessor() bool {
+	r := w.session.reactor
+	lost := r.LastLost()
+	if lost == nil || r.Now()-min(lost.At, w.began) >= failoverWaitMax {
+		return false
+	}
+	r.Refresh()
+	return w.needsSuccessorOf(lost.Node)
+}
+
 // needsSuccessorOf reports whether a node leads a requested partition that another replica can take over.
 func (w *failoverWait) needsSuccessorOf(node core.NodeID) (found bool) {
 	check := func(t *core.Topic) {
-		found = found || t != nil && slices.ContainsFunc(t.Partitions, func(p core.TopicPartition) bool {
+		found = found || t != nil && w.session.canSee(t.Name) && slices.ContainsFunc(t.Partitions, func(p core.TopicPartition) bool {
 			return p.Leader == node && len(p.Voters) > 1
 		})
 	}

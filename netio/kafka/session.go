@@ -57,7 +57,7 @@ type session struct {
 	shares    uint64        // number of share sessions opened
 }
 
-// call is a request in progress that is waiting for shards.
+// call is a request in progress that is waiting, usually for shards.
 type call interface {
 	// handleResponse handles a shard's response for one part, and takes ownership of its batches.
 	handleResponse(shard core.ShardID, part int, a *mail.Response)
