@@ -105,16 +105,17 @@ func newScenario(t *testing.T, limitMiB string, nodes int, loads ...load) *scena
 // overloadFollower sends new producers to a leader that has eight times the memory of one of its followers.
 func overloadFollower(t *testing.T, limitMiB string) {
 	follower := planScenario(t, limitMiB)
-	cluster := processtest.NewCluster(t, 3, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
+	cluster := processtest.NewCluster(t, 4, fmt.Sprint("memory.limit=", 8*follower.limit>>20, "MiB"), "kafka.port=0",
 		"storage.journal-size=512MiB", "storage.journal-file-size=64MiB")
 	for _, n := range cluster.Nodes {
 		n.Set(slices.Concat(follower.threads, strings.Fields(os.Getenv("MEMORY_SETTINGS")))...)
 	}
 	leader := *follower
-	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:]
+	leader.nodes, follower.nodes = cluster.Nodes[:1], cluster.Nodes[2:3]
 	follower.nodes[0].Set("memory.limit=" + limitMiB + "MiB")
 	cluster.Start()
 	// The replicas are assigned, because balancing would otherwise move leaders away from the only busy node.
+	// The fourth node stays empty. An assignment that lists all nodes would not pin the partitions.
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "producers", NumPartitions: -1, ReplicationFactor: -1}
 	for p := range int32(3 * wide) {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
