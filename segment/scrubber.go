@@ -17,6 +17,8 @@ const (
 	scrubLogsMax = 64
 	// scrubBytesPerSecondMin is the lowest automatic rate of all shards together.
 	scrubBytesPerSecondMin = 8 << 20
+	// scrubCountNanos is how often a pass adjusts the automatic rate to the stored bytes.
+	scrubCountNanos = 3600e9
 )
 
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
@@ -40,7 +42,8 @@ type scrubber struct {
 	passStart     int64 // wall clock
 	readsFrom     int64 // monotonic; staggered, so that the shards don't all read at the same moments
 	passBytesLeft int64 // estimated bytes left of those sealed when the pass began
-	storedBytes   int64 // sealed when the pass began, or at startup
+	storedBytes   int64 // sealed at countedAt
+	countedAt     int64 // monotonic
 	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
 	request scrubCursor
@@ -63,6 +66,7 @@ type scrubber struct {
 type scrubCursor struct {
 	id     core.PartitionID // the current log
 	index  core.Index       // segments that start below this index have been read
+	limit  core.Index       // segments that start at or above it are left to the next pass; 0 until one is selected
 	began  int64            // wall clock when this log was started, or 0
 	failed bool             // one of its segments could not be read
 }
@@ -98,7 +102,7 @@ func (c *scrubber) bytesLeft() int64 {
 }
 
 func (c *scrubber) countStored() {
-	c.storedBytes = 0
+	c.storedBytes, c.countedAt = 0, c.mono
 	for _, l := range c.logs.byID {
 		c.storedBytes += l.sealedBytes()
 	}
@@ -129,6 +133,9 @@ func (c *scrubber) tick() {
 			c.job = scrub.Job{}
 		}
 		return
+	}
+	if c.mono-c.countedAt >= scrubCountNanos {
+		c.countStored()
 	}
 	c.budget.BytesPerSecond, c.budget.RangeBytes = c.bytesPerSecond(), scrubRangeBytes
 	if c.mono < c.readsFrom && len(c.requested) == 0 || c.budget.Take(c.mono) == 0 {
@@ -210,8 +217,11 @@ func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 	if at.began == 0 {
 		at.began = c.wall
 	}
+	if at.limit == 0 { // the log may grow faster than it is scrubbed
+		at.limit = l.index + 1
+	}
 	for _, g := range l.segments {
-		if g.header.BaseIndex < at.index {
+		if g.header.BaseIndex < at.index || g.header.BaseIndex >= at.limit {
 			continue
 		}
 		if end, ok := l.scrubEnd(g); ok {

@@ -126,3 +126,60 @@ func TestScrubRateFollowsTheStoredBytesUnlessItIsSet(t *testing.T) {
 		}
 	}
 }
+
+// newOutpacedScrubber returns a store with two logs, and a function that adds a segment to the first one
+// and then lets the scrubber read less than that.
+func newOutpacedScrubber(t *testing.T) (r *fixture, grow func()) {
+	r = newFixture(t, func(o *storeFixtureOptions) {
+		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 64 << 10}
+		o.store.ScrubBytesPerSecond, o.store.ScrubNanos = 200<<10, -1
+	})
+	owners := r.serve(16, 17)
+	for range 10 {
+		for _, o := range owners {
+			o.append(1, 300<<10)
+			r.settle()
+		}
+	}
+	return r, func() {
+		owners[0].append(1, 300<<10)
+		r.settle()
+		r.tick(1e9)
+	}
+}
+
+func TestScrubbingGetsPastALogThatGrowsFasterThanItIsRead(t *testing.T) {
+	for name, begin := range map[string]func(*fixture){
+		"pass": func(r *fixture) { r.store.options.ScrubNanos = scrubNanosDefault },
+		"request": func(r *fixture) {
+			r.store.Verify(r.owners[16].log)
+			r.store.Verify(r.owners[17].log)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, grow := newOutpacedScrubber(t)
+			stored := r.owners[16].log.sealedBytes() + r.owners[17].log.sealedBytes()
+			begin(r)
+			for range 90 {
+				grow()
+			}
+			if r.owners[17].log.scrub.at == 0 {
+				t.Errorf("the second log was never scrubbed; the pass is at %+v", r.store.scrubber.pass)
+			}
+			if read := int64(r.store.stats.ScrubBytes); read < stored {
+				t.Errorf("%d of %d bytes were read", read, stored)
+			}
+		})
+	}
+}
+
+func TestScrubRateRisesWhenTheDiskFillsDuringAPass(t *testing.T) {
+	r, grow := newOutpacedScrubber(t)
+	r.store.options.ScrubBytesPerSecond, r.store.options.ScrubNanos = 0, scrubNanosDefault
+	grow()
+	r.owners[17].log.sealed.Position = 7.68e12
+	r.tick(3600e9)
+	if rate := r.store.scrubber.bytesPerSecond(); rate/1e6 != 118 {
+		t.Errorf("got %d bytes per second, want 118 MB", rate)
+	}
+}
