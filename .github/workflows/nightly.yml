@@ -19,6 +19,8 @@ jobs:
         target: [soak, memory-limit, vulncheck, cross, kafka, kafka-differences, kafka-suites, sdk-installs, tutorial-check, upgrade-cluster]
         include:
           - {target: memory-limit THREADS=4x2}
+          - {target: memory-limit MEMORY_SETTINGS=storage.disk=posix}
+          - {target: sim-reference}
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: deploy-check, conda: true}
