@@ -24,8 +24,8 @@ var unscheduled = map[string]string{
 	"they open the store": `OpenStore clockMonitor.start scrubber.resume
 		scrubber.loadCorruption journal.dropSurplus journal.startFile journal.syncLive journal.writeRestart
 		Store.listDiscards Store.listQuarantined Store.listSuspectMarkers Store.removeCopies`,
-	"they recover a log": `recovery.checkLostState recovery.copiedHeader
-		recovery.discardIfRequested recovery.findState recovery.finishDirChange recovery.hasTrailingGarbage
+	"they recover a log": `recovery.checkLostState recovery.copiedHeader recovery.listFiles
+		recovery.discardIfRequested recovery.loadState recovery.finishDirChange recovery.hasTrailingGarbage
 		recovery.listSegments recovery.readHeader recovery.removeLostStates recovery.removePastEnd recovery.rewrite
 		recovery.scanSegment recovery.syncAccepted recovery.syncHeader recovery.truncate
 		Store.OpenLogWithoutFiles Store.createSegmentFileNow Store.createSegmentNow Store.flushNow Store.syncFile

@@ -3,13 +3,11 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"slices"
-	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
@@ -19,6 +17,7 @@ type recoveredFrame struct {
 	replay.Frame
 	segment       *segment // nil: in the journal file
 	alsoInJournal bool     // also in the journal, so the segment's copy may never have been fsynced
+	beforeZeros   bool     // the scan found nothing but zeros after it in its segment
 	// compactedFrom is the first index of the gap that compaction may have left before the frame, or
 	// 0. It is also 0 if corrupt bytes precede the frame, because they may have held entries.
 	compactedFrom core.Index
@@ -68,8 +67,9 @@ const (
 type recovery struct {
 	store   *Store
 	log     *Log
-	journal *replay.Partition // the log's journal data; never nil
-	state   *format.State     // nil to replay from the first frame
+	journal *replay.Partition    // the log's journal data; never nil
+	state   *format.State        // nil to replay from the first frame
+	lone    *datadir.LoneSegment // set if listFiles did not read the directory
 
 	durable          core.Index
 	durableNext      core.Offset     // the offset after the frame at durableNextIndex
@@ -78,6 +78,7 @@ type recovery struct {
 	unusable         []*format.State // states that point past the log's data
 	dirMissing       bool            // the log's directory was removed, or not created yet
 	lossAccepted     bool            // the log's directory has the file LostStateName
+	hasStates        bool            // the log's directory has state files
 
 	frames        []recoveredFrame
 	holes         []format.Hole
@@ -92,6 +93,7 @@ type recovery struct {
 	unsynced     map[string]bool // files whose contents may be only in the page cache
 
 	budget         *scanBudget
+	reserved       int   // frames in segments that the budget was charged for in advance
 	err            error // result of scan
 	headersWritten int   // corrupt segment headers that were rewritten
 }
@@ -100,213 +102,11 @@ type recovery struct {
 // needs. Many logs are opened at once. Frames beyond the limit are read a second time.
 const excerptBytesMax = 1 << 20
 
-// listSegments finds and sorts the log's segments, and removes unfinished files. It fails if a
-// segment belongs to another log or overlaps the next one.
-func (r *recovery) listSegments() error {
-	s, l := r.store, r.log
-	dir := l.id.dir()
-	entries, err := s.ports.FS.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		entries, r.dirMissing = nil, true
-	} else if err != nil {
-		return err
-	}
-	l.nextSegment = r.journal.Checkpoint.Sealed.Segment + 1
-	for _, e := range entries {
-		name := path.Join(dir, e.Name)
-		if format.IsUnfinished(e.Name) {
-			if err := s.ports.FS.Remove(name); err != nil {
-				return err
-			}
-			continue
-		}
-		r.lossAccepted = r.lossAccepted || e.Name == LostStateName
-		base, number, extension, ok := format.ParseSegmentName(e.Name)
-		if !ok || extension != format.LogExtension {
-			continue
-		}
-		l.nextSegment = max(l.nextSegment, number+1)
-		g := s.newSegment(l, number, base, 0, 0)
-		keep, err := r.readHeader(g, e.Size)
-		if err != nil {
-			return err
-		}
-		if keep {
-			g.lastIndex, g.next = g.header.BaseIndex-1, g.header.BaseOffset
-			l.segments = append(l.segments, g)
-		}
-	}
-	if !s.replay.Clean && len(l.segments) > 0 {
-		// The process may have crashed between renaming a segment file and fsyncing the directory.
-		// A power loss could then undo the rename. Any data fsynced to that file from now on would
-		// be lost too, because the store frees its other copies once the data is in a segment.
-		if err := s.ports.FS.SyncDir(dir); err != nil {
-			return err
-		}
-	}
-	if err := r.dropSuperseded(); err != nil {
-		return err
-	}
-	// Sort by index first: a compacted segment has a higher number than the segments after it.
-	sort.Slice(l.segments, func(i, j int) bool {
-		a, b := &l.segments[i].header, &l.segments[j].header
-		if a.BaseIndex != b.BaseIndex {
-			return a.BaseIndex < b.BaseIndex
-		}
-		return a.Segment < b.Segment
-	})
-	for i := 1; i < len(l.segments); i++ {
-		if format.SegmentsOverlap(&l.segments[i-1].header, &l.segments[i].header) {
-			return fmt.Errorf("%w: %s and %s overlap", format.ErrFileForeign, l.segments[i-1].path,
-				l.segments[i].path)
-		}
-	}
-	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
-		after := &l.segments[i+1].header
-		g.lastIndex, g.next = after.BaseIndex-1, after.BaseOffset
-	}
-	return nil
-}
-
-// dropSuperseded removes segments that a compacted one replaced. They remain after a crash between
-// the swap and their removal.
-func (r *recovery) dropSuperseded() error {
-	l := r.log
-	headers := make([]format.FileHeader, len(l.segments))
-	for i, g := range l.segments {
-		headers[i] = g.header
-	}
-	var kept []*segment
-	for i, out := range format.SupersededSegments(headers) {
-		if !out {
-			kept = append(kept, l.segments[i])
-			continue
-		}
-		if err := r.store.removals.removeSegmentNow(l.segments[i]); err != nil {
-			return err
-		}
-	}
-	l.segments = kept
-	return nil
-}
-
-// readHeader validates a segment's header. A partly created file has no data and is removed. A
-// header that was corrupted later is rebuilt from a copy or from the first write mark.
-func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
-	s := r.store
-	f, err := s.ports.FS.Open(g.path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	b := make([]byte, format.FileHeaderBytes+core.DiskAlignment)
-	n, readErr := f.ReadAt(b, 0)
-	b = b[:n]
-	want := g.header
-	h, err := format.ParseFileHeader(b)
-	g.position, g.allocated = max(format.AlignUp(size), format.FileHeaderBytes),
-		format.AlignUp(size)
-	if err == nil {
-		if h.Kind != format.FileSegment {
-			return false, fmt.Errorf("%w: %s is not a segment (its file kind is %d)", format.ErrFileForeign, g.path, h.Kind)
-		}
-		if err := format.CheckOwner(&h, &want); err != nil {
-			return false, fmt.Errorf("%s: %w", g.path, err)
-		}
-		if h.BaseOffset != want.BaseOffset {
-			return false, fmt.Errorf("%w: the name of %s does not match the base offset in its header (%d)",
-				format.ErrFileForeign, g.path, h.BaseOffset)
-		}
-		if h.BaseIndex == 0 {
-			return false, fmt.Errorf("%w: the header of %s has base index 0, but indexes begin at 1",
-				format.ErrFileForeign, g.path)
-		}
-		g.header = h
-		return true, nil
-	}
-	if readErr != nil && n < int(min(size, int64(cap(b)))) {
-		// This is a read error, so a later startup may find the header intact.
-		return false, fmt.Errorf("%s: %w", g.path, readErr)
-	}
-	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
-		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
-		if !zerosAfterHeader(f, size) {
-			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
-				g.path, err)
-		}
-		s.log.Info("removing a segment that was only partly created", "file", g.path)
-		if err := s.ports.FS.Remove(g.path); err != nil {
-			return false, err
-		}
-		return false, s.ports.FS.SyncDir(path.Dir(g.path))
-	}
-	if h, ok := r.copiedHeader(g); ok {
-		g.header = h
-	} else {
-		mark, markErr := format.ParseFrameHeader(b[format.FileHeaderBytes:])
-		first, firstErr := format.ParseFrameHeader(b[format.FileHeaderBytes+format.FrameHeaderBytes:])
-		if markErr != nil || firstErr != nil || mark.Kind != format.FrameWriteMark ||
-			mark.Partition != g.log.id.Partition || !format.FrameIndexed(first.Kind) {
-			return false, fmt.Errorf("%s: %w", g.path, err)
-		}
-		g.header.Salt = uint64(mark.AppendTime) ^ uint64(format.MarkSeal(0, format.FileHeaderBytes))
-		g.header.BaseIndex = first.Index
-	}
-	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
-	r.headersWritten++
-	g.header.Put(b)
-	if _, err := f.WriteAt(b[:format.FileHeaderBytes], 0); err != nil {
-		return false, err
-	}
-	return true, f.Sync()
-}
-
-// copiedHeader returns the copy of a segment's header that starts its index or state file. Unlike a
-// write mark, the copy also records which segments a compacted one replaces.
-func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
-	for _, extension := range []string{format.IndexExtension, format.StateExtension} {
-		b, err := format.ReadFile(r.store.ports.FS, g.stem()+extension, format.StateFileBytesMax)
-		if err != nil || len(b) < format.FileHeaderBytes {
-			continue
-		}
-		h, err := format.ParseFileHeader(b[:format.FileHeaderBytes])
-		if err == nil {
-			err = format.CheckOwner(&h, &g.header)
-		}
-		if err == nil && h.BaseOffset == g.header.BaseOffset && h.BaseIndex > 0 {
-			h.Kind = format.FileSegment
-			return h, true
-		}
-	}
-	return format.FileHeader{}, false
-}
-
-// zerosAfterHeader reports whether a segment file has only zeros after its header. An unreadable
-// block counts as data.
-func zerosAfterHeader(f core.File, size int64) bool {
-	var w format.ScanWindow
-	w.Reset(f, size)
-	for at := int64(format.FileHeaderBytes); at < size; at += format.ScanWindowBytes {
-		if !format.AllZero(w.View(at, format.ScanWindowBytes)) {
-			return false
-		}
-	}
-	return w.Unreadable == 0
-}
-
 // findState loads the newest valid state file whose position still exists in the log's segments.
 func (r *recovery) findState() error {
-	s, l := r.store, r.log
+	l := r.log
 	l.start = r.journal.Checkpoint.LogStart
-	want := s.newSegment(l, 0, 0, 0, 0).header
-	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil // the directory is created with the first segment
-	}
-	for _, c := range bad {
-		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
-			l.id.String(), "file", c.Name, "error", c.Err)
-	}
+	state, err := r.loadState()
 	whole := len(l.segments) == 0 || l.segments[0].header.BaseIndex <= 1
 	switch {
 	case err != nil && !errors.Is(err, format.ErrStateUnusable):
@@ -328,6 +128,21 @@ func (r *recovery) findState() error {
 	}
 	r.recordDurable(state.Index, state.NextOffset, state.Generation)
 	return nil
+}
+
+// loadState returns nil without an error if the log has no state files.
+func (r *recovery) loadState() (*format.State, error) {
+	if !r.hasStates {
+		return nil, nil
+	}
+	s, l := r.store, r.log
+	want := s.newSegment(l, 0, 0, 0, 0).header
+	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
+	for _, c := range bad {
+		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
+			l.id.String(), "file", c.Name, "error", c.Err)
+	}
+	return state, err
 }
 
 // restore passes the loaded state, or nil, to the owner's Restore.
@@ -377,13 +192,15 @@ func (r *recovery) scanSegments() error {
 	if m := p.Mark; m.Durable > 0 {
 		r.recordDurable(m.Durable, m.Next, m.Generation)
 	}
-	bytes := len(p.Frames) * logFrameCost
+	r.reserved = r.expectedFrames()
+	bytes := (r.reserved + len(p.Frames)) * logFrameCost
 	if r.state != nil {
 		bytes += len(r.state.Owner)
 	}
 	if !r.budget.take(bytes) {
 		return errScanLater
 	}
+	r.frames = make([]recoveredFrame, 0, r.reserved+len(p.Frames))
 	from := 0
 	if r.state != nil {
 		for l.segments[from].header.Segment != r.state.Segment {
@@ -426,8 +243,10 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 		sc.Seek(r.state.Sealed())
 	}
 	from, holes := g.header.BaseIndex, 0
+	lastKept := false // whether r.frames ends with the frame that was scanned last
 	for sc.Next() {
 		h := &sc.Frame
+		lastKept = false
 		if h.Kind == format.FrameWriteMark {
 			r.recordDurable(h.Index, h.BaseOffset, h.Generation)
 			continue
@@ -449,10 +268,10 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 		}
 		from, holes = h.Index+1, len(sc.Holes)
 		r.keepExcerpt(&f, h, sc.Payload)
-		if !r.budget.take(logFrameCost + len(f.excerpt)) {
+		if !r.charge(&f) {
 			return errScanLater
 		}
-		r.frames = append(r.frames, f)
+		r.frames, lastKept = append(r.frames, f), true
 	}
 	if err := sc.Err(); err != nil {
 		return fmt.Errorf("%s: %w", g.path, err)
@@ -468,6 +287,8 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	if sc.Torn {
 		r.holes = append(r.holes, sc.Tail)
 		r.hasTornTail[g] = true
+	} else if lastKept {
+		r.frames[len(r.frames)-1].beforeZeros = true
 	}
 	return nil
 }

@@ -213,6 +213,9 @@ func (r *recovery) hasTrailingGarbage(g *segment) (bool, error) {
 	end := int64(0)
 	for i := range r.accepted {
 		if f := &r.accepted[i]; f.segment == g {
+			if f.beforeZeros {
+				return false, nil
+			}
 			end = max(end, f.Position+format.FrameHeaderBytes+int64(f.Bytes))
 		}
 	}

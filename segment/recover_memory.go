@@ -1,6 +1,10 @@
 package segment
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // This file keeps recovery within Options.RecoveryBytes. Recovery lists every frame that it replays, so
 // its memory depends on the number of frames, not on their size. Half of the memory is for the journal,
@@ -42,3 +46,24 @@ type scanBudget struct{ left atomic.Int64 }
 
 // take reports whether there is room for a log's frames. A nil budget always has room.
 func (b *scanBudget) take(bytes int) bool { return b == nil || b.left.Add(-int64(bytes)) >= 0 }
+
+// expectedFrames estimates how many frames the scan of the log's segments will find. Their list then doesn't
+// have to grow, and a log that doesn't fit in memory is postponed before it is read.
+func (r *recovery) expectedFrames() int {
+	last := r.durable
+	if n := len(r.journal.Frames); n > 0 {
+		last = max(last, r.journal.Frames[n-1].Index)
+	}
+	if last <= r.log.index || len(r.log.segments) == 0 {
+		return 0
+	}
+	return int(min(last-r.log.index, core.Index(r.store.options.RecoveryBytes/4/logFrameCost)))
+}
+
+// charge reports whether there is room for one more scanned frame.
+func (r *recovery) charge(f *recoveredFrame) bool {
+	if len(r.frames) < r.reserved {
+		return r.budget.take(len(f.excerpt))
+	}
+	return r.budget.take(logFrameCost + len(f.excerpt))
+}

@@ -42,14 +42,12 @@ func (r *recovery) merge() error {
 // state covers or that a later generation discarded, and the originals of compacted frames.
 func (r *recovery) orderFrames() {
 	base := r.log.index
-	r.frames = slices.Grow(r.frames, len(r.journal.Frames))
-	for _, f := range r.journal.Frames {
-		if f.Index > base && !r.compacted(f.Index) {
-			r.frames = append(r.frames, recoveredFrame{Frame: f})
-		}
-	}
+	r.insertJournalFrames()
 	live := r.frames[:0]
 	for _, f := range r.frames {
+		if f.segment == nil && r.compacted(f.Index) {
+			continue
+		}
 		if f.Index > base && !r.journal.Discarded(f.Index, f.Generation) {
 			live = append(live, f)
 		} else if f.Index > base && f.segment != nil {
@@ -59,6 +57,18 @@ func (r *recovery) orderFrames() {
 	r.frames = live
 	if !slices.IsSortedFunc(r.frames, compareRecovered) {
 		slices.SortStableFunc(r.frames, compareRecovered)
+	}
+}
+
+// insertJournalFrames adds the journal's frames to the list. Both are usually in order, and then so is the result.
+func (r *recovery) insertJournalFrames() {
+	journal, i := r.journal.Frames, len(r.frames)-1
+	r.frames = append(r.frames, make([]recoveredFrame, len(journal))...)
+	for j, f := range slices.Backward(journal) {
+		for ; i >= 0 && r.frames[i].Index > f.Index; i-- {
+			r.frames[i+j+1] = r.frames[i]
+		}
+		r.frames[i+j+1] = recoveredFrame{Frame: f}
 	}
 }
 

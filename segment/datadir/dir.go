@@ -74,6 +74,8 @@ type Dir struct {
 	// JournalFiles is the intended number of journal files per shard. There can be more after a
 	// change of the shard count or an interrupted startup.
 	JournalFiles int
+
+	loneSegments sync.Map // of *LoneSegment, by directory
 }
 
 // Shards is the number of shards of the layout.

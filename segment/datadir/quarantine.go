@@ -31,7 +31,7 @@ func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.To
 		return nil, err
 	}
 	ids := make([]core.PartitionID, len(dirs))
-	together.Do(len(dirs), func(i int) { ids[i] = d.partitionOf(dirs[i].dir) })
+	together.Do(len(dirs), func(i int) { ids[i] = d.survey(dirs[i].dir) })
 	for i, f := range dirs {
 		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
 		// A directory whose name is not in PartitionDir's format is never opened.
@@ -39,6 +39,7 @@ func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.To
 			known(f.topic, core.PartitionNumber(n), ids[i]) {
 			continue
 		}
+		d.loneSegments.Delete(f.dir)
 		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
 		if err := d.quarantineDir(f.dir, to); err != nil {
 			return moved, err
@@ -101,29 +102,4 @@ func (d *Dir) quarantineDir(dir, to string) error {
 		}
 	}
 	return nil
-}
-
-// partitionOf reads the partition ID from a segment header. It returns 0 if the ID is unknown.
-func (d *Dir) partitionOf(dir string) core.PartitionID {
-	entries, err := d.fs.List(dir)
-	if err != nil {
-		return 0
-	}
-	for _, e := range entries {
-		if _, _, extension, ok := format.ParseSegmentName(e.Name); !ok ||
-			extension != format.LogExtension {
-			continue
-		}
-		f, err := d.fs.OpenRead(path.Join(dir, e.Name))
-		if err != nil {
-			return 0
-		}
-		b := make([]byte, format.FileHeaderBytes)
-		_, err = f.ReadAt(b, 0)
-		f.Close()
-		if h, e := format.ParseFileHeader(b); err == nil && e == nil {
-			return h.Partition
-		}
-	}
-	return 0
 }

@@ -1,7 +1,6 @@
 package format
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -119,7 +118,7 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 			fileVersion)
 	}
 	if b[7] != 0 || b[78] != 0 || b[79] != 0 ||
-		len(bytes.TrimLeft(b[FileUsed:FileHeaderBytes-4], "\x00")) != 0 {
+		!AllZero(b[FileUsed:FileHeaderBytes-4]) {
 		return h, fmt.Errorf("%w: unused bytes are not zero", ErrFileHeader)
 	}
 	h.Kind = FileKind(b[6])

@@ -81,7 +81,7 @@ func (w *ScanWindow) fill(at int64, n int) {
 	}
 	asked := int(AlignUp(at+int64(n)) - start)
 	want := max(asked, min(least, int(min(AlignUp(w.Size-start), 1<<30))))
-	if want > asked {
+	if want > asked && w.Size > FileHeaderBytes+core.DiskAlignment { // asking costs more than reading one block
 		// Always read the requested range, but read ahead only where the file has been written.
 		behind := start + int64(asked)
 		if from, to := w.extent(behind); from > behind {

@@ -255,7 +255,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 
 // openBatchSize is how many partitions are opened between progress reports. Their files are fsynced
 // together.
-const openBatchSize = 64
+const openBatchSize = 256
 
 // openPartitions opens the shard's partitions. A partition that cannot be opened is reported and
 // returns PARTITION_UNAVAILABLE, while the others serve.

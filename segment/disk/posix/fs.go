@@ -3,15 +3,11 @@ package posix
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
 // FS is the blocking view of a Dir. It is safe for concurrent use.
@@ -62,45 +58,6 @@ func (s FS) Rename(path, pathNew string) error { return translateError(s.dir.ren
 
 // SyncDir makes the directory's entries durable.
 func (s FS) SyncDir(path string) error { return translateError(s.dir.syncDir(path)) }
-
-// List returns the directory's entries sorted by name. Entries removed meanwhile are omitted.
-func (s FS) List(path string) ([]core.DirEntry, error) {
-	path, err := contract.Path(path)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := s.dir.root.Open(path)
-	if err != nil {
-		return nil, translateError(err)
-	}
-	defer dir.Close()
-	found, err := dir.ReadDir(-1)
-	if err != nil {
-		return nil, translateError(err)
-	}
-	entries := make([]core.DirEntry, 0, len(found))
-	for _, one := range found {
-		if path == "." && one.Name() == lockName {
-			continue
-		}
-		entry := core.DirEntry{Name: one.Name(), IsDir: one.IsDir()}
-		if !entry.IsDir {
-			info, err := one.Info()
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			if err != nil {
-				return nil, translateError(err)
-			}
-			entry.Size = info.Size()
-		}
-		entries = append(entries, entry)
-	}
-	slices.SortFunc(entries, func(a, b core.DirEntry) int {
-		return strings.Compare(a.Name, b.Name)
-	})
-	return entries, nil
-}
 
 // Space returns the file system's size and the space available to the broker's user.
 func (s FS) Space() (total, free int64, err error) {
