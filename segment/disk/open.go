@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
@@ -34,6 +35,8 @@ type Dir struct {
 	options posix.DirOptions // for the journal directories too
 
 	journalDirs map[string]*posix.Dir // by path
+
+	fallback atomic.Pointer[Choice] // set by the first shard whose ring the kernel rejects
 }
 
 // Open opens and locks a broker's data directory, creating it if it is missing. The error wraps
@@ -70,9 +73,14 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 	panic("assertion failed: a disk driver is auto, uring or posix")
 }
 
-// Choice returns the driver that shards get. If the kernel rejects a shard's ring, that shard gets
-// a different driver, which Driver reports.
-func (f *Dir) Choice() Choice { return f.choice }
+// Choice returns the driver that shards get. Once the kernel has rejected any shard's ring, it
+// returns that shard's fallback, even though other shards may use io_uring.
+func (f *Dir) Choice() Choice {
+	if fallback := f.fallback.Load(); fallback != nil {
+		return *fallback
+	}
+	return f.choice
+}
 
 // DirectErr returns the reason files use the page cache instead of direct I/O, or nil.
 func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
@@ -105,6 +113,7 @@ func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, 
 			return nil, choice, err
 		}
 		choice = Choice{Driver: core.DiskPosix, Unavailable: err}
+		f.fallback.CompareAndSwap(nil, &choice)
 	}
 	return posix.NewDriver(f.posix, waker, posix.DriverOptions{
 		OpsMax: bounds.OpsMax, FilesMax: bounds.FilesMax, Workers: bounds.Workers,

@@ -25,7 +25,35 @@ func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 	t.Run("register", func(t *testing.T) { testFallback(t, unix.SYS_IO_URING_REGISTER) })
 }
 
-func testFallback(t *testing.T, blocked uint32) {
+// The kernel can accept the probe and then reject a shard's larger ring.
+func TestChoiceReportsAFallbackAfterTheProbe(t *testing.T) {
+	if ranInChild(t) {
+		return
+	}
+	dir, err := Open(t.TempDir(), Options{Driver: core.DiskAuto})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	dir.choice = Choice{Driver: core.DiskUring} // even on a host without io_uring
+	blockSyscall(t, unix.SYS_IO_URING_SETUP)
+	waker, err := ring.NewWaker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer waker.Close()
+	driver, _, err := dir.Driver(waker, Limits{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer driver.Close()
+	if c := dir.Choice(); c.Driver != core.DiskPosix || c.Unavailable == nil {
+		t.Fatalf("got %+v, want posix and a reason", c)
+	}
+}
+
+// ranInChild runs the test in a child process and returns true. In the child, it returns false.
+func ranInChild(t *testing.T) bool {
 	if os.Getenv(unavailableEnv) == "" {
 		test := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
 		test.Env = append(os.Environ(), unavailableEnv+"=1")
@@ -36,6 +64,13 @@ func testFallback(t *testing.T, blocked uint32) {
 		if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()) {
 			t.Fatalf("%v\n%s", err, out)
 		}
+		return true
+	}
+	return false
+}
+
+func testFallback(t *testing.T, blocked uint32) {
+	if ranInChild(t) {
 		return
 	}
 	_, unavailable := choose(core.DiskUring)
