@@ -42,9 +42,23 @@ type descriptors struct {
 	operators    int // admin port connections
 }
 
-// shareDescriptors divides the unreserved descriptors: up to a quarter for segments, a sixteenth
-// for the admin port, an eighth for connections being rejected, and the remainder for clients.
+// shareDescriptors returns the budget for a limit, or an error that names the lowest limit that works.
 func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
+	d := divideDescriptors(limit, c)
+	if d.connections >= connectionsLeast {
+		return d, nil
+	}
+	needed := limit + 1
+	for divideDescriptors(needed, c).connections < connectionsLeast {
+		needed++
+	}
+	return d, fmt.Errorf("the limit of file descriptors is %d, but the broker needs at least %d: raise it with ulimit -n or systemd's LimitNOFILE=",
+		limit, needed)
+}
+
+// divideDescriptors divides the unreserved descriptors: up to a quarter for segments, a sixteenth
+// for the admin port, an eighth for connections being rejected, and the remainder for clients.
+func divideDescriptors(limit int, c *core.Config) descriptors {
 	shards := c.Broker.Shards
 	own := descriptorsOwn + shards*(descriptorsOfShard+int(c.Storage.JournalSize/c.Storage.JournalFileSize))
 	left := limit - own
@@ -58,11 +72,7 @@ func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	more := min(quarter-d.segmentFiles, spare/shards)
 	d.segmentFiles += more
 	d.connections -= more * shards
-	if d.connections < connectionsLeast {
-		return d, fmt.Errorf("the limit of file descriptors is %d, but the broker needs at least %d: raise it with ulimit -n or systemd's LimitNOFILE=",
-			limit, limit-d.connections+connectionsLeast+1)
-	}
-	return d, nil
+	return d
 }
 
 // descriptorLimit returns the open file limit. The Go runtime has already raised the soft limit to

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -60,6 +62,22 @@ func TestOpenSegmentsFollowTheDescriptorLimit(t *testing.T) {
 		if err != nil || d.segmentFiles < want.filesLeast || d.segmentFiles > want.filesMost ||
 			d.connections < c.Network.MaxConnections {
 			t.Errorf("got %+v and error %v, want %+v and all connections", d, err, want)
+		}
+	}
+}
+
+func TestDescriptorErrorNamesTheLowestLimit(t *testing.T) {
+	for shards, lowest := range map[int]int{1: 60, 16: 420} {
+		c := core.Config{}
+		c.Broker.Shards, c.Storage.JournalSize, c.Storage.JournalFileSize = shards, 256<<20, 64<<20
+		if _, err := shareDescriptors(lowest, &c); err != nil {
+			t.Fatal(err)
+		}
+		want := fmt.Sprintf("at least %d:", lowest)
+		for limit := range lowest {
+			if _, err := shareDescriptors(limit, &c); err == nil || !strings.Contains(err.Error(), want) {
+				t.Fatalf("%d shards, limit %d: got %v, want %q", shards, limit, err, want)
+			}
 		}
 	}
 }
