@@ -189,3 +189,14 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestMountWarningDoesNotHideASharedDrive(t *testing.T) {
+	h := testHost(t, "server")
+	withJournal(disk{dir: "/mnt/trim", exists: true, device: h.disk.device})(h)
+	got := h.checkJournalDir()
+	for _, want := range []string{"discard", "fstrim", "same drive", "another drive"} {
+		if got.Status != Warning || !strings.Contains(got.Detail+" "+got.Advice, want) {
+			t.Errorf("want a warning with %q, got %+v", want, got)
+		}
+	}
+}

@@ -86,9 +86,13 @@ func (h *host) checkJournalDir() Check {
 	if result.Status == Skipped {
 		result = ok("unknown file system")
 	}
-	if result.Status == OK && blockdev.ShareDrive(h.root, d.device, h.disk.device) {
-		result = warning(result.Detail+", on the same drive as the data directory",
-			"For lower latency, set storage.journal-dir to a directory on another drive.")
+	if result.Status != Failed && blockdev.ShareDrive(h.root, d.device, h.disk.device) {
+		separator := ", "
+		if result.Status == Warning {
+			separator = "; it is also "
+		}
+		result = warning(result.Detail+separator+"on the same drive as the data directory",
+			strings.TrimSpace(result.Advice+" For lower latency, set storage.journal-dir to a directory on another drive."))
 	}
 	result.Detail = fmt.Sprintf("%q, %s free, %s", path, size(d.free), result.Detail)
 	return result
