@@ -67,9 +67,10 @@ Messages with the same key go to the same partition. Messages without a key are 
 across the partitions. -k, -p and --timestamp apply to every message and override the
 input.
 
-With -o json, one result is printed per message, in input order, including the durability
-level that it reached. If a message cannot be stored, the command stops reading and
-reports which lines were not stored.
+With -o json, one result is printed per acknowledged message, in input order, including
+the durability level that it reached. A failed message prints no result. The command
+then stops reading and reports the failure on standard error. If other messages were
+stored, the error lists the lines that were not.
 
 ` + momentHelp,
 		Example: `  echo hello | pulsectl produce orders
