@@ -43,8 +43,9 @@ The YAML file can use nested keys, dotted keys or both:
       port: 9090
     storage.data-dir: /var/lib/pulsemq
 
-` + "`pulsemq config check`" + ` reports every error in the configuration and where it is.
-` + "`pulsemq config print`" + ` shows the effective value and the source of every setting.
+` + "`pulsemq config check`" + ` reports invalid settings and where they are. It doesn't check that the files they name exist.
+` + "`pulsemq config print`" + ` shows the value and the source of every setting. At startup, the broker may lower the
+thread counts and the cache size to fit ` + "`memory.limit`" + `, and it logs each change.
 
 If a setting is invalid, the broker exits with code 2. An unknown ` + "`PULSEMQ_`" + ` environment variable is also an error,
 except for ` + "`PULSEMQ_BIN`" + `, which the SDKs' test helpers read, and those that container platforms set for a service named
