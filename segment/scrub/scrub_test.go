@@ -147,3 +147,33 @@ func TestScrubChecksBatches(t *testing.T) {
 		t.Fatal(holes[0].Cause)
 	}
 }
+
+// After a torn write, recovery truncates the segment at a block boundary, which can be inside a frame.
+func TestScrubIgnoresADiscardedFrame(t *testing.T) {
+	const header, end = format.FrameHeaderBytes, format.FileHeaderBytes + core.DiskAlignment
+	for _, kept := range []int{1, 4, header - 1, header, 1000} {
+		w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(4, 100, 50))
+		w.Write(49, func() {
+			w.Frame(format.FrameState, 0, make([]byte, core.DiskAlignment-2*header-kept))
+			w.Frame(format.FrameState, 0, make([]byte, 2*core.DiskAlignment))
+		})
+		check := func(name string, last core.Index, b []byte, want int) {
+			t.Helper()
+			w.Index = last
+			for _, stretch := range []int64{1, 1 << 30} {
+				if holes, _, err := scrubAll(t, w, b, stretch); err != nil || len(holes) != want {
+					t.Errorf("%s, %d bytes kept: got %v and error %v, want %d holes", name, kept, holes, err, want)
+				}
+			}
+		}
+		flipped := func(at int) []byte {
+			b := bytes.Clone(w.Bytes[:end])
+			b[at] ^= 8
+			return b
+		}
+		check("discarded frame", 50, w.Bytes[:end], 0)
+		check("truncated entry of the log", 51, w.Bytes[:end], 1)
+		check("corrupt last entry", 50, flipped(end-kept-1), 1)
+		check("garbage instead of a frame", 50, flipped(end-kept), 1)
+	}
+}
