@@ -194,6 +194,7 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	job.Files, job.Clock, job.Dir, job.Salt = c.workerFS.compaction, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.dataDir.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
+	job.IndexNext = l.segments[len(job.Segments)].header.BaseIndex // no pass includes the active segment
 	job.Stopped, job.OnDone, job.Decompress = c.stop.Load, c.passDone, c.options.Decompress
 	if recent, _ := l.transactions(); recent != nil {
 		job.Transactions = &compact.Transactions{Aborted: slices.Clone(recent.Set().Ranges()),

@@ -56,6 +56,8 @@ type Pass struct {
 	Dir   string // the partition's directory
 	// Segments are all the sealed segments that may be rewritten, in log order from the first.
 	Segments []Segment
+	// IndexNext is the base index of the segment that follows Segments, or 0 if it is unknown.
+	IndexNext core.Index
 	// NumberNext is the first of len(Segments) segment numbers reserved for outputs.
 	NumberNext core.SegmentNumber
 	// Salt seeds the outputs' salts. It must be random.
@@ -109,6 +111,7 @@ type Pass struct {
 	droppable core.Offset // tombstones below this may be dropped
 	producers map[int64]core.Offset
 	skipped   map[core.SegmentNumber]bool
+	torn      map[core.SegmentNumber]bool // accepted segments that end in a discarded frame
 	outcomes  outcomes
 	scanner   format.Scanner
 	records   proto.RecordIterator
@@ -203,13 +206,14 @@ func (c *Pass) run() error {
 	c.CleanNext = points.Next()
 	c.producers = map[int64]core.Offset{}
 	c.skipped = map[core.SegmentNumber]bool{}
+	c.torn = map[core.SegmentNumber]bool{}
 	c.AppendLast = map[core.SegmentNumber]int64{}
 	c.outcomes = outcomes{bySegment: map[core.SegmentNumber]segmentOutcomes{}, flaggedFrom: math.MaxInt64}
 	for i := range c.Segments {
 		if h := &c.Segments[i].Header; i > 0 && h.BaseIndex > c.Segments[i-1].End.Index+1 {
 			c.outcomes.noteLoss(c.outcomes.stable, h.BaseOffset)
 		}
-		if err := c.inspect(&c.Segments[i]); err != nil {
+		if err := c.inspect(i); err != nil {
 			return err
 		}
 	}
@@ -289,9 +293,10 @@ func (s *Segment) path(dir string) string {
 		s.Header.Segment)+format.LogExtension)
 }
 
-// inspect adds a segment to Skipped if it must not be rewritten, and records each producer's last
+// inspect adds segment i to Skipped if it must not be rewritten, and records each producer's last
 // batch and the outcomes of transactions.
-func (c *Pass) inspect(s *Segment) error {
+func (c *Pass) inspect(i int) error {
+	s := &c.Segments[i]
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
 	regular, appended := true, int64(0)
 	found, stable := segmentOutcomes{}, c.outcomes.stable
@@ -328,15 +333,43 @@ func (c *Pass) inspect(s *Segment) error {
 	case err != nil:
 		return fmt.Errorf("compaction: %s: %w", s.path(c.Dir), err)
 	}
-	if !regular || len(c.scanner.Holes) > 0 || c.scanner.Torn || index != s.End.Index ||
-		next != s.End.NextOffset {
+	if !regular || len(c.scanner.Holes) > 0 || index != s.End.Index || next != s.End.NextOffset ||
+		c.scanner.Torn && !c.mayDropTail(i, stable) {
 		c.skip(s.Header.Segment)
 		c.outcomes.noteLoss(stable, s.End.NextOffset)
 	} else {
 		c.AppendLast[s.Header.Segment] = appended
+		c.torn[s.Header.Segment] = c.scanner.Torn
 	}
 	c.outcomes.bySegment[s.Header.Segment] = found
 	return nil
+}
+
+// mayDropTail reports whether segment i, which was just scanned, may be rewritten without its torn
+// tail. The stable argument is the stable offset at the start of the segment.
+func (c *Pass) mayDropTail(i int, stable core.Offset) bool {
+	s, indexNext := &c.Segments[i], c.IndexNext
+	if i+1 < len(c.Segments) {
+		indexNext = c.Segments[i+1].Header.BaseIndex
+	}
+	// Recovery also ends a segment before a corrupt last entry, but then it doesn't reuse the index.
+	if indexNext != s.End.Index+1 {
+		return false
+	}
+	// An earlier release may have skipped the segment and moved the clean point past it without
+	// collecting its keys. Dropping tombstones would then bring back older values.
+	clean := max(c.CleanNext, c.TrimHistory.Next())
+	if s.Header.BaseOffset < clean {
+		return false
+	}
+	// The same applies to the segments that excludeUndecided may have skipped because of this one.
+	for j := 0; c.Transactions != nil && c.Segments[j].Header.BaseOffset < clean; j++ {
+		if old := c.evictedBatches(c.Segments[j].Header.Segment); old.Overlaps(stable, s.End.NextOffset) {
+			return false
+		}
+	}
+	end := c.scanner.Position + format.FrameHeaderBytes + int64(c.scanner.Frame.Bytes)
+	return c.scanner.EndsInDiscardedFrame(end, s.End.Index)
 }
 
 func (c *Pass) skip(number core.SegmentNumber) {
@@ -497,6 +530,9 @@ func (c *Pass) shouldKeep(r *proto.Record) bool {
 
 // wouldChange reports whether compaction would change anything in a segment.
 func (c *Pass) wouldChange(s *Segment) (bool, error) {
+	if c.torn[s.Header.Segment] { // later passes would skip it once it is below the clean point
+		return true, nil
+	}
 	lastMarker := c.lastMarker(*s)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 		if !c.KeepState && c.obsolete(h, payload, lastMarker) || h.Flags&format.FrameTransactional != 0 {

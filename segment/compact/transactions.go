@@ -85,8 +85,7 @@ func (c *Pass) excludeUndecided() {
 	o.aborted.Add(t.Aborted...)
 	for i := range c.Segments {
 		number := c.Segments[i].Header.Segment
-		old := o.bySegment[number].batches
-		old.Next = min(old.Next, t.CompleteFrom)
+		old := c.evictedBatches(number)
 		switch {
 		case c.skipped[number]:
 		case slices.ContainsFunc(o.unknown, func(u format.OffsetRange) bool { return old.Overlaps(u.First, u.Next) }):
@@ -96,6 +95,13 @@ func (c *Pass) excludeUndecided() {
 			return
 		}
 	}
+}
+
+// evictedBatches returns the offsets of a segment's transactional batches that the table no longer covers.
+func (c *Pass) evictedBatches(number core.SegmentNumber) format.OffsetRange {
+	old := c.outcomes.bySegment[number].batches
+	old.Next = min(old.Next, c.Transactions.CompleteFrom)
+	return old
 }
 
 // isAborted reports whether the pass drops a batch because its transaction was aborted.

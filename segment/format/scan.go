@@ -190,6 +190,23 @@ func (s *Scanner) fail(err error) error {
 // unreadable device.
 func (s *Scanner) Err() error { return s.err }
 
+// EndsInDiscardedFrame reports whether a finished scan's torn tail begins at the given position, with
+// the start of a frame that comes after index last. Recovery leaves such a frame after a torn write,
+// because it can't rewrite a block that has durable bytes. A corrupt entry looks the same, so the
+// caller must know that the segment really ends at last.
+func (s *Scanner) EndsInDiscardedFrame(at int64, last core.Index) bool {
+	if !s.Torn || s.Tail.Start != at || errors.Is(s.Tail.Cause, ErrUnreadable) {
+		return false
+	}
+	rest := s.Window.View(at, int(AlignUp(at)-at))
+	if len(rest) < FrameHeaderBytes { // the block ends inside the header
+		n := min(len(rest), len(FrameMagicBytes))
+		return n > 0 && bytes.HasPrefix(rest, FrameMagicBytes[:n])
+	}
+	h, err := ParseFrameHeader(rest)
+	return err == nil && h.Partition == s.Header.Partition && FrameIndexed(h.Kind) && h.Index > last
+}
+
 // Next finds the next valid frame, write marks included.
 func (s *Scanner) Next() bool {
 	for !s.Done {

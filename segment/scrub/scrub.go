@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -196,7 +195,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	switch {
 	case s.Err() != nil && errors.Is(s.Err(), format.ErrFrameUnknown):
 		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
-	case j.endsInDiscardedFrame(s):
+	case j.Next.Index >= j.End.Index && s.EndsInDiscardedFrame(j.Next.Position, j.End.Index):
 		// Every entry of the segment was read, so nothing is missing.
 	case j.Next.Index < j.End.Index || s.Torn && s.Tail.Start < format.AlignUp(j.Next.Position):
 		// No valid entry follows. That is corruption in two cases: the segment was sealed at a
@@ -217,25 +216,6 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		j.Holes = append(j.Holes, h)
 	}
 	return j.Err == nil
-}
-
-// endsInDiscardedFrame reports whether the segment's last entry is followed by the start of a frame
-// that is not part of the segment. Recovery leaves one after a torn write, because it can't rewrite a
-// block that has durable bytes.
-func (j *Job) endsInDiscardedFrame(s *format.Scanner) bool {
-	at := j.Next.Position
-	if j.Next.Index < j.End.Index || !s.Torn || s.Tail.Start != at ||
-		errors.Is(s.Tail.Cause, format.ErrUnreadable) {
-		return false
-	}
-	rest := s.Window.View(at, int(format.AlignUp(at)-at))
-	if len(rest) < format.FrameHeaderBytes { // the block ends inside the header
-		n := min(len(rest), len(format.FrameMagicBytes))
-		return n > 0 && bytes.HasPrefix(rest, format.FrameMagicBytes[:n])
-	}
-	h, err := format.ParseFrameHeader(rest)
-	return err == nil && h.Partition == j.Header.Partition && format.FrameIndexed(h.Kind) &&
-		h.Index > j.End.Index
 }
 
 // Done calls OnDone.
