@@ -24,7 +24,7 @@ var unscheduled = map[string]string{
 	"they open the store": `OpenStore clockMonitor.start scrubber.resume
 		scrubber.loadCorruption journal.dropSurplus journal.startFile journal.syncLive journal.writeRestart
 		Store.listDiscards Store.listQuarantined Store.listSuspectMarkers Store.removeCopies`,
-	"they recover a log": `recovery.checkLostState recovery.copiedHeader recovery.listFiles
+	"they recover a log": `recovery.checkLostState recovery.checkWritable recovery.copiedHeader recovery.listFiles
 		recovery.discardIfRequested recovery.loadState recovery.finishDirChange recovery.hasTrailingGarbage
 		recovery.listSegments recovery.readHeader recovery.removeLostStates recovery.removePastEnd recovery.rewrite
 		recovery.scanSegment recovery.syncAccepted recovery.syncHeader recovery.truncate

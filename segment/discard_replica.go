@@ -47,7 +47,7 @@ func (r *recovery) discardIfRequested() error {
 	r.journal.Frames = nil
 	r.journal.Checkpoint.Flags &^= format.CheckpointSetAside | format.CheckpointStateLost
 	r.journal.Checkpoint.Flags |= format.CheckpointSuspect
-	if _, err := s.ports.FS.List(id.dir()); errors.Is(err, fs.ErrNotExist) && len(held) == 0 {
+	if _, err := s.ports.FS.List(id.dir()); r.journal.FilesMoved || errors.Is(err, fs.ErrNotExist) && len(held) == 0 {
 		return nil
 	}
 	if err := s.ports.FS.MakeDir(id.dir()); err != nil {
@@ -58,6 +58,7 @@ func (r *recovery) discardIfRequested() error {
 		err = s.saveHeld(held[i], to)
 	}
 	if err == nil {
+		r.journal.FilesMoved = true
 		s.log.Warn("discarded a replica as requested; it will be copied from its leader", "log", id.String(), "to", to)
 	}
 	return err

@@ -213,7 +213,7 @@ func (r *recovery) scan() {
 		if r.journal.Unknown != nil {
 			return r.journal.Unknown
 		}
-		return runSteps(r.finishDirChange, r.discardIfRequested, r.listSegments, r.findState, r.scanSegments)
+		return runSteps(r.finishDirChange, r.discardIfRequested, r.listSegments, r.checkWritable, r.findState, r.scanSegments)
 	}()
 }
 

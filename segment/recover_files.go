@@ -94,6 +94,20 @@ func (r *recovery) listSegments() error {
 	return nil
 }
 
+// checkWritable rejects a log whose last segment is read-only. Its appends could never leave the journal,
+// which would stall the whole shard.
+func (r *recovery) checkWritable() error {
+	g := r.log.active()
+	if g == nil {
+		return nil
+	}
+	f, err := r.store.ports.FS.Open(g.path)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
 // dropSuperseded removes segments that a compacted one replaced. They remain after a crash between
 // the swap and their removal.
 func (r *recovery) dropSuperseded() error {

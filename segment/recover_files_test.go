@@ -2,6 +2,8 @@ package segment
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -12,6 +14,7 @@ import (
 // replicaDirFS records how one run of the store uses the test replica's files.
 type replicaDirFS struct {
 	*mem.FS
+	readOnly      bool
 	lists         int
 	writable      []string // all files that were opened for writing
 	beforeRemoval *mem.FS  // the disk if the process is killed just before it removes the directory
@@ -25,6 +28,9 @@ func (f *replicaDirFS) List(dir string) ([]core.DirEntry, error) {
 }
 
 func (f *replicaDirFS) Open(name string) (core.File, error) {
+	if f.readOnly {
+		return nil, fs.ErrPermission
+	}
 	f.writable = append(f.writable, name)
 	return f.FS.Open(name)
 }
@@ -150,5 +156,16 @@ func TestIntactHeadersAreNotOpenedForWriting(t *testing.T) {
 	}
 	if len(files.writable) > 0 {
 		t.Errorf("opened %v for writing", files.writable)
+	}
+}
+
+func TestALogWithAReadOnlySegmentDoesNotOpen(t *testing.T) {
+	r, files := newLoneReplica(t)
+	r.startAndSurvey(r.fs.Kill(1), true)
+	files.readOnly = true
+	q := LogRequest{Identity: fixtureIdentity(replicaID), Options: r.logOptions(), Owner: r}
+	r.store.beginOpen(&q)
+	if q.recovery.scan(); !errors.Is(q.recovery.err, fs.ErrPermission) {
+		t.Errorf("got %v, want a permission error", q.recovery.err)
 	}
 }

@@ -45,7 +45,13 @@ func (s *snapshots) framesDue(l *Log) bool {
 type scanBudget struct{ left atomic.Int64 }
 
 // take reports whether there is room for a log's frames. A nil budget always has room.
-func (b *scanBudget) take(bytes int) bool { return b == nil || b.left.Add(-int64(bytes)) >= 0 }
+func (b *scanBudget) take(bytes int) bool {
+	if b == nil || b.left.Add(-int64(bytes)) >= 0 {
+		return true
+	}
+	b.left.Add(int64(bytes))
+	return false
+}
 
 // expectedFrames estimates how many frames the scan of the log's segments will find. Their list then doesn't
 // have to grow, and a log that doesn't fit in memory is postponed before it is read.

@@ -39,7 +39,6 @@ func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.To
 			known(f.topic, core.PartitionNumber(n), ids[i]) {
 			continue
 		}
-		d.loneSegments.Delete(f.dir)
 		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
 		if err := d.quarantineDir(f.dir, to); err != nil {
 			return moved, err
@@ -90,6 +89,7 @@ func (d *Dir) QuarantineLog(dir string, id core.PartitionID, sequence uint64) (s
 
 // quarantineDir durably moves a directory into quarantine.
 func (d *Dir) quarantineDir(dir, to string) error {
+	d.loneSegments.Delete(dir)
 	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
 		return err
 	}

@@ -59,6 +59,7 @@ type Partition struct {
 	Unknown       error             // a frame of a kind that this build does not know
 	Journaled     bool              // the journal itself mentions the partition
 	Dropped       bool              // an earlier log was dropped; older data is void
+	FilesMoved    bool              // a requested discard has moved its files, which a second scan must not repeat
 	Opened        bool
 	OpenFailed    bool // it could not be opened
 }
