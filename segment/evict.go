@@ -78,6 +78,17 @@ func (s *tails) evict(n int64) {
 	s.evictRecent(n, false)
 }
 
+// reclaimSlab returns a slab for an append that the arena has refused, or nil. It evicts several blocks' worth,
+// because the free memory may all be in blocks for other sizes. If no block becomes free, it uses the reserve.
+func (s *tails) reclaimSlab(n int) *core.Slab {
+	s.evict(max(int64(n), evictBatchBytes))
+	slab := s.ports.Slabs.Get(n)
+	if slabs, ok := s.ports.Slabs.(interface{ GetReserved(int) *core.Slab }); ok && slab == nil {
+		return slabs.GetReserved(n)
+	}
+	return slab
+}
+
 // evictExcess shrinks the cache while the shard's arena is limited, so that other allocations still succeed.
 func (s *tails) evictExcess() {
 	if slabs, ok := s.ports.Slabs.(interface{ Excess() int64 }); ok && slabs.Excess() > 0 {

@@ -141,8 +141,7 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	s.tails.evictWhileCold(int64(end))
 	slab := s.ports.Slabs.Get(end)
 	if slab == nil {
-		s.tails.evict(max(int64(end), evictBatchBytes))
-		if slab = s.ports.Slabs.Get(end); slab == nil {
+		if slab = s.tails.reclaimSlab(end); slab == nil {
 			return nil
 		}
 	}

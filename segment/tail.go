@@ -50,9 +50,8 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 			s.evict(int64(l.tail.size))
 			slab = s.ports.Slabs.Get(need)
 		}
-		if slab == nil { // the free memory may all be in blocks for other sizes
-			s.evict(evictBatchBytes)
-			if slab = s.ports.Slabs.Get(need); slab == nil {
+		if slab == nil {
+			if slab = s.reclaimSlab(need); slab == nil {
 				return nil
 			}
 		}

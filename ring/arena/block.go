@@ -52,7 +52,7 @@ func BlockOf(slab *core.Slab) uintptr {
 //
 // Invariants: free has a bit set for each free slab, and used counts the other slabs. The block is
 // in its class's partial list exactly when 0 < used < slabs per block, and in a free list exactly
-// when used is 0. The zero value is a free block.
+// when used is 0. A reserve block is in no partial list. The zero value is a free block.
 type block struct {
 	class      int8
 	resident   bool // its memory may be resident

@@ -31,6 +31,10 @@ type space struct {
 
 	limit func() int64 // see Local.Limit; may be nil
 
+	withheld    int               // see Local.KeepReserve
+	reserved    [classCount]int32 // each class's reserve block
+	classBlocks [classCount]int   // each class's blocks in use
+
 	ready   func() int64             // see KeepReady; may be nil
 	faulted func(took time.Duration) // see Local.ReportFaults; may be nil
 	placed  bool                     // whether the mapping has been assigned to the owner's NUMA node
@@ -78,7 +82,7 @@ func newSpace(budgetBytes int64, owner core.SlabAllocator) (*space, error) {
 		s.prefaulter = newPrefaulter(s)
 	}
 	for class := range s.partial {
-		s.partial[class] = blockNone
+		s.partial[class], s.reserved[class] = blockNone, blockNone
 	}
 	for i := count - 1; i >= 0; i-- { // low addresses are used first
 		s.freeNonresident = append(s.freeNonresident, int32(i))
@@ -108,30 +112,46 @@ func (s *space) get(n int) *core.Slab {
 	class := s.classFor(n)
 	number := s.partial[class]
 	if number == blockNone {
-		if s.limit != nil && int64(s.usedBlocks)*blockBytes >= s.limit() {
+		if s.usedBlocks >= len(s.blocks)-s.withheld || s.limit != nil && int64(s.usedBlocks)*blockBytes >= s.limit() {
 			return nil
 		}
-		if number = s.popFree(); number == blockNone {
-			if !s.dropLarges(1) {
-				return nil
-			}
-			number = s.popFree()
+		if number = s.takeBlock(class); number == blockNone {
+			return nil
 		}
-		if !s.blocks[number].resident {
-			s.resident.Add(blockBytes)
-			s.fault(number)
-		}
-		s.blocks[number].carve(class, s.blockBytes(number), s.releaser)
-		s.usedBlocks++
 		s.link(number)
-		s.prefault()
 	}
 	b := &s.blocks[number]
-	slab := b.allocSlab()
+	slab := s.issue(b)
 	if b.full() {
 		s.unlink(number)
 	}
-	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(classBytes[class])))
+	return slab
+}
+
+// takeBlock assigns a free block to a class. It returns blockNone if there is none.
+func (s *space) takeBlock(class int) int32 {
+	number := s.popFree()
+	if number == blockNone {
+		if !s.dropLarges(1) {
+			return blockNone
+		}
+		number = s.popFree()
+	}
+	if !s.blocks[number].resident {
+		s.resident.Add(blockBytes)
+		s.fault(number)
+	}
+	s.blocks[number].carve(class, s.blockBytes(number), s.releaser)
+	s.usedBlocks++
+	s.classBlocks[class]++
+	s.prefault()
+	return number
+}
+
+// issue allocates a slab from a block that has a free one.
+func (s *space) issue(b *block) *core.Slab {
+	slab := b.allocSlab()
+	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(classBytes[b.class])))
 	s.outstanding.Add(int64(len(slab.Bytes)))
 	return slab.Issue()
 }
@@ -162,18 +182,21 @@ func (s *space) put(slab *core.Slab) {
 	number := int32(page / slabsPerBlockMax)
 	b := &s.blocks[number]
 	core.Assert(b.used > 0, "a freed slab must belong to a block that is in use")
-	wasFull := b.full()
+	wasFull, reserved := b.full(), number == s.reserved[b.class]
 	b.freeSlab(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
 	s.inUse.Add(-int64(classBytes[b.class]))
 	switch {
 	case b.used == 0:
-		if !wasFull {
+		if reserved {
+			s.reserved[b.class] = blockNone
+		} else if !wasFull {
 			s.unlink(number)
 		}
 		s.usedBlocks--
+		s.classBlocks[b.class]--
 		s.freeResident = append(s.freeResident, number)
 		s.trimToLimit()
-	case wasFull:
+	case wasFull && !reserved:
 		s.link(number)
 	}
 }

@@ -81,6 +81,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		_ = driver.Close()
 		return nil, fmt.Errorf("shard %d: cannot reserve memory for reads: %w", id, err)
 	}
+	memory.KeepReserve()
 	n.yieldToHeap(memory, reads)
 	n.mu.Lock()
 	n.locals = append(n.locals, memory, reads)

@@ -1,0 +1,43 @@
+package arena
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestEachSizeGetsOneReserveBlock(t *testing.T) {
+	l, err := NewLocal(32 * blockBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Limit(func() int64 { return 4 * blockBytes })
+	exhaust := func(get func(int) *core.Slab, n int) (slabs []*core.Slab) {
+		for slab := get(n); slab != nil; slab = get(n) {
+			slabs = append(slabs, slab)
+		}
+		return slabs
+	}
+	small := exhaust(l.Get, core.SlabBytesMin)
+	if l.GetReserved(core.SlabBytesMin) != nil {
+		t.Error("the size that fills the arena got a reserve block too")
+	}
+	for _, perBlock := range []int{4, 1, 128, 4} {
+		slabs := exhaust(l.GetReserved, blockBytes/perBlock)
+		if len(slabs) != perBlock {
+			t.Fatalf("got %d reserved slabs, want %d", len(slabs), perBlock)
+		}
+		slabs[0].Release()
+		if l.Get(blockBytes/perBlock) != nil {
+			t.Fatal("Get used a reserve block")
+		}
+		releaseAll(slabs[1:])
+		if resident := l.Gauges().ResidentBytes; resident != 4*blockBytes {
+			t.Errorf("%d bytes are resident after the reserve block was freed, want the limit", resident)
+		}
+	}
+	releaseAll(small)
+	if err := l.Close(); err != nil {
+		t.Error(err)
+	}
+}
