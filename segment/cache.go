@@ -67,7 +67,7 @@ const (
 	// idleCacheBytes.
 	idleCacheScanMax = 8
 
-	// evictBatchBytes is how much one EvictCache call evicts. The amount covers several of the
+	// evictBatchBytes is how much is evicted when memory runs out. The amount covers several of the
 	// allocator's memory blocks, because a block can be reused for buffers of another size only
 	// after all of its buffers (slabs) are freed.
 	evictBatchBytes = 16 << 20

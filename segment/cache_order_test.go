@@ -139,7 +139,7 @@ func TestEvictBatchesFreesOnlyOneReactorsSlabs(t *testing.T) {
 		r.settle()
 	}
 	want(batches, 0)
-	r.store.EvictCache()
+	r.store.tails.evict(evictBatchBytes)
 	want(0, 0)
 	for _, o := range owners {
 		o.check(0)

@@ -83,7 +83,7 @@ func TestPackedBatchesStayValidForReadersAndAreFreed(t *testing.T) {
 		t.Fatal("the oldest batch is not in the shard's own memory")
 	}
 	want, before := bytes.Clone(read.Slices[0]), local.Gauges().InUseBytes
-	r.store.EvictCache()
+	r.store.tails.evict(evictBatchBytes)
 	if !bytes.Equal(read.Slices[0], want) {
 		t.Error("a batch changed while it was being read")
 	}

@@ -192,7 +192,7 @@ func TestOpenFrameSurvives(t *testing.T) {
 			o.Durability = core.DurabilityNone
 			r.store.SetOptions(r.log, o)
 		}, true},
-		{"an eviction", func(r *fixtureReplica) { r.store.EvictCache() }, false},
+		{"an eviction", func(r *fixtureReplica) { r.store.tails.evict(evictBatchBytes) }, false},
 		{"a tick", func(r *fixtureReplica) {
 			r.store.logs.visitSoon(r.log)
 			r.store.Tick(r.clock.mono)

@@ -334,7 +334,7 @@ func benchmarkRead(b *testing.B, name string, fromDisk bool) {
 	x.store.logs.requestFlush(x.log, x.log.index)
 	x.settle()
 	if fromDisk {
-		x.store.EvictCache()
+		x.store.tails.evict(evictBatchBytes)
 	}
 	if _, cached := x.log.cached(0); cached == fromDisk {
 		b.Fatalf("the records are cached: %t", cached)

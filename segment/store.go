@@ -98,11 +98,10 @@ func (s *Store) Stamp(wall, mono int64) int64 {
 // Full reports whether appends are rejected because the disk is full.
 func (s *Store) Full() bool { return s.full }
 
-// EvictCache evicts cached entries, oldest first, and flushes some others so that they can be
-// evicted next. It is called when the shard runs out of memory, which can happen even if the cache
-// is under its own limit.
-func (s *Store) EvictCache() { s.tails.evict(evictBatchBytes) }
+// ReclaimSlab returns a slab for an append after Ports.Slabs has refused it, or nil. It evicts cached entries, oldest
+// first, and flushes some others so that they can be evicted next.
+func (s *Store) ReclaimSlab(n int) *core.Slab { return s.tails.reclaimSlab(n) }
 
-// EvictBatches is like EvictCache, but frees about n bytes of the large batches that are cached in
+// EvictBatches frees about n bytes of the large batches that are cached in
 // slabs of one core.Slab.Origin. It returns the bytes that the caller should ask for in its next turn.
 func (s *Store) EvictBatches(origin uint8, n int64) int64 { return s.tails.evictOrigin(origin, n) }

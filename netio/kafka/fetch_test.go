@@ -291,7 +291,7 @@ func TestFetchFromDisk(t *testing.T) {
 		b.node.Stop()
 		b.node.Restart(b.node.Disks[0].Dir.FS)
 		for range 100 { // recovery leaves the newest frames in memory
-			b.node.Machines[0].Store.EvictCache()
+			b.node.Machines[0].Store.ReclaimSlab(1).Release() // evicts the cache
 			b.run()
 		}
 		b.views.Publish(b.node.View)

@@ -2,8 +2,8 @@ package arena
 
 import "github.com/pulsemq/pulsemq/core"
 
-// A few long-lived slabs in each block can tie up a whole arena, and leave nothing for other sizes. Each size
-// class can therefore get one reserve block, which only GetReserved uses. See ADR 164.
+// A few long-lived slabs in each block can tie up a whole arena, and leave nothing for other sizes. A size class that
+// is starved can therefore take one block from a reserve, which only GetReserved uses. See ADR 164.
 
 const (
 	// KeepReserve sets aside 1/reserveShare of the blocks. It takes at most reserveBlocksMax, and leaves at
@@ -12,8 +12,8 @@ const (
 	reserveBlocksMax  = 10
 	ordinaryBlocksMin = 8
 
-	// A class with ampleSlabs gets no reserve block. Its owner can free some of those slabs instead.
-	ampleSlabs = 64
+	// A class with more than 1/dominantShare of the blocks gets no reserve block, because eviction frees its slabs.
+	dominantShare = 4
 )
 
 // KeepReserve makes Get leave some blocks for GetReserved, and for slabs that are larger than a block.
@@ -22,20 +22,38 @@ func (l *Local) KeepReserve() {
 	l.space.withheld = max(0, min(blocks/reserveShare, reserveBlocksMax, blocks-ordinaryBlocksMin))
 }
 
-// GetReserved is the last resort after Get has failed. It returns a slab from the reserve block of its size
-// class, or nil. That block may exceed the arena's Limit, but counts toward it.
+// GetReserved is the last resort after Get has failed. It returns a slab from its class's reserve block, or nil.
+// That block may exceed the arena's Limit, but counts toward it.
 func (l *Local) GetReserved(n int) *core.Slab {
 	if n > core.SlabClassBytesMax {
 		return nil
 	}
 	s := l.space
 	class := s.classFor(n)
-	if s.reserved[class] == blockNone && s.classBlocks[class]*classSlabs[class] < ampleSlabs {
+	if s.mayReserve(class) {
 		s.reserved[class] = s.takeBlock(class)
 	}
-	number := s.reserved[class]
-	if number == blockNone || s.blocks[number].full() {
-		return nil
+	if number := s.reserved[class]; number != blockNone && !s.blocks[number].full() {
+		return s.issue(&s.blocks[number])
 	}
-	return s.issue(&s.blocks[number])
+	return nil
+}
+
+// mayReserve reports whether a class may take a reserve block. Small slabs can stay in use for long, so they get
+// at most half of the reserve.
+func (s *space) mayReserve(class int) bool {
+	if s.reserved[class] != blockNone || s.classBlocks[class] > s.usedBlocks/dominantShare {
+		return false
+	}
+	small := classOf(core.DirectWriteBytesMin) + 1
+	return countBlocks(s.reserved[:]) < s.withheld && (class >= small || countBlocks(s.reserved[:small]) < s.withheld/2)
+}
+
+func countBlocks(numbers []int32) (count int) {
+	for _, number := range numbers {
+		if number != blockNone {
+			count++
+		}
+	}
+	return count
 }

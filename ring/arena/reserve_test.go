@@ -1,16 +1,18 @@
 package arena
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func TestEachSizeGetsOneReserveBlock(t *testing.T) {
+func TestStarvedSizesShareALimitedReserve(t *testing.T) {
 	l, err := NewLocal(32 * blockBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.KeepReserve()
 	l.Limit(func() int64 { return 4 * blockBytes })
 	exhaust := func(get func(int) *core.Slab, n int) (slabs []*core.Slab) {
 		for slab := get(n); slab != nil; slab = get(n) {
@@ -35,6 +37,15 @@ func TestEachSizeGetsOneReserveBlock(t *testing.T) {
 		if resident := l.Gauges().ResidentBytes; resident != 4*blockBytes {
 			t.Errorf("%d bytes are resident after the reserve block was freed, want the limit", resident)
 		}
+	}
+	var served []int
+	for kib := 8; kib <= 2048; kib *= 2 {
+		if slab := l.GetReserved(kib << 10); slab != nil {
+			small, served = append(small, slab), append(served, kib)
+		}
+	}
+	if want := []int{8, 16, 128, 256}; !slices.Equal(served, want) {
+		t.Errorf("the four reserve blocks went to slabs of %v KiB, want %v", served, want)
 	}
 	releaseAll(small)
 	if err := l.Close(); err != nil {

@@ -26,9 +26,8 @@ func (p *Partition) Append(batch proto.Batch, o AppendOptions) (base core.Offset
 	}
 	room := core.BatchRoomBytes + len(batch) + core.DiskAlignment // padding follows the batch
 	slab := slabs.Get(room)
-	if slab == nil { // free cached data, for this attempt or the next
-		s.store.EvictCache()
-		if slab = slabs.Get(room); slab == nil {
+	if slab == nil {
+		if slab = s.store.ReclaimSlab(room); slab == nil {
 			return 0, ErrOverloadedTotal
 		}
 	}

@@ -12,8 +12,8 @@ var regressions = []mutant{
 	{
 		Name:  "append-evicts-blocks",
 		Rule:  "An append that gets no buffer evicts enough of the cache to free a whole block.",
-		Find:  "s.evict(evictBatchBytes)\n\t\t\tif slab =",
-		Put:   "if slab =",
+		Find:  "s.evict(max(int64(n), evictBatchBytes))",
+		Put:   "s.evict(int64(n))",
 		Tests: []string{"TestAppendEvictsAWholeBlockForASmallBuffer"},
 	},
 	{
