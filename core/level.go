@@ -46,6 +46,9 @@ const (
 	// LevelRecovery adds the formats of release 0.6, which make restarts and restores safer.
 	LevelRecovery
 
+	// LevelHandover adds the formats of release 0.7, such as the state that a leader hands to its successor.
+	LevelHandover
+
 	levelNext
 )
 
@@ -65,6 +68,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelJobs:         {"queues with many waiting jobs, filters and retry policies for queue groups", "0.4"},
 	LevelOperations:   {"placement by capacity, dead jobs that outlive retention", "0.5"},
 	LevelRecovery:     {"safer restarts and restores", "0.6"},
+	LevelHandover:     {"leader moves that keep rate limits, more topic settings", "0.7"},
 }
 
 // This fails to compile if the newest level has no description.
