@@ -17,6 +17,7 @@ type TopicConfig struct {
 	RetentionTime       time.Duration
 	RetentionBytes      Size // per partition
 	RetentionUnfinished int  // UnfinishedKeep, UnfinishedDelete or UnfinishedReject
+	RetentionStrict     bool
 	SegmentBytes        Size
 	SegmentTime         time.Duration
 	Cleanup             CleanupPolicy
@@ -121,7 +122,7 @@ var topicKeys = []TopicKey{
 		"With `batch` durability, the most bytes that may be waiting for fsync.",
 		func(c *TopicConfig) any { return &c.FlushBytes }},
 	{"retention.ms", "retention.ms", inMillis(retentionTimeDomain),
-		"How long messages are kept. The broker removes older messages once per storage.retention-interval.",
+		"How long messages are kept. The broker removes older messages once per storage.retention-interval. See also retention.strict.",
 		func(c *TopicConfig) any { return &c.RetentionTime }},
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
 		"How many bytes of messages each partition keeps. Beyond that, the oldest segments are deleted. A segment is at most half this size. Committed offsets have a separate limit of the same size.",
@@ -129,6 +130,9 @@ var topicKeys = []TopicKey{
 	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete", "reject-producers"}},
 		"Whether retention deletes jobs that a queue group has not finished. With `delete`, retention.ms and retention.bytes both do. With `keep`, only retention.bytes does. With `reject-producers`, neither does, and a partition rejects new messages while its unfinished jobs fill retention.bytes. Topics created before feature level 5 use `delete`, and `reject-producers` needs level 9.",
 		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
+	{"retention.strict", "", Domain{Kind: KindBool},
+		"Hide expired messages from Kafka consumers too. By default, a Kafka consumer that asks for an expired message's offset gets it until its segment is deleted, so that replays from the earliest offset don't fail.",
+		func(c *TopicConfig) any { return &c.RetentionStrict }},
 	{"segment.bytes", "storage.segment-size", segmentBytesDomain,
 		"Size at which a partition starts a new segment file.",
 		func(c *TopicConfig) any { return &c.SegmentBytes }},

@@ -25,6 +25,8 @@ var topicKeyLevels = map[string]Level{
 	"queue.error.max.bytes": LevelOperations,
 	"queue.failures.max":    LevelOperations,
 
+	"retention.strict": LevelHandover,
+
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,
 

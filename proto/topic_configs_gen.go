@@ -18,6 +18,9 @@ const (
 	// Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes
 	// does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.
 	TopicConfigRetentionUnfinished = "retention.unfinished"
+	// Whether expired records are hidden from Kafka consumers too. Otherwise a Kafka fetch at their offset gets them
+	// until their segment is deleted.
+	TopicConfigRetentionStrict = "retention.strict"
 	// The size at which a new segment is started.
 	TopicConfigSegmentBytes = "segment.bytes"
 	// The age at which a new segment is started.

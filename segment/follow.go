@@ -67,8 +67,8 @@ func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) 
 			s.journal.load.waiting++ // it only matters that there are several
 		}
 	case format.FrameControl:
-		if start, err := format.ParseLogStart(payload); err == nil && start > l.start {
-			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})
+		if start, err := format.ParseLogStart(payload); err == nil {
+			l.addTrim(trim{index: h.Index, start: min(start, l.end), expiry: format.IsExpiry(payload)})
 		}
 		level = core.DurabilitySync
 	case format.FrameMembership, format.FrameMarker, format.FrameManifest:
@@ -175,7 +175,8 @@ func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 		r.pendingStart = start
 		s.logs.checkpoint(checkpointWrite{log: l, done: func() {
 			if r.pendingStart = 0; l.state != logDropped {
-				l.start, l.retention.swept = max(l.start, start), false
+				l.start, l.trimmed = trim{start: start}.after(l.start, l.trimmed)
+				l.retention.swept = false
 				s.logs.visitSoon(l)
 			}
 		}})

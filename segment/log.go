@@ -71,6 +71,7 @@ type Log struct {
 	state   logState
 
 	start   core.Offset // log start
+	trimmed core.Offset // at most start; the records between the two have expired
 	end     core.Offset // next offset to append
 	written core.Offset
 	durable core.Offset

@@ -57,7 +57,6 @@ type logRetention struct {
 	// by any change that may let retention remove more.
 	swept  bool
 	expiry expiryPoint
-	bySize core.Offset // see Log.StartBySize
 	// forcedRolls counts the segment rolls that were forced to meet the compaction deadline while
 	// the log's end offset stayed at forcedEnd.
 	forcedRolls int
@@ -111,6 +110,7 @@ type logListed struct{ placing, unsynced, kicked, failed, active, soon, unmarked
 
 // trim is a change of the log start offset that has not taken effect yet.
 type trim struct {
-	index core.Index // index of its control frame
-	start core.Offset
+	index  core.Index // index of its control frame
+	start  core.Offset
+	expiry bool // retention moves the start
 }

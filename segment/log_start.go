@@ -2,15 +2,52 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
+// Retention and trims both move the log start. The records that only retention has passed are expired: they
+// are hidden from lookups, but a reader that knows their offsets can get them while they are stored.
+
 // trimsMax limits how many changes of the log start offset can be pending at a time.
 const trimsMax = 16
+
+// after returns a log's start and its trimmed offset once the change has taken effect.
+func (t trim) after(start, trimmed core.Offset) (core.Offset, core.Offset) {
+	if !t.expiry {
+		trimmed = max(trimmed, t.start)
+	}
+	return max(start, t.start), trimmed
+}
+
+// addTrim keeps a change until its frame is applied, unless it would have no effect.
+func (l *Log) addTrim(t trim) {
+	if start, trimmed := t.after(l.start, l.trimmed); start != l.start || trimmed != l.trimmed {
+		l.trims = append(l.trims, t)
+	}
+}
+
+// TrimmedOffset returns the offset below which a trim has deleted the records. Where the log can't tell a trim from
+// retention, as in a new copy or below core.LevelHandover, it assumes a trim.
+func (l *Log) TrimmedOffset() core.Offset { return l.trimmed }
+
+// ReadableOffset returns the first offset that Read.AlsoExpired can read. That is the beginning of the segment
+// with the log start, unless a trim was later. A rewritten segment may lack its expired records, and doesn't count.
+func (l *Log) ReadableOffset() core.Offset {
+	from := max(l.trimmed, l.firstStored())
+	for _, g := range l.segments {
+		if g.header.BaseOffset > l.start {
+			break
+		}
+		if from = max(from, g.header.BaseOffset); g.header.ReplacesNext != 0 {
+			from = max(from, g.next)
+		}
+	}
+	return min(from, l.start)
+}
 
 // applyTrims applies the trims that are now durable and committed, and reports whether there were
 // any.
 func (s *logLists) applyTrims(l *Log) bool {
 	n, reached := 0, l.AppliedIndex()
 	for n < len(l.trims) && l.trims[n].index <= reached {
-		l.start = max(l.start, l.trims[n].start)
+		l.start, l.trimmed = l.trims[n].after(l.start, l.trimmed)
 		n++
 	}
 	if n > 0 {
@@ -24,17 +61,17 @@ func (s *logLists) applyTrims(l *Log) bool {
 	return n > 0
 }
 
-// startAt returns the log start that results from the frames up to an index. The result can be
+// startAt returns the log start and the trimmed offset that result from the frames up to an index. The result can be
 // ahead of StartOffset, when a frame that moves the start is durable but the log's owner has not
 // been notified yet.
-func (l *Log) startAt(index core.Index) core.Offset {
-	start := l.start
+func (l *Log) startAt(index core.Index) (start, trimmed core.Offset) {
+	start, trimmed = l.start, l.trimmed
 	for _, t := range l.trims {
 		if t.index <= index {
-			start = max(start, t.start)
+			start, trimmed = t.after(start, trimmed)
 		}
 	}
-	return start
+	return start, trimmed
 }
 
 // truncateTrims discards the trims whose frames were rolled back. Other frames will reuse their
@@ -44,9 +81,6 @@ func (l *Log) truncateTrims(next core.Index) {
 		l.trims = l.trims[:n-1]
 	}
 }
-
-// StartBySize returns the highest log start that retention by size has chosen since the log was opened, or 0.
-func (l *Log) StartBySize() core.Offset { return l.retention.bySize }
 
 // TrimIndex returns the index of the newest trim that has not taken effect yet, or 0.
 func (l *Log) TrimIndex() core.Index {

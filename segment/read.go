@@ -23,7 +23,7 @@ func (s *Store) Read(r *Read) bool {
 		r.Err = ErrStoreBusy
 		return true
 	}
-	if r.Offset < l.start || r.Offset > l.end {
+	if r.tooEarly() || r.Offset > l.end {
 		r.Err = &RangeError{Offset: r.Offset, Start: l.start, End: l.end}
 		return true
 	}
@@ -52,6 +52,11 @@ func (s *Store) Read(r *Read) bool {
 		return false
 	}
 	return r.Aborted == nil || s.reads.hideAborted(r)
+}
+
+// tooEarly reports whether a read begins before the first record that it may get.
+func (r *Read) tooEarly() bool {
+	return r.Offset < r.Log.start && (!r.AlsoExpired || r.Offset < r.Log.ReadableOffset())
 }
 
 // cached returns the position in l.chunks of the chunk that holds an offset, if it is in memory.

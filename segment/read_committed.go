@@ -57,7 +57,7 @@ func (o *oldRead) step() bool {
 		return o.fail(ErrLogDropped)
 	case l.swapping(), r.swaps != l.compaction.swaps: // compaction may have dropped the markers
 		return o.fail(ErrStoreBusy)
-	case r.Offset < l.start: // the markers may have been removed
+	case r.tooEarly(): // the markers may have been removed
 		return o.fail(&RangeError{Offset: r.Offset, Start: l.start, End: l.end})
 	case r.Offset < l.LocalStart(): // likewise; the retry reads from the bucket
 		return o.fail(ErrStoreBusy)

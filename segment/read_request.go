@@ -38,6 +38,8 @@ type Read struct {
 	// Internal marks an internal read, which is not counted as a consumer's and does not keep the
 	// cache warm.
 	Internal bool
+	// AlsoExpired lets the read begin before the log start, from Log.ReadableOffset on.
+	AlsoExpired bool
 	// Uncommitted marks a reader that also wants the batches of aborted transactions.
 	Uncommitted bool
 	// Aborted, if not nil, hides the batches of aborted transactions: each sequence of them becomes

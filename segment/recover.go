@@ -27,6 +27,7 @@ type recoveredFrame struct {
 	maxTimestamp int64       // greatest record timestamp
 	appendTime   int64       // wall clock
 	logStart     core.Offset // the log start that the frame sets, or 0
+	expiry       bool        // retention set it
 	excerpt      []byte      // the part that the owner needs
 	marker       []byte      // the payload, if the frame is a transaction marker
 }
@@ -71,6 +72,7 @@ type recovery struct {
 	state   *format.State        // nil to replay from the first frame
 	lone    *datadir.LoneSegment // set if listFiles did not read the directory
 
+	loggedStart      core.Offset // the log start according to the state and the frames, without the checkpoint
 	durable          core.Index
 	durableNext      core.Offset     // the offset after the frame at durableNextIndex
 	durableNextIndex core.Index      // the index that durableNext refers to
@@ -120,6 +122,7 @@ func (r *recovery) findState() error {
 	l.index, l.end = state.Index, state.NextOffset
 	l.term, l.generation = state.Term, state.Generation
 	l.start = max(l.start, state.LogStart)
+	r.loggedStart, l.trimmed = state.LogStart, state.LogStart-state.Expired
 	l.epochs = state.Epochs.Clone()
 	l.states.index = state.Index
 	l.setApplied(state.Index, state.NextOffset)
@@ -322,7 +325,7 @@ func (f *recoveredFrame) parse(h *format.FrameHeader, payload []byte) error {
 		})
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil {
-			f.logStart = start
+			f.logStart, f.expiry = start, format.IsExpiry(payload)
 		}
 	case format.FrameMarker:
 		f.marker = slices.Clone(payload)

@@ -94,14 +94,14 @@ func (r *recovery) knownCommit() core.Index {
 // replay hands a frame to the owner, or keeps it until it is known to be committed.
 func (r *recovery) replay(h *format.FrameHeader, f *recoveredFrame, committed bool) {
 	l := r.log
+	move := trim{index: h.Index, start: f.logStart, expiry: f.expiry}
 	if !committed {
 		l.replica.unapplied.pushExcerpt(*h, f.excerpt)
-		if f.logStart > l.start {
-			l.trims = append(l.trims, trim{index: h.Index, start: f.logStart})
-		}
+		l.addTrim(move)
 		return
 	}
-	l.start = max(l.start, f.logStart)
+	r.loggedStart, l.trimmed = move.after(r.loggedStart, l.trimmed)
+	l.start = max(l.start, r.loggedStart)
 	l.setApplied(h.Index, h.Next())
 	l.owner.Replay(h, f.excerpt)
 }
@@ -123,6 +123,7 @@ func (r *recovery) finishReplica() error {
 	}
 	l.generation, l.generationStart = l.generation+1, l.index+1
 	l.term, l.start = l.lastTerm(), min(l.start, l.replica.appliedOffset)
+	l.trimmed = min(l.trimmed, l.start)
 	if c.Vote != 0 {
 		l.replica.promise = Promise{Epoch: c.Term, Leader: core.NodeID(c.Vote)}
 	}

@@ -81,7 +81,10 @@ func (r *recovery) finish() error {
 	l.placed = l.index
 	l.written, l.durable = l.end, l.end
 	l.writtenIndex, l.durableIndex = l.index, l.index
-	l.start = min(l.start, l.end)
+	if l.start > r.loggedStart { // a checkpoint doesn't say what moved the start
+		l.trimmed = l.start
+	}
+	l.start, l.trimmed = min(l.start, l.end), min(l.trimmed, l.end)
 	l.term = max(l.term, r.journal.Checkpoint.Term, 1)
 	l.generation = max(l.generation, 1)
 	l.generationStart = 1

@@ -56,9 +56,6 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		if !tooLarge && !tooOld || !l.restorable(i) {
 			break
 		}
-		if !tooOld {
-			l.retention.bySize = next
-		}
 		start, first = next, i+1
 		size, records = size-g.measuredBytes(), records-g.measuredRecordBytes()
 	}
@@ -69,8 +66,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 		l.segments[first].next <= sizeHold {
 		// The segment is far larger than the limit, because it was written before the limit was
 		// set.
-		l.retention.bySize = s.startWithinSegment(l, start, first, format.FileHeaderBytes+size-limit)
-		return l.retention.bySize
+		return s.startWithinSegment(l, start, first, format.FileHeaderBytes+size-limit)
 	}
 	if hold = max(hold, start); max(start, l.retention.expiry.offset) >= hold {
 		return hold // all earlier records have expired, so no search is needed

@@ -34,9 +34,6 @@ func (s *retention) remoteStart(l *Log) core.Offset {
 			(e.Next <= jobHold || after-overhead >= o.RetentionBytes)
 		tooOld := o.RetentionNanos >= 0 && e.Next <= hold && s.age(e.LastAppendTime) > o.RetentionNanos
 		if tooLarge || tooOld {
-			if !tooOld {
-				l.retention.bySize = e.Next
-			}
 			start, size, entries = e.Next, after, entries[1:]
 			continue
 		}

@@ -430,6 +430,9 @@ func TestRetentionFreesSpaceOnAFullDisk(t *testing.T) {
 			}
 			o.check(o.log.StartOffset())
 			start, end := o.log.StartOffset(), o.log.EndOffset()
+			if start < end {
+				o.wantReadableFrom(start) // the rewritten segment lacks its expired records
+			}
 			r.verify()
 			r.crash(2, dropAll)
 			o = r.reopen(16)[0]

@@ -252,7 +252,8 @@ func (c *scrubber) checkFirstSegment(l *Log) {
 	if len(l.segments) == 0 || l.manifest() != nil {
 		return
 	}
-	gap := CorruptRange{Start: l.startAt(l.index), Next: l.firstStored(), Cause: fs.ErrNotExist}
+	start, _ := l.startAt(l.index)
+	gap := CorruptRange{Start: start, Next: l.firstStored(), Cause: fs.ErrNotExist}
 	if gap.Start < gap.Next && c.recordCorruption(l, gap, msgMissingRecords) {
 		c.stats.ScrubRecords++
 	}

@@ -104,7 +104,11 @@ func (s *snapshots) write(l *Log, j *stateJob, g *segment, at format.SealedPoint
 	j.Files, j.TempPath, j.Segment = s.workerFS.states, g.stateTempPath(), g.header
 	x := &j.State
 	x.Index, x.Segment, x.Position = at.Index, at.Segment, at.Position
-	x.NextOffset, x.LogStart = at.NextOffset, min(l.startAt(at.Index), at.NextOffset)
+	start, trimmed := l.startAt(at.Index)
+	x.NextOffset, x.LogStart, x.Expired = at.NextOffset, min(start, at.NextOffset), 0
+	if s.storesExpiry() {
+		x.Expired = max(x.LogStart-trimmed, 0)
+	}
 	x.Epochs.Starts = append(x.Epochs.Starts[:0], l.epochs.Starts...)
 	x.Epochs.Truncate(at.Index + 1)
 	if l.applier == nil || l.applier.pendingSnapshot != j {

@@ -5,42 +5,50 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Trim is SetLogStart for external requests. It rejects an offset past the log's end, and ignores
-// one that does not advance the current or pending log start.
+// Trim deletes the records before an offset, including expired ones. It rejects an offset past the log's end,
+// and ignores one that an earlier trim covers.
 func (s *Store) Trim(l *Log, before core.Offset) error {
 	if before > l.end {
 		return &RangeError{Offset: before, Start: l.start, End: l.end}
 	}
-	newest := l.start
-	if n := len(l.trims); n > 0 {
-		newest = l.trims[n-1].start
-	}
-	if before <= newest {
+	if _, trimmed := l.startAt(l.index); before <= trimmed {
 		return nil
 	}
 	if len(l.trims) >= trimsMax {
 		return ErrStoreBusy
 	}
-	return s.SetLogStart(l, before)
+	return s.moveStart(l, trim{start: before})
 }
 
-// SetLogStart appends a control frame that sets the log start. Once the frame is durable,
+// SetLogStart moves the log start for retention, or repeats it.
+func (s *Store) SetLogStart(l *Log, start core.Offset) error {
+	return s.moveStart(l, trim{start: start, expiry: true})
+}
+
+// moveStart appends a control frame that sets the log start. Once the frame is durable,
 // StartOffset moves and the owner's Advanced is called. It works on a full disk, because the frame
 // uses the journal's reserve. In a replicated log the start moves when the frame is applied, and a
 // leader cannot move it until its epoch's first entry is applied.
-func (s *Store) SetLogStart(l *Log, start core.Offset) error {
+func (s *Store) moveStart(l *Log, t trim) error {
 	if r := l.replica; r != nil && !l.following && r.applied < r.epochStart {
 		return ErrStoreBusy
 	}
-	var payload [format.ControlLogStartBytes]byte
-	if err := s.AppendControl(l, format.FrameControl, format.AppendLogStart(payload[:0], start),
-		core.DurabilitySync, true); err != nil {
+	var room [format.ControlLogStartBytes]byte
+	payload := format.AppendLogStart(room[:0], t.start)
+	if t.expiry && s.storesExpiry() {
+		payload = format.AppendExpiry(room[:0], t.start)
+	}
+	if err := s.AppendControl(l, format.FrameControl, payload, core.DurabilitySync, true); err != nil {
 		return err
 	}
-	if start > l.start {
-		l.trims = append(l.trims, trim{index: l.index, start: start})
-	}
+	t.index = l.index
+	l.addTrim(t)
 	return nil
+}
+
+// storesExpiry reports whether the feature level can store that retention, and not a trim, moved the log start.
+func (s *environment) storesExpiry() bool {
+	return s.ports.Level == nil || s.ports.Level() >= core.LevelHandover
 }
 
 // applyRetention applies the log's age and size limits.

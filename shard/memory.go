@@ -212,7 +212,7 @@ func (c *census) visit(r *localReplica) {
 	}
 	stateless := usage.Total()+c.ignored.Total() == total
 	if s.Log != nil {
-		usage[ledger.Partitions] += s.Log.MemoryBytes() + s.EarliestMemory()
+		usage[ledger.Partitions] += s.Log.MemoryBytes()
 	}
 	r.count.bytes = uint32(min(usage.Total()-usage[ledger.Producers]-lasting, math.MaxInt32))
 	usage[ledger.Partitions] += metadata.ReplicaMemory(m.clustered(), s.Number == 0)

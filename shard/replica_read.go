@@ -62,7 +62,7 @@ func (r *localReplica) caughtUp() bool {
 // serveFollowerRead handles a read request on a follower.
 func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
 	isLookup := q.Kind == mail.RequestListOffset || q.Kind == mail.RequestDescribe && r.isReadOnlyLeader()
-	if err := r.applied.CheckReadOffset(q.Offset, q.LastEpoch); err != nil && !isLookup {
+	if err := r.applied.CheckFetchOffset(q.Offset, q.LastEpoch, q.Gaps); err != nil && !isLookup {
 		if r.isReadOnlyLeader() && q.Offset < r.applied.Replica.LogStartOffset() {
 			return err
 		}

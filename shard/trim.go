@@ -28,8 +28,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 	if before < 0 || before > p.HighWatermark() {
 		return p.OutOfRange(before)
 	}
-	if before <= p.Replica.LogStartOffset() {
-		p.RememberTrim(before)
+	if before <= p.Log.TrimmedOffset() {
 		p.respondToTrim(r)
 		return nil
 	}
@@ -46,7 +45,6 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 	if err != nil {
 		return port.StorageError(err)
 	}
-	p.RememberTrim(before)
 	t := &trim{partition: p}
 	p.Shard.StartTimeout(&t.RequestTimeout, r)
 	p.Commits.Wait(index, port.CommitApplied, t)

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -27,6 +28,14 @@ type Seek struct {
 // Run returns the offset changes, and applies them if Execute is set. It creates the group if it
 // does not exist.
 func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
+	moves, err := s.try(ctx, a)
+	if s.To != nil && errors.Is(err, pulsemq.ErrOffsetOutOfRange) { // retention has just moved the start
+		return s.try(ctx, a)
+	}
+	return moves, err
+}
+
+func (s Seek) try(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 	partitions, err := partitionsOf(ctx, a, s.Topic, s.Partition)
 	if err != nil {
 		return nil, err
@@ -88,7 +97,7 @@ func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, 
 	var moves []Move
 	for _, p := range partitions {
 		move := Move{p.Number, p.LogStartOffset, targets[p.Number]}
-		if execute && move.To > move.From {
+		if execute && move.To > 0 { // even at the log start, a trim deletes the expired messages
 			if _, err := a.DeleteRecords(ctx, topic, p.Number, move.To); err != nil {
 				return moves, fmt.Errorf("partition %d: %w; %d messages were already deleted from other partitions",
 					p.Number, err, Distance(moves))

@@ -29,8 +29,8 @@ func (r *Replica) Epoch() core.LeaderEpoch { return core.LeaderEpoch(r.log.Term(
 // LogStartOffset is the first offset that may be read.
 func (r *Replica) LogStartOffset() core.Offset { return r.log.StartOffset() }
 
-// StartBySize is the highest log start that retention by size has chosen on this replica, or 0.
-func (r *Replica) StartBySize() core.Offset { return r.log.StartBySize() }
+// ReadableOffset is the first offset that a read of expired records can get.
+func (r *Replica) ReadableOffset() core.Offset { return r.log.ReadableOffset() }
 
 // LogEndOffset is the offset of the next record.
 func (r *Replica) LogEndOffset() core.Offset { return r.log.EndOffset() }

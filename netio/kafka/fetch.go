@@ -212,14 +212,7 @@ func (f *fetch) request(kind mail.RequestKind, part int) mail.Request {
 	r := f.session.reactor
 	return mail.Request{Kind: kind, ID: requestID(f.number, part), Received: r.Now(),
 		RecordsMax: uint32(r.settings.FetchRecordsMax), Gaps: gapsFor(f.header.version),
-		Uncommitted: f.uncommitted, Reader: f.session.readerKind()}
-}
-
-func (s *session) readerKind() mail.Reader {
-	if s.isMirror() {
-		return mail.ReaderStrict
-	}
-	return mail.ReaderKafka
+		Uncommitted: f.uncommitted}
 }
 
 // setTimer has a shard end the wait on time, because records are waiting for it. The reactor's own

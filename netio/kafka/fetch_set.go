@@ -89,7 +89,7 @@ func (f *fetch) storeSet(shard core.ShardID) {
 		p := &f.parts[uint32(result.ID)]
 		p.bounds = partBounds(result)
 		if p.offset < p.bounds.start {
-			p.preferred = 0 // only the leader lets a replay skip to the log start
+			p.preferred = 0 // a follower may no longer have these expired records
 		}
 		s.watches.start(p, result)
 		switch {

@@ -65,7 +65,6 @@ func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *prot
 	}
 	q.Kind, q.Partition, q.Uncommitted = mail.RequestListOffset, partition.ID, l.uncommitted
 	q.LeaderEpoch = expectedEpoch(partition, p.epoch)
-	q.Reader = l.session.readerKind()
 	switch {
 	case p.timestamp >= 0:
 		q.Lookup, q.Timestamp = mail.LookupTime, p.timestamp

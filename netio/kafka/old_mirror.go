@@ -11,16 +11,13 @@ import (
 var errOldMirror = &proto.Error{Code: proto.CodeUnsupportedVersion,
 	Text: "this mirror would omit archived dead jobs: use pulsectl of release 0.5 or later"}
 
-// isMirror reports whether the client is pulsectl mirror, of any release.
-func (s *session) isMirror() bool { return s.conn.Client.Name == "pulsectl-mirror" }
-
 // checkOldMirror returns an error if a request for a queue group's settings comes from a mirror that could
 // omit archived jobs. The mirror then reports a problem and refuses to promote, but still copies messages and
 // offsets. Release 0.4 is recognized by a setting that it doesn't ask for.
 //
 // Only the group's coordinator knows its topics, so every topic that the mirror may read counts. See ADR 132.
 func (s *session) checkOldMirror(settings []string) (e *proto.Error) {
-	if !s.isMirror() || !slices.Contains(settings, "filter") ||
+	if s.conn.Client.Name != "pulsectl-mirror" || !slices.Contains(settings, "filter") ||
 		slices.Contains(settings, "filter.backlog") {
 		return nil
 	}

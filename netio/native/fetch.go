@@ -42,7 +42,6 @@ func (s *session) fetch(id uint64, p []byte) {
 		Partition:   partition.ID,
 		LeaderEpoch: core.LeaderEpoch(m.LeaderEpoch),
 		LastEpoch:   core.LeaderEpoch(m.LastEpoch),
-		Reader:      s.readerKind(),
 		Offset:      core.Offset(m.Offset),
 		BytesMin:    min(m.MinBytes, bytesMax), // don't wait for more than a response can hold
 		BytesMax:    bytesMax,
@@ -117,12 +116,4 @@ func (s *session) respondToFetch(shard core.ShardID, a *mail.Response) {
 		More:           a.More,
 	}
 	s.sendRecords(a.ID, m, netio.Records{Shard: shard, Batches: a.Batches, Request: a.ID})
-}
-
-// readerKind recognizes pulsectl of any release, whose backups must report the records that they miss.
-func (s *session) readerKind() mail.Reader {
-	if s.conn.Client.Name == "pulsectl" {
-		return mail.ReaderStrict
-	}
-	return mail.ReaderNative
 }

@@ -8,7 +8,7 @@ import (
 
 // subscribe creates, changes or closes a subscription that pushes all records.
 func (s *session) subscribe(id uint64, p []byte) {
-	add := &subscribeAdditions{reader: s.readerKind(), version: s.in.header.Version}
+	add := &subscribeAdditions{version: s.in.header.Version}
 	m := &add.request
 	if err := m.Decode(p); err != nil {
 		s.reject(id, proto.AsError(err))
@@ -21,7 +21,6 @@ func (s *session) subscribe(id uint64, p []byte) {
 
 // subscribeAdditions are the partitions that a SUBSCRIBE adds.
 type subscribeAdditions struct {
-	reader  mail.Reader
 	version uint8
 	request proto.SubscribeRequest
 }
@@ -40,7 +39,6 @@ func (a *subscribeAdditions) build(_ *subscription, i int, q *mail.Request) *pro
 	}
 	q.Kind = mail.RequestSubscribe
 	q.Version = a.version
-	q.Reader = a.reader
 	q.Offset = core.Offset(add.Offset)
 	q.LeaderEpoch = core.LeaderEpoch(add.LeaderEpoch)
 	q.LastEpoch = core.LeaderEpoch(add.LastEpoch)

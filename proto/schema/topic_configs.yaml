@@ -5,6 +5,7 @@ topic_configs:
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
   - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or (sparing unfinished jobs) while they and group state exceed twice this size. May be unlimited.'}
   - {key: retention.unfinished, kind: choice, values: [keep, delete, reject-producers], doc: 'Whether retention deletes records that a queue group has not settled yet. With keep, only retention.bytes does. With reject-producers, nothing does, and the partition returns STORAGE_FULL at retention.bytes.'}
+  - {key: retention.strict, kind: bool, doc: 'Whether expired records are hidden from Kafka consumers too. Otherwise a Kafka fetch at their offset gets them until their segment is deleted.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
   - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}

@@ -154,8 +154,6 @@ type Request struct {
 	TrustTime bool
 	// RequestProduce: the batch comes from a MIRROR request, and keeps its offsets
 	Mirrored bool
-	// Reader is for fetches, subscriptions and offset lookups.
-	Reader Reader
 	// Gaps is for RequestFetch and RequestFetchSet.
 	Gaps Gaps
 	// Uncommitted is for a Kafka client's fetch, lookup or trim. It extends the request to the high
@@ -203,18 +201,6 @@ type Request struct {
 // ReleaseLeases is the Body of a RequestUnlease from a member that shuts down gracefully.
 type ReleaseLeases struct{}
 
-// Reader decides when a replay from the earliest offset may skip records that retention has removed.
-type Reader uint8
-
-const (
-	// ReaderNative skips only before it has read a record.
-	ReaderNative Reader = iota
-	// ReaderKafka also skips during a replay's grace period.
-	ReaderKafka
-	// ReaderStrict never skips. Mirrors and backups must report the records that they miss.
-	ReaderStrict
-)
-
 // Gaps selects how a reader sees the offsets of expired, duplicate or aborted records, and those that
 // end a Kafka producer's transaction.
 type Gaps uint8
@@ -229,3 +215,6 @@ const (
 	// reader could deliver. A gap is covered only in a response that has no records.
 	GapsHidden
 )
+
+// ForKafka reports whether the reader is a Kafka client.
+func (g Gaps) ForKafka() bool { return g != GapsShown }

@@ -23,7 +23,7 @@ const (
 	// FrameState changes a partition's derived state. The kind of partition determines the payload:
 	// offsets and leases, groups, or scheduled messages.
 	FrameState FrameKind = 4
-	// FrameControl changes the log itself. The only such change is ControlLogStart.
+	// FrameControl changes the log itself. The only such change is a move of the log start.
 	FrameControl FrameKind = 5
 	// FrameGeneration records the log index at which a new generation begins. The generation is a
 	// counter that rises when indexes may be reused, for example after a truncation. This frame is

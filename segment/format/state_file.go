@@ -17,7 +17,8 @@ import (
 // the segment, followed by
 //
 //	0 index u64 | 8 term u32 | 12 generation u32 | 16 position i64 | 24 next offset i64 |
-//	32 log start i64 | 40 epoch table | owner bytes u32 | owner... | crc u32 over the file header and all of this
+//	32 log start i64 | 40 epoch table | owner bytes u32 | owner... | expired i64, unless it is 0 |
+//	crc u32 over the file header and all of this
 //
 // A state may describe any point in its segment. Each segment has one state file, which is replaced
 // atomically. The partition's newest state is in the file with the highest point, and an older
@@ -26,7 +27,7 @@ const (
 	StateHeadBytes = 40
 
 	StateFileBytesMax = FileHeaderBytes + StateHeadBytes + 4 + EpochTableMax*EpochStartBytes + 4 +
-		core.StateOwnerBytesMax + 4
+		core.StateOwnerBytesMax + 8 + 4
 )
 
 var (
@@ -51,6 +52,9 @@ type State struct {
 	LogStart   core.Offset
 	Epochs     EpochTable
 	Owner      []byte // the result of LogOwner.Snapshot: producers, committed offsets, queues and so on
+	// Expired counts the offsets directly before LogStart that retention has passed and no trim has. Any other
+	// value than 0 requires core.LevelHandover.
+	Expired core.Offset
 }
 
 // Sealed returns the point in the log at which the state was taken. A scan can start there.
@@ -79,6 +83,9 @@ func AppendStateFile(b []byte, segment *FileHeader, s *State) []byte {
 	b = AppendEpochTable(b, &s.Epochs)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(s.Owner)))
 	b = append(b, s.Owner...)
+	if s.Expired != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Expired))
+	}
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[start:], Castagnoli))
 }
 
@@ -115,6 +122,11 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 	}
 	if s.Epochs, p, err = ParseEpochTable(p[StateHeadBytes:]); err != nil {
 		return h, nil, fmt.Errorf("%w: %w", ErrStateFile, err)
+	}
+	if end := len(p) - 8; end >= 4 && uint64(binary.BigEndian.Uint32(p)) == uint64(end-4) {
+		if p, s.Expired = p[:end], core.Offset(binary.BigEndian.Uint64(p[end:])); s.Expired <= 0 || s.Expired > s.LogStart {
+			return h, nil, fmt.Errorf("%w: %d expired offsets before offset %d", ErrStateFile, s.Expired, s.LogStart)
+		}
 	}
 	if len(p) < 4 || uint64(binary.BigEndian.Uint32(p)) != uint64(len(p)-4) {
 		return h, nil, fmt.Errorf("%w: the partition state section (%d bytes) is invalid", ErrStateFile,
@@ -163,8 +175,11 @@ func (w *StateWrite) Run() {
 
 // stateFileBytes returns the size of a state's file.
 func stateFileBytes(s *State) int {
-	return FileHeaderBytes + StateHeadBytes + 4 + len(s.Epochs.Starts)*EpochStartBytes + 4 +
-		len(s.Owner) + 4
+	n := FileHeaderBytes + StateHeadBytes + 4 + len(s.Epochs.Starts)*EpochStartBytes + 4 + len(s.Owner) + 4
+	if s.Expired != 0 {
+		n += 8
+	}
+	return n
 }
 
 // writeVerified writes b to a file and syncs it, then reads the file back and compares it with b.

@@ -116,6 +116,27 @@ func vectorCompacted(t *testing.T) *formattest.SegmentWriter {
 	return w
 }
 
+func TestExpiryVectors(t *testing.T) {
+	payload := format.AppendExpiry(nil, 480)
+	if got := hex.EncodeToString(payload); got != "02"+"00000000000001e0" {
+		t.Fatalf("got %s", got)
+	}
+	if start, err := format.ParseLogStart(payload); err != nil || start != 480 || !format.IsExpiry(payload) {
+		t.Fatal(start, err)
+	}
+
+	h, state := vectorState()
+	before := format.AppendStateFile(nil, &h, &state)
+	state.Expired = 7
+	b := format.AppendStateFile(nil, &h, &state)
+	if got := hex.EncodeToString(b[len(before)-4 : len(b)-4]); got != "0000000000000007" {
+		t.Fatalf("got %s", got)
+	}
+	if _, got, err := format.ParseStateFile(b); err != nil || !reflect.DeepEqual(*got, state) {
+		t.Fatal(got, err)
+	}
+}
+
 func TestCompactionBoundsVector(t *testing.T) {
 	h, b := formattest.SegmentHeader(9, 0, 1), make([]byte, format.FileHeaderBytes)
 	h.ReplacesNext, h.Bounds = 8, format.CompactionBounds{Applied: 9, Dropped: 7}

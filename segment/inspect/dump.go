@@ -277,7 +277,9 @@ func newFrameLine(name string, position int64, h *format.FrameHeader, payload []
 		l.Detail = fmt.Sprintf("generation %d begins at index %d", h.Generation, h.Index)
 	case format.FrameControl:
 		if start, err := format.ParseLogStart(payload); err == nil {
-			l.Detail = fmt.Sprintf("log start %d", start)
+			if l.Detail = fmt.Sprintf("log start %d", start); format.IsExpiry(payload) {
+				l.Detail += ", set by retention"
+			}
 		} else {
 			l.Detail = err.Error()
 		}

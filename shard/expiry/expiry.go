@@ -97,13 +97,8 @@ func skipDeleted(p *port.Partition, r *segment.Read) {
 		!p.Topic.Config.RemovesOnlyExpired() {
 		return
 	}
-	SkipTo(r, outside.Start)
-}
-
-// SkipTo replaces a failed read with an empty batch that ends at the log start.
-func SkipTo(r *segment.Read, start core.Offset) {
 	r.Release()
-	r.Next, r.Term = start, math.MaxUint32 // leader epoch -1: unknown
+	r.Next, r.Term = outside.Start, math.MaxUint32 // leader epoch -1: unknown
 	r.Slices = append(r.Slices, proto.AppendEmptyBatch(nil, int64(r.Offset), int64(r.Next), -1))
 	r.Bytes = proto.BatchHeaderBytes
 }

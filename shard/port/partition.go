@@ -43,8 +43,6 @@ type Partition struct {
 	// batches since startup, and tells waiting fetches how much has arrived.
 	PendingBytes, AppendedBytes int64
 
-	earliest earliestOffsets
-
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts
 }

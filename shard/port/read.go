@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 )
 
@@ -39,6 +40,20 @@ func (p *Partition) Read(r *segment.Read) {
 		}
 		r.Owner.ReadDone(r)
 	}
+}
+
+// ServesExpired reports whether a reader gets expired records that are still stored. Kafka clients do, because they
+// expect an earliest offset to stay valid until its segment is deleted.
+func (p *Partition) ServesExpired(gaps mail.Gaps) bool {
+	return gaps.ForKafka() && !p.Topic.Config.RetentionStrict && p.Topic.Config.TTL() == 0
+}
+
+// CheckFetchOffset is like CheckReadOffset, but accepts an expired offset that the reader can get.
+func (p *Partition) CheckFetchOffset(offset core.Offset, lastEpoch core.LeaderEpoch, gaps mail.Gaps) *proto.Error {
+	if offset < p.Replica.LogStartOffset() && p.ServesExpired(gaps) && offset >= p.Replica.ReadableOffset() {
+		return nil
+	}
+	return p.CheckReadOffset(offset, lastEpoch)
 }
 
 // CheckReadOffset returns an error if a read cannot start at offset.
@@ -110,8 +125,9 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	if p.Retired {
 		return p.RetiredErr
 	}
-	var outside *segment.RangeError
-	if errors.As(r.Err, &outside) {
+	_, outside := errors.AsType[*segment.RangeError](r.Err)
+	_, corrupt := errors.AsType[*segment.CorruptError](r.Err)
+	if outside || corrupt && r.Offset < p.Replica.LogStartOffset() { // expired records are not repaired
 		return p.OutOfRange(r.Offset)
 	}
 	if errors.Is(r.Err, segment.ErrStoreBusy) {

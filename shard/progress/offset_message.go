@@ -65,9 +65,9 @@ func (cs *Log) GetOffset(r *mail.Message) {
 	if cs.claimForFetch(r) {
 		return
 	}
-	s := cs.kafkaState(r.Group)
+	s := cs.position(r.Group)
 	if r.Kind == mail.MessageGetStableOffset { // consumers ask for stable offsets, and lag exporters don't
-		cs.RememberResume(core.Offset(s.Offset), s.Time)
+		cs.logLateStart(r.Group)
 		cs.Table.SwapReported(r.Group, false)
 	}
 	cs.shard.RespondToRPC(r.From, r.RequestID,
@@ -87,9 +87,6 @@ func (cs *Log) SetOffset(r *mail.Message) {
 	}
 	queue, reset := e.LastEpoch == LastEpochOfQueues, e.LastEpoch < -1
 	e.LastEpoch = max(e.LastEpoch, -1)
-	if reset {
-		cs.prepareReset(e, queue, mail.ReaderKafka)
-	}
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
 	switch {
@@ -116,7 +113,6 @@ func (cs *Log) SetOffset(r *mail.Message) {
 			w.respond(err.Code)
 			return
 		}
-		cs.logLateStart(&known, e)
 		cs.Write(&w.Write)
 	}
 }

@@ -38,9 +38,9 @@ func (cs *Log) receive(request mail.Request, reported bool) {
 		e.Kind = offsetstate.Commit
 	case mail.OffsetSeek:
 		e.Kind = offsetstate.Seek
+		cs.markReset(&e)
 	}
-	toEarliest := e.Kind == offsetstate.Seek && cs.prepareReset(&e, cs.Table.Window(c.Group) != nil, mail.ReaderNative)
-	if e.Kind != offsetstate.Own && !toEarliest && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
+	if e.Kind != offsetstate.Own && (core.Offset(c.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(c.Offset) > cs.HighWatermark()) {
 		m.Reject(r, cs.OutOfRange(core.Offset(c.Offset)))
 		return
@@ -148,8 +148,8 @@ func (c *offsetRequest) Failed(_ *Write, err *proto.Error) {
 
 // respondOwned responds to a takeover, with an error if the committed offset is out of range.
 func (cs *Log) respondOwned(r *mail.Request, group string) {
-	s, _ := cs.Table.Get(group)
-	cs.rememberStart(&s)
+	s := cs.position(group)
+	cs.logLateStart(group)
 	var err *proto.Error
 	if at := core.Offset(s.Offset); at >= 0 &&
 		(at < cs.Replica.LogStartOffset() || at > cs.HighWatermark()) {
@@ -174,14 +174,14 @@ func (cs *Log) respond(r *mail.Request, group string, err *proto.Error) {
 }
 
 func (cs *Log) state(group string) mail.CommittedOffsetState {
-	s, _ := cs.Table.Get(group)
+	s := cs.position(group)
 	at := s.Time
 	if s.Offset < 0 {
 		at = -1
 	}
 	return mail.CommittedOffsetState{
 		Topic: cs.Topic.ID, Number: cs.Number, Owner: s.Owner, Offset: s.Offset,
-		LastEpoch: max(s.LastEpoch, -1), Metadata: s.Metadata, Time: at,
+		LastEpoch: s.LastEpoch, Metadata: s.Metadata, Time: at,
 		LogStartOffset: cs.Replica.LogStartOffset(),
 		HighWatermark:  max(cs.LagEnd(core.Offset(s.Offset)), cs.BacklogEnd()),
 		GapOffsets:     cs.GapOffsets(core.Offset(s.Offset)),

@@ -39,7 +39,7 @@ func (cs *Log) reportStaged(e *offsetstate.Entry) []byte {
 	if slices.ContainsFunc(intents, foreign) {
 		return b
 	}
-	s := cs.kafkaState(e.Group)
+	s := cs.position(e.Group)
 	return append(b, AppendOffset(s.Offset, s.LastEpoch, s.Metadata)...)
 }
 

@@ -37,7 +37,7 @@ func (s *subscription) Serve() push.Next {
 			s.ready.Push(h)
 			return push.AwaitMemory
 		}
-		if err := h.partition.checkOffset(h.reader, h.offset, h.lastEpoch); err != nil {
+		if err := h.partition.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		} else {
 			h.partition.Read(&h.reserve(want).Read)
@@ -75,9 +75,7 @@ func (h *subscribedPartition) reserve(want int64) *delivery {
 func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.source
 	s, p := h.subscription, h.partition
-	if !p.skipAgedOut(h.reader, r, h.lastEpoch) {
-		expiry.Filter(p.Partition, r)
-	}
+	expiry.Filter(p.Partition, r)
 	showFinalGap(p.Partition, r)
 	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.StableOffset() {
 		d.abort(r)

@@ -38,7 +38,6 @@ type fetch struct {
 	recordsLeft int
 	bytesMin    int
 	gaps        mail.Gaps
-	reader      mail.Reader
 	uncommitted bool
 	deadline    int64
 	wakeBytes   int64       // value of partition.AppendedBytes at which there may be enough data
@@ -70,10 +69,9 @@ func (f *fetch) release() {
 
 // Fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *Partition) Fetch(r *mail.Request) *proto.Error {
-	if err := p.checkOffset(r.Reader, r.Offset, r.LastEpoch); err != nil {
+	if err := p.CheckFetchOffset(r.Offset, r.LastEpoch, r.Gaps); err != nil {
 		return err
 	}
-	p.detectReplay(r)
 	if set, ok := r.Body.(*fetchSet); ok {
 		set.accept(p)
 		return nil
@@ -92,7 +90,7 @@ func (p *Partition) newFetch(r *mail.Request, client *port.Connection) *fetch {
 	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
 	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
-	f.requested, f.uncommitted, f.reader = r.Offset, r.Uncommitted, r.Reader
+	f.requested, f.uncommitted = r.Offset, r.Uncommitted
 	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.ResponseChunkBytesMax)
@@ -165,6 +163,7 @@ func (f *fetch) begin(want int64) {
 	f.reading = true
 	f.read.Offset, f.read.Limit, f.read.Uncommitted = f.offset, f.readEnd(), f.uncommitted
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
+	f.read.AlsoExpired = f.partition.ServesExpired(f.gaps)
 }
 
 // NextReadSize returns the maximum size of the next read.
@@ -183,7 +182,7 @@ func (f *fetch) checkServable() *proto.Error {
 	if p.Shard.Stopping {
 		return port.ErrShuttingDown
 	}
-	return p.checkOffset(f.reader, f.offset, f.lastEpoch)
+	return p.CheckFetchOffset(f.offset, f.lastEpoch, f.gaps)
 }
 
 // ReadDone handles the result of the read.
@@ -196,11 +195,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.release()
 		return
 	}
-	if !p.skipAgedOut(f.reader, r, f.lastEpoch) {
-		expiry.Filter(p.Partition, r)
-	} else if f.reader == mail.ReaderKafka {
-		f.rememberSkip()
-	}
+	expiry.Filter(p.Partition, r)
 	if r.Err != nil || p.Retired {
 		if d := port.PendingDownload(r.Err); d != nil && !p.Retired {
 			f.awaitDownload(r, d)

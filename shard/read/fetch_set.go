@@ -92,7 +92,7 @@ func (s *fetchSet) start() {
 	s.routed = mail.Request{Kind: mail.RequestFetch, Reactor: r.Reactor, Gaps: r.Gaps, Conn: r.Conn,
 		ID: part.ID, Partition: part.Partition, LeaderEpoch: part.LeaderEpoch, LastEpoch: -1,
 		Offset: part.Offset, RecordsMax: r.RecordsMax, Received: r.Received, Body: s,
-		Uncommitted: r.Uncommitted, Reader: r.Reader}
+		Uncommitted: r.Uncommitted}
 	s.watcher.shard.Route(&s.routed)
 	s.next++
 }

@@ -20,7 +20,7 @@ func (p *Partition) ListOffset(r *mail.Request) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
 	case mail.LookupEarliest:
-		respondToLookup(p, r, p.earliestFor(r), -1)
+		respondToLookup(p, r, p.Replica.LogStartOffset(), -1)
 	case mail.LookupEarliestLocal:
 		respondToLookup(p, r, max(p.Replica.LogStartOffset(), p.OffloadedEnd()), -1)
 	case mail.LookupLatestTiered:
@@ -93,9 +93,6 @@ func (l *offsetLookup) ColdLookupDone(found segment.Lookup, err error) {
 // respondToLookup responds with an offset and its record's timestamp and leader epoch. If the record
 // does not exist yet, the epoch is the current one.
 func respondToLookup(p *Partition, r *mail.Request, offset core.Offset, timestamp int64) {
-	if offset == p.Replica.LogStartOffset() && r.Reader != mail.ReaderStrict {
-		p.RememberEarliest(offset, r.Reader)
-	}
 	a := p.NewResponse(mail.ResponseListOffset, r.Conn, r.ID, r.Received)
 	if a.Offset, a.Timestamp, a.LeaderEpoch = offset, timestamp, -1; offset >= 0 {
 		a.LeaderEpoch = epochAt(p.Partition, offset)

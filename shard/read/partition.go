@@ -41,7 +41,6 @@ type Partition struct {
 	shard       *Shard
 	waiters     []*fetch
 	watches     []*watch
-	replays     replays
 	subscribers []*subscribedPartition
 	visible     core.Offset // the high watermark at the last wakeup
 	hidden      core.Offset // records below it were acked, then hidden by a raised durability
@@ -101,7 +100,7 @@ func (p *Partition) MoveTo(to *port.Partition) {
 	}
 	for i := len(p.subscribers) - 1; i >= 0; i-- {
 		h := p.subscribers[i]
-		if err := p.checkOffset(h.reader, h.offset, h.lastEpoch); err != nil {
+		if err := p.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		}
 	}

@@ -43,7 +43,6 @@ func (o oldTopic) wait(d time.Duration) {
 	}
 }
 
-// start returns the log start without giving it to a client.
 func (o oldTopic) start() core.Offset { return o.Owner(o.id).Parts(o.id).Replica.LogStartOffset() }
 
 func (o oldTopic) earliest() core.Offset {
@@ -52,29 +51,24 @@ func (o oldTopic) earliest() core.Offset {
 
 type reader func(*mail.Request)
 
-func kafka(r *mail.Request)    { r.Gaps, r.Reader = mail.GapsSkipped, mail.ReaderKafka }
-func oldKafka(r *mail.Request) { r.Gaps, r.Reader = mail.GapsHidden, mail.ReaderKafka }
-func mirror(r *mail.Request)   { r.Reader = mail.ReaderStrict }
+func kafka(r *mail.Request)    { r.Gaps = mail.GapsSkipped }
+func oldKafka(r *mail.Request) { r.Gaps = mail.GapsHidden }
 func sdk(*mail.Request)        {}
 
-// wantOldest checks that the first record which a reader gets from an offset on is the oldest retained one.
-func (o oldTopic) wantOldest(as reader, offset core.Offset) {
+// wantRecord checks that a reader gets the record at an offset.
+func (o oldTopic) wantRecord(as reader, offset core.Offset) {
 	o.T.Helper()
-	for range 2 {
-		r := o.FetchRequest(o.id, offset)
-		r.BytesMax = 1000 // a single response
-		as(&r)
-		a := o.One(r)
-		if a.Err != nil {
-			o.T.Fatal(a.Err)
-		}
-		records := shardtest.RecordsIn(o.T, a.Batches)
-		if o.ReturnBatches(o.id, a.Batches); len(records) > 0 && records[0].Offset == int64(o.start()) {
-			return
-		}
-		offset = a.Offset
+	r := o.FetchRequest(o.id, offset)
+	r.BytesMax = 1000 // a single response
+	as(&r)
+	a := o.One(r)
+	if a.Err != nil {
+		o.T.Fatal(a.Err)
 	}
-	o.T.Fatalf("the reader is at offset %d, and did not begin with record %d", offset, o.start())
+	records := shardtest.RecordsIn(o.T, a.Batches)
+	if o.ReturnBatches(o.id, a.Batches); len(records) == 0 || records[0].Offset != int64(offset) {
+		o.T.Fatalf("a read at offset %d got %d records, and not the one at that offset first", offset, len(records))
+	}
 }
 
 func (o oldTopic) wantOutOfRange(as reader, offset core.Offset) {
@@ -84,148 +78,141 @@ func (o oldTopic) wantOutOfRange(as reader, offset core.Offset) {
 	shardtest.WantCode(o.T, o.One(r).Err, proto.CodeOffsetOutOfRange)
 }
 
-func TestAnEarliestOffsetStaysUsableForADay(t *testing.T) {
-	o := newOldTopic(t)
+// expiredEarliest returns an earliest offset that retention has passed since the lookup.
+func (o oldTopic) expiredEarliest() core.Offset {
+	o.T.Helper()
 	earliest := o.earliest()
-	o.age(5 * time.Hour)
-	o.wantOutOfRange(mirror, earliest)
-	o.wantOutOfRange(kafka, earliest+2)
-	for _, as := range []reader{sdk, kafka, oldKafka} {
-		o.wantOldest(as, earliest)
+	if o.age(2 * step); o.earliest() <= earliest+4 {
+		o.T.Fatal("retention has not moved the earliest offset")
 	}
-	o.age(20 * time.Hour)
-	o.wantOutOfRange(kafka, earliest)
+	return earliest
 }
 
-func TestASubscriptionStartsAtAnOutdatedEarliestOffset(t *testing.T) {
-	o := newOldTopic(t)
-	earliest := o.earliest()
-	o.age(step)
-	o.Subscribe(o.id, earliest)
-	var records []proto.Record
-	for _, a := range o.Lend(o.Owner(o.id), 1<<20) {
-		records = append(records, shardtest.RecordsIn(t, a.Batches)...)
-		o.ReturnBatches(o.id, a.Batches)
-	}
-	if len(records) == 0 || records[0].Offset != int64(o.start()) {
-		t.Fatalf("got %d records, want those from offset %d on", len(records), o.start())
+func (o oldTopic) trim(before core.Offset) {
+	o.T.Helper()
+	if a := o.One(mail.Request{Kind: mail.RequestTrim, Partition: o.id, LeaderEpoch: -1, Offset: before}); a.Err != nil {
+		o.T.Fatal(a.Err)
 	}
 }
 
-func TestFrequentLookupsKeepAnEarliestOffsetForAnHour(t *testing.T) {
-	o := newOldTopic(t)
-	first := o.earliest()
-	o.age(50 * time.Minute)
-	p := o.Owner(o.id).Parts(o.id)
-	for i := range core.Offset(100) { // as with a short retention interval
-		p.RememberEarliest(o.start()+i, mail.ReaderNative)
-	}
-	last := o.start() + 99
-	o.wantOldest(sdk, first)
-	o.age(2 * time.Hour)
-	o.wantOldest(sdk, last)
+// afterEachRestart runs a check now, after a crash, and after a clean restart.
+func (o oldTopic) afterEachRestart(check func()) {
+	check()
+	o.Crash(1, mem.CrashOptions{})
+	check()
+	o.Stop()
+	o.Restart(o.FS)
+	check()
 }
 
-func TestASlowReplayIsReportedAfterAnHour(t *testing.T) {
+func TestOnlyKafkaConsumersReadExpiredRecords(t *testing.T) {
 	o := newOldTopic(t)
-	o.wantOldest(kafka, o.earliest())
-	for range 5 {
-		position := o.start() + 2
-		o.age(step)
-		o.wantOutOfRange(sdk, position)
-		o.wantOldest(kafka, position)
-	}
-	position := o.start() + 2
-	o.age(2 * step)
-	o.wantOutOfRange(kafka, position)
+	earliest := o.expiredEarliest()
+	o.afterEachRestart(func() {
+		for _, offset := range []core.Offset{earliest, earliest + 2, 0} {
+			o.wantRecord(kafka, offset)
+			o.wantRecord(oldKafka, offset)
+			o.wantOutOfRange(sdk, offset)
+		}
+	})
 }
 
-func TestAConsumerThatFellBehindIsReported(t *testing.T) {
-	o := newOldTopic(t)
-	position := o.start() + 12
-	for range 3 {
-		o.earliest() // a lag exporter
+func TestOtherReadersDoNotHideTheErrorForDeletedRecords(t *testing.T) {
+	o := newOldTopic(t, "segment.ms", "30m")
+	var given []core.Offset
+	for range 6 {
+		given = append(given, o.earliest()) // a lag exporter
+		o.wantRecord(kafka, o.earliest())   // a casual reader
 		o.age(step)
 	}
-	o.wantOldest(kafka, o.earliest()) // another consumer's replay
-	o.wantOutOfRange(kafka, position)
-
-	o.age(step)
-	position = o.One(mail.Request{Kind: mail.RequestListOffset, Partition: o.id, LeaderEpoch: -1, Reader: mail.ReaderKafka}).Offset
-	o.age(step)
-	o.wantOutOfRange(sdk, position)
-
-	position = o.earliest()
-	o.age(step)
-	o.wantOutOfRange(func(r *mail.Request) { r.LastEpoch = o.Owner(o.id).Parts(o.id).LeaderEpoch() }, position)
-}
-
-func TestATrimInvalidatesEarliestOffsets(t *testing.T) {
-	for _, ahead := range []core.Offset{0, 4} {
-		o := newOldTopic(t)
-		earliest := o.earliest()
-		o.age(step)
-		o.wantOldest(kafka, earliest)
-		o.One(mail.Request{Kind: mail.RequestTrim, Partition: o.id, LeaderEpoch: -1, Offset: o.start() + ahead})
-		o.wantOutOfRange(kafka, earliest)
-		if a := o.One(mail.Request{Kind: mail.RequestListOffset, Partition: o.id, LeaderEpoch: -1}); a.Offset != o.start() {
-			t.Fatalf("the reader's earliest offset is %d, want %d", a.Offset, o.start())
+	o.age(time.Hour)
+	o.wantRecord(kafka, o.earliest())
+	for _, offset := range given {
+		for _, as := range []reader{kafka, oldKafka, sdk} {
+			o.wantOutOfRange(as, offset)
+			o.wantOutOfRange(as, offset+2)
 		}
 	}
 }
 
-func TestRetentionBySizeInvalidatesEarliestOffsets(t *testing.T) {
-	o := newOldTopic(t, "retention.bytes", "1MiB")
-	earliest := o.earliest()
-	for range 12 {
-		shardtest.ProduceN(o.Node, o.id, 4, 1, 100<<10)
-		o.wait(time.Minute)
+func TestStrictRetentionAndATTLHideExpiredRecords(t *testing.T) {
+	for _, setting := range [][]string{{"retention.strict", "true"}, {"message.ttl.ms", "30d"}} {
+		o := newOldTopic(t, setting...)
+		o.wantOutOfRange(kafka, o.expiredEarliest())
 	}
-	o.wantOutOfRange(kafka, earliest)
 }
 
-func TestAReplayOnAStandbySkipsWhatTheMirrorTrims(t *testing.T) {
+func TestATrimDeletesExpiredRecords(t *testing.T) {
+	for _, pastLogStart := range []bool{false, true} {
+		o := newOldTopic(t)
+		before := o.expiredEarliest() + 4
+		if pastLogStart {
+			before = o.start() + 2
+		}
+		o.trim(before)
+		check := func() {
+			o.wantOutOfRange(kafka, before-1)
+			o.wantRecord(kafka, before)
+		}
+		o.afterEachRestart(check)
+		o.age(2 * step) // retention doesn't bring them back
+		o.afterEachRestart(check)
+	}
+}
+
+func TestExpiredRecordsOfAbortedTransactionsStayHidden(t *testing.T) {
 	n := shardtest.New(t, 1)
-	o := oldTopic{n, n.Create("t", 1, "mirror", "true").Partitions[0].ID}
-	for _, base := range []int64{0, 5} {
-		batch := n.Batch(shardtest.BatchSpec{Records: 5})
-		batch.SetBaseOffset(base)
-		r := n.ProduceBatch(o.id, batch)
-		r.Mirrored = true
-		n.One(r)
+	o := oldTopic{n, n.Create("t", 1, "retention.ms", "3h").Partitions[0].ID}
+	producer := n.NewTransactionalProducer("p")
+	producer.Produce(o.id, 2)
+	producer.Abort()
+	committed := producer.Produce(o.id, 2)
+	producer.Commit()
+	if o.age(4 * time.Hour); o.start() <= committed {
+		t.Fatal("the transactions have not expired")
 	}
-	earliest := o.earliest()
-	if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: o.id, LeaderEpoch: -1, Offset: 5}); a.Err != nil {
-		t.Fatal(a.Err)
-	}
-	o.wantOldest(kafka, earliest)
+	o.afterEachRestart(func() {
+		r := o.FetchRequest(o.id, 0)
+		r.Gaps, r.BytesMax = mail.GapsSkipped, 1000
+		a := o.One(r)
+		if a.Err != nil {
+			t.Fatal(a.Err)
+		}
+		records := shardtest.RecordsIn(t, a.Batches)
+		if o.ReturnBatches(o.id, a.Batches); len(records) == 0 || records[0].Offset != int64(committed) {
+			t.Fatalf("got %v, want the committed records at offset %d first", records, committed)
+		}
+	})
 }
 
-func TestAResetToTheEarliestOffsetSurvivesACrash(t *testing.T) {
+func TestAGroupResetToTheStartBeginsAtTheOldestRecord(t *testing.T) {
 	o := newOldTopic(t)
 	o.Groups()
 	o.Join("g", "m", "", "t")
-	earliest := o.earliest()
-	o.age(step)
-	o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 100, Offset: int64(earliest), LastEpoch: -1})
+	o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 100, Offset: int64(o.earliest()), LastEpoch: -1})
 	o.age(25 * time.Hour)
 	o.Crash(1, mem.CrashOptions{})
 	s := o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 101})
-	if s.Offset != int64(earliest) || s.LastEpoch != -1 {
-		t.Fatalf("the group is at offset %d of epoch %d, want %d and -1", s.Offset, s.LastEpoch, earliest)
+	if s.Offset != int64(o.start()) || s.LastEpoch != -1 || s.Err != nil {
+		t.Fatalf("the group's state is %+v, want offset %d and epoch -1", s, o.start())
 	}
-	o.wantOldest(sdk, earliest)
+	o.wantRecord(sdk, o.start())
+
+	// The first commit ends the reset.
+	committed := s.Offset
+	o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetCommit, Group: "g", Owner: 101, Offset: committed, LastEpoch: -1})
+	o.age(step)
+	s = o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetOwn, Group: "g", Owner: 102})
+	if shardtest.WantCode(t, s.Err, proto.CodeOffsetOutOfRange); s.Offset != committed {
+		t.Fatalf("the group is at offset %d, want %d", s.Offset, committed)
+	}
 }
 
-func TestAQueueIsResetToAnOutdatedEarliestOffset(t *testing.T) {
-	o := newOldTopic(t, "retention.unfinished", "delete")
-	earliest := o.earliest()
-	o.age(step)
-	w := o.Worker(o.id, 1)
-	w.Lease(o.start() + 10)
-	w.Disconnect()
-	s := o.MustCommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: w.Group, Owner: 100, Offset: int64(earliest), LastEpoch: -1})
-	if s.Offset != int64(o.start()) {
-		t.Fatalf("the queue is at offset %d, want %d", s.Offset, o.start())
-	}
+func TestASeekToAnExpiredOffsetFails(t *testing.T) {
+	o := newOldTopic(t)
+	o.Groups()
+	o.Join("g", "m", "", "t")
+	_, err := o.CommittedOffset(o.id, mail.CommittedOffset{Op: mail.OffsetSeek, Group: "g", Owner: 100,
+		Offset: int64(o.expiredEarliest()), LastEpoch: -1})
+	shardtest.WantCode(t, err, proto.CodeOffsetOutOfRange)
 }

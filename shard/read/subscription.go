@@ -33,7 +33,6 @@ type subscribedPartition struct {
 	partition    *Partition
 	offset       core.Offset
 	lastEpoch    core.LeaderEpoch // of the last record pushed
-	reader       mail.Reader
 	state        pushState
 	download     port.DownloadWait
 }
@@ -54,7 +53,7 @@ func (m *Shard) subscription(r *mail.Request) (*subscription, *proto.Error) {
 
 // Subscribe adds a partition to a subscription, or restarts it if it is already there.
 func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
-	if err := p.checkOffset(r.Reader, r.Offset, r.LastEpoch); err != nil {
+	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
 	if err := push.Reserve(p.Shard); err != nil {
@@ -69,7 +68,7 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if old := s.Find(p.ID, p.subscribers); old != nil {
 		old.end()
 	}
-	h := &subscribedPartition{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch, reader: r.Reader}
+	h := &subscribedPartition{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch}
 	s.Add(h, &p.subscribers)
 	h.wake()
 	return nil

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func newClicks(t *testing.T, b *broker, flags ...string) clicks {
 	c := clicks{t, b, client.Admin()}
 	b.pulsectl("", append([]string{"topic", "create", "clicks", "--partitions", "1"}, flags...)...)
 	c.produce("old", 1)
-	c.expireAll()
+	c.expireUntil(1)
 	c.produce("old", 3)
 	return c
 }
@@ -49,14 +48,23 @@ func (c clicks) describe() pulsemq.PartitionDescription {
 	return d.Partitions[0]
 }
 
-func (c clicks) expireAll() {
+// expireUntil makes retention pass the messages before an offset.
+func (c clicks) expireUntil(offset int64) {
 	retain := func(age string) {
 		_, err := c.admin.AlterTopic(within(c.t), "clicks", pulsemq.TopicChange{Set: map[string]string{"retention.ms": age}})
 		must(c.t, err)
 	}
 	retain("1s")
-	processtest.Eventually(c.t, func() bool { p := c.describe(); return p.LogStartOffset == p.HighWatermark })
+	processtest.Eventually(c.t, func() bool { return c.describe().LogStartOffset == offset })
 	retain("1h")
+}
+
+// expireOld makes retention pass the offsets 1 to 3, but not their segment. It adds the offsets 4 and 5, which a queue
+// group keeps from expiring.
+func (c clicks) expireOld() {
+	c.produce("new", 2)
+	c.pulsectl("", "consume", "clicks", "--queue", "holder", "-n", "3")
+	c.expireUntil(4)
 }
 
 // clicksRange returns the earliest and the latest offset.
@@ -84,7 +92,6 @@ func (c conn) sparkTask(offset, until int64, rack string) (count int) {
 		got, position := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset},
 			&c.ask(m).(*kmsg.FetchResponse).Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		must(c.t, got.Err)
-		c.clicksRange() // after a prefetch, the lookup for the previous poll comes first
 		earliest, latest := c.clicksRange()
 		if len(got.Records) == 0 && (offset < earliest || offset >= latest || position == offset) {
 			c.t.Fatalf("an empty fetch at %d moved to %d, and the range is [%d, %d)", offset, position, earliest, latest)
@@ -102,78 +109,82 @@ func (c conn) sparkTask(offset, until int64, rack string) (count int) {
 	return count
 }
 
+// commit stores an offset as Kafka's tools do, and as a consumer that assigns its own partitions may.
+func (c clicks) commit(group string, offset int64) {
+	m := kmsg.NewPtrOffsetCommitRequest()
+	m.Group, m.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "clicks",
+		Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
+	response, err := m.RequestWith(within(c.t), newClient(c.t, c.broker))
+	must(c.t, err)
+	must(c.t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
+}
+
+// resume returns a group's committed offset, and the first result of a consumer that has no reset policy.
+func (c clicks) resume(group string) (int64, kgo.Fetches) {
+	m := &kmsg.OffsetFetchRequest{Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "clicks", Partitions: []int32{0}}}}
+	response, err := m.RequestWith(within(c.t), newClient(c.t, c.broker))
+	must(c.t, err)
+	return response.Topics[0].Partitions[0].Offset, newClient(c.t, c.broker, kgo.ConsumerGroup(group), kgo.ConsumeTopics("clicks"),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset())).PollFetches(within(c.t))
+}
+
+func (c clicks) wantResumesAt(group string, want int64) {
+	c.t.Helper()
+	committed, got := c.resume(group)
+	if must(c.t, got.Err()); committed != want || got.Records()[0].Offset != want {
+		c.t.Fatalf("group %s is at offset %d and began at %d, want %d", group, committed, got.Records()[0].Offset, want)
+	}
+}
+
 func TestSparkReadsRangesThatHaveBegunToExpire(t *testing.T) {
 	t.Parallel()
 	for _, tiered := range []string{"remote.storage.enable=false", "remote.storage.enable=true"} {
 		t.Run(tiered, func(t *testing.T) {
 			t.Parallel()
-			c := newClicks(t, startBroker(t, fastRetention, "remote.url="+t.TempDir()), "--config", tiered, "--config", "local.retention.bytes=0")
-			driver, executor := dial(t, c.kafka), dial(t, c.kafka)
-			from, until := driver.clicksRange()
-			c.expireAll()
-			if n := executor.sparkTask(from, until, ""); n != 0 {
-				t.Fatalf("read %d expired records", n)
-			}
-			for _, each := range []conn{driver, executor} {
-				if earliest, latest := each.clicksRange(); earliest != latest {
-					t.Fatalf("the empty topic has the range [%d, %d)", earliest, latest)
-				}
-			}
-			c.produce("new", 2)
+			c := newClicks(t, startBroker(t, fastRetention, "remote.url="+t.TempDir()), "--config", tiered)
+			from, until := dial(t, c.kafka).clicksRange()
+			c.expireOld()
 			// With maxOffsetsPerTrigger, the second batch begins among the expired offsets, on any executor.
-			if n := executor.sparkTask(from, from+1, "") + dial(t, c.kafka).sparkTask(from+1, until+2, ""); n != 2 {
-				t.Fatalf("read %d records, want 2", n)
+			if n := dial(t, c.kafka).sparkTask(from, from+1, "") + dial(t, c.kafka).sparkTask(from+1, until+2, ""); n != 5 {
+				t.Fatalf("read %d records, want 5", n)
+			}
+			if _, err := c.admin.ReadBatches(within(t), "clicks", 0, from); !errors.Is(err, pulsemq.ErrOffsetOutOfRange) {
+				t.Fatalf("the SDK got %v, want OFFSET_OUT_OF_RANGE", err)
 			}
 		})
 	}
 }
 
-// A backup relies on this error to report the messages that it has missed.
-func TestPulsectlNeverSkipsExpiredMessages(t *testing.T) {
+func TestATrimToTheLogStartDeletesExpiredMessages(t *testing.T) {
 	t.Parallel()
 	c := newClicks(t, startBroker(t, fastRetention))
-	_, err := c.admin.ListOffsets(within(t), "clicks", pulsemq.OffsetEarliest(), 0)
-	must(t, err)
-	c.expireAll()
-	for name, want := range map[string]error{"application": nil, "pulsectl": pulsemq.ErrOffsetOutOfRange} {
-		client, err := pulsemq.Connect(within(t), c.native, pulsemq.ClientName(name))
-		must(t, err)
-		defer client.Close()
-		if _, err := client.Admin().ReadBatches(within(t), "clicks", 0, 1); !errors.Is(err, want) {
-			t.Errorf("%s got %v, want %v", name, err, want)
+	c.commit("behind", 2)
+	c.expireOld()
+	c.pulsectl("", "topic", "trim", "clicks", "--before", "start")
+	if _, got := c.resume("behind"); !errors.Is(got.Err(), kerr.OffsetOutOfRange) {
+		t.Fatalf("got %v, want OFFSET_OUT_OF_RANGE", got.Err())
+	}
+}
+
+func TestOnlyAnExplicitResetFollowsTheLogStart(t *testing.T) {
+	t.Parallel()
+	c := newClicks(t, startBroker(t, fastRetention), "--config", "retention.strict=true")
+	reader := dial(t, c.kafka)
+	from, until := reader.clicksRange()
+	reader.sparkTask(from, until, "")
+	c.commit("at-the-start", from)
+	c.commit("behind", from+1)
+	c.pulsectl("", "group", "seek", "reset", "--topic", "clicks", "--to", "start", "--create", "--execute")
+	c.expireOld()
+	c.wantResumesAt("reset", 4)
+	for group, want := range map[string]int64{"at-the-start": from, "behind": from + 1} {
+		if committed, got := c.resume(group); committed != want || !errors.Is(got.Err(), kerr.OffsetOutOfRange) {
+			t.Errorf("group %s is at offset %d and got %v, want offset %d and OFFSET_OUT_OF_RANGE", group, committed, got.Err(), want)
 		}
 	}
 }
 
-func TestAGroupThatFellBehindIsReportedDuringAnotherReplay(t *testing.T) {
-	t.Parallel()
-	c := newClicks(t, startBroker(t, fastRetention))
-	commit := func(group string, offset int64) {
-		m := kmsg.NewPtrOffsetCommitRequest()
-		m.Group, m.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "clicks",
-			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-		response, err := m.RequestWith(within(t), newClient(t, c.broker))
-		must(t, err)
-		must(t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
-	}
-	commit("behind", 2)
-	c.produce("old", 1)
-	replay := dial(t, c.kafka)
-	from, until := replay.clicksRange()
-	replay.sparkTask(from, until, "")
-	commit("replaying", 3)
-	c.expireAll()
-	c.produce("new", 2)
-	for group, want := range map[string]error{"behind": kerr.OffsetOutOfRange, "replaying": nil} {
-		got := newClient(t, c.broker, kgo.ConsumerGroup(group), kgo.ConsumeTopics("clicks"),
-			kgo.ConsumeResetOffset(kgo.NoResetOffset())).PollFetches(within(t))
-		if !errors.Is(got.Err(), want) {
-			t.Errorf("group %s got %v, want %v", group, got.Err(), want)
-		}
-	}
-}
-
-func TestKafkaGoReplaysAnExpiredTopic(t *testing.T) {
+func TestKafkaGoReadsAnEarliestOffsetThatHasExpired(t *testing.T) {
 	t.Parallel()
 	c := newClicks(t, startBroker(t, fastRetention))
 	old, err := kafkago.DialLeader(within(t), "tcp", c.kafka, "clicks", 0)
@@ -181,53 +192,28 @@ func TestKafkaGoReplaysAnExpiredTopic(t *testing.T) {
 	defer old.Close()
 	_, err = old.Seek(0, kafkago.SeekStart)
 	must(t, err)
-	c.expireAll()
+	c.expireOld()
 	must(t, old.SetDeadline(time.Now().Add(responseWait)))
-	batch := old.ReadBatch(1, 1<<20)
-	defer batch.Close()
-	if _, err := batch.ReadMessage(); !errors.Is(err, io.EOF) || batch.Offset() != 4 {
-		t.Fatalf("got %v at offset %d, want the end at offset 4", err, batch.Offset())
+	if m, err := old.ReadMessage(1 << 20); err != nil || m.Offset != 1 {
+		t.Fatalf("got offset %d and the error %v, want offset 1", m.Offset, err)
 	}
 }
 
-func TestReplaysFromTheEarliestOffsetInACluster(t *testing.T) {
+func TestReplaysFromTheEarliestOffsetSurviveALeaderMove(t *testing.T) {
 	t.Parallel()
 	nodes := startClusterWith(t, []string{fastRetention}, []string{"broker.rack=near"})
-	c, client := newClicks(t, nodes[0]), newClient(t, nodes[0])
+	c := newClicks(t, nodes[0])
 	if c.describe().Leader != 1 {
 		transferLeader(t, c.broker, "clicks", 0, 1)
 	}
-	for group, offset := range map[string]int64{"by-kafka": 1, "by-pulsectl": 3, "behind": 2} {
-		m := kmsg.NewPtrOffsetCommitRequest()
-		m.Group, m.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: "clicks",
-			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-		response, err := m.RequestWith(within(t), client)
-		must(t, err)
-		must(t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))
-	}
+	c.commit("by-kafka", 1)
+	c.commit("by-pulsectl", 3)
 	c.pulsectl("", "group", "seek", "by-pulsectl", "--topic", "clicks", "--to", "start", "--execute")
-	c.expireAll()
-	c.produce("new", 2)
-	if n := dial(t, c.kafka).sparkTask(1, 6, "near"); n != 2 {
-		t.Fatalf("a reader in a follower's rack got %d records, want 2", n)
+	c.expireOld()
+	if n := dial(t, c.kafka).sparkTask(1, 6, "near"); n != 5 {
+		t.Fatalf("a reader in a follower's rack got %d records, want 5", n)
 	}
-
 	transferLeader(t, c.broker, "clicks", 0, 2)
-	for group, want := range map[string]int64{"by-kafka": 4, "by-pulsectl": 4, "behind": 2} {
-		// sarama jumps to the end without a fetch if this offset is before the earliest one.
-		m := &kmsg.OffsetFetchRequest{Group: group, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "clicks", Partitions: []int32{0}}}}
-		response, err := m.RequestWith(within(t), client)
-		if must(t, err); response.Topics[0].Partitions[0].Offset != want {
-			t.Fatalf("group %s is at %+v, want offset %d", group, response.Topics[0].Partitions[0], want)
-		}
-		got := newClient(t, c.broker, kgo.ConsumerGroup(group), kgo.ConsumeTopics("clicks"),
-			kgo.ConsumeResetOffset(kgo.NoResetOffset())).PollFetches(within(t))
-		if group == "behind" {
-			if !errors.Is(got.Err(), kerr.OffsetOutOfRange) {
-				t.Fatalf("a group that fell behind got %v, want OFFSET_OUT_OF_RANGE", got.Err())
-			}
-		} else if must(t, got.Err()); got.Records()[0].Offset != want {
-			t.Fatalf("group %s began at offset %d, want %d", group, got.Records()[0].Offset, want)
-		}
-	}
+	c.wantResumesAt("by-kafka", 1)
+	c.wantResumesAt("by-pulsectl", 4)
 }

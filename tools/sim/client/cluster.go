@@ -150,4 +150,5 @@ var (
 	CountKafkaAcks     = clientEvents.Add("Kafka batches")
 	CountKafkaCommits  = clientEvents.Add("Kafka commits")
 	countKafkaSetReads = clientEvents.Add("Kafka reads of several partitions")
+	countExpiredReads  = clientEvents.Add("Kafka reads of expired records")
 )

@@ -84,7 +84,7 @@ func (r *Consumer) Fetch() {
 				return
 			}
 			h.Ledger.Bounds(response.LogStartOffset, response.HighWatermark, r.then)
-			r.read(p, response.Batches, response.LogStartOffset, response.HighWatermark)
+			r.read(p, response.Batches, response.HighWatermark)
 			r.AtEnd = !response.More && r.Next >= response.LogEndOffset
 			if h.Topic.Tiered && len(response.Batches) > 0 && r.Next < response.HighWatermark {
 				r.Fetch() // a response from the bucket has only one tiny block
@@ -120,7 +120,7 @@ func (r *Consumer) Subscribe() {
 			h.Fail("a subscriber gets %d bytes without credit", len(m.Batches))
 		default:
 			h.Ledger.Bounds(m.LogStartOffset, m.HighWatermark, r.then)
-			r.read(p, m.Batches, m.LogStartOffset, m.HighWatermark)
+			r.read(p, m.Batches, m.HighWatermark)
 			for credit -= int64(len(m.Batches)); credit < 50_000 && p.Wire != nil; {
 				more := 1 + r.Random.Int64N(200_000)
 				credit += more
@@ -139,15 +139,8 @@ func (r *Consumer) Subscribe() {
 	})
 }
 
-func (r *Consumer) read(p *Conn, batches []byte, logStart, highWatermark int64) {
+func (r *Consumer) read(p *Conn, batches []byte, highWatermark int64) {
 	h, from := r.History, r.Next
-	if next, ok := h.SkippedToStart(batches, r.Next, r.Epoch, logStart); ok {
-		if h.Sees == nil && h.Ledger == nil { // workloads with a TTL check when records are skipped
-			r.Take(batches)
-		}
-		r.Start, r.Next = next, next
-		return
-	}
 	if h.Ledger != nil {
 		h.Ledger.Observed(batches, r.Next, r.Epoch, highWatermark, r.final)
 	}

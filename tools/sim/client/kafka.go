@@ -146,7 +146,7 @@ func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns Kafk
 				r.rejected(p, e)
 				continue
 			}
-			r.read(p, got.RecordBatches, got.LogStartOffset, got.HighWatermark)
+			r.read(p, got.RecordBatches, got.HighWatermark)
 			if len(listed) > 1 && len(got.RecordBatches) > 0 {
 				c.Count(countKafkaSetReads)
 			}

@@ -175,10 +175,6 @@ func (h *assignment) fetch() {
 			r := response.(*proto.FetchResponse)
 			h.fetching = r.More
 			log.Bounds(r.LogStartOffset, r.HighWatermark, then)
-			if next, ok := log.History.SkippedToStart(r.Batches, at, epoch, r.LogStartOffset); ok {
-				h.progress.excuse(0, next)
-				at, r.Batches = next, nil
-			}
 			before := at
 			at, epoch = log.Observed(r.Batches, at, epoch, r.HighWatermark, nil)
 			w.Note("member read", int64(m.group.number), log.Key(), before, at)

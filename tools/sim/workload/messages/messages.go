@@ -126,6 +126,9 @@ func (c *Run) addTopic(roll int) {
 			if c.Chance(2) {
 				c.NewConsumer(h).Follow()
 			}
+			if t.Expires {
+				c.AddOnlookers(h)
+			}
 		}
 	}
 	switch roll {

@@ -127,12 +127,7 @@ func (k *kafkaReplay) fetch() {
 		got := &m.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		switch k.code = got.ErrorCode; k.code {
 		case 0:
-			if k.next < got.LogStartOffset {
-				if k.followLeader(); got.LogStartOffset > max(int64(k.start), k.TrimAsked) {
-					k.Fail("lost: a Kafka consumer skips to %d, and the log starts at %d", got.LogStartOffset, k.start)
-				}
-			}
-			if from := k.next; k.read(got.RecordBatches, got.LogStartOffset) > from && k.next < k.End {
+			if from := k.next; k.read(got.RecordBatches) > from && k.next < k.End {
 				k.fetch()
 			}
 		case client.KafkaOffsetOutOfRange:
@@ -151,14 +146,14 @@ func (k *kafkaReplay) fetch() {
 }
 
 // read checks a response's batches, and returns the new position.
-func (k *kafkaReplay) read(response []byte, logStart int64) int64 {
+func (k *kafkaReplay) read(response []byte) int64 {
 	batches, control := client.CutControlBatch(response)
 	take := func(b proto.Batch) {
 		skippedTo := b.BaseOffset()
 		if client.IsControl(b) || len(k.Observed(b)) == 0 {
 			skippedTo = b.NextOffset()
 		}
-		if !k.Skip(k.AfterExpired(k.next, b, logStart), skippedTo) {
+		if !k.Skip(k.next, skippedTo) {
 			k.Fail("lost: a Kafka consumer skips offsets [%d, %d)", k.next, skippedTo)
 		}
 		if k.next = max(k.next, b.NextOffset()); k.cold(b.BaseOffset()) {

@@ -176,9 +176,9 @@ func (r *kafkaReader) read(got *kmsg.FetchResponseTopicPartition) {
 			o.Fail("a Kafka consumer at %d gets [%d, %d), and may read up to %d", r.next,
 				b.BaseOffset(), b.NextOffset(), end)
 		case r.committed:
-			o.sawCommitted(o.AfterExpired(r.next, b, got.LogStartOffset), b)
+			o.sawCommitted(r.next, b)
 		default:
-			o.sawUncommitted(o.AfterExpired(r.next, b, got.LogStartOffset), b)
+			o.sawUncommitted(r.next, b)
 		}
 		r.next = b.NextOffset()
 	}

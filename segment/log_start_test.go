@@ -1,0 +1,73 @@
+package segment
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// expiredFixture is a log of 40 records in one segment, about half of which have expired.
+func expiredFixture(t *testing.T, level core.Level) (*fixture, *storeFixtureOwner) {
+	r := newFixture(t, func(o *storeFixtureOptions) { o.log.RetentionNanos = 20 * second })
+	r.store.ports.Level = func() core.Level { return level }
+	o := r.serve(16)[0]
+	for range 40 {
+		o.append(1, 100)
+		r.tick(second)
+	}
+	o.startsAt(20)
+	return r, o
+}
+
+// wantReadableFrom checks that reads of expired records work from an offset on, and not before it.
+func (o *storeFixtureOwner) wantReadableFrom(from core.Offset) {
+	t := o.fixture.t
+	t.Helper()
+	for offset := max(from-1, 0); offset <= from; offset++ {
+		r := &fixtureRead{Read: Read{Log: o.log, Offset: offset, Limit: o.log.EndOffset(), BytesMax: 1, AlsoExpired: true}}
+		if r.Owner = r; !o.fixture.store.Read(&r.Read) {
+			o.fixture.until("the read", func() bool { return r.done })
+		}
+		_, outside := errors.AsType[*RangeError](r.Err)
+		if offset < from && !outside || offset == from && (r.Err != nil || r.Records != 1 || r.Next != from+1) {
+			t.Fatalf("a read at %d got %d records up to %d and the error %v, but the log should be readable from %d",
+				offset, r.Records, r.Next, r.Err, from)
+		}
+		r.Release()
+	}
+}
+
+func TestExpiredRecordsStayReadableAfterACrashUnlessTrimmed(t *testing.T) {
+	for _, trimmed := range []core.Offset{0, 7} {
+		for _, withState := range []bool{false, true} {
+			r, o := expiredFixture(t, core.LevelNewest)
+			if err := r.store.Trim(o.log, trimmed); err != nil {
+				t.Fatal(err)
+			}
+			r.tick(2 * second)
+			o.wantReadableFrom(trimmed)
+			if withState {
+				r.store.logs.requestFlush(o.log, o.log.index)
+				r.settle()
+				r.store.saveState(o.log)
+				r.until("the state file", func() bool { return o.log.states.index == o.log.index })
+			}
+			r.crash(1, dropAll)
+			r.reopen(16)[0].wantReadableFrom(trimmed)
+		}
+	}
+}
+
+// The previous release must be able to open the log, so its frames and state files show retention as a trim.
+func TestExpiryIsNotStoredBeforeItsFeatureLevel(t *testing.T) {
+	r, o := expiredFixture(t, core.LevelHandover-1)
+	o.wantReadableFrom(0)
+	r.store.logs.requestFlush(o.log, o.log.index)
+	r.settle()
+	r.store.saveState(o.log)
+	r.until("the state file", func() bool { return o.log.states.index == o.log.index })
+	start := o.log.StartOffset()
+	r.crash(1, dropAll)
+	r.reopen(16)[0].wantReadableFrom(start)
+}
