@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "rewrite the table in the sizing guide")
 
 func TestSizingGuideHasTheCurrentTable(t *testing.T) {
 	const guide = "../../docs/operations/sizing.md"
-	const head = "| Budget | Maximum | Small | When it is full |\n|---|---|---|---|\n"
+	const head = "| Budget | Maximum | Small requests | When it is full |\n|---|---|---|---|\n"
 	want := head
 	for use, r := range table {
 		if r.name == "" || (describeMax(r) == "") != (r.whenFull == "") {
