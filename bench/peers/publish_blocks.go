@@ -16,7 +16,7 @@ var blocks = []struct {
 	reports    string // that the block needs, separated by spaces
 	render     func(*results) string
 }{
-	{readme, "figures", "table peers loads/table", headlineBlock},
+	{readme, "figures", "table peers", headlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
@@ -62,9 +62,6 @@ func headlineBlock(r *results) string {
 		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
 			fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, rowWarm+", p50", driver).Median),
 				number(r.figureOf(c, rowWarm+", p99", driver).Median))})
-	}
-	if keptUp(r.figureOf(&r.loads, "million", "rate"), 1e6) {
-		rows = append(rows, row{"A million messages/s in prebuilt batches, 128 partitions", latency(&r.loads, "million")})
 	}
 	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
 		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))})
