@@ -1,4 +1,4 @@
-# Run `make` without arguments to list the targets.
+# Run `make` without arguments to list the targets. A line that starts with ##@ begins a group in that list.
 
 SHELL   := /bin/sh
 ROOT    := $(abspath $(dir $(lastword $(MAKEFILE_LIST))))
@@ -30,7 +30,10 @@ each = @failed=; for module in $(MODULES); do echo "== $@ $$module"; \
 
 .PHONY: help
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", groups++ ? "\n" : "", substr($$0, 5) } \
+		groups && /^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Everyday
 
 .PHONY: build
 build: ## Build the programs into bin/
@@ -47,21 +50,34 @@ run: ## Build and start a broker on 127.0.0.1:9090, with its data in ./data
 		CGO_ENABLED=0 go build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o "bin/$$name" "./cmd/$$name" || exit 1; \
 	done && exec bin/pulsemq
 
-.PHONY: demo
-demo: build ## Send a million messages through a temporary broker, verify them and print the rate
-	@cd "$(ROOT)" && go run ./tools/demo
-
 .PHONY: cluster
 cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290, with their data in ./data-cluster
 	@cd "$(ROOT)" && go build -o bin/demo ./tools/demo && exec bin/demo -cluster data-cluster
+
+.PHONY: test
+test: vet ## Run the quick tests, and an end-to-end check of a broker and a cluster; needs only Go
+	@"$(ROOT)/tools/test/run" short
+
+.PHONY: check
+check: vet ## Run gofmt, go vet and staticcheck
+	$(call each,env $(AS_BUILT) $(STATICCHECK) -tags smoke ./...)
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) go vet -tags smoke ./smoke/go
+
+.PHONY: generate
+generate: ## Regenerate all generated files: codecs, protocol docs, docs/CONFIG.md
+	$(call each,go generate ./...)
+
+##@ Demos
+
+.PHONY: demo
+demo: build ## Send a million messages through a temporary broker, verify them and print the rate
+	@cd "$(ROOT)" && go run ./tools/demo
 
 .PHONY: demo-cluster
 demo-cluster: build ## Kill a leader in a temporary cluster, verify the messages and print the failover time
 	@cd "$(ROOT)" && go run ./tools/demo -failover
 
-.PHONY: test
-test: vet ## Run the quick tests, and an end-to-end check of a broker and a cluster; needs only Go
-	@"$(ROOT)/tools/test/run" short
+##@ Longer tests
 
 .PHONY: test-long
 test-long: ## Run the unit, property and simulator tests at full length
@@ -83,6 +99,8 @@ test-process: ## Run the tests that start real brokers
 test-system: ## Run the chaos and abuse tests, and those with time or memory bounds; needs root
 	@status=0; "$(ROOT)/tools/test/run" system || status=1; \
 		"$(ROOT)/tools/chaos/forgetful/test.sh" || status=1; exit $$status
+
+##@ Stress tests
 
 .PHONY: soak
 soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzing and mutants; takes hours
@@ -113,6 +131,8 @@ memory-limit: ## Overload each use of a broker's memory tenfold, under a watchdo
 	@cd "$(ROOT)" && $(AS_BUILT) MEMORY_LIMITS="$(LIMITS)" MEMORY_THREADS="$(THREADS)" \
 		$(GO_TEST) -count=1 -v -timeout 3h -run 'TestMemoryLimit//$(ONLY)' ./tools/abuse/memory
 
+##@ SDKs, Kafka clients and S3
+
 # Where SeaweedFS and rclone are kept between runs.
 SEAWEEDFS ?= $(ROOT)/bin/seaweedfs
 
@@ -126,10 +146,6 @@ remote: ## Test tiered storage against SeaweedFS and rclone, two real S3 servers
 .PHONY: sdks
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
-
-.PHONY: site
-site: ## Build the documentation site into bin/site and check its links; needs micromamba and npm
-	@"$(ROOT)/tools/site/build"
 
 .PHONY: tutorial-check
 tutorial-check: ## Follow the first-worker tutorial in every language
@@ -164,16 +180,13 @@ kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broke
 	@cd "$(ROOT)/tools/kafka" && go mod download && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" PULSEMQ_BIN="$(ROOT)/bin/pulsemq" \
 		$(GO_TEST) -exec ./isolated -count 1 -timeout 3h -parallel 6 -run 'SuiteOf$(ONLY)' . -suites
 
+##@ Static checks and other platforms
+
 .PHONY: vet
 vet: ## Check the formatting of the Go code and run go vet
 	@cd "$(ROOT)" && unformatted=$$(gofmt -l $$(ls -d */ | grep -vx bin/)) && if [ -n "$$unformatted" ]; then \
 		echo "not formatted, run gofmt -w on:" >&2; echo "$$unformatted" >&2; exit 1; fi
 	$(call each,env $(AS_BUILT) go vet ./...)
-
-.PHONY: check
-check: vet ## Run gofmt, go vet and staticcheck
-	$(call each,env $(AS_BUILT) $(STATICCHECK) -tags smoke ./...)
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) go vet -tags smoke ./smoke/go
 
 .PHONY: lint
 lint: check ## Also lint the shell scripts, workflows, and benchmark and smoke programs in other languages
@@ -182,10 +195,6 @@ lint: check ## Also lint the shell scripts, workflows, and benchmark and smoke p
 .PHONY: vulncheck
 vulncheck: ## Look for known vulnerabilities in the Go dependencies; needs the internet
 	$(call each,go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...)
-
-.PHONY: generate
-generate: ## Regenerate all generated files: codecs, protocol docs, docs/CONFIG.md
-	$(call each,go generate ./...)
 
 .PHONY: cross-build
 cross-build: ## Compile the released programs for every platform of a release
@@ -197,6 +206,16 @@ cross: cross-build ## Build and vet for linux amd64 and arm64, and for macOS
 		echo "== $$target $$module"; \
 		(cd "$(ROOT)/$$module" && export CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/} && go build ./... && go vet ./...) || exit 1; \
 	done; done
+
+# The packages whose threads share memory without locks. qemu-user ignores requests for huge pages.
+LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port
+
+.PHONY: test-arm
+test-arm: ## Run the quick tests of the lock-free packages for arm64, under qemu-user: make test-arm ONLY=./ring
+	@cd "$(ROOT)" && $(AS_BUILT) GOARCH=arm64 RAPID_SEED=1 \
+		$(GO_TEST) -short -skip '^TestSystem|UseHugePages' -exec qemu-aarch64 $(or $(ONLY),$(LOCK_FREE))
+
+##@ Fault injection
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for a while: make fuzz FOR=10m
@@ -230,17 +249,16 @@ machine-crash: ## Kill a QEMU machine under load, and verify every message; need
 	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && unshare --net sh -c 'ip link set lo up && \
 		exec bin/chaos -scenario machine -accel $(ACCEL) -guest bin/guest -forgetful bin/forgetful -rounds $(CRASHES) -seed $(SEED)'
 
-# The packages whose threads share memory without locks. qemu-user ignores requests for huge pages.
-LOCK_FREE := ./ring/... ./netio ./netio/peer ./netio/wake ./shard/loop ./shard/port
-
-.PHONY: test-arm
-test-arm: ## Run the quick tests of the lock-free packages for arm64, under qemu-user: make test-arm ONLY=./ring
-	@cd "$(ROOT)" && $(AS_BUILT) GOARCH=arm64 RAPID_SEED=1 \
-		$(GO_TEST) -short -skip '^TestSystem|UseHugePages' -exec qemu-aarch64 $(or $(ONLY),$(LOCK_FREE))
-
 .PHONY: mutants
 mutants: ## Remove safety rules one at a time and expect their tests to fail: make mutants ONLY=journal
 	@cd "$(ROOT)" && go run ./tools/mutants -run '$(ONLY)'
+
+.PHONY: sim
+sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=power,move SEED=7 RUNS=1
+	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
+		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
+
+##@ Benchmarks
 
 # Benchmarks keep their data in DIR while they run, and write their reports to OUT.
 DIR  ?= .
@@ -276,14 +294,11 @@ bench-transactions: build ## Compare transactions with plain sends and with Kafk
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
 	@$(call PEERS_RUN,transactions) -clients "$(KAFKA_CLIENTS)"
 
-.PHONY: sim
-sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=power,move SEED=7 RUNS=1
-	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
-		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
-
 .PHONY: sim-reference
 sim-reference: ## Check that three simulated nodes with 32 CPUs acknowledge 10 million messages a second; needs 7 GB
 	@cd "$(ROOT)" && go run ./tools/sim -reference
+
+##@ Console and manual
 
 .PHONY: console
 console: ## Rebuild the web console; needs Node
@@ -292,6 +307,12 @@ console: ## Rebuild the web console; needs Node
 .PHONY: console-check
 console-check: ## Lint the web console and test it in Chromium
 	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent check && npm test
+
+.PHONY: site
+site: ## Build the documentation site into bin/site and check its links; needs micromamba and npm
+	@"$(ROOT)/tools/site/build"
+
+##@ Upgrades and recovery
 
 .PHONY: upgrade-check
 upgrade-check: ## Upgrade a data directory from each earlier release, roll it back, and run a sample of its tests
@@ -309,6 +330,8 @@ compatibility: ## Run the scripts and SDK scenarios of earlier releases against 
 upgrade-cluster: ## Upgrade and roll back clusters under load, while nodes are killed and cut off: make upgrade-cluster SEED=7
 	@echo "make upgrade-cluster SEED=$(SEED) repeats these faults"
 	@cd "$(ROOT)" && $(AS_BUILT) $(GO_TEST) -count=1 -timeout 40m -run TestClusterUpgrade ./tools/upgrade -releases releases.txt -cluster-seed $(SEED)
+
+##@ Packaging and releases
 
 .PHONY: install-check
 install-check: ## Install the programs and the Go SDK with go install and go get, and use them
