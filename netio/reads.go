@@ -17,7 +17,8 @@ import (
 const (
 	// readsBytesMax limits a connection's reads to about 1,000 names.
 	readsBytesMax = 80 << 10
-	// readsShare limits the reads of all connections to a part of their budget, which subscriptions need more.
+	// A reactor's lists of reads may use 1/readsShare of the largest reservation in the budget for
+	// subscriptions. The rest of that budget is left for the subscriptions themselves.
 	readsShare = 4
 	// readBytes is the memory of a read without its name, including the list's spare capacity.
 	readBytes = 64

@@ -27,9 +27,10 @@ func (j *journal) measureCommit() {
 // rareGroupNanos is the time between groups from which each one moves their average size further.
 const rareGroupNanos = 4e6
 
-// measureGroup records the size of the group that is being issued, together with the backlog in other
-// shards' commits, because they all use the same disk. A saturated disk commits few groups,
-// so each of them counts for more. Their size is capped, so that one stall doesn't look like saturation.
+// measureGroup updates groupBytes, the moving average of the bytes per commit. A sample includes the
+// backlog in other shards' commits, because all shards use the same disk. A saturated disk commits
+// rarely, so the average rises faster after a long gap. That faster step uses a capped sample, so that
+// one stall doesn't look like saturation.
 func (j *journal) measureGroup(bytes int) {
 	bytes += int(j.ports.Scheduler.JournalBytes())
 	step := (bytes - j.groupBytes) / 32

@@ -49,7 +49,8 @@ type groupArchive struct {
 	copied  map[int64]bool    // by offset
 }
 
-// backUpArchived copies the archived jobs, except those that the groups' states still have as dead.
+// backUpArchived copies each group's archived jobs. It skips a job that the group's state in this backup
+// lists as dead, because the job was archived after that state was read.
 func (j *Job) backUpArchived(ctx context.Context, m *Manifest, groups map[pulsemq.TopicID][]Group) (map[pulsemq.TopicID]*archiveCopy, error) {
 	all := map[pulsemq.TopicID]*archiveCopy{}
 	topics, err := j.describe(ctx)

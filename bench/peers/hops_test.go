@@ -82,7 +82,7 @@ func TestHopRunReportsDuplicatesAndBacklogs(t *testing.T) {
 	}
 }
 
-func TestHopLoadEndsWithItsOperationAndCountsRepeats(t *testing.T) {
+func TestLoadDuringAnOperationStopsWithItAndCountsDuplicates(t *testing.T) {
 	l := hopLoad{rate: 100, duration: time.Hour, stallsAllowed: true, during: func(context.Context) error { return nil }}
 	_, phase, err := l.run(t.Context(), copyingHop(2))
 	if check(t, err); phase.repeats == 0 || int64(phase.repeats) != phase.latency.Count {

@@ -64,7 +64,7 @@ func expanded(p *Policy, changes []proto.AccessChange) string {
 
 func steps(changes ...string) string { return strings.Join(changes, "; ") }
 
-func TestImpliedChanges(t *testing.T) {
+func TestAccessChangesExpandToEquivalentACLsAndMissingUsers(t *testing.T) {
 	const split = "remove_acl allow User:a all on topic:t; grant produce on topic:t; grant manage on topic:t"
 	for _, c := range []struct{ policy, request, want string }{
 		{steps("create", consumeT, readT), revokeT, steps(unreadT, revokeT)},

@@ -5,9 +5,10 @@ import "math"
 const (
 	unlimited = math.MaxInt / 4
 
-	// smallShare gives what small reservations can add to a budget's maximum.
+	// Small reservations can exceed a budget's maximum by 1/smallShare of that maximum.
 	smallShare = 4
-	// spareLoanShare gives the part of its guaranteed amount that a budget borrows beyond its needs.
+	// A budget that borrows from the pool takes an extra 1/spareLoanShare of its guaranteed amount, so that
+	// it doesn't have to adjust its loan for every reservation.
 	spareLoanShare = 32
 )
 

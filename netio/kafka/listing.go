@@ -8,9 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Each node lists the groups or transactions that it coordinates, and a client takes the sum for complete. If a
-// coordinator has crashed, the client skips it, or asks it after its restart, when it has nothing to list. The
-// other nodes must therefore fail their listings until they have taken over.
+// To list groups or transactions, a client asks every node for those that it coordinates, and merges the
+// responses. If a coordinator has crashed, the client skips that node, or gets an empty list from it after its
+// restart. The merged list would then be incomplete without any error. The other nodes therefore return an
+// error until they have taken over the crashed node's groups and transactions.
 
 // checkCoordinators passes a coordinators' topic to next, and reports whether all of its leaders are current and
 // running. The topic is nil if it doesn't exist yet.

@@ -26,7 +26,7 @@ func TestFallsBackWhenIOUringIsBlocked(t *testing.T) {
 }
 
 // The kernel can accept the probe and then reject a shard's larger ring.
-func TestChoiceReportsAFallbackAfterTheProbe(t *testing.T) {
+func TestDirReportsWorkerThreadsIfIOUringFailsAfterTheProbe(t *testing.T) {
 	if ranInChild(t) {
 		return
 	}

@@ -21,7 +21,7 @@ func sampleEvents(t *testing.T) []byte {
 		"broken/p_test.go": header + `func TestBroken(t *testing.T) { missing() }`,
 		"good/p_test.go": header + `
 			func TestPass(t *testing.T) { println("noise") }
-			func TestExpected(t *testing.T) { defer t.Log("noise"); t.Skip("too slow today") }
+			func TestSkipsForAnExpectedReason(t *testing.T) { defer t.Log("noise"); t.Skip("too slow today") }
 			func TestOther(t *testing.T) { t.Run("sub", func(t *testing.T) { t.Parallel(); t.Skip("needs root") }) }
 			func TestSilent(t *testing.T) { t.SkipNow() }`,
 		"bad/p_test.go": header + `
@@ -57,7 +57,7 @@ func TestReportShowsOnlyFailuresAndUnexpectedSkips(t *testing.T) {
 			t.Errorf("no line matches %s:\n%s", want, &out)
 		}
 	}
-	if found := regexp.MustCompile("noise|TestPass|TestExpected|=== ").FindString(out.String()); found != "" {
+	if found := regexp.MustCompile("noise|TestPass|TestSkipsForAnExpectedReason|=== ").FindString(out.String()); found != "" {
 		t.Errorf("the report contains %q:\n%s", found, &out)
 	}
 
