@@ -217,7 +217,7 @@ func TestAResetToTheEarliestOffsetSurvivesACrash(t *testing.T) {
 	o.wantOldest(sdk, earliest)
 }
 
-func TestAQueueIsResetToAnOutdatedEarliestOffset(t *testing.T) {
+func TestResettingAQueueToAnExpiredOffsetMovesItToTheLogStart(t *testing.T) {
 	o := newOldTopic(t, "retention.unfinished", "delete")
 	earliest := o.earliest()
 	o.age(step)
