@@ -217,7 +217,7 @@ func TestAResetToTheEarliestOffsetSurvivesACrash(t *testing.T) {
 	o.wantOldest(sdk, earliest)
 }
 
-func TestResettingAQueueToAnExpiredOffsetMovesItToTheLogStart(t *testing.T) {
+func TestAQueueIsResetToAnOutdatedEarliestOffset(t *testing.T) {
 	o := newOldTopic(t, "retention.unfinished", "delete")
 	earliest := o.earliest()
 	o.age(step)
