@@ -11,7 +11,8 @@ import "github.com/pulsemq/pulsemq/core"
 type partitionIDs struct {
 	next core.PartitionID
 	// hashedEnd is the counter's value at the switch to striped IDs, or 0 before that. The IDs in
-	// [hashedEnd, hashedEnd+core.PartitionIDStriped) were never assigned.
+	// [hashedEnd, hashedEnd+core.PartitionIDStriped) were never assigned, so data with such an ID is
+	// quarantined instead of deleted.
 	hashedEnd core.PartitionID
 }
 
@@ -33,6 +34,7 @@ func (ids partitionIDs) assigned(id core.PartitionID) bool {
 
 // rotateShardsAfter skips an ID after a new topic that has equally many partitions on all shards. The next topic's
 // partition 0, which is often the busiest, then gets another shard. The skipped ID counts as a deleted partition.
+// A standalone broker skips none, because its metadata has no shard count.
 func (m *Metadata) rotateShardsAfter(topic *core.Topic) {
 	if m.featureLevel < core.LevelRecovery || core.IsCoordinatorTopic(topic.Name) {
 		return

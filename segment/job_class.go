@@ -6,6 +6,7 @@ import "github.com/pulsemq/pulsemq/core"
 //
 // Background jobs start in the order in which they were submitted, and awaited jobs overtake them.
 // An awaited job must therefore not depend on a background job, and it uses awaitedFS, which bounds its delay.
+// An index rebuild is always awaited, even if retention or the scrubber began it, because a request may need that index.
 type fileJob interface {
 	core.Job
 	// Awaited reports whether a request may be waiting for the job.

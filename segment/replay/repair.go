@@ -11,7 +11,8 @@ import (
 // A flipped bit in a journal header would lose everything that the header describes, so recovery
 // tries to repair it. It tries every one-byte change until the header matches its stored checksum.
 // One garbage block in 2^18 could pass as a header this way, but it then fails the checksum of the
-// body. A header that can't be repaired counts as corruption.
+// body. A header that can't be repaired counts as corruption. Trying two bytes would give a wrong
+// result for about one in 50 headers that have more corrupt bytes.
 
 // repairTriesMax limits repair attempts per file. Each attempt computes 16,000 checksums.
 const repairTriesMax = 64

@@ -58,7 +58,8 @@ const (
 	journalTokenIntervalBusy = 5 * time.Second
 )
 
-// renewJournalToken runs until the shards have ended.
+// renewJournalToken runs until the shards have ended. It bypasses the disk scheduler, because a delay
+// would let an older copy of the journal pass as current.
 func (n *Node) renewJournalToken() {
 	if n.dataDir.JournalDir() == "" {
 		return
