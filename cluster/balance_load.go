@@ -10,6 +10,9 @@ import (
 
 // This file balances size and traffic. It runs before the counts are balanced, and a move that evens
 // out the counts must not harm the balance of load. The two therefore never undo each other's moves.
+//
+// It minimizes the squared deviations from the mean. Being greedy, it can miss the best placement of a few large
+// partitions.
 
 // weighted is a partition with a significant load.
 type weighted struct {

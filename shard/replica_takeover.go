@@ -11,6 +11,9 @@ import (
 // Redirected clients reach a new leader before it serves, and sometimes before its own metadata names it.
 // A rejection would make them back off, so their requests wait. Most wait in replica_park.go. Those that
 // start a stream wait here, because a later request of the same connection may end that stream.
+//
+// If a move replaces all of a partition's replicas, the new leader holds requests only once its own metadata names
+// it.
 
 const (
 	// takeoverWait is how long a replica that is about to serve holds streams. It is short, because a held

@@ -39,4 +39,12 @@
 // Its log was written by a single node, so all of it is committed. The owner restores the state as
 // a single node would, and passes it as the snapshot at the last entry, with this node as the only
 // voter. This requires no write.
+//
+// # Workarounds for the Raft library
+//
+// When several voters change at once, the new voters may not know that the change was committed, and then nobody
+// can win an election. Each voter therefore tells a candidate how much of the log it has applied.
+//
+// The commit index is written before, or together with, any entries that follow it. Otherwise a node could restart
+// with an outdated set of voters and elect itself.
 package consensus

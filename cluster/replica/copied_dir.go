@@ -3,6 +3,10 @@ package replica
 // A data directory that is known to be a copy may be an old snapshot. Its replicas start as suspects (rule 6),
 // so an election that depends on one of them waits for the whole base. The wait is limited, because the
 // directory may only have moved to a new disk, and the missing replica may never return (ADR 136).
+//
+// The file NODE_ORIGIN identifies a copy. It is separate from ORIGIN, because accepting a copy as a voter must not
+// let it write to its original's bucket. A partition that was created after the snapshot is not protected, because
+// its replica looks new.
 
 // DistrustUntil makes the replicas that are recovered from now on suspect, until they have caught up or the
 // given monotonic time has come. 0 has no effect.

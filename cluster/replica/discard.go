@@ -16,6 +16,9 @@ import (
 // The leader knows that the entry was never committed if enough followers report that they lack it,
 // or if it wrote the entry itself, and no other leader has committed anything since. The second way
 // works even while a replica is down, but not after a restart.
+//
+// In the second case, the replica that is down may still have the records and bring them back, so their producers
+// get TIMED_OUT, which means that the records may have been stored.
 
 // MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
 // resign. It may only if no majority of the last active epoch's voters can have the entry.

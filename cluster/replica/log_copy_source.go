@@ -19,6 +19,9 @@ const pieceBytes = 2 << 20
 // Instead, it lets the leader send some pieces ahead, and still requests each one when it is ready
 // for it. A request for a piece that is already on its way only advances the window. Any other
 // request restarts the sequence at its index.
+//
+// Larger pieces would not help on a long link: reading, sending and writing would still take turns, and a piece
+// delays the batches after it. No piece is sent ahead while either side is short of memory.
 type copySource struct {
 	log    *Replicated
 	peer   *peer

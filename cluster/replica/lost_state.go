@@ -11,6 +11,9 @@ import (
 // producer sequences. If it served, it could redeliver finished jobs or store a batch twice. It may have
 // the newest log, so it can still be assigned to lead. It then only replicates its entries, and passes
 // its state to nobody, until a voter with the whole state takes over.
+//
+// The journal records the loss, because a new state file would hide it. A copy from such a leader inherits the
+// mark until every voter is known to have lost the state.
 
 // stateWaitMax is how long such a leader waits in one epoch. It allows for the restart of a node.
 const stateWaitMax = int64(5 * time.Minute)

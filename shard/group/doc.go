@@ -45,4 +45,16 @@
 // The record (record.go) holds everything except heartbeat times. After the coordinator restarts,
 // every member gets a full session timeout, and no partitions move. The exception is a classic group
 // that is too large to store (classic_size.go).
+//
+// # The offset index
+//
+// The index is built in the background after an upgrade, and after a group's SDK consumers have left. It copies
+// nothing from a node below core.LevelRecovery. A full index never fails a commit to an available partition, and
+// every fetch corrects the index.
+//
+// If a partition has lost history, it lowers a deferred commit to the end of the history that survived. That
+// offset can't be fetched until then. Later commits are stored as they are, as in Kafka.
+//
+// An unknown offset fails a lag tool's request for the whole group. Java's admin client omits a partition that has
+// an error of its own, so its caller would conclude that there is no offset.
 package group

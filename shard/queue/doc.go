@@ -41,4 +41,10 @@
 //	limiter.go            the coordinator's side of both; wraps package limit
 //
 // A group without settings on a topic without priorities has one level, no scanner and no permits.
+//
+// # Limits of the archive
+//
+// A requeue that has no room fails, because waiting for workers would block the partition's other archive tasks.
+// It can't see a newer value or tombstone that has left the log. An interrupted rewrite can change the order in
+// which jobs are requeued. Spans share the state file with waiting jobs, and about 200,000 fit.
 package queue

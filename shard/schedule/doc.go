@@ -12,4 +12,9 @@
 // state frame that follows them, whose ops update the table in package state. Every replica keeps
 // the table. Only the leader runs the engine, which is rebuilt from the table and the log whenever
 // it starts.
+//
+// Sorting and reading each use 1/64 of memory.limit, and at least 4 MiB per shard, which all topics share. On a
+// full disk, the scheduler stops merging, and begins no flush that needs space. Leaders that write between two
+// reports of a full follower can together exceed its room for deliveries. The limit for a follower's backlog then
+// applies.
 package schedule

@@ -13,6 +13,9 @@ import (
 // This file delivers a message before it is due. The lister finds the message, and the releaser adds it
 // to a round of delivery. The log entry of that round also cancels the original, so a crash can neither
 // lose the message nor deliver it twice.
+//
+// A message is identified by its key or ID and its due time, so messages that share all three can't be delivered
+// early.
 
 // earlyDelivery is the state of one such request.
 type earlyDelivery struct {

@@ -15,4 +15,12 @@
 //
 // Entries take effect in log order once they are stored. An entry's effect depends only on the
 // table, never on the request that caused it, so replay produces the same table.
+//
+// The other kinds have these bodies:
+//
+//	1 commit  owner epoch i64 | offset i64 | last epoch i32 | time i64 | metadata
+//	2 own     owner epoch i64; always synced
+//	3 seek    as for a commit
+//	4 delete  empty
+//	5 queue   see package window
 package offsetstate

@@ -47,4 +47,7 @@
 //
 // A group has a window for each priority level. If it has several levels, per-key limits or a filter, a
 // gate (gate.go, key.go, lock.go) decides which of the available records may be claimed.
+//
+// A requeue removes the key filter until the keys have been read again. A group whose levels share key locks has
+// no key filter, because a job may start only once every level's keys are known.
 package window
