@@ -25,7 +25,7 @@ const (
 // Decompressor decompresses batches for all of the API's readers within one memory budget. Messages
 // point into its buffers for as long as a search, tail, replay or lease needs them, so a buffer
 // counts against the budget until it has been garbage collected. So do the records and headers that
-// are parsed from it.
+// are parsed from it. A fixed share for each reader would be too small for ordinary batches.
 type Decompressor struct {
 	budget        *memory.Collected
 	batchBytesMax int

@@ -53,7 +53,7 @@ func (m *Manifest) plan() {
 }
 
 // keepArchivedJobs changes the setting that would delete a topic's archived jobs right after a restore, because their
-// new offsets are below the log start.
+// new offsets are below the log start. An earlier log start would not help if the backup exceeds retention.bytes.
 func (t *Topic) keepArchivedJobs() {
 	if len(t.Archived.Jobs) > 0 && t.Settings[proto.TopicConfigRetentionUnfinished] == "delete" {
 		t.Settings[proto.TopicConfigRetentionUnfinished] = "keep"

@@ -15,6 +15,9 @@ import (
 //
 // The metadata log stores the result. Apply must never imply anything itself, because every release has to
 // reach the same policy from the same log.
+//
+// Removing an ACL doesn't imply a revocation, because access apply removes the ACL for a file that lists only
+// the grant. Adding an ACL doesn't create its user, because a script may run user create afterward.
 func (p *Policy) Expand(a *Alteration) ([]proto.AccessChange, *proto.Error) {
 	if a.Exact || len(a.Changes) > ChangesMax { // Apply rejects the latter
 		return a.Changes, nil
