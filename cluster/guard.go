@@ -13,7 +13,7 @@ import (
 
 // An admin command that got no response may still be in flight. It carries the metadata epoch that
 // its client had seen, and is rejected if another admin command has changed the same subject (a
-// node, topic, partition, queue group or principal) since then. See ADR 60.
+// node, topic, partition, queue group or principal) since then. See ADR 13.
 
 // guardTable holds, for each slot, the epoch of the last admin command whose subject hashes to it.
 // A collision only makes a client retry. A table is replaced, never modified.

@@ -11,7 +11,7 @@ import (
 
 // A partition that was created on nodes that its client chose is pinned. Its pin lists the assigned nodes,
 // with the preferred leader first. Failovers, drains and rebuilds ignore pins. Balancing moves a pinned partition
-// only toward its pin. Pins need core.LevelRecovery. See ADR 160.
+// only toward its pin. Pins need core.LevelRecovery. See ADR 15.
 //
 // A list of all nodes is not a pin, because release 0.5 balanced such a partition onto new nodes. Balancing
 // ignores a pin that names a removed node, or whose length is not the replication factor. Backups, mirrors and

@@ -34,7 +34,7 @@ func (c Conditions) Snapshot(m *Metadata) Conditions {
 
 // planner places replicas and leaders for new topics, drains, rebuilds and balancing. It uses only the
 // metadata and the Conditions, so a dry run shows what the controller will do, and a new controller
-// resumes where the previous one stopped. See ADR 123.
+// resumes where the previous one stopped. See ADR 15.
 type planner struct {
 	m *Metadata
 	Conditions

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This file holds the cluster's replicated knowledge of its bucket. See ADR 85.
+// This file holds the cluster's replicated knowledge of its bucket. See ADR 24.
 
 // RemoteMode says whether the cluster may write to its bucket.
 type RemoteMode uint8

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This file turns a lost cluster's metadata into that of a new one. See ADR 86.
+// This file turns a lost cluster's metadata into that of a new one. See ADR 25.
 
 // RestoredFor returns the state of a new single broker that has m's topics, users and settings, and
 // none of its nodes. Like any single broker, it can bootstrap a cluster.

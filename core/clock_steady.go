@@ -106,7 +106,7 @@ func (c *SteadyClock) Read(wall, monotonic int64) bool {
 
 // Confirm is called once, when a cluster's other nodes have confirmed or corrected the latest reading. A wrong clock
 // at startup hides the downtime, which makes earlier data look too young. Confirm adds that time, up to gapMax, to
-// the ages of earlier eras (ADR 135).
+// the ages of earlier eras (ADR 16).
 func (c *SteadyClock) Confirm(gapMax int64) {
 	c.confirmed, c.confirmedAhead = true, c.eras[len(c.eras)-1].Ahead
 	for i := range c.eras {

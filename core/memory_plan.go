@@ -10,7 +10,7 @@ import "github.com/pulsemq/pulsemq/core/memory"
 //
 // State, such as partitions, producers and groups, cannot be given back on demand. It has a limit of
 // its own, and takes its memory first from the pool, then from the arenas for incoming batches, and
-// then from the pool again. See ADR 97.
+// then from the pool again. See ADR 10.
 //
 // Invariant: Total() <= memory.limit, and Total() plus all overdrafts is at most 110% of it. FitMemory makes
 // that true of every valid configuration.

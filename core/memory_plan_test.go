@@ -28,7 +28,7 @@ var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
 
 // mostGranted returns the broker's memory when its state and connections are at their limits, and then every kind of
 // client has reserved from every budget until it was rejected. The first use gets the pool. The result excludes each client's
-// essential amounts (see ADR 128).
+// essential amounts (see ADR 10).
 func mostGranted(p *MemoryPlan, first memory.Use) int {
 	pool := memory.NewPool(p.Plan)
 	state, connections := pool.Budget(memory.State), pool.Budget(memory.Connections)

@@ -10,7 +10,7 @@ import (
 //
 //	1700007200000 1700000000000:5,0 1700003600000:9,2
 //
-// The first field is the time of the promotion, or SourceAgesPending. Each other field is a SourceAge. See ADR 127.
+// The first field is the time of the promotion, or SourceAgesPending. Each other field is a SourceAge. See ADR 25.
 
 const (
 	// SourceAgesPending marks ages that have no effect yet, because they can include offsets that are not copied.

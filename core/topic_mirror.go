@@ -11,7 +11,7 @@ import (
 const mirrorTextBytesMax = 4 << 10
 
 // MirrorState is what pulsectl mirror stores in a topic's settings. The broker only raises an alert
-// for Problem and Divergence, and applies SourceAges to retention. See ADR 95.
+// for Problem and Divergence, and applies SourceAges to retention. See ADR 25.
 type MirrorState struct {
 	Source          string // the ID of the topic that it copies, or ""
 	KeepHistory     bool

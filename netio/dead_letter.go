@@ -9,7 +9,7 @@ import (
 // message to that topic, with the permissions of the user who runs the replay. Several topics can
 // share a dead-letter topic, so a forged header could get a message into someone else's topic. A
 // client that produces to a dead-letter topic must therefore have access to the topic that it names
-// in the header. See ADR 64.
+// in the header. See ADR 21.
 
 // deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
 const deadLetterBytesMax = 4 << 20

@@ -56,7 +56,7 @@ const (
 )
 
 // steadyLoad detects requests that arrive at their own pace, however fast the broker responds. Reading
-// those in batches saves wakeups and fsyncs, and costs no throughput (ADR 101).
+// those in batches saves wakeups and fsyncs, and costs no throughput (ADR 9).
 //
 // A reactor can't see whether a client waits for each response, so it experiments. It measures the
 // request rate without pauses, and then pauses for as long as that rate holds.

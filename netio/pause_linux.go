@@ -7,7 +7,7 @@ import (
 )
 
 // setReadEvents enables or disables the socket's read events in the loop's epoll. gnet has no API
-// for this and does not export its epoll descriptor (ADR 5). TestPauseStopsReading fails if a gnet
+// for this and does not export its epoll descriptor (ADR 8). TestPauseStopsReading fails if a gnet
 // version moves that descriptor.
 func (s *socket) setReadEvents(reads bool) {
 	if s.closed {

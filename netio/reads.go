@@ -12,7 +12,7 @@ import (
 )
 
 // Subscriptions, long polls and leases outlive the request that was authorized. A connection therefore
-// remembers the topics and groups that it has read, and is closed when it loses one of them. See ADR 160.
+// remembers the topics and groups that it has read, and is closed when it loses one of them.
 //
 // Asking each session what it has open would be more precise, but an overlooked kind of reader would escape a
 // deny. A pattern is recorded as its literal prefixes, so that a reactor never runs a client's regular expression.

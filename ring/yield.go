@@ -26,7 +26,7 @@ func goyield()
 
 // Yielder keeps a loop that blocks only in system calls within its time slice. Otherwise, the loop
 // is preempted, even in the middle of a request. And each time sysmon takes a sleeping loop's P, it
-// wakes up about 60 times in the next few milliseconds (ADR 163).
+// wakes up about 60 times in the next few milliseconds (ADR 8).
 type Yielder struct{ at int64 }
 
 // Idle is called with a monotonic time when the loop has nothing to do. It starts a new time slice

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// A repair is a copy that keeps the log's intact segments instead of fetching them again (ADR 100). It
+// A repair is a copy that keeps the log's intact segments instead of fetching them again (ADR 14). It
 // fetches the corrupt segments, and the entries from the last one that is both applied and durable in a
 // segment. It ends with the source's state, like any copy.
 

@@ -35,7 +35,7 @@
 //
 // # Offloading
 //
-// ADR 83 says when a tiered log may delete segments that are in the bucket. These rules complete it:
+// ADR 24 says when a tiered log may delete segments that are in the bucket. These rules complete it:
 //
 //   - A replica deletes its oldest segments if they exceed local.retention.*, if one of them is
 //     corrupt, or if less than eight times the upper free space watermark is left (at most a fifth of

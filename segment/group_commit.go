@@ -6,7 +6,7 @@ import (
 
 // A journal group costs an fsync, and each frame in it costs a header and a message to every
 // follower. Under load, the store therefore spaces its groups, and keeps frames open until the next
-// group starts. A request that is alone waits for neither (ADR 73).
+// group starts. A request that is alone waits for neither (ADR 9).
 
 // holdNanosMax is how long frames stay open while the journal is busy. They are replicated after
 // that, so that the followers can commit them even if the leader's disk is slow.

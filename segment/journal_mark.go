@@ -7,7 +7,7 @@ import (
 
 // Recovery can tell a corrupt write from an unfinished one only if a later write records it as durable. A
 // log that goes idle has no later write, so the journal adds a write mark with the log's durable index and
-// offset (ADR 131).
+// offset (ADR 4).
 
 const (
 	// markNanos is how long a mark waits before it joins a group that is written anyway. A busy log thus

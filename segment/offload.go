@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Offloading removes a tiered log's oldest segments once their records are in the bucket (ADR 83).
+// Offloading removes a tiered log's oldest segments once their records are in the bucket (ADR 24).
 // Every replica does that on its own. The log start doesn't move, and no frame records the removal.
 
 // offload removes the uploaded segments that this replica should no longer keep.

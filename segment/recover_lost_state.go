@@ -8,7 +8,7 @@ import (
 )
 
 // LostStateName is an empty file that an operator creates in a log's directory. It accepts the loss of
-// the state files that covered the log's compacted entries, such as offset commits (ADR 13). Without
+// the state files that covered the log's compacted entries, such as offset commits (ADR 12). Without
 // it, such a log stays closed unless another replica can repair it.
 const LostStateName = "STATE-LOST"
 

@@ -9,7 +9,7 @@ import (
 // This file keeps recovery within Options.RecoveryBytes. Recovery lists every frame that it replays, so
 // its memory depends on the number of frames, not on their size. Half of the memory is for the journal,
 // which is recycled early if it has many small frames. The other half is for the logs that are being
-// opened, each of which writes a state file early. See ADR 97.
+// opened, each of which writes a state file early. See ADR 10.
 
 // These estimate the heap that recovery needs, including the spare capacity of slices.
 const (

@@ -15,7 +15,7 @@ import (
 )
 
 // A replica whose files are too corrupt to open starts over without them, once a leader is known to
-// have all committed entries (ADR 100). It must be suspect from the moment that the files are gone.
+// have all committed entries (ADR 14). It must be suspect from the moment that the files are gone.
 // The journal can't show that, because it may know nothing about entries that went directly to a
 // segment. An empty marker file therefore exists from before the move until a checkpoint has the
 // suspect flag:

@@ -18,7 +18,7 @@ type AckTrace struct {
 }
 
 // ackTraces keeps the trace of each turn's slowest response, so that the loop can explain it after
-// the responses have left (ADR 109).
+// the responses have left (ADR 28).
 type ackTraces struct {
 	slowest    AckTrace // Partition is nil if there is none
 	receiving  bool     // Receive is handling a produce

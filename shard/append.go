@@ -91,7 +91,7 @@ func (p *appender) check(r *mail.Request, batch proto.Batch, b *port.Batch) *pro
 }
 
 // checkMirrored is check for a mirrored batch or a mirror topic. Offsets make such batches idempotent,
-// so the partition keeps no state for a mirror. See ADR 87.
+// so the partition keeps no state for a mirror. See ADR 25.
 func (p *appender) checkMirrored(r *mail.Request, batch proto.Batch, b *port.Batch) *proto.Error {
 	switch {
 	case !r.Mirrored:

@@ -9,7 +9,7 @@ import (
 )
 
 // A follower can't reject what its leader has appended. The nodes of a cluster therefore tell each other how much
-// memory for state they have free, and a leader admits no more than its followers have room for. See ADR 97 and 123.
+// memory for state they have free, and a leader admits no more than its followers have room for. See ADRs 10 and 15.
 
 // peerMemoryTTL is how long a node that has gone silent still limits the others.
 const peerMemoryTTL = int64(30 * time.Second)

@@ -9,7 +9,7 @@ import (
 )
 
 // withoutCopiedRetention removes the limits that a mirror has copied from its source. They may be outdated, and
-// pulsectl mirror deletes messages when the source does (ADR 146).
+// pulsectl mirror deletes messages when the source does (ADR 25).
 func withoutCopiedRetention(c core.TopicConfig) core.TopicConfig {
 	s := &c.MirrorState
 	// A mirror that has stored no state may be running with --keep-history, and then never deletes messages.

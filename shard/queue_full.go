@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/progress"
 )
 
-// This file implements retention.unfinished=reject-producers (ADR 91).
+// This file implements retention.unfinished=reject-producers (ADR 18).
 
 // awaitsQueueGroup reports whether the topic was created as a queue, but no queue group has started in the
 // partition. All of its messages then count as unfinished jobs.

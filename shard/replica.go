@@ -13,7 +13,7 @@ import (
 //
 // Its state is derived only from committed entries, so it is never rolled back. Requests are served
 // from a copy of that state, which runs ahead of the commit index. The copy is dropped when the
-// epoch ends or the log loses a write (ADR 34, ADR 68).
+// epoch ends or the log loses a write (ADR 12).
 //
 // Invariant: machine.partitions contains the serving field's value if and only if it is not nil.
 type localReplica struct {

@@ -16,7 +16,7 @@ import (
 
 // A tiered partition that has lost all of its replicas continues from its restore point. Its new
 // leader installs the restore point as a copy before it opens an epoch. A copy replaces the log
-// atomically, so after a crash the log is either complete or still empty. See ADR 86. If the newest
+// atomically, so after a crash the log is either complete or still empty. See ADR 25. If the newest
 // restore point is lost, the leader first replaces it (replica_refill_repair.go).
 
 const (

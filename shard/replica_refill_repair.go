@@ -13,7 +13,7 @@ import (
 )
 
 // If the newest restore point is lost, a refill makes another from the previous one and the later objects,
-// as an offline restore does (ADR 93). It uploads the result, deletes the corrupt keys and starts over.
+// as an offline restore does (ADR 25). It uploads the result, deletes the corrupt keys and starts over.
 // Otherwise those keys would look like another log's, and fence the partition.
 
 // verify downloads a key and passes it to check. It then calls next with the error if the key is unusable

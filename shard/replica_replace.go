@@ -10,7 +10,7 @@ import (
 // replaceRetryDelay is the delay after a failed attempt to quarantine a replica.
 const replaceRetryDelay = int64(30 * time.Second)
 
-// replacement replaces a replica that could not be opened with an empty one. See ADR 100.
+// replacement replaces a replica that could not be opened with an empty one. See ADR 14.
 type replacement struct {
 	old     *localReplica
 	files   *segment.CorruptReplica

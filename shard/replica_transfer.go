@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// This file ends a leader's epoch without failing a request (ADR 161). Replication does not rely on
+// This file ends a leader's epoch without failing a request (ADR 15). Replication does not rely on
 // any of it: the next epoch begins as it does after a crash.
 
 const (

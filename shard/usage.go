@@ -13,7 +13,7 @@ import (
 )
 
 // A shard reports its space and load to all nodes, because any of them may place a topic, answer a dry
-// run or become the controller. See ADR 123.
+// run or become the controller. See ADR 15.
 
 const (
 	// The time between two reports is usageInterval, plus usageIntervalPerReplica for each replica.

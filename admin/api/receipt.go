@@ -10,7 +10,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// A receipt has everything that a node needs to settle its job, so it works on any node (ADR 91):
+// A receipt has everything that a node needs to settle its job, so it works on any node (ADR 19):
 //
 //	base64url of: checksum | receiptHeader | topic name, a slash, member ID
 //

@@ -8,7 +8,7 @@ import (
 
 // omittedKeys holds the keys of a partition that have both an archived job and a missed tombstone, with the offset
 // of the last such tombstone. A requeue would treat the tombstone as a newer value and skip the job. A restore
-// therefore omits the tombstone and the key's earlier records, which the source no longer has either (ADR 141).
+// therefore omits the tombstone and the key's earlier records, which the source no longer has either (ADR 25).
 // Marking the tombstone as replayed would not be enough, because a requeue also skips a key whose last record a
 // group has yet to reach.
 type omittedKeys map[keyHash]int64

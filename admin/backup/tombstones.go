@@ -15,7 +15,7 @@ import (
 )
 
 // A gap in a compacted partition's offsets may have been a tombstone for a key that the backup has. A run that
-// finds a gap therefore writes a tombstone for each of the backup's keys that the source lacks (ADR 141).
+// finds a gap therefore writes a tombstone for each of the backup's keys that the source lacks (ADR 25).
 // Each of these is a batch of its own, with the offset of the run's last gap, where a restore inserts it.
 // The time since the last run can't replace the comparison, because delete.retention.ms may have been lower since.
 

@@ -1,5 +1,5 @@
 // Package jobstate copies the states of a queue group's jobs from one partition to another, for backups and
-// mirrors (ADR 120). A copy that is incomplete or outdated repeats jobs, but never skips one.
+// mirrors (ADR 25). A copy that is incomplete or outdated repeats jobs, but never skips one.
 package jobstate
 
 import (

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The source moves old dead jobs to an archive, and then deletes their messages (ADR 115). The mirror adds such a
+// The source moves old dead jobs to an archive, and then deletes their messages (ADR 21). The mirror adds such a
 // job to the destination's archive before it ends the job or deletes its message there.
 
 var errArchiveChanged = errors.New("the source's archived jobs have changed while they were being copied")

@@ -12,7 +12,7 @@ import (
 )
 
 // A group that leaves a topic at the source leaves it at the destination too. The mirror deletes only offsets that
-// it has seen at the source, because any others may belong to a group that has moved to the destination (ADR 146).
+// it has seen at the source, because any others may belong to a group that has moved to the destination (ADR 25).
 
 // seenOffsets has the highest offsets that a group has had at the source, by topic and partition.
 type seenOffsets map[string]map[uint32]int64

@@ -1,10 +1,10 @@
 // Package mirror copies topics and consumer groups' offsets from a Kafka or PulseMQ cluster (the
-// source) to a PulseMQ cluster (the destination). Every message keeps its offset. ADR 87 has the
+// source) to a PulseMQ cluster (the destination). Every message keeps its offset. ADR 25 has the
 // reasons for the design.
 //
 // A partition's position is the end of its log at the destination, and the broker appends a batch only
 // there. A retry, a restart or a second mirror can therefore neither lose nor duplicate a message. The
-// mirror's choices and problems are stored in the destination's topic settings (stored.go, ADR 95).
+// mirror's choices and problems are stored in the destination's topic settings (stored.go, ADR 25).
 //
 //	each round (mirror.go)                     for each source broker (fetcher.go)
 //	  write the groups' pending offsets          fetch its partitions

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// From PulseMQ, a mirror also copies the states of jobs and dead letters, and the scheduled messages (ADR 120).
+// From PulseMQ, a mirror also copies the states of jobs and dead letters, and the scheduled messages (ADR 25).
 // Whatever adds work is copied at once. Whatever ends work is part of a checkpoint, and is written only once
 // that is safe, because the work may continue in a message that has not been copied yet.
 

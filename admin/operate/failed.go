@@ -24,7 +24,7 @@ const (
 // namedJobsMax limits a page of jobs that are selected by position or ID, because their messages are longer.
 const namedJobsMax = 12
 
-// FailedJobs selects a queue group's permanently failed jobs, wherever they are stored (ADR 143). Without Job,
+// FailedJobs selects a queue group's permanently failed jobs, wherever they are stored (ADR 21). Without Job,
 // ID and Filters, it selects all of them, except dead letters that are already replayed or discarded.
 type FailedJobs struct {
 	Client  *pulsemq.Client

@@ -21,7 +21,7 @@ const transactionPollTime = 20 * time.Millisecond
 const forceHint = ` (dlq replay --force, or "force" in the replay API, skips this check at the risk of deleting messages)`
 
 // partitionGuard keeps a replay from deleting other messages in one partition of its destination. The broker checks
-// that for archived jobs, but it treats a replay like any other write (ADR 147).
+// that for archived jobs, but it treats a replay like any other write (ADR 21).
 type partitionGuard struct {
 	replay *Replay
 	to     *destination

@@ -6,5 +6,5 @@
 //	Permissions  the effective permissions of an Identity under a Policy
 //
 // Everything is denied unless a grant or an ACL allows it. A deny ACL overrides both, so their order
-// does not matter. See ADR 124.
+// does not matter. See ADR 27.
 package access

@@ -7,7 +7,7 @@ import (
 )
 
 // Release 0.4 stored each ACL as grants, so a principal can have the same permission in both forms. This
-// file defines which are equivalent. See ADR 132.
+// file defines which are equivalent. See ADR 27.
 
 const (
 	opsDescribe = opDescribe | opDescribeConfigs

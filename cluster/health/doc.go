@@ -1,4 +1,4 @@
-// Package health finds the nodes that are much slower than their peers (ADR 121).
+// Package health finds the nodes that are much slower than their peers (ADR 15).
 //
 //	shards ── Sample, every Period ──> Monitor <── reports, every second ──> the other nodes' Monitors
 //	                                      │

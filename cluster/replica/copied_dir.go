@@ -2,7 +2,7 @@ package replica
 
 // A data directory that is known to be a copy may be an old snapshot. Its replicas start as suspects (rule 6),
 // so an election that depends on one of them waits for the whole base. The wait is limited, because the
-// directory may only have moved to a new disk, and the missing replica may never return (ADR 136).
+// directory may only have moved to a new disk, and the missing replica may never return (ADR 14).
 //
 // The file NODE_ORIGIN identifies a copy. It is separate from ORIGIN, because accepting a copy as a voter must not
 // let it write to its original's bucket. A partition that was created after the snapshot is not protected, because

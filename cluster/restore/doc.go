@@ -1,5 +1,5 @@
 // Package restore creates a new data directory from a cluster's keys in the bucket. It runs offline,
-// and its functions block. See ADRs 86, 93 and 112.
+// and its functions block. See ADR 25.
 //
 // NewPlan reads the newest intact metadata snapshot and lists each partition's restore points.
 // Plan.Execute then takes these steps:

@@ -13,7 +13,7 @@ import (
 // holdText is the content of a hold's keys, for whoever finds them in the bucket.
 const holdText = "A restored cluster needs objects of its original. See pulsemq remote release --help.\n"
 
-// Hold keeps a cluster from deleting the objects that a restored cluster needs. See ADR 112.
+// Hold keeps a cluster from deleting the objects that a restored cluster needs. See ADR 25.
 type Hold struct {
 	Cluster string // the old cluster
 	Holder  string // the restored cluster

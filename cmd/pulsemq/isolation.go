@@ -12,7 +12,7 @@ import (
 )
 
 // This file keeps the worker pool on the spare CPUs, as long as those have time for it. The Go runtime's threads may
-// use every CPU, because the event loops wait for them. See ADR 150.
+// use every CPU, because the event loops wait for them. See ADR 8.
 
 const (
 	isolationCheckEvery = 250 * time.Millisecond

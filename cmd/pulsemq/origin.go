@@ -33,7 +33,7 @@ func (b *broker) writeOrigin(record func(dir string) error) {
 	}
 }
 
-// distrustCopy keeps a cluster node on a copied data directory from deciding elections (ADR 136). The caller
+// distrustCopy keeps a cluster node on a copied data directory from deciding elections (ADR 14). The caller
 // must call started once the node has joined its cluster.
 func (b *broker) distrustCopy(ctx context.Context, cluster *loop.Cluster) (started func()) {
 	state := origin.Original

@@ -12,7 +12,7 @@ import (
 
 // A node with an empty data directory and no other seeds bootstraps a cluster. It may really be a member
 // of another cluster that has lost its disk. Only such a node stops when that cluster dials it, and only
-// while it has the address and cluster name that it started with (ADR 100).
+// while it has the address and cluster name that it started with (ADR 14).
 
 const (
 	bootstrapFile         = "BOOTSTRAP"

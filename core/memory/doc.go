@@ -1,4 +1,4 @@
-// Package memory decides who gets heap memory when there is not enough for everybody. See ADR 128.
+// Package memory decides who gets heap memory when there is not enough for everybody. See ADR 10.
 //
 // # The four layers
 //

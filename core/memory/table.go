@@ -218,7 +218,7 @@ var table = [Uses]row{
 	State:       {name: "State", scope: perShard},
 }
 
-// The shards' ledgers divide the memory for state by these numbers. See ADR 97.
+// The shards' ledgers divide the memory for state by these numbers. See ADR 10.
 const (
 	// StateKindShare gives what each kind of state is guaranteed.
 	StateKindShare = 64

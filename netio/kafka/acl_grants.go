@@ -14,7 +14,7 @@ import (
 )
 
 // This file translates between ACLs and grants. Release 0.4 stored ACLs as grants, so Kafka's tools can
-// list and delete grants. New ACLs become grants only below core.LevelOperations. See ADR 124.
+// list and delete grants. New ACLs become grants only below core.LevelOperations. See ADR 27.
 
 // operationSet has one bit for each of Kafka's ACL operations.
 type operationSet int32

@@ -18,7 +18,7 @@ func (s *session) isMirror() bool { return s.conn.Client.Name == "pulsectl-mirro
 // omit archived jobs. The mirror then reports a problem and refuses to promote, but still copies messages and
 // offsets. Release 0.4 is recognized by a setting that it doesn't ask for.
 //
-// Only the group's coordinator knows its topics, so every topic that the mirror may read counts. See ADR 132.
+// Only the group's coordinator knows its topics, so every topic that the mirror may read counts. See ADR 30.
 func (s *session) checkOldMirror(settings []string) (e *proto.Error) {
 	if !s.isMirror() || !slices.Contains(settings, "filter") ||
 		slices.Contains(settings, "filter.backlog") {

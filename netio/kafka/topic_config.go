@@ -13,7 +13,7 @@ import (
 
 // A topic setting from a Kafka client is stored as up to two entries: the PulseMQ setting that puts
 // it into effect, and the original under core.KafkaSettingPrefix, which DescribeConfigs reports.
-// docs/adr/0053-kafka-topic-settings.md has the reasons.
+// docs/adr/0026-kafka-protocol.md has the reasons.
 
 // settingsPerTopicMax bounds the settings that one request may give for a topic.
 const settingsPerTopicMax = 256

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// This file handles the large requests and responses of groups that read many topics. See ADR 126.
+// This file handles the large requests and responses of groups that read many topics. See ADR 17.
 
 // descriptionCopies is a multiplier on the size of a description. It is built, filtered, encoded and then
 // buffered for the socket.

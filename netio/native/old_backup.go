@@ -7,7 +7,7 @@ import (
 
 // checkOldBackup returns an error if a DESCRIBE_DEAD_LETTERS request comes from a backup that would omit
 // archived jobs. The backup of pulsectl 0.4 sends that request for every partition, while its other commands
-// send it only for dead-letter topics. See ADR 132.
+// send it only for dead-letter topics. See ADR 30.
 func (s *session) checkOldBackup(id core.TopicID) *proto.Error {
 	if !s.predatesArchives || s.clientName != "pulsectl" || s.reactor.View().TopicByName(core.ArchiveTopic(id)) == nil {
 		return nil

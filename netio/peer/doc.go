@@ -1,7 +1,7 @@
 // Package peer runs the connections between nodes over sockets. cluster/link defines the protocol,
 // and this package dials, accepts, reads and writes. A link is an outgoing connection that is
 // redialed when it fails. Shards, the threads that own the partitions, exchange messages with the
-// routers through ring buffers. Each thread is one event loop of gnet (ADR 72).
+// routers through ring buffers. Each thread is one event loop of gnet (ADR 8).
 //
 //	           the control thread
 //	          ┌───────────────────────────────────────────────┐

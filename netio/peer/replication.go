@@ -7,7 +7,7 @@ import (
 )
 
 // inlineBytesMax is the most batch data for which a link thread may run a parked shard's turn
-// (ADR 47). That speeds up a lone message. A longer turn would delay the thread's other links.
+// (ADR 9). That speeds up a lone message. A longer turn would delay the thread's other links.
 const inlineBytesMax = 4 << 10
 
 // ReplicationRouter connects the shards to the replication links of one link thread. Those are the

@@ -2,7 +2,7 @@ package wake
 
 // A loop sleeps inside one of gnet's callbacks, so neither the loop nor gnet uses its state during
 // the sleep. Another thread can borrow that state and write a few responses itself, which takes less
-// time than waking the loop (ADR 110).
+// time than waking the loop (ADR 9).
 
 // The values of Waker.loan.
 const (

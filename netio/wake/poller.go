@@ -3,7 +3,7 @@ package wake
 import "reflect"
 
 // PollerOf returns the epoll or kqueue descriptor of a gnet event loop, which gnet does not export
-// (ADR 5). It returns -1 if the loop has no such field.
+// (ADR 8). It returns -1 if the loop has no such field.
 func PollerOf(loop any) int {
 	v := reflect.ValueOf(loop)
 	for _, field := range []string{"poller", "fd"} {

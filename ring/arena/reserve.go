@@ -3,7 +3,7 @@ package arena
 import "github.com/pulsemq/pulsemq/core"
 
 // A few long-lived slabs in each block can tie up a whole arena, and leave nothing for other sizes. A size class that
-// is starved can therefore take one block from a reserve, which only GetReserved uses. See ADR 164.
+// is starved can therefore take one block from a reserve, which only GetReserved uses. See ADR 11.
 
 const (
 	// KeepReserve sets aside 1/reserveShare of the blocks. It takes at most reserveBlocksMax, and leaves at

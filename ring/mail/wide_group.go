@@ -1,7 +1,7 @@
 package mail
 
 // Some Kafka responses repeat every topic name for every member of a group, and can have tens of megabytes.
-// The coordinator sends them in a compact, immutable form, and the reactor expands them. See ADR 126.
+// The coordinator sends them in a compact, immutable form, and the reactor expands them. See ADR 17.
 
 // LazyBytes is bytes that are produced on demand.
 type LazyBytes interface {

@@ -22,7 +22,7 @@ const (
 // The thread also asks the kernel to let it preempt background work as soon as it wakes up.
 //
 // The lock has a cost. Whenever the goroutine yields, the runtime wakes another thread to schedule
-// it again, and on a busy machine that takes most of a millisecond (ADR 72).
+// it again, and on a busy machine that takes most of a millisecond (ADR 8).
 func Own(kind string, number int) {
 	runtime.LockOSThread()
 	requestShortSlices()

@@ -1,5 +1,5 @@
 // Package aborted decides which batches belong to aborted transactions, and removes them. Reads,
-// lookups and compaction all use its Filter. ADR 80 explains the design.
+// lookups and compaction all use its Filter. ADR 23 explains the design.
 //
 // # Finding aborted batches
 //

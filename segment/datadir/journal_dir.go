@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// This file handles storage.journal-dir (ADR 73). meta/layout records where the journal is, and the
+// This file handles storage.journal-dir (ADR 4). meta/layout records where the journal is, and the
 // setting says where it should be. If they differ, the journal moves as it does for a new number of
 // shards.
 

@@ -9,7 +9,7 @@ import (
 )
 
 // A hold keeps a cluster from deleting the objects that a restored cluster, the holder, needs. Only the
-// names of its keys matter. See ADR 112.
+// names of its keys matter. See ADR 25.
 
 // HoldMarkerKey returns the key that tells a cluster to look for a holder's hold.
 func HoldMarkerKey(cluster, holder string) string { return MetadataPrefix(cluster) + "hold-" + holder }

@@ -10,7 +10,7 @@ import (
 )
 
 // Objects and pages describe themselves. If the page or the restore point that lists them is lost, their
-// entries can be recovered from a listing of their keys (ADR 93).
+// entries can be recovered from a listing of their keys (ADR 24).
 
 // DescribeBytes returns how much Describe needs from the start of a key of some size.
 func DescribeBytes(size int64) int64 {

@@ -1,5 +1,5 @@
 // Package dedup remembers the IDs of the messages that a partition has stored, and removes messages
-// with a known ID from new batches (docs/adr/0050-message-attributes.md). A table is derived
+// with a known ID from new batches (docs/adr/0022-scheduled-messages.md). A table is derived
 // entirely from the log, so every restart and replica builds the same one.
 //
 //	snapshot  from the newest on: key 16 bytes | offset | append time, varints from the one before

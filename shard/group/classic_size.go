@@ -12,7 +12,7 @@ import (
 )
 
 // The clients decide how large a classic group is, and a rebalance can't finish without their metadata and
-// assignments. As the group grows, it therefore takes these steps (ADR 126):
+// assignments. As the group grows, it therefore takes these steps (ADR 17):
 //
 //  1. It packs them.
 //  2. It keeps them only in memory, and stores an outline.

@@ -13,7 +13,7 @@ import (
 // Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
 // (shard/progress/offset_message.go). A Kafka commit may move the offset backward, so each commit is
 // stored as a seek with its own epoch. The epoch ensures that a duplicate or late request has no effect.
-// See docs/adr/0039-kafka-groups.md.
+// See docs/adr/0017-consumer-groups.md.
 
 const (
 	// commitEpochsReserved is how many commit epochs one write of the group's record reserves.

@@ -6,7 +6,7 @@ import (
 )
 
 // nameTable has one copy of each topic name that a group's members list. They refer to a name by its
-// index. See ADR 126.
+// index. See ADR 17.
 //
 // Responses share list with the reactors, so an entry that a member refers to is never overwritten.
 type nameTable struct {

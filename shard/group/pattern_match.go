@@ -11,7 +11,7 @@ import (
 )
 
 // deadLetterMatching says whether a group's patterns match dead-letter topics, as they did in release 0.3.
-// See ADR 113.
+// See ADR 30.
 type deadLetterMatching struct {
 	configured bool // by topics.patterns-match-dead-letters
 	undecided  bool // the group's topics come from a record that release 0.3 may have written

@@ -9,7 +9,7 @@ import (
 
 // A group's offsets can be in any partition, so deleting or listing them involves every shard. In a
 // cluster, a group remembers the topics that it has used, so that an outage of other topics doesn't
-// block that (ADR 24).
+// block that (ADR 17).
 
 // useTopics records that the group may have state in more topics.
 func (g *Group) useTopics(topics mail.TopicFilter) {

@@ -1,4 +1,4 @@
-// Package job serves FIND_JOB, which reports what has happened to one job (ADR 91).
+// Package job serves FIND_JOB, which reports what has happened to one job (ADR 19).
 //
 // No partition knows the whole story, so a lookup moves through up to four steps. Each request does
 // a bounded piece of one step, and returns a cursor that the client takes to the next partition.

@@ -1,4 +1,4 @@
-// Package ledger limits the memory for state, such as partitions, producers and groups. See ADR 97, and package
+// Package ledger limits the memory for state, such as partitions, producers and groups. See ADR 10, and package
 // core/memory for the other layers of memory management.
 //
 //	state_memory.go  the node's memory for state, which all shards share

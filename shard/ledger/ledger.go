@@ -50,7 +50,7 @@ func (u *Usage) Total() (bytes int) {
 	return bytes
 }
 
-// Ledger accounts for the memory of a shard's state. See ADR 97.
+// Ledger accounts for the memory of a shard's state. See ADR 10.
 //
 // Only a leader asks the ledger, and only before it appends. What is in a log is counted, but never
 // rejected. Nothing is ever released: the shard regularly counts what its parts hold, and that count

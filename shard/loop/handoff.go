@@ -18,7 +18,7 @@ type inlineTurner interface {
 }
 
 // handoff passes one turn's output to the reactors and link threads. If the output is small, it
-// holds their kicks back, so that finish can write to their sockets without waking them (ADR 110).
+// holds their kicks back, so that finish can write to their sockets without waking them (ADR 9).
 type handoff struct {
 	count, bytes int
 	held         [smallOutputCount]inlineTurner

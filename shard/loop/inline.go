@@ -2,7 +2,7 @@ package loop
 
 // Waking a thread takes longer than a turn with a few requests. A thread that has a few requests
 // for a parked shard therefore runs the turn itself, and wakes the shard's thread only for disk I/O
-// (ADR 47).
+// (ADR 9).
 
 // inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
 const inlineRequestsMax = 4

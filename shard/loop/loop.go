@@ -40,7 +40,7 @@ const (
 	parkQuietMax  = int64(time.Second)
 	parkQuietTime = 3 * time.Second
 
-	// groupSpacing is the longest time by which a loaded shard spaces its journal groups (ADR 73).
+	// groupSpacing is the longest time by which a loaded shard spaces its journal groups (ADR 9).
 	groupSpacing = int64(250 * time.Microsecond)
 
 	// trimIdle is how long a shard is idle before it returns free memory to the kernel,

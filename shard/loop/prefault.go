@@ -3,7 +3,7 @@ package loop
 import "github.com/pulsemq/pulsemq/ring/arena"
 
 // A load needs memory at once for the data that each partition has not written to its segment yet. A node keeps that
-// much resident for all of its replicas, so a follower is ready to lead (ADR 145).
+// much resident for all of its replicas, so a follower is ready to lead (ADR 11).
 
 const (
 	// smallNodeReplicas get no memory in advance.

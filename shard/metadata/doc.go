@@ -34,7 +34,7 @@
 // controller also uploads the metadata, fences the cluster if a clone has written there, and removes
 // deleted partitions. That is in the remote*.go files. Start with remote_round.go.
 //
-// ADRs 85, 94 and 112 explain the design. It depends on these rules:
+// ADRs 24 and 25 explain the design. It depends on these rules:
 //
 //   - The controller downloads its newest snapshot again daily, for a flush or a verification, and if
 //     its listed size is wrong. It replaces a corrupt one.

@@ -13,7 +13,7 @@ import (
 // filterCheckTimeout keeps a node that is down from blocking changes of filters.
 const filterCheckTimeout = time.Second
 
-// filterCheck asks every shard whether a queue group's partitions can store another filter (ADR 140).
+// filterCheck asks every shard whether a queue group's partitions can store another filter (ADR 20).
 type filterCheck struct {
 	service     *Service
 	group       string

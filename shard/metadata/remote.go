@@ -25,7 +25,7 @@ const (
 
 // remoteControl decides whether this node may use the bucket, and on the controller it keeps the
 // metadata there. It works in rounds, one at a time (remote_round.go). It does nothing at all until a
-// topic is tiered. See ADRs 85 and 94.
+// topic is tiered. See ADR 24.
 type remoteControl struct {
 	service *Service
 	shard   *port.Shard

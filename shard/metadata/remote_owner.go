@@ -9,7 +9,7 @@ import (
 
 var errRestored = errors.New("this cluster has been restored elsewhere, and the restored cluster needs its objects")
 
-// ownership is what a node knows about whether its cluster is the bucket's owner. See ADR 94.
+// ownership is what a node knows about whether its cluster is the bucket's owner. See ADR 24.
 type ownership struct {
 	readyEpoch uint64 // the metadata epoch at which this process became ready
 	adopted    bool   // the data directory is a copy that has replaced its original

@@ -98,7 +98,7 @@ type Cluster struct {
 	// MayRecover allows fetching the metadata from other nodes if it is corrupt.
 	MayRecover bool
 	// DistrustUntil is 0 unless the data directory is a copy. Until that monotonic time, an election that
-	// depends on a log that has not caught up waits for all replicas (ADR 136).
+	// depends on a log that has not caught up waits for all replicas (ADR 14).
 	DistrustUntil int64
 }
 

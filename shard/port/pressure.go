@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/ledger"
 )
 
-// Pressure lets a simulation fill a shard's memory and see evictions within seconds. See ADR 129.
+// Pressure lets a simulation fill a shard's memory and see evictions within seconds. See ADR 10.
 type Pressure struct {
 	// Ballast is counted as if the shard held that much more state.
 	Ballast ledger.Usage

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/object"
 )
 
-// Hold is a restored cluster's claim on some of this cluster's objects. See ADR 112.
+// Hold is a restored cluster's claim on some of this cluster's objects. See ADR 25.
 type Hold struct {
 	Holder string // the restored cluster's ID
 	Since  int64  // in Unix milliseconds, by the bucket's clock

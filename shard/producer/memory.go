@@ -74,7 +74,7 @@ func (t *Table) EvictMemory(kind ledger.StateKind, idle time.Duration) (bytes in
 
 // idleTime returns how long this process has seen a producer idle. Stored times can overstate that, because
 // they come from other nodes' clocks and span outages. Only an overfull node relies on them: replaying a log
-// has brought back producers that were evicted before. See ADR 129.
+// has brought back producers that were evicted before. See ADR 10.
 func (t *Table) idleTime(p *producer) time.Duration {
 	idle := t.Shard.UptimeSince(p.seen)
 	if pressure := t.Shard.Options.Pressure; pressure != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// This file serves the states of a dead-letter topic's messages (docs/adr/0090-dead-letter-states.md).
+// This file serves the states of a dead-letter topic's messages (docs/adr/0021-dead-jobs.md).
 
 const (
 	markRangesMax     = 1000   // in a request and in an entry

@@ -19,7 +19,7 @@ const (
 )
 
 // expiry deletes a consumer group's offset once the group's members have not subscribed to the topic for
-// offsets.retention (ADR 142). Each pass asks the coordinators about the offsets without a recent commit, one at
+// offsets.retention (ADR 17). Each pass asks the coordinators about the offsets without a recent commit, one at
 // a time. If a pass skips an offset because the lists have changed, that only delays its expiry.
 type expiry struct {
 	shard      *Shard // nil while the timer is off

@@ -19,7 +19,7 @@ const (
 	inlineScanBytesMax = 64 << 10
 )
 
-// keyCheck keeps a requeue from replacing a key's newer value in a compacted topic (ADR 139). It collects the
+// keyCheck keeps a requeue from replacing a key's newer value in a compacted topic (ADR 21). It collects the
 // keys of the next jobs, and reads the log to find their values. A page's jobs are appended only at the offset
 // that it has read up to.
 type keyCheck struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // A trim frees only the start of an archive. After jobs have ended, a survey estimates the size of the remaining
-// ones. If they take less than half of the archive, a rewrite copies them to its end (ADR 139).
+// ones. If they take less than half of the archive, a rewrite copies them to its end (ADR 21).
 
 const (
 	// surveyDelay lets one survey follow several requests, and lets readers find a new leader.

@@ -12,7 +12,7 @@ import (
 )
 
 // A dead job that would hold back retention or other jobs moves to its partition's archive, which is the
-// partition with the same number in a core.ArchiveTopic (ADR 115). The archive only stores records. The
+// partition with the same number in a core.ArchiveTopic (ADR 21). The archive only stores records. The
 // groups' window.ArchiveSpans say which of them are dead jobs.
 //
 //	archive_move.go    moves jobs from a window to the archive

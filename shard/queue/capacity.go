@@ -8,7 +8,7 @@ import (
 )
 
 // queue.window.max limits a window's jobs in flight. Its waiting jobs are limited only by the space in
-// the partition's state file and by the shard's memory (docs/adr/0088-sparse-windows.md).
+// the partition's state file and by the shard's memory (docs/adr/0019-queues.md).
 
 const (
 	// jobMemoryBytes is about what an unfinished job takes in a leader's memory: 24 bytes each in the

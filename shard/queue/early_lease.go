@@ -9,7 +9,7 @@ import (
 )
 
 // A new job is leased early: before it is committed, so that the job and its first attempt count share one
-// commit (docs/adr/0111-early-leases.md). The worker gets the job once the count is committed. The count
+// commit (docs/adr/0019-queues.md). The worker gets the job once the count is committed. The count
 // follows the job in the partition's log, so by then the job is committed too.
 
 // earlyWritesMax bounds a partition's early lease writes in flight. Later jobs wait for one of them, so a

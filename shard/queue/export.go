@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// Backups and mirrors copy the states of a group's jobs with EXPORT_JOBS and IMPORT_JOBS (ADR 120).
+// Backups and mirrors copy the states of a group's jobs with EXPORT_JOBS and IMPORT_JOBS (ADR 25).
 
 const (
 	// copyJobsMax limits the unfinished jobs that one request reads or changes.

@@ -11,7 +11,7 @@ const fencingTokensSlack = 256
 
 // fencingTokens holds the highest token that a consumer has given to each job. A job that was released
 // can return to the same consumer with the same attempt, and only its token distinguishes the two
-// deliveries (ADR 91). These are in memory, and hand_off.go stores a copy.
+// deliveries (ADR 19). These are in memory, and hand_off.go stores a copy.
 type fencingTokens struct {
 	byOffset map[int64]uint64
 	kept     int // by the last cleanup

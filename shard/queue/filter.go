@@ -12,7 +12,7 @@ import (
 
 // A group with a filter has a scanner, which settles the records that don't match (scan.go). It does so
 // even without workers, so that other groups' messages neither count as jobs nor hold back retention.
-// See docs/adr/0102-queue-filters.md.
+// See docs/adr/0020-queue-order-and-limits.md.
 
 const (
 	// sampleRecordsMax is about how many recent records a matchSample represents.

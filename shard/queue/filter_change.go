@@ -12,7 +12,7 @@ import (
 )
 
 // A filter that is replaced still selects jobs among the records that were already in the log. Each
-// partition stores the filters with their offsets (ADR 116).
+// partition stores the filters with their offsets (ADR 20).
 
 // filterHistory is a group's filters in one partition.
 type filterHistory struct {

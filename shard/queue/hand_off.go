@@ -10,7 +10,7 @@ import (
 )
 
 // A member that extends a lease with a fencing token has handed the job off to a worker, which may settle
-// it through any node (ADR 91). The lease is therefore stored, and does not end with the member's
+// it through any node (ADR 19). The lease is therefore stored, and does not end with the member's
 // connection.
 
 // storeLease queues the op that stores an extended lease, and reports whether it needs one.

@@ -14,7 +14,7 @@ import (
 // back for at most one lease timeout.
 //
 // Ordinary jobs share the worker with a suspect, except during a short quiet period. In that period, the worker
-// is drained and then gets only suspects, so a job that crashes quickly interrupts nothing (ADR 117).
+// is drained and then gets only suspects, so a job that crashes quickly interrupts nothing (ADR 19).
 
 const (
 	// isolationCheckInterval is how often a group checks whether a worker has finished its jobs in other

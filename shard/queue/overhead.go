@@ -3,7 +3,7 @@ package queue
 import "github.com/pulsemq/pulsemq/core"
 
 // keepsTooMuchOverhead reports whether the attempts and commits after the group's oldest unfinished job take twice
-// retention.bytes, and twice as much as the messages after that job. Retention can't remove them (ADR 137).
+// retention.bytes, and twice as much as the messages after that job. Retention can't remove them (ADR 18).
 func (q *queueGroup) keepsTooMuchOverhead() bool {
 	log, c := q.partition.Replica, &q.partition.Topic.Config
 	if c.RetentionBytes == core.SizeUnlimited || c.RetentionUnfinished == core.UnfinishedDelete ||

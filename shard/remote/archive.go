@@ -11,7 +11,7 @@ import (
 )
 
 // A partition's state refers to dead jobs in its archive, which has restore points of its own. A restore point
-// therefore waits until the archive's has those jobs. Until then, the previous one has them (ADR 139).
+// therefore waits until the archive's has those jobs. Until then, the previous one has them (ADR 21).
 
 // archiveWaitMax limits that wait, so that a broken archive doesn't leave all new messages unprotected.
 const archiveWaitMax = 10 * time.Minute

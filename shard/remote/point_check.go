@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/point"
 )
 
-// A partition has two restore points: the newest and a spare (ADR 93). The spare is the previous one, or a
+// A partition has two restore points: the newest and a spare (ADR 24). The spare is the previous one, or a
 // copy of the newest under another nonce. Both are complete, because a sweep makes that copy before it
 // deletes any object. A restore point counts only once it has been read back.
 

@@ -8,7 +8,7 @@ import (
 // Batches pile up for a partition that is unavailable, and the table has no room for all of them. The
 // outbox therefore moves the newest entries of the longest backlog to an index, which is a record in
 // the log, and keeps one entry for that index. An index may list other indexes. When the index is next
-// in line on its route, its entries move back to the table (ADR 91).
+// in line on its route, its entries move back to the table (ADR 22).
 
 const (
 	// An outbox may have entriesPerPartition entries for each partition of the topic, and a number of

@@ -1,6 +1,6 @@
 // Package schedule delivers messages at their scheduled times. Until then they are stored in a
 // topic's schedule topic, whose single partition holds a log-structured merge tree inside its
-// ordinary replicated log (ADR 49):
+// ordinary replicated log (ADR 22):
 //
 //	producers ─> batches ─intake─> memtable ─flush─> runs <─┐ merge
 //	                                  │                │ └──┘

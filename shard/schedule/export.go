@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// This file serves EXPORT_SCHEDULED, with which a mirror reads a schedule topic (ADR 120).
+// This file serves EXPORT_SCHEDULED, with which a mirror reads a schedule topic (ADR 25).
 
 const exportPositionsMax = 8192
 

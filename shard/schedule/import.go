@@ -19,7 +19,7 @@ const releasedMarksMax = 1024
 var errCopyMoved = &proto.Error{Code: proto.CodeStaleEpoch,
 	Text: "the page does not continue the copy of this topic's scheduled messages: read the summary again"}
 
-// importer serves IMPORT_SCHEDULED, which makes the schedule topic of a mirror a standby (ADR 120). Each page
+// importer serves IMPORT_SCHEDULED, which makes the schedule topic of a mirror a standby (ADR 25). Each page
 // becomes a run. The messages keep the positions that they have at the source, so its marks apply unchanged.
 //
 // Invariant: the log ends after the offsets of all imported messages and marks. A message that is produced

@@ -52,7 +52,7 @@
 // Retention and trims stop at the oldest open run. A reset or deletion of a group waits for the
 // group's intents. A commit aborts if one of the transaction's topics was deleted. A partition stores
 // a write only after the coordinator has confirmed who owns its producer ID. Only the last holder of
-// a forgotten ID can resume it. The model in model_test.go checks these rules (ADR 96).
+// a forgotten ID can resume it. The model in model_test.go checks these rules (ADR 23).
 //
 // # Late requests
 //

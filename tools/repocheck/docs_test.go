@@ -104,7 +104,7 @@ func TestADRsAreListed(t *testing.T) {
 // Each library that a module asks for itself is explained in one decision, and
 // none is explained that no module asks for.
 func TestDependenciesAreExplained(t *testing.T) {
-	text := read(t, "docs/adr/0008-dependencies.md")
+	text := read(t, "docs/adr/0002-dependencies.md")
 	asked := make(map[string]bool)
 	for _, file := range files(t, "go.mod") {
 		if file == "tools/lint/go.mod" {
@@ -118,7 +118,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 			}
 			asked[fields[0]] = true
 			if !strings.Contains(text, "`"+fields[0]+"`") || !strings.Contains(text, fields[1]) {
-				t.Errorf("%s asks for %s %s; docs/adr/0008-dependencies.md says nothing of it, or of another version",
+				t.Errorf("%s asks for %s %s; docs/adr/0002-dependencies.md says nothing of it, or of another version",
 					file, fields[0], fields[1])
 			}
 		}
@@ -128,7 +128,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 	}
 	for _, match := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(text, -1) {
 		if !asked[match[1]] {
-			t.Errorf("docs/adr/0008-dependencies.md explains %s, which no module asks for",
+			t.Errorf("docs/adr/0002-dependencies.md explains %s, which no module asks for",
 				match[1])
 		}
 	}

@@ -48,7 +48,7 @@ func (s *Store) put(key string, data *payload) error {
 	if err := syncPath(filepath.Dir(target)); err != nil {
 		return err
 	}
-	// This flushes the rename on a drive that ignores FUA (ADR 130). The object may already be deleted.
+	// This flushes the rename on a drive that ignores FUA (ADR 4). The object may already be deleted.
 	if err := syncPath(target); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Package drive finds out how a block device caches writes, and decides when the broker must flush
-// that cache itself (ADR 130).
+// that cache itself (ADR 4).
 package drive
 
 import (

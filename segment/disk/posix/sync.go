@@ -2,7 +2,7 @@ package posix
 
 import "github.com/pulsemq/pulsemq/core"
 
-// This file decides which system calls make data durable (ADR 130). On a drive that claims to support FUA
+// This file decides which system calls make data durable (ADR 4). On a drive that claims to support FUA
 // (force unit access), Linux relies on that flag in two places:
 //
 //   - A direct write with RWF_DSYNC gets the flag and no flush. The broker uses an fsync instead.

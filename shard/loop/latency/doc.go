@@ -1,4 +1,4 @@
-// Package latency explains slow acks (ADR 109).
+// Package latency explains slow acks (ADR 28).
 //
 // Each shard's loop has a Tracker, which remembers when the shard's thread stalled. The node's
 // PauseDetector tells it whether the rest of the process stalled too. After a slow ack, the Tracker

@@ -1,6 +1,6 @@
 // Package offsetstate holds a partition's state for the groups that read it: each group's offset, and
 // the owner that may commit it. It is a pure state machine over the entries of state frames
-// (docs/adr/0024-cursors.md):
+// (docs/adr/0017-consumer-groups.md):
 //
 //	payload  version u8 (1) | entries to the end
 //	entry    kind u8 | group: length uvarint, bytes | body: length uvarint, bytes

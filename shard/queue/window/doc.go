@@ -1,6 +1,6 @@
 // Package window tracks a queue group's progress in one partition: which records are settled
 // (finished), which can be leased, and how often each was delivered. It is a pure state machine
-// (docs/adr/0025-queues.md) with no access to clocks, disks or workers.
+// (docs/adr/0019-queues.md) with no access to clocks, disks or workers.
 //
 //	           low                              high
 //	 settled    | some settled, some not         |  never leased
@@ -8,7 +8,7 @@
 //	            |<--- a Window holds these ----->|
 //
 // A window keeps 24 bytes for each unsettled record (slot.go), so it can hold a million waiting
-// records (docs/adr/0088-sparse-windows.md).
+// records (docs/adr/0019-queues.md).
 //
 // Each record has a durable state. Only stored Ops change it, in log order, so a replay reaches the
 // same state. A record also has an in-memory mark, which shows who leases it and until when, or

@@ -2,7 +2,7 @@ package window
 
 // A worker's crash interrupts all of its jobs, and the broker can't know which one caused it. An
 // interrupted attempt therefore counts at first. Once a job has been nacked, which shows that it doesn't
-// crash every worker, it gets an extra attempt for each interrupted one (ADR 92). Only a sparse window
+// crash every worker, it gets an extra attempt for each interrupted one (ADR 19). Only a sparse window
 // keeps this history.
 
 // ExtraAttemptsMax is the most extra attempts that a record can get.

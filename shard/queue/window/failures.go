@@ -23,7 +23,7 @@ const (
 type FailureRange struct{ Base, Next, Jobs int64 }
 
 // Failures summarizes which finished jobs may have failed, so that a lookup never mistakes a job whose
-// dead letter is gone for one that is done (ADR 91).
+// dead letter is gone for one that is done (ADR 19).
 //
 // Invariant: the ranges are sorted, don't overlap, and cover every failed job from unknownBelow on.
 type Failures struct {

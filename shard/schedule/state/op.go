@@ -32,7 +32,7 @@ var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, o
 	opStageLane: 7}
 
 // Lane is a series of batches that a partition receives in order. Recurring messages have their own lane,
-// so that they can overtake delayed messages that are waiting for deduplication memory (ADR 134).
+// so that they can overtake delayed messages that are waiting for deduplication memory (ADR 22).
 type Lane uint8
 
 const (

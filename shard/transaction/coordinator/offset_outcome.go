@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A group's coordinator asks for the outcome of a staged offset, in case its partition goes offline (ADR 159).
+// A group's coordinator asks for the outcome of a staged offset, in case its partition goes offline (ADR 17).
 // Unlike a partition, it may ask after the transaction has finished.
 
 const (

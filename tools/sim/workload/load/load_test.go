@@ -21,7 +21,7 @@ func runLoad(t *testing.T, l load) loadCounts {
 	return c
 }
 
-// A loaded shard starts its groups two commit times apart, or 250 µs if that is less (ADR 73).
+// A loaded shard starts its groups two commit times apart, or 250 µs if that is less (ADR 9).
 //
 // Replication misses its goal of one write per group and link, so the test allows 20% more. The likely
 // cause is that a frame is sent early when its partition's buffer fills up, which happens often while

@@ -1,4 +1,4 @@
-"""What the transport needs from Celery and can't get through Kombu (ADR 118).
+"""What the transport needs from Celery and can't get through Kombu (ADR 29).
 
 Every use of Celery's internals is in this module. Connections to other brokers are not affected.
 """
