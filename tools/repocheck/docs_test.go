@@ -101,6 +101,30 @@ func TestADRsAreListed(t *testing.T) {
 	}
 }
 
+// The site's redirects keep links to moved pages working.
+func TestRedirectsLeadFromRemovedPagesToExistingOnes(t *testing.T) {
+	_, table, found := strings.Cut(read(t, "tools/site/book.toml"), "\n[output.html.redirect]\n")
+	if !found {
+		t.Fatal("tools/site/book.toml has no redirects")
+	}
+	table, _, _ = strings.Cut(table, "\n[")
+	redirect := regexp.MustCompile(`^"/(.+)\.html" = "([^/].*)\.html"$`)
+	for _, line := range strings.Split(strings.TrimSpace(table), "\n") {
+		match := redirect.FindStringSubmatch(line)
+		if match == nil {
+			t.Errorf(`tools/site/book.toml has the redirect %q, want "/DIRECTORY/OLD.html" = "NEW.html"`, line)
+			continue
+		}
+		source := match[1] + ".md"
+		if exists(source) {
+			t.Errorf("tools/site/book.toml redirects %s, which still exists", source)
+		}
+		if target := path.Join(path.Dir(source), match[2]+".md"); !exists(target) {
+			t.Errorf("tools/site/book.toml redirects %s to %s, which doesn't exist", source, target)
+		}
+	}
+}
+
 // Each library that a module asks for itself is explained in one decision, and
 // none is explained that no module asks for.
 func TestDependenciesAreExplained(t *testing.T) {
