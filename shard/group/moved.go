@@ -11,7 +11,7 @@ import (
 )
 
 // movedTime is how long a former coordinator still lists its groups for Kafka clients. They ask each
-// node once, so they may ask the new coordinator before a move and the old one after it (ADR 28).
+// node once, so they may ask the new coordinator before a move and the old one after it.
 const movedTime = int64(2 * time.Second)
 
 // movedGroups are the groups of a partition whose coordinator has stopped.

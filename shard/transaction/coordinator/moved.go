@@ -9,7 +9,7 @@ import (
 )
 
 // movedTime is how long a former coordinator still lists its IDs for Kafka clients. They ask each node
-// once, so they may ask the new coordinator before a move and the old one after it (ADR 28).
+// once, so they may ask the new coordinator before a move and the old one after it.
 const movedTime = int64(2 * time.Second)
 
 // moved is a coordinator that has stopped within the last movedTime.
