@@ -12,12 +12,17 @@ import (
 )
 
 // Subscriptions, long polls and leases outlive the request that was authorized. A connection therefore
-// remembers the topics and groups that it has read, and is closed when it loses one of them. See ADR 160.
+// remembers the topics and groups that it has read, and is closed when it loses one of them.
+//
+// Asking each session what it has open would be more precise, but an overlooked kind of reader would escape a
+// deny. A pattern is recorded as its literal prefixes, so that a reactor never runs a client's regular expression.
+// Patterns count because a waiting heartbeat keeps its old permissions.
 
 const (
 	// readsBytesMax limits a connection's reads to about 1,000 names.
 	readsBytesMax = 80 << 10
-	// readsShare limits the reads of all connections to a part of their budget, which subscriptions need more.
+	// A reactor's lists of reads may use 1/readsShare of the largest reservation in the budget for
+	// subscriptions. The rest of that budget is left for the subscriptions themselves.
 	readsShare = 4
 	// readBytes is the memory of a read without its name, including the list's spare capacity.
 	readBytes = 64

@@ -101,10 +101,34 @@ func TestADRsAreListed(t *testing.T) {
 	}
 }
 
+// The site's redirects keep links to moved pages working.
+func TestRedirectsLeadFromRemovedPagesToExistingOnes(t *testing.T) {
+	_, table, found := strings.Cut(read(t, "tools/site/book.toml"), "\n[output.html.redirect]\n")
+	if !found {
+		t.Fatal("tools/site/book.toml has no redirects")
+	}
+	table, _, _ = strings.Cut(table, "\n[")
+	redirect := regexp.MustCompile(`^"/(.+)\.html" = "([^/].*)\.html"$`)
+	for _, line := range strings.Split(strings.TrimSpace(table), "\n") {
+		match := redirect.FindStringSubmatch(line)
+		if match == nil {
+			t.Errorf(`tools/site/book.toml has the redirect %q, want "/DIRECTORY/OLD.html" = "NEW.html"`, line)
+			continue
+		}
+		source := match[1] + ".md"
+		if exists(source) {
+			t.Errorf("tools/site/book.toml redirects %s, which still exists", source)
+		}
+		if target := path.Join(path.Dir(source), match[2]+".md"); !exists(target) {
+			t.Errorf("tools/site/book.toml redirects %s to %s, which doesn't exist", source, target)
+		}
+	}
+}
+
 // Each library that a module asks for itself is explained in one decision, and
 // none is explained that no module asks for.
 func TestDependenciesAreExplained(t *testing.T) {
-	text := read(t, "docs/adr/0008-dependencies.md")
+	text := read(t, "docs/adr/0002-dependencies.md")
 	asked := make(map[string]bool)
 	for _, file := range files(t, "go.mod") {
 		if file == "tools/lint/go.mod" {
@@ -118,7 +142,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 			}
 			asked[fields[0]] = true
 			if !strings.Contains(text, "`"+fields[0]+"`") || !strings.Contains(text, fields[1]) {
-				t.Errorf("%s asks for %s %s; docs/adr/0008-dependencies.md says nothing of it, or of another version",
+				t.Errorf("%s asks for %s %s; docs/adr/0002-dependencies.md says nothing of it, or of another version",
 					file, fields[0], fields[1])
 			}
 		}
@@ -128,7 +152,7 @@ func TestDependenciesAreExplained(t *testing.T) {
 	}
 	for _, match := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(text, -1) {
 		if !asked[match[1]] {
-			t.Errorf("docs/adr/0008-dependencies.md explains %s, which no module asks for",
+			t.Errorf("docs/adr/0002-dependencies.md explains %s, which no module asks for",
 				match[1])
 		}
 	}

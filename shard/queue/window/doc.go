@@ -1,6 +1,6 @@
 // Package window tracks a queue group's progress in one partition: which records are settled
 // (finished), which can be leased, and how often each was delivered. It is a pure state machine
-// (docs/adr/0025-queues.md) with no access to clocks, disks or workers.
+// (docs/adr/0019-queues.md) with no access to clocks, disks or workers.
 //
 //	           low                              high
 //	 settled    | some settled, some not         |  never leased
@@ -8,7 +8,7 @@
 //	            |<--- a Window holds these ----->|
 //
 // A window keeps 24 bytes for each unsettled record (slot.go), so it can hold a million waiting
-// records (docs/adr/0088-sparse-windows.md).
+// records (docs/adr/0019-queues.md).
 //
 // Each record has a durable state. Only stored Ops change it, in log order, so a replay reaches the
 // same state. A record also has an in-memory mark, which shows who leases it and until when, or
@@ -47,4 +47,7 @@
 //
 // A group has a window for each priority level. If it has several levels, per-key limits or a filter, a
 // gate (gate.go, key.go, lock.go) decides which of the available records may be claimed.
+//
+// A requeue removes the key filter until the keys have been read again. A group whose levels share key locks has
+// no key filter, because a job may start only once every level's keys are known.
 package window
