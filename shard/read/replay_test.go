@@ -1,6 +1,7 @@
 package read_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -19,6 +20,9 @@ type oldTopic struct {
 
 func newOldTopic(t *testing.T, settings ...string) oldTopic {
 	n := shardtest.New(t, 2)
+	if !slices.Contains(settings, "segment.ms") {
+		settings = append(settings, "segment.ms", "7d")
+	}
 	o := oldTopic{n, n.Create("t", 1, append(settings, "retention.ms", "3h")...).Partitions[0].ID}
 	if o.age(4 * time.Hour); o.start() == 0 {
 		t.Fatal("retention has deleted nothing")
@@ -101,7 +105,7 @@ func (o oldTopic) afterEachRestart(check func()) {
 	o.Crash(1, mem.CrashOptions{})
 	check()
 	o.Stop()
-	o.Restart(o.FS)
+	o.Restart(o.Disks[0].Dir.FS)
 	check()
 }
 
@@ -162,7 +166,7 @@ func TestATrimDeletesExpiredRecords(t *testing.T) {
 
 func TestExpiredRecordsOfAbortedTransactionsStayHidden(t *testing.T) {
 	n := shardtest.New(t, 1)
-	o := oldTopic{n, n.Create("t", 1, "retention.ms", "3h").Partitions[0].ID}
+	o := oldTopic{n, n.Create("t", 1, "retention.ms", "3h", "segment.ms", "7d").Partitions[0].ID}
 	producer := n.NewTransactionalProducer("p")
 	producer.Produce(o.id, 2)
 	producer.Abort()

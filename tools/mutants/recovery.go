@@ -5,6 +5,20 @@ import "github.com/pulsemq/pulsemq/tools/overlay"
 // recovery holds the rules for recovering a log after a shutdown, a crash or a power cut.
 var recovery = []mutant{
 	{
+		Name:  "trim-hides-expired-records",
+		Rule:  "A Kafka fetch gets no expired record that was trimmed.",
+		Find:  "from := max(l.trimmed, l.firstStored())",
+		Put:   "from := l.firstStored()",
+		Tests: []string{"TestATrimDeletesExpiredRecords"},
+	},
+	{
+		Name:  "rewritten-segment-hides-expired-records",
+		Rule:  "A Kafka fetch gets an error for the expired offsets of a rewritten segment, which would otherwise be a gap.",
+		Find:  "from = max(from, g.next)",
+		Put:   "_ = g",
+		Tests: []string{"TestRetentionFreesSpaceOnAFullDisk"},
+	},
+	{
 		Name:  "durable-point-damage-is-not-cut",
 		Rule:  "At or below the durable point what is missing or bad is damage: never cut, never used again.",
 		Find:  "if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {",

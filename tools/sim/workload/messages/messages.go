@@ -59,6 +59,7 @@ func New(c *client.Cluster, f *fault.Injector, with Extras) *Run {
 func (c *Run) Start() {
 	if c.extras.Kafka {
 		c.addKafkaTopic()
+		c.addExpiringTopic()
 	}
 	if !c.Clustered {
 		c.startOnOneNode()
@@ -126,9 +127,6 @@ func (c *Run) addTopic(roll int) {
 			if c.Chance(2) {
 				c.NewConsumer(h).Follow()
 			}
-			if t.Expires {
-				c.AddOnlookers(h)
-			}
 		}
 	}
 	switch roll {
@@ -178,6 +176,17 @@ func (c *Run) addKafkaTopic() {
 		}
 		c.FollowKafka(all...)
 		c.NewKafkaGroup(t)
+	})
+}
+
+// addExpiringTopic creates a topic whose oldest records Kafka clients look up and read while retention deletes them.
+func (c *Run) addExpiringTopic() {
+	t := c.NewTopic()
+	t.Name, t.Expires, t.Trimmable = "expiring", true, true
+	t.Set("retention.ms", c.Between(1000, 2000))
+	c.Create(t, func() {
+		c.NewProducer(t.Partitions[0])
+		c.AddOnlookers(t.Partitions[0])
 	})
 }
 
