@@ -177,8 +177,9 @@ def _choose(classes: list[Any], fits: dict[Any, Any], value: dict[str, Any], whe
         if tags[kind] & shared > tags[other] & shared:
             return True
         if other not in fits:
-            # An invalid refund must not pass for a payment that has some of its fields.
-            return not known[other] > known[kind]
+            # A class is a fallback for those before it. Otherwise, an invalid refund must not
+            # pass for a payment that has some of its fields.
+            return classes.index(kind) > classes.index(other) or not known[other] > known[kind]
         if tags[other] & shared > tags[kind] & shared:
             return False
         if known[kind] == known[other]:

@@ -38,7 +38,8 @@ class Json(Generic[T]):
 
     In a union of classes, a Literal field selects the class. Without one, the class that has the
     most of the object's fields is used, and then the one that needs fewer defaults. An object that
-    fits several classes equally well is an error.
+    fits several classes equally well is an error. List a fallback class last: it gets the objects
+    that are invalid for the classes before it.
     """
 
     def __init__(self, kind: type[T] | None = None) -> None:
