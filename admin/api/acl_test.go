@@ -1,6 +1,10 @@
 package api
 
-import "testing"
+import (
+	"encoding/base64"
+	"math/rand/v2"
+	"testing"
+)
 
 func TestACLsAreManagedOverHTTP(t *testing.T) {
 	t.Parallel()
@@ -67,4 +71,14 @@ func TestDeniedReplaysAndSchedulesNameTheirTopic(t *testing.T) {
 		ops.expect(`PATCH /principals/user:shop {"grant":["`+missing[0]+` on topic:`+missing[1]+`"]}`, "204")
 	}
 	shop.replay(replay, "1")
+
+	// Without the see permission on the group, a full topic may be all backlog.
+	large := make([]byte, 600_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+	for range 2 {
+		ops.expect(`POST /topics/t/messages {"messages":[{"value":"`+base64.StdEncoding.EncodeToString(large)+`"}]}`, "200")
+	}
+	ops.expect(`PATCH /topics/t {"set":{"retention.unfinished":"keep","retention.bytes":"1MiB"}}`, "200")
+	shop.expect(`POST /dead-letters/t.dead/replay {"execute":true,"again":true}`, `403 .*see permission on group \\"g\\".*force`)
+	shop.replay(`POST /dead-letters/t.dead/replay {"execute":true,"again":true,"force":true}`, "1")
 }

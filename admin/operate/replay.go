@@ -71,9 +71,6 @@ type Replayed struct {
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 	Problem    string         `json:"problem,omitempty" doc:"Why a message is blocked, if it would make retention or compaction delete other messages. Dry runs only."`
 	Unchecked  string         `json:"unchecked,omitempty" doc:"Why the dry run is incomplete, so that the replay may block more messages."`
-
-	// UnsafeToRepeat is set if the replay has filled a queue whose backlog the caller can't see.
-	UnsafeToRepeat bool `json:"-"`
 }
 
 // Replay is one pass over a dead-letter topic.
@@ -86,6 +83,7 @@ type Replay struct {
 	ownedBy      map[string]bool // by queue group; see usedBy
 	done         Replayed
 	blockedBy    error // the first reason
+	denied       bool  // blockedBy is a missing permission
 
 	deadLetters int64        // total messages to process
 	passed      atomic.Int64 // messages processed
@@ -184,6 +182,9 @@ func (r *Replay) Run(ctx context.Context) (_ *Replayed, err error) {
 	}
 	if err == nil && r.blockedBy != nil && r.options.Execute {
 		err = fmt.Errorf("%d of the messages could not be replayed: %w", r.done.Blocked, r.blockedBy)
+		if r.denied {
+			err = pulsemq.ErrNotAllowed.Errorf("%v", err)
+		}
 	}
 	r.summarize(ctx)
 	return &r.done, err

@@ -17,6 +17,9 @@ import (
 // transactionPollTime is how often a replay checks whether a transaction has ended.
 const transactionPollTime = 20 * time.Millisecond
 
+// anyGroup is a name that only a permission on all groups covers.
+const anyGroup = "*"
+
 // forceHint follows the reason why a check has stopped a message.
 const forceHint = ` (dlq replay --force, or "force" in the replay API, skips this check at the risk of deleting messages)`
 
@@ -87,9 +90,18 @@ func (g *partitionGuard) admit(ctx context.Context, l *roundLetter) (objection s
 	return objection, err
 }
 
-// describe returns the partition once its open transactions have ended, which include the replay's last round.
-// A dry run doesn't wait for them.
-func (g *partitionGuard) describe(ctx context.Context) (*pulsemq.PartitionDescription, error) {
+// deny records that a hidden group blocks a message, and returns the remedy. That reason replaces any earlier one,
+// because it decides the replay's error code.
+func (r *Replay) deny(group string) string {
+	if !r.denied {
+		r.denied, r.blockedBy = true, nil
+	}
+	return fmt.Sprintf("to check that, the replay needs the see permission on group %q", group)
+}
+
+// describe returns the partition. With wait, it first waits for the open transactions, which include the replay's
+// last round. A dry run reports that it is incomplete instead.
+func (g *partitionGuard) describe(ctx context.Context, wait bool) (*pulsemq.PartitionDescription, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
 	defer cancel()
 	for end := int64(math.MaxInt64); ; {
@@ -98,7 +110,7 @@ func (g *partitionGuard) describe(ctx context.Context) (*pulsemq.PartitionDescri
 			return nil, err
 		}
 		p := &partitions[0]
-		if end = min(end, p.ActualHighWatermark); p.Err != nil || p.HighWatermark >= end {
+		if end = min(end, p.ActualHighWatermark); p.Err != nil || !wait || p.HighWatermark >= end {
 			return p, p.Err
 		}
 		if !g.replay.options.Execute {
@@ -118,6 +130,7 @@ type groupProgress struct {
 	state  *jobstate.State // nil if it is not needed or can't be read
 	next   int64           // no job from this offset on has been leased
 	busy   bool            // some jobs are running or waiting for a retry
+	hidden bool            // the caller may not see the group, so any message may be one of its jobs
 }
 
 // mayNeed reports whether the group has a job at an offset, or has yet to reach it.
@@ -133,12 +146,12 @@ func (p *groupProgress) mayNeed(offset int64) bool {
 	return p.state.Lists(offset, offset+1)
 }
 
-// groups returns the partition's queue groups that the caller may see.
+// groups returns the partition's queue groups that the caller may see, and the hidden ones that the replay knows of.
 func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err error) {
-	a, timeout := g.replay.client.Admin(), g.replay.options.Timeout
+	a, timeout, first := g.replay.client.Admin(), g.replay.options.Timeout, g.to.groups == nil
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if g.to.groups == nil {
+	if first {
 		if g.to.groups, err = QueueGroups(ctx, a); err != nil {
 			return nil, err
 		}
@@ -170,7 +183,17 @@ func (g *partitionGuard) groups(ctx context.Context) (all []groupProgress, err e
 			all = append(all, p)
 		}
 	}
-	g.to.groups = consuming
+	if g.to.groups = consuming; first && len(consuming)+len(g.to.failedIn) == 0 {
+		// Nothing names a group. Only a caller that sees all groups can conclude that the topic has none.
+		if _, err := a.DescribeQueueIn(ctx, anyGroup, g.topic); errors.Is(err, pulsemq.ErrNotAllowed) {
+			g.to.hidden = []string{anyGroup}
+		} else if err != nil && !errors.Is(err, pulsemq.ErrInvalidName) && !errors.Is(err, pulsemq.ErrUnknownGroup) {
+			return nil, err
+		}
+	}
+	for _, name := range g.to.hidden {
+		all = append(all, groupProgress{GroupListing: pulsemq.GroupListing{Group: name}, oldest: -1, hidden: true})
+	}
 	return all, nil
 }
 

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -254,16 +255,77 @@ func TestOnlyQueueFailedNeedsToReadACompactedTopic(t *testing.T) {
 	shop.Expect("dlq replay jobs.dead --execute", `0 (?s).*Replayed 1 `)
 }
 
-func TestAReplayThatSeesNoGroupDoesNotSuggestAnotherRun(t *testing.T) {
+func TestAReplayThatCannotSeeTheGroupSendsOnlyWhatFitsInTheTopic(t *testing.T) {
 	q := newGuardedQueue(t)
 	q.sendLarge(3)
 	q.work("jobs", 3, 0)
+	q.sendLarge(3)
+	q.set("retention.bytes", "3MiB")
+	shop := q.user()
+	denied := `1 (?s).*needs the see permission on group "%s".*--force.* %d messages replayed so far`
+	shop.Expect("dlq replay jobs.dead", `0 (?s).*Would replay 2 .*Warning: .*see permission`)
+	shop.Expect("dlq replay jobs.dead --execute", fmt.Sprintf(denied, "jobs", 2))
+	processtest.Pulsectl(t, "unix:"+q.node.Data+"/admin.sock").Run("topic alter jobs --config retention.bytes=2560KiB")
+	shop.Expect("dlq replay jobs.dead --execute", fmt.Sprintf(denied, "jobs", 0))
+	shop.Expect("dlq replay jobs.dead --execute --all-groups", fmt.Sprintf(denied, "jobs", 0))
+	shop.Expect("dlq replay jobs.dead --execute --to jobs", fmt.Sprintf(denied, `\*`, 0))
+	shop.Expect("dlq replay jobs.dead --execute --force", `0 (?s).*Replayed 1 `)
+}
+
+func TestASmallReplayFitsInANearlyFullQueue(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.send("jobs", "small=1")
+	q.work("jobs", 1, 0)
+	q.sendLarge(3)
 	q.set("retention.bytes", "1MiB")
-	r := q.user().Try("dlq replay jobs.dead --execute")
-	if !r.Matches(`1 (?s).*needs the see permission.*can delete jobs.*2 messages replayed so far`) ||
-		strings.Contains(r.Stderr, "try again") || strings.Contains(r.Stderr, "resume") {
-		t.Errorf("got %+v, want only a warning against another run", r)
+	q.replay("--execute", `0 (?s).*Replayed 1 `)
+}
+
+func TestAnAbandonedGroupBlocksOnlyItsOwnReplaysOnceItLosesJobs(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.node.Ctl.Run("queue create jobs --group old")
+	q.set("retention.bytes", "2MiB")
+	q.send("jobs", "a=1")
+	q.work("old", 1, 0)
+	q.work("jobs", 0, 1)
+	sendAndWork := func(rejects, acks int) {
+		q.sendLarge(rejects + acks)
+		q.work("jobs", rejects, acks)
 	}
+	sendAndWork(1, 6)
+	q.replay("--execute --filter group=jobs", `1 (?s).*group "old"`) // this could delete its first job
+	sendAndWork(0, 4)
+	processtest.Eventually(t, func() bool {
+		p, err := partitionsOf(q.ctx, q.client.Admin(), "jobs", 0)
+		processtest.Must(t, err)
+		return p[0].LogStartOffset > 1
+	})
+	q.replay("--execute", `1 (?s).*group "old".* 1 message replayed so far`)
+	q.work("jobs", 0, 1)
+}
+
+func TestAReplayWaitsForATransactionOnlyIfItMayFillTheQueue(t *testing.T) {
+	q := newGuardedQueue(t)
+	q.sendLarge(2)
+	q.work("jobs", 2, 0)
+	q.set("retention.bytes", "4MiB")
+	processtest.Must(t, q.client.Transact(q.ctx, func(tx *pulsemq.Tx) error {
+		random := rand.NewChaCha8([32]byte{})
+		for range 3 {
+			value := make([]byte, 600_000)
+			_, _ = random.Read(value)
+			processtest.Must(t, tx.Send(&pulsemq.Message{Topic: "jobs", Value: value}))
+		}
+		processtest.Eventually(t, func() bool {
+			p, err := partitionsOf(q.ctx, q.client.Admin(), "jobs", 0)
+			processtest.Must(t, err)
+			return p[0].ActualHighWatermark >= p[0].HighWatermark+2
+		})
+		q.replay("--execute --filter message=0@0", `0 (?s).*Replayed 1 `)
+		q.set("retention.bytes", "1536KiB")
+		q.replay("--execute --timeout 2s", `1 (?s).*open transaction.* 0 messages replayed so far`)
+		return nil
+	}, pulsemq.TxTimeout(processtest.Patience)))
 }
 
 func TestADryRunDoesNotWaitForAnOpenTransaction(t *testing.T) {
@@ -309,11 +371,11 @@ func TestAReplayNoticesAWorkerThatStartsLater(t *testing.T) {
 	r, err := NewReplay(q.ctx, q.client, ReplayOptions{Topic: "jobs.dead", Timeout: processtest.Patience})
 	processtest.Must(t, err)
 	g := &partitionGuard{replay: r, to: &destination{}, topic: "jobs"}
-	processtest.Must(t, g.measure(q.ctx))
+	processtest.Must(t, g.measure(q.ctx, &pulsemq.Message{}))
 	worker := q.worker("jobs")
 	job, err := worker.Poll(q.ctx)
 	processtest.Must(t, err)
-	if processtest.Must(t, g.measure(q.ctx)); !g.room.hadWorkers || !g.room.slowest.busy {
+	if processtest.Must(t, g.measure(q.ctx, &pulsemq.Message{})); !g.room.hadWorkers || !g.room.slowest.busy {
 		t.Errorf("got %+v, want a busy worker", g.room)
 	}
 	processtest.Must(t, job.Ack().Wait(q.ctx))

@@ -85,7 +85,7 @@ func (g *partitionGuard) readKeys(ctx context.Context) (err error) {
 	if k.groups, err = g.groups(ctx); err != nil {
 		return err
 	}
-	p, err := g.describe(ctx)
+	p, err := g.describe(ctx, true)
 	if err != nil || max(k.next, p.LogStartOffset) >= p.HighWatermark {
 		return err
 	}
@@ -152,7 +152,9 @@ func (g *partitionGuard) claimKey(ctx context.Context, l *roundLetter) (objectio
 		if v.hash != claim.hash && !older {
 			return fmt.Sprintf("would replace a newer value of its key in the compacted topic %s; discard the message, or replay it to another topic", g.topic), nil
 		}
-		if group := k.displacedGroup(v, claim); group != "" {
+		if group := k.displacedGroup(v, claim); slices.Contains(g.to.hidden, group) {
+			return fmt.Sprintf("could replace an unfinished job with its key in the compacted topic %s; %s", g.topic, g.replay.deny(group)), nil
+		} else if group != "" {
 			return fmt.Sprintf("would replace an unfinished job with its key in the compacted topic %s; try again when group %q has finished that job", g.topic, group), nil
 		}
 	}

@@ -1,9 +1,11 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -26,8 +28,10 @@ const (
 // partitionRoom compares a partition's backlog with retention.bytes.
 type partitionRoom struct {
 	backlog    int64 // the estimated bytes from the oldest unfinished job on, including the admitted messages
+	ceiling    int64 // the backlog up to which the replay may fill the partition
 	measured   time.Time
-	slowest    groupProgress // the group that has that job; its name is empty if the caller sees no group
+	slowest    groupProgress // the group that has that job; its name is empty if there is no queue group
+	abandoned  []string      // groups that the backlog leaves out; see dropAbandoned
 	full       bool          // it admits no more messages, so that they stay in order
 	hadWorkers bool          // the slowest group had workers at some measurement, so they may only be restarting
 }
@@ -59,15 +63,22 @@ func sizeLimit(d *pulsemq.TopicDescription) int64 {
 	return retentionBytes(d)
 }
 
-// fits leaves a quarter of the limit for producers.
 func (g *partitionGuard) fits(m *pulsemq.Message) bool {
-	noQueue := g.room.slowest.Group == "" && m.ReplayGroup == ""
-	return noQueue || g.room.backlog == 0 || g.room.backlog+int64(batchBytes(m)) <= g.to.sizeLimit/4*3
+	return g.room.slowest.Group == "" || g.room.backlog == 0 || g.room.backlog+int64(batchBytes(m)) <= g.room.ceiling
 }
 
-// mustMeasure reports whether checkRoom needs a new measurement. A dry run changes nothing, so it takes only one.
+// setBacklog records a measurement. To leave room for producers, a replay fills three quarters of the limit, or half
+// of the free room if that is more. The ceiling never rises, because the replay's own messages would raise it.
+func (g *partitionGuard) setBacklog(bytes int64) {
+	limit, room := g.to.sizeLimit, &g.room
+	ceiling := max(limit/4*3, limit/2+bytes/2)
+	room.backlog, room.ceiling, room.measured = bytes, min(ceiling, cmp.Or(room.ceiling, ceiling)), time.Now()
+}
+
+// mustMeasure reports whether checkRoom needs a new measurement. A dry run changes nothing, so it takes only one,
+// unless a later message names a hidden group.
 func (g *partitionGuard) mustMeasure(m *pulsemq.Message) bool {
-	return g.to.sizeLimit > 0 && !g.room.full && (g.room.measured.IsZero() ||
+	return g.to.sizeLimit > 0 && !g.room.full && (g.room.measured.IsZero() || g.to.hidden != nil && !g.room.slowest.hidden ||
 		g.replay.options.Execute && (!g.fits(m) || time.Since(g.room.measured) > backlogAgeMax))
 }
 
@@ -75,30 +86,30 @@ func (g *partitionGuard) mustMeasure(m *pulsemq.Message) bool {
 func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (objection string, err error) {
 	o, room := &g.replay.options, &g.room
 	if g.mustMeasure(m) {
-		err = g.measure(ctx)
+		err = g.measure(ctx, m)
 	}
 	var watch stallWatch
 	for err == nil && !room.full && g.to.sizeLimit > 0 && !g.fits(m) {
-		room.full = o.noWait || !room.hadWorkers || watch.stalled(room.slowest, time.Now(), o.Timeout)
+		room.full = o.noWait || room.slowest.hidden || !room.hadWorkers || watch.stalled(room.slowest, time.Now(), o.Timeout)
 		if room.full || !o.Execute {
 			break
 		}
 		g.keys.check = 0 // new values may arrive meanwhile
 		if err = sleep(ctx, backlogPollTime); err == nil {
-			err = g.measure(ctx)
+			err = g.measure(ctx, m)
 		}
 	}
-	if !room.full {
+	group := room.slowest.Group
+	switch {
+	case slices.Contains(room.abandoned, m.ReplayGroup):
+		group = m.ReplayGroup
+	case !room.full:
 		return "", err
+	case room.slowest.hidden:
+		return fmt.Sprintf("could delete unfinished jobs, because topic %s is close to retention.bytes; %s", g.topic, g.replay.deny(group)), err
 	}
-	objection = fmt.Sprintf("would bring topic %s close to retention.bytes, which deletes unfinished jobs; ", g.topic)
-	if room.slowest.Group != "" {
-		return objection + fmt.Sprintf("try again when the workers of group %q have caught up, or raise that limit", room.slowest.Group), nil
-	}
-	if r := g.replay; !r.done.UnsafeToRepeat { // this reason replaces any other, which may suggest another run
-		r.done.UnsafeToRepeat, r.done.Problem, r.blockedBy = true, "", nil
-	}
-	return objection + "measuring the backlog needs the see permission on the topic's queue groups, and repeating the replay without it can delete jobs", nil
+	return fmt.Sprintf("would bring topic %s close to retention.bytes, which deletes unfinished jobs; try again when the workers of group %q have caught up, or raise that limit",
+		g.topic, group), err
 }
 
 // countWorkers updates the slowest group's member count, because the list of groups is read only once.
@@ -106,37 +117,86 @@ func (g *partitionGuard) countWorkers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
 	defer cancel()
 	room := &g.room
+	if room.slowest.hidden {
+		return
+	}
 	if d, err := g.replay.client.Admin().DescribeGroup(ctx, room.slowest.Group); err == nil { // otherwise the list's count applies
 		room.slowest.Members = len(d.Members)
 	}
 	room.hadWorkers = room.hadWorkers || room.slowest.Members > 0
 }
 
-// measure updates the backlog. If the caller sees no group, all of the replay's messages keep counting.
-func (g *partitionGuard) measure(ctx context.Context) error {
+// measure updates the backlog. It waits for an open transaction only if the transaction's size decides whether a
+// message fits.
+func (g *partitionGuard) measure(ctx context.Context, m *pulsemq.Message) error {
 	groups, err := g.groups(ctx)
 	if g.room.measured = time.Now(); len(groups) == 0 {
 		return err
 	}
-	g.room.slowest = groups[0]
-	for _, group := range groups {
-		if group.oldest < g.room.slowest.oldest {
-			g.room.slowest = group
+	for _, wait := range []bool{!g.replay.options.Execute, true} {
+		p, err := g.describe(ctx, wait)
+		if err != nil {
+			return err
+		}
+		counted, err := g.dropAbandoned(ctx, p, groups)
+		if err != nil {
+			return err
+		}
+		g.room.slowest = slices.MinFunc(counted, func(a, b groupProgress) int { return cmp.Compare(a.oldest, b.oldest) })
+		g.countWorkers(ctx)
+		backlog, err := g.bytesFrom(ctx, p, g.room.slowest.oldest)
+		if err != nil || wait || p.ActualHighWatermark <= p.HighWatermark {
+			g.setBacklog(backlog)
+			return err
+		}
+		if g.setBacklog(backlog + g.unreadableBytesMax(ctx, p)); g.fits(m) {
+			break
 		}
 	}
-	g.countWorkers(ctx)
-	p, err := g.describe(ctx)
-	if err != nil {
-		return err
+	return nil
+}
+
+// dropAbandoned leaves out the groups that have no workers, and whose oldest jobs retention.bytes is already deleting.
+// Their backlog never shrinks, so they would block the other groups' replays forever.
+func (g *partitionGuard) dropAbandoned(ctx context.Context, p *pulsemq.PartitionDescription, groups []groupProgress) ([]groupProgress, error) {
+	var abandoned []string
+	others := slices.DeleteFunc(slices.Clone(groups), func(q groupProgress) bool {
+		is := !q.hidden && q.Members == 0 && !q.busy && p.LogStartOffset > 0 && q.oldest <= p.LogStartOffset
+		if is {
+			abandoned = append(abandoned, q.Group)
+		}
+		return is
+	})
+	if g.room.abandoned = nil; len(abandoned) == 0 || len(others) == 0 {
+		return groups, nil
 	}
-	from := min(max(g.room.slowest.oldest, p.LogStartOffset), p.HighWatermark)
+	if retained, err := g.bytesFrom(ctx, p, p.LogStartOffset); err != nil || retained < g.to.sizeLimit {
+		return groups, err
+	}
+	g.room.abandoned = abandoned
+	return others, nil
+}
+
+// bytesFrom estimates the size of the readable messages from an offset on.
+func (g *partitionGuard) bytesFrom(ctx context.Context, p *pulsemq.PartitionDescription, from int64) (int64, error) {
+	from = min(max(from, p.LogStartOffset), p.HighWatermark)
 	sampled, err := g.sampleBytes(ctx, from, p.HighWatermark)
 	if errors.Is(err, pulsemq.ErrNotAllowed) || errors.Is(err, pulsemq.ErrOffsetOutOfRange) || errors.Is(err, pulsemq.ErrCorruptRecord) {
 		share := float64(p.HighWatermark-from) / float64(max(1, p.HighWatermark-p.LogStartOffset))
-		sampled, err = int64(share*float64(p.SizeBytes)), nil
+		return int64(share * float64(p.SizeBytes)), nil
 	}
-	g.room.backlog, g.room.measured = sampled, time.Now()
-	return err
+	return sampled, err
+}
+
+// unreadableBytesMax bounds the size of the messages that wait for an open transaction.
+func (g *partitionGuard) unreadableBytesMax(ctx context.Context, p *pulsemq.PartitionDescription) int64 {
+	bytes := int64(p.SizeBytes)
+	if !g.to.tiered { // otherwise, SizeBytes may lack the readable messages
+		if readable, err := g.sampleBytes(ctx, p.LogStartOffset, p.HighWatermark); err == nil {
+			bytes = max(0, bytes-readable)
+		}
+	}
+	return min(bytes, (p.ActualHighWatermark-p.HighWatermark)*(int64(g.to.bytesMax)+batchOverheadBytes))
 }
 
 // sampleBytes estimates the stored size of the offsets [from, to). The partition's average would be too low if the

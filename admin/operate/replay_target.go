@@ -37,7 +37,9 @@ type destination struct {
 	failedIn  map[string]groupRole // the groups that the messages are for
 
 	compacted bool
+	tiered    bool
 	sizeLimit int64
+	hidden    []string                   // groups that may consume it, and that the caller may not see
 	guards    map[uint32]*partitionGuard // by partition
 	groups    []pulsemq.GroupListing     // its queue groups; nil until a guard needs them
 }
@@ -92,6 +94,11 @@ func (r *Replay) message(ctx context.Context, l *DeadLetter) (*pulsemq.Message, 
 		} else if role != roleQueueGroup {
 			return block("failed in queue group %q, which does not consume topic %s; start its workers, name a destination with --to, or discard the message",
 				p.Group, m.Topic)
+		}
+	}
+	if to.allGroups && p.Group != "" && o.To == "" && to.guarded() { // the guard must know if the group is hidden
+		if _, err := r.roleOf(ctx, p.Group, m.Topic); err != nil {
+			return nil, err
 		}
 	}
 	// Only a message for one group is exempt from deduplication. With its ID, any other could be
@@ -165,7 +172,10 @@ func (r *Replay) roleOf(ctx context.Context, group, topic string) (groupRole, er
 	switch hidden := errors.Is(err, pulsemq.ErrNotAllowed); {
 	case err != nil && !hidden && !errors.Is(err, pulsemq.ErrInvalidName):
 		return roleAbsent, err
-	case hidden || len(partitions) > 0:
+	case hidden:
+		r.destinations[topic].hidden = append(r.destinations[topic].hidden, group)
+		fallthrough
+	case len(partitions) > 0:
 		failedIn[group] = roleQueueGroup
 	case len(offsets) > 0:
 		failedIn[group] = roleConsumerGroup
@@ -187,10 +197,13 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 		defer cancel()
 		d, err := r.client.Admin().DescribeTopic(ctx, topic)
-		if err != nil && r.options.To != "" { // the caller may be allowed only to write to it
+		switch unchecked := errors.Is(err, pulsemq.ErrNotAllowed) && r.options.To != ""; {
+		case unchecked && r.options.Force: // a deny ACL can hide the settings of a topic that the caller may write to
 			r.destinations[topic] = to
 			return to, nil
-		} else if err != nil {
+		case unchecked:
+			return nil, fmt.Errorf("check the settings of topic %s: %w%s", topic, err, forceHint)
+		case err != nil:
 			return nil, err
 		}
 		if to.bytesMax, err = core.ParseSize(settingOf(&d, proto.TopicConfigMaxMessageBytes)); err != nil {
@@ -199,7 +212,7 @@ func (r *Replay) destination(ctx context.Context, topic string) (*destination, e
 		if limit := retentionBytes(&d); limit > 0 { // a transaction that fills the queue by itself could never commit
 			r.roundBytesMax = min(r.roundBytesMax, limit/4)
 		}
-		if !r.options.Force {
+		if to.tiered = settingOf(&d, proto.TopicConfigRemoteStorageEnable) == "true"; !r.options.Force {
 			to.compacted, to.sizeLimit, to.guards = isCompacted(&d), sizeLimit(&d), map[uint32]*partitionGuard{}
 		}
 		if r.options.To == "" {

@@ -41,7 +41,8 @@ messages, and then exits with an error.
 A message also stays waiting if it would replace a newer value or an unfinished job in a
 compacted topic, or if retention.bytes could delete unfinished jobs. In a full queue, the
 replay waits for the workers, until they have been idle for --timeout or one job has held
-it up for 10 minutes. --force skips these checks.
+it up for 10 minutes. Without the see permission on a message's group, the replay assumes
+that every message in the topic is an unfinished job. --force skips these checks.
 
 --to sends the messages to another topic, partitioned by key. With --to or --all-groups,
 every queue group receives them and their IDs are removed. Below feature level 5, this
@@ -95,7 +96,7 @@ func (s *session) replay(ctx context.Context, f *replayFlags) error {
 	switch err = cmp.Or(err, s.printReplayed(done)); {
 	case err == nil || !f.execute:
 		return err
-	case f.again || done.UnsafeToRepeat:
+	case f.again:
 		return fmt.Errorf("%w; %s replayed so far", err, counted(done.Records, "message"))
 	}
 	return fmt.Errorf("%w; %s replayed so far, run the same command to resume", err, counted(done.Records, "message"))
