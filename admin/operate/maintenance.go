@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -125,6 +126,7 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 	} else if to.LevelMax > level {
 		v.note("%s adds feature level %d. You can roll back until you finalize it.", to.Version,
 			to.LevelMax)
+		v.NoteFinalizeLosses(ctx, a, core.Level(to.LevelMax))
 	}
 	return v, cmp.Or(err, v.checkClients(ctx, a, to))
 }

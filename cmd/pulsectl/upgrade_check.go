@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/operate"
 	"github.com/pulsemq/pulsemq/admin/report"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 func newUpgradeCheck(s *session) *cobra.Command {
@@ -21,7 +22,8 @@ func newUpgradeCheck(s *session) *cobra.Command {
 		Short: "Check whether it is safe to restart or upgrade the brokers",
 		Long: `Prints yes if it is safe to restart the brokers one at a time. Otherwise it prints no with
 the reasons and exits with 3, for example when a node is down, replicas are out of sync,
-or a disk is full or corrupt.
+or a disk is full or corrupt. It also names the topics whose dead jobs would be deleted
+when you finalize the upgrade.
 
 --with also checks the new pulsemq binary, by running "PROGRAM version -o json". The new
 release must support the data's feature level, every setting in use, and the commands that
@@ -63,7 +65,9 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 		if err != nil {
 			return operate.Verdict{}, err
 		}
-		return m.CheckRestart(0), nil
+		v := m.CheckRestart(0)
+		v.NoteFinalizeLosses(ctx, a, core.LevelNewest)
+		return v, nil
 	}
 	var build report.Build
 	out, err := exec.CommandContext(ctx, program, "version", "-o", "json").Output()

@@ -38,12 +38,14 @@ func (q *queueGroup) planEnd(r *proto.SettledRange, result *proto.SettledResult)
 		requeue: r.Outcome == proto.SettlementRequeue}
 }
 
-// expiresArchived reports whether archived jobs are deleted with their messages. A mirror follows its source.
+// discardsArchived reports whether the topic's settings delete archived jobs with their messages.
 // Release 0.5 kept these jobs, so they stay while the upgrade can be rolled back.
-func (p *Partition) expiresArchived() bool {
-	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && !p.Topic.Config.Mirror &&
-		p.shard.levelEnabled(core.LevelRecovery)
+func (p *Partition) discardsArchived() bool {
+	return p.Topic.Config.RetentionUnfinished == core.UnfinishedDelete && p.shard.levelEnabled(core.LevelRecovery)
 }
+
+// expiresArchived is like discardsArchived, except that a mirror follows its source.
+func (p *Partition) expiresArchived() bool { return p.discardsArchived() && !p.Topic.Config.Mirror }
 
 // planExpiry returns the task that discards the archived jobs that retention has passed, or nil.
 func (q *queueGroup) planExpiry() *archiveEnd {

@@ -77,6 +77,9 @@ func (q *queueGroup) checkImport(m *proto.ImportJobsRequest) *proto.Error {
 	switch owner := q.header().Owner; {
 	case !p.Topic.Config.Mirror:
 		return mail.NotMirror(p.Topic)
+	case m.Archived != nil && p.Topic.Config.MirrorState.Source == "" && p.discardsArchived(): // a restore
+		return proto.CodeInvalidRequest.Errorf("topic %s has retention.unfinished=delete, which would delete its archived dead jobs right after the restore: delete the topic, and restore it with pulsectl 0.6 or later",
+			p.Topic.Name)
 	case m.OwnerEpoch != owner:
 		return progress.StaleOwner(q.name, p.Partition, m.OwnerEpoch, owner)
 	case slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Leased() > 0 }):
