@@ -37,7 +37,7 @@ func findSyncRules(fd int, device uint64, options *DirOptions) (rules syncRules)
 			rules.native = err == unix.EBADF
 		case unix.OVERLAYFS_SUPER_MAGIC: // it passes fsyncs on, usually to ext4 or XFS
 		default:
-			return rules // a second fsync would not reach a drive
+			return rules // a second fsync may not reach the drive: btrfs skips it for an unchanged file
 		}
 	}
 	cache := options.Cache

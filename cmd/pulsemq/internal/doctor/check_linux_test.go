@@ -53,6 +53,19 @@ func onPartition(h *host) {
 		Data: []byte("../../devices/pci0/block/sda/sda2")}
 }
 
+// onBtrfs puts the data on a btrfs file system with some drives. The first is named nvme0n1 and pool.
+func onBtrfs(source string, drives ...string) func(*host) {
+	return func(h *host) {
+		onPartition(h)
+		h.disk.device = "0:31"
+		withFile("proc/self/mounts", source+" / btrfs rw 0 0\n")(h)
+		withFile("sys/fs/btrfs/1234/devices/nvme0n1/dm/name", "pool\n")(h)
+		for i, number := range drives {
+			withFile(fmt.Sprintf("sys/fs/btrfs/1234/devices/nvme%dn1/dev", i), number+"\n")(h)
+		}
+	}
+}
+
 func withJournal(d disk) func(*host) {
 	return func(h *host) { h.config.Storage.JournalDir, h.journal = d.dir, &d }
 }
@@ -149,6 +162,18 @@ func TestAdvice(t *testing.T) {
 		{"server", withFile("sys/dev/block/259:0/queue/write_cache", "write back\n"), "write-cache", OK,
 			"doesn't report FUA"},
 		{"container", nil, "write-cache", Skipped, "unknown"},
+		{"server", onBtrfs("/dev/nvme0n1", "259:0"), "write-cache", OK, "write-through"},
+		{"server", onBtrfs("/dev/mapper/pool", "259:0"), "write-cache", OK, "write-through"},
+		{"server", onBtrfs("/dev/nvme0n1", "259:0", "8:2"), "write-cache", Warning, "write-back with FUA; commits may rely on FUA"},
+		{"server", onBtrfs("/dev/other", "259:0"), "write-cache", Warning, "unknown; commits may rely on FUA"},
+		{"server", func(h *host) { onBtrfs("/dev/nvme0n1", "8:2")(h); h.config.Storage.TrustFUA = true }, "write-cache", OK,
+			"storage.trust-fua is on"},
+		{"server", func(h *host) {
+			onPartition(h)
+			h.disk.device = "259:0"
+			withFile("proc/self/mounts", "/dev/nvme0n1 / xfs rw 0 0\n/dev/sda2 /wal f2fs rw 0 0\n")(h)
+			withJournal(disk{dir: "/wal", exists: true, device: "8:2"})(h)
+		}, "write-cache", Warning, "can't add flushes on f2fs"},
 
 		{"server", nil, "cpus", OK, "4 CPUs on 2 cores and 1 NUMA node, for 2 shards and 2 reactors"},
 		{"container", nil, "cpus", OK, "64 CPUs on 64 cores"},

@@ -109,7 +109,7 @@ func (h *host) checkFileSystem() Check { return h.checkMount(h.disk.dir, "data")
 
 // checkMount checks the file system of a directory. role is "data" or "journal".
 func (h *host) checkMount(dir, role string) Check {
-	kind, options := h.mountOf(dir)
+	_, kind, options := h.mountOf(dir)
 	const local = "Use a local ext4 or XFS file system."
 	switch {
 	case kind == "":
@@ -135,8 +135,8 @@ func (h *host) checkMount(dir, role string) Check {
 
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// mountOf returns the type and options of the file system that holds an absolute path.
-func (h *host) mountOf(path string) (kind string, options []string) {
+// mountOf returns the source, type and options of the file system that holds an absolute path.
+func (h *host) mountOf(path string) (source, kind string, options []string) {
 	longest := 0
 	for line := range strings.Lines(h.read("proc/self/mounts")) {
 		fields := strings.Fields(line) // device, mount point, type, options
@@ -146,10 +146,10 @@ func (h *host) mountOf(path string) (kind string, options []string) {
 		// If two mounts have the same mount point, the later one hides the earlier one.
 		point := strings.TrimSuffix(mountEscapes.Replace(fields[1]), "/") + "/"
 		if strings.HasPrefix(path+"/", point) && len(point) >= longest {
-			longest, kind, options = len(point), fields[2], strings.Split(fields[3], ",")
+			longest, source, kind, options = len(point), fields[0], fields[2], strings.Split(fields[3], ",")
 		}
 	}
-	return kind, options
+	return source, kind, options
 }
 
 func (h *host) checkDirectIO() Check {
