@@ -63,7 +63,7 @@ func (c clicks) expireUntil(offset int64) {
 // group keeps from expiring.
 func (c clicks) expireOld() {
 	c.produce("new", 2)
-	c.pulsectl("", "consume", "clicks", "--queue", "holder", "-n", "3")
+	c.pulsectl("", "consume", "clicks", "-g", "holder", "--queue", "-n", "3")
 	c.expireUntil(4)
 }
 
@@ -160,7 +160,7 @@ func TestATrimToTheLogStartDeletesExpiredMessages(t *testing.T) {
 	c := newClicks(t, startBroker(t, fastRetention))
 	c.commit("behind", 2)
 	c.expireOld()
-	c.pulsectl("", "topic", "trim", "clicks", "--before", "start")
+	c.pulsectl("", "topic", "trim", "clicks", "-p", "0", "--before", "start")
 	if _, got := c.resume("behind"); !errors.Is(got.Err(), kerr.OffsetOutOfRange) {
 		t.Fatalf("got %v, want OFFSET_OUT_OF_RANGE", got.Err())
 	}
