@@ -178,7 +178,8 @@ func (l *Log) logAttrs() []any {
 // even after compaction, so such a gap is corruption that an earlier recovery skipped. The last
 // recovery did not see the gap if its scan started at a later position.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
-	next = max(next, start+1)
-	s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+	if next = max(next, start+1); next > l.start {
+		s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+	}
 	return &CorruptError{Start: start, Next: next, Cause: cause}
 }

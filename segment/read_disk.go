@@ -505,8 +505,10 @@ func (d *diskRead) failCorrupt(position int64, h *format.FrameHeader, cause erro
 		}
 	}
 	next = max(next, start+1)
-	d.reads.recordCorruption(l, CorruptRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
-		msgCorruptRead)
+	if next > l.start { // expired records are neither reported nor repaired
+		d.reads.recordCorruption(l, CorruptRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
+			msgCorruptRead)
+	}
 	if start > r.Offset {
 		// The earlier records are intact. The next read hits the corrupt range.
 		d.limit = start

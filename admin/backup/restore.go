@@ -369,6 +369,9 @@ func (j *Job) appendBatch(ctx context.Context, topic string, number uint32, b pr
 	})
 }
 
+// anyOwner lets a restore replace an offset, whoever has owned its partition.
+const anyOwner = math.MaxInt64 - 1
+
 func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
@@ -383,5 +386,9 @@ func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 	for number, s := range g.states {
 		g.Committed[number] = s.Start()
 	}
-	return j.Client.Admin().SeekGroup(ctx, g.Name, topic, g.Committed, false)
+	var offsets []pulsemq.GroupOffset
+	for number, offset := range g.Committed {
+		offsets = append(offsets, pulsemq.GroupOffset{Topic: topic, Partition: number, Committed: offset, OwnerEpoch: anyOwner})
+	}
+	return j.Client.Admin().ReplaceGroupOffsets(ctx, g.Name, offsets)
 }

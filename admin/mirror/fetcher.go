@@ -153,7 +153,7 @@ func (f *fetcher) fetch(ctx context.Context, claimed []*partition, request *kmsg
 		switch {
 		case part == nil:
 			f.release(ctx, p, failure) // a throttled response omits partitions without an error
-		case part.ErrorCode == 0 && len(part.RecordBatches) == 0 && p.tail == nil && f.trimOffset(p, part) <= p.start:
+		case part.ErrorCode == 0 && len(part.RecordBatches) == 0 && p.tail == nil && f.trimOffset(p, part) <= p.trimmed:
 			f.release(ctx, p, nil)
 		default:
 			copying.Add(1)

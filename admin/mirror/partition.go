@@ -39,6 +39,7 @@ type partition struct {
 	seen        bool  // it has been positioned before
 	fetched     bool  // a fetch has been copied without an error
 	start, next int64 // the destination's log start and end
+	trimmed     int64 // by this process; the destination's own retention can move start without a trim
 	tail        *tail // not yet compared with the source, or nil
 	served      int64 // the value of Mirror.served when it last got data
 
@@ -173,7 +174,7 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 	if invalid != nil {
 		return permanent{invalid}
 	}
-	if start := m.trimOffset(p, fetched); start > p.start {
+	if start := m.trimOffset(p, fetched); start > p.trimmed {
 		return m.trim(ctx, p, start)
 	}
 	return nil
@@ -181,7 +182,7 @@ func (m *Mirror) copy(ctx context.Context, p *partition, fetched *kmsg.FetchResp
 
 // trimOffset returns the log start that the destination should have at least.
 func (m *Mirror) trimOffset(p *partition, fetched *kmsg.FetchResponseTopicPartition) int64 {
-	if fetched.LogStartOffset <= p.start || m.mode != modeRun || p.tail != nil || m.keepsHistory(p.topic) {
+	if fetched.LogStartOffset <= p.trimmed || m.mode != modeRun || p.tail != nil || m.keepsHistory(p.topic) {
 		return 0
 	}
 	m.mu.Lock()

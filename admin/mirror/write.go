@@ -94,6 +94,6 @@ func (m *Mirror) trim(ctx context.Context, p *partition, start int64) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p.start = moved
+	p.start, p.trimmed = moved, start
 	return nil
 }

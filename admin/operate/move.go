@@ -97,8 +97,12 @@ func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, 
 	var moves []Move
 	for _, p := range partitions {
 		move := Move{p.Number, p.LogStartOffset, targets[p.Number]}
-		if execute && move.To > 0 { // even at the log start, a trim deletes the expired messages
-			if _, err := a.DeleteRecords(ctx, topic, p.Number, move.To); err != nil {
+		end := move.To
+		if offset, is := before.Offset(); is {
+			end = min(end, offset) // before the log start, a trim deletes expired messages
+		}
+		if execute && end > 0 {
+			if _, err := a.DeleteRecords(ctx, topic, p.Number, end); err != nil {
 				return moves, fmt.Errorf("partition %d: %w; %d messages were already deleted from other partitions",
 					p.Number, err, Distance(moves))
 			}

@@ -300,6 +300,7 @@ func TestAnAbandonedGroupBlocksOnlyItsOwnReplaysOnceItLosesJobs(t *testing.T) {
 		processtest.Must(t, err)
 		return p[0].LogStartOffset > 1
 	})
+	q.replay("--execute --all-groups", `1 (?s).*group "old".* 0 messages replayed so far`)
 	q.replay("--execute", `1 (?s).*group "old".* 1 message replayed so far`)
 	q.work("jobs", 0, 1)
 }

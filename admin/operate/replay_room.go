@@ -103,6 +103,8 @@ func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (obj
 	switch {
 	case slices.Contains(room.abandoned, m.ReplayGroup):
 		group = m.ReplayGroup
+	case m.ReplayGroup == "" && len(room.abandoned) > 0: // the message is for every group
+		group = room.abandoned[0]
 	case !room.full:
 		return "", err
 	case room.slowest.hidden:

@@ -157,13 +157,15 @@ func (a *Admin) readOffsetsFrom(ctx context.Context, leader uint32, group string
 // ReplaceGroupOffsets stores results of [Admin.ReadGroupOffsets] in which the caller has changed
 // Committed and Metadata. The group must have no members. A partition fails with [ErrStaleEpoch] if
 // a seek or a takeover by a consumer has happened since it was read. A commit alone is not detected,
-// so the offset of a consumer that commits and leaves in between can be set back.
+// so the offset of a consumer that commits and leaves in between can be set back. Unlike with
+// [Admin.SeekGroup], an offset at the log start is not a reset, and doesn't follow retention.
 func (a *Admin) ReplaceGroupOffsets(ctx context.Context, group string, offsets []GroupOffset) error {
 	commits := make([]commit, len(offsets))
 	for i, o := range offsets {
 		// A seek needs a higher epoch than the partition has, and each of those events raises that epoch.
+		// No leader has epoch 0. It means "unknown", like -1, which would make a seek to the log start a reset.
 		commits[i] = commit{key: partKey{o.Topic, o.Partition}, owner: o.OwnerEpoch + 1, offset: o.Committed,
-			epoch: -1, metadata: o.Metadata}
+			epoch: 0, metadata: o.Metadata}
 	}
 	return a.seek(ctx, group, commits, false)
 }

@@ -175,9 +175,10 @@ func TestOnlyAnExplicitResetFollowsTheLogStart(t *testing.T) {
 	c.commit("at-the-start", from)
 	c.commit("behind", from+1)
 	c.pulsectl("", "group", "seek", "reset", "--topic", "clicks", "--to", "start", "--create", "--execute")
+	must(t, c.admin.ReplaceGroupOffsets(within(t), "mirrored", []pulsemq.GroupOffset{{Topic: "clicks", Committed: from, OwnerEpoch: 0}}))
 	c.expireOld()
 	c.wantResumesAt("reset", 4)
-	for group, want := range map[string]int64{"at-the-start": from, "behind": from + 1} {
+	for group, want := range map[string]int64{"at-the-start": from, "behind": from + 1, "mirrored": from} {
 		if committed, got := c.resume(group); committed != want || !errors.Is(got.Err(), kerr.OffsetOutOfRange) {
 			t.Errorf("group %s is at offset %d and got %v, want offset %d and OFFSET_OUT_OF_RANGE", group, committed, got.Err(), want)
 		}
