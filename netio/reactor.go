@@ -160,6 +160,9 @@ func (r *Reactor) Refresh() { r.view = r.views.Load() }
 // LastLost returns the node that was lost last, or nil if it is connected again.
 func (r *Reactor) LastLost() *mail.LostNode { return r.views.LastLost() }
 
+// Exited returns the last exit of each other node's process.
+func (r *Reactor) Exited() []mail.LostNode { return r.views.Exited() }
+
 // Phase returns the reactor's stage of shutdown.
 func (r *Reactor) Phase() Phase { return r.phase }
 

@@ -2,12 +2,15 @@ package kafka
 
 import (
 	"net"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // endpointTypeBroker is the only valid DescribeCluster endpoint type: there are no separate
@@ -22,6 +25,26 @@ func (s *session) listener() string {
 // brokers returns the nodes that have the client's listener. It omits nodes that are down, because tools
 // query and wait for every listed broker.
 func (s *session) brokers() []kmsg.MetadataResponseBroker {
+	return s.brokersExcept(s.reactor.settings.Unreachable)
+}
+
+// exitedListedTime is how long producers and consumers still see a node whose process has exited. It is about as
+// long as Kafka takes to notice a crash (broker.session.timeout.ms).
+const exitedListedTime = int64(10 * time.Second)
+
+// brokersForTopics is like brokers, but keeps the nodes that have just exited. librdkafka replaces a group's
+// coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
+// never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
+func (s *session) brokersForTopics() []kmsg.MetadataResponseBroker {
+	r := s.reactor
+	return s.brokersExcept(func(node core.NodeID) bool {
+		return r.settings.Unreachable(node) && !slices.ContainsFunc(r.Exited(), func(n mail.LostNode) bool {
+			return n.Node == node && r.Now()-n.At < exitedListedTime
+		})
+	})
+}
+
+func (s *session) brokersExcept(omit func(core.NodeID) bool) []kmsg.MetadataResponseBroker {
 	own := kmsg.MetadataResponseBroker{NodeID: int32(s.reactor.settings.NodeID),
 		Host: s.conn.Address.Host, Port: int32(s.conn.Address.Port)}
 	nodes := s.reactor.View().Brokers()
@@ -30,7 +53,7 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	}
 	var list []kmsg.MetadataResponseBroker
 	for i := range nodes {
-		if s.reactor.settings.Unreachable(nodes[i].ID) {
+		if omit(nodes[i].ID) {
 			continue
 		}
 		broker := own

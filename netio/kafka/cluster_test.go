@@ -48,6 +48,30 @@ func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 	}
 }
 
+func TestProducersStillSeeANodeThatHasJustExited(t *testing.T) {
+	b := newRackedBench(t, 1)
+	b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
+	topic := []kmsg.MetadataRequestTopic{{Topic: &b.view.topics[0].Name}}
+	check := func(when string, topics []kmsg.MetadataRequestTopic, want int) {
+		t.Helper()
+		m := ask(b, &kmsg.MetadataRequest{Version: 12, Topics: topics}, kmsg.NewPtrMetadataResponse())
+		if len(m.Brokers) != want {
+			t.Errorf("%s: Metadata lists %d brokers, want %d", when, len(m.Brokers), want)
+		}
+		if len(topics) > 0 && !slices.Equal(m.Topics[0].Partitions[0].OfflineReplicas, []int32{3}) {
+			t.Errorf("%s: got %+v, want node 3 offline", when, m.Topics[0].Partitions[0])
+		}
+	}
+	b.views.SetUnreachable([]core.NodeID{3})
+	check("node 3 hangs", topic, 2)
+	b.views.SetExited(3, b.clock.now)
+	check("node 3 has just exited", topic, 3)
+	check("a tool asks for the brokers", []kmsg.MetadataRequestTopic{}, 2)
+	b.clock.now += exitedListedTime
+	b.reactor.Tick()
+	check("node 3 stays down", topic, 2)
+}
+
 func TestListingsFailIfClientsCannotAskEveryCoordinator(t *testing.T) {
 	for name, fault := range map[string]func(*bench){
 		"a coordinator is down": func(b *bench) { b.views.SetUnreachable([]core.NodeID{3}) },

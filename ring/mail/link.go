@@ -56,6 +56,7 @@ type Views struct {
 	unreachable atomic.Pointer[[]core.NodeID]
 	stale       atomic.Pointer[string]
 	lost        atomic.Pointer[LostNode]
+	exited      atomic.Pointer[[]LostNode]
 }
 
 // LostNode is another node whose connection has broken, which is the first sign of a crash.
@@ -75,6 +76,20 @@ func (v *Views) SetConnected(node core.NodeID, connected bool, now int64) {
 
 // LastLost returns the node that was lost last, or nil if it is connected again.
 func (v *Views) LastLost() *LostNode { return v.lost.Load() }
+
+// SetExited records that another node's process has exited. Only one thread may call it.
+func (v *Views) SetExited(node core.NodeID, now int64) {
+	nodes := slices.DeleteFunc(slices.Clone(v.Exited()), func(n LostNode) bool { return n.Node == node })
+	v.exited.Store(new(append(nodes, LostNode{node, now})))
+}
+
+// Exited returns each node's last exit. The caller must not change the list.
+func (v *Views) Exited() []LostNode {
+	if nodes := v.exited.Load(); nodes != nil {
+		return *nodes
+	}
+	return nil
+}
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }

@@ -122,7 +122,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, n.nodes, &out.handoff, n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
-		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
+		ports.ClusterClock, ports.SetStale, ports.SetExited = n.clock, n.Views.SetStale, n.Views.SetExited
 		if id == 0 {
 			out.peers.setConnected = func(node core.NodeID, connected bool) {
 				n.Views.SetConnected(node, connected, n.options.Clock.Monotonic())

@@ -63,6 +63,7 @@ func parseNodeIDs(b []byte) []core.NodeID {
 func (rn *raftNode) handleNodeExit(node core.NodeID) {
 	delete(rn.lastHeard, node)
 	rn.exited[node], rn.stepDue = true, true
+	rn.shard.Ports.SetExited(node, rn.shard.Now)
 	if rn.group != nil {
 		rn.group.LeaderDied(node)
 	}

@@ -173,6 +173,8 @@ type Ports struct {
 	ClusterClock *core.ClusterClock
 	// SetStale tells the reactors why View may be out of date; see mail.Views. nil without a cluster.
 	SetStale func(reason string)
+	// SetExited tells the reactors that another node's process has exited. nil without a cluster.
+	SetExited func(node core.NodeID, now int64)
 	// TopicIDs returns random bytes for topic IDs and start tokens, on the metadata's shard.
 	TopicIDs func() core.TopicID
 	// RaiseLevel writes the feature level to the data directory. It blocks, so only workers and
