@@ -40,7 +40,7 @@ func (m *Machine) metadataService() port.Service {
 	for _, kind := range []mail.MessageKind{mail.MessageAwaitMetadata, mail.MessageConsensus,
 		mail.MessageNodeStart, mail.MessageBootstrap, mail.MessageJoin, mail.MessageNodeExited,
 		mail.MessageReplicaReport, mail.MessageAlive, mail.MessageRejected, mail.MessageExpelled,
-		mail.MessageWrote, mail.MessageCreateArchive} {
+		mail.MessageRetired, mail.MessageWrote, mail.MessageCreateArchive} {
 		messages[kind] = func(r *mail.Message) {
 			if m.metadata != nil { // another node may have picked the wrong shard
 				m.metadata.Message(r)

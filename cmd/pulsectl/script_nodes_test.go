@@ -29,6 +29,7 @@ import (
 //	nodes producer ID         take a producer id there, which has to be above the last one taken
 //	nodes late ID             send it a drain with an old metadata epoch, which it has to reject
 //	nodes down ID             wait until all other nodes have noticed that it is down
+//	nodes logged ID TEXT      wait until it has logged the text; stderr is its log
 //	nodes get ID PATH WANT [MEANWHILE...]  poll its admin port (see process.Await); stdout is the body
 
 func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
@@ -63,6 +64,9 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 		n.Destroy()
 	case "down":
 		f.cluster.AwaitDown(n)
+	case "logged":
+		n.AwaitLog(args[2])
+		_, _ = io.WriteString(ts.Stderr(), n.Logged())
 	case "producer":
 		l, err := link.Dial(context.Background(), n.Clients, "test")
 		ts.Check(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/thread"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/spf13/cobra"
 )
 
@@ -176,7 +177,11 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 			err = fmt.Errorf("%w; if systemd's sandbox protects this directory, add it to ReadWritePaths= with: systemctl edit pulsemq", err)
 		}
 		queueOf(log).flush(logFlushWait) // a full queue would drop the most important line
-		log.Error("failed", "error", err.Error())
+		level := slog.LevelError
+		if errors.Is(err, metadata.ErrLeft) {
+			level = slog.LevelInfo
+		}
+		log.Log(context.Background(), level, "failed", "error", err.Error())
 		return failure{code: exitFailure}
 	}
 	return nil

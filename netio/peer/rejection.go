@@ -34,8 +34,10 @@ func (r *Router) handleRejection(rejection *link.Rejection) {
 			return
 		}
 		verdict = mail.MessageRejected
-	case link.ReasonOldCopy, link.ReasonRetired:
+	case link.ReasonOldCopy:
 		verdict = mail.MessageExpelled
+	case link.ReasonRetired:
+		verdict = mail.MessageRetired
 	default:
 		return
 	}

@@ -207,14 +207,14 @@ func TestRunningNodeIsExpelled(t *testing.T) {
 	removed, cloned := viewOf("1", "a"), viewOf("1", "a", "b")
 	removed.retired = 2
 	cloned.brokers[1].Token = core.StartToken{Start: 1, Value: 9}
-	for name, view := range map[string]core.View{"decommissioned": removed, "cloned": cloned} {
+	for kind, view := range map[mail.MessageKind]core.View{mail.MessageRetired: removed, mail.MessageExpelled: cloned} {
 		var w routerNet
 		one, two := w.start(1, "a", viewOf("1", "a", "b")), w.start(2, "b", viewOf("1", "a", "b"))
 		w.pass(5)
-		early := two.reported[mail.MessageExpelled]
+		early := two.reported[kind]
 		one.mail.Members.Publish(view)
-		if w.pass(5); early || !two.reported[mail.MessageExpelled] || one.reported[mail.MessageExpelled] {
-			t.Errorf("%s: node 1 was told %v, and node 2 %v", name, one.reported, two.reported)
+		if w.pass(5); early || !two.reported[kind] || one.reported[kind] {
+			t.Errorf("message %v: node 1 was told %v, and node 2 %v", kind, one.reported, two.reported)
 		}
 	}
 }

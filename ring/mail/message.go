@@ -177,6 +177,8 @@ const (
 	// MessageExpelled reports that the cluster's metadata rejects this data directory, even if the
 	// node is already running. Body has the reason.
 	MessageExpelled
+	// MessageRetired is like MessageExpelled for a node that was decommissioned or replaced.
+	MessageRetired
 )
 
 // Message is a request, response or notification between shards. Requests are

@@ -98,7 +98,7 @@ func (rn *raftNode) register() {
 	rn.registerAt = rn.shard.Now + int64(registerInterval)
 	options := &rn.shard.Options
 	if err := rn.service.state.Retired(options.Rules.Node, options.DirectoryID); err != nil {
-		rn.service.host.Fail(errors.New(err.Text))
+		rn.retire(err.Text)
 		return
 	}
 	command := &cluster.NodeStart{Node: options.Rules.Node, DirectoryID: options.DirectoryID,
@@ -123,7 +123,7 @@ func (rn *raftNode) receive(r mail.Message) {
 	if rn.shard.Stopping {
 		return
 	}
-	if rn.recovering() && r.Kind != mail.MessageRejected && r.Kind != mail.MessageExpelled {
+	if rn.recovering() && r.Kind != mail.MessageRejected && r.Kind != mail.MessageExpelled && r.Kind != mail.MessageRetired {
 		rn.receiveState(&r)
 		return
 	}
@@ -175,12 +175,26 @@ func (rn *raftNode) receive(r mail.Message) {
 		} else {
 			rn.handleReport(&r)
 		}
+	case mail.MessageRetired:
+		rn.retire(string(r.Body))
 	case mail.MessageExpelled:
 		rn.service.host.Fail(fmt.Errorf("the cluster refused this node: %s", r.Body))
 	case mail.MessageRejected:
 		if !rn.registered() {
 			rn.service.host.Fail(fmt.Errorf("the cluster refused to admit this node: %s", r.Body))
 		}
+	}
+}
+
+// ErrLeft ends a running node that an operator has decommissioned or replaced.
+var ErrLeft = errors.New("this node has left the cluster")
+
+// retire stops a node that is no longer a member. That is expected, unless the node is still starting.
+func (rn *raftNode) retire(reason string) {
+	if rn.service.ready {
+		rn.service.host.Fail(fmt.Errorf("%w: %s", ErrLeft, reason))
+	} else {
+		rn.service.host.Fail(fmt.Errorf("the cluster refused this node: %s", reason))
 	}
 }
 
