@@ -8,25 +8,66 @@ import "encoding/binary"
 type DescribeGroupRequest struct {
 	// The group name.
 	Group string
+	// The topics to check for `unused_topics`. The broker checks the first 1,000. (Tag 0; omitted if empty.)
+	CheckTopics [][16]byte
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeGroupRequest) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeBytes(len(m.Group))
+	tags := uint64(0)
+	if len(m.CheckTopics) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.CheckTopics)))
+		body += 16 * len(m.CheckTopics)
+		n += sizeTag(0, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *DescribeGroupRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.Group)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.CheckTopics) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.CheckTopics) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.CheckTopics)))
+		body += 16 * len(m.CheckTopics)
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.CheckTopics)))
+		for i := range m.CheckTopics {
+			b = append(b, m.CheckTopics[i][:]...)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *DescribeGroupRequest) decode(r *reader) {
 	m.Group = r.string("describe_group_request.group")
-	r.skipTags("describe_group_request")
+	m.CheckTopics = m.CheckTopics[:0]
+	tags := r.tags("describe_group_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.CheckTopics = grow(m.CheckTopics, r.count("describe_group_request.check_topics", 16))
+			for i := range m.CheckTopics {
+				m.CheckTopics[i] = r.topicID("describe_group_request.check_topics")
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.
@@ -60,15 +101,28 @@ type DescribeGroupResponse struct {
 	EmptySinceMs int64
 	// The members, sorted by ID.
 	Members []GroupMember
+	// The topics in `check_topics` that are known to have none of the group's offsets or job states. A client that
+	// collects those can skip these topics while they are unavailable. Absent before release 0.7. (Tag 0; omitted if
+	// empty.)
+	UnusedTopics [][16]byte
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeGroupResponse) size() int {
-	n := 19 // fixed fields and the count of tags
+	n := 18 // fixed fields
 	n += sizeUvarint(uint64(len(m.Members)))
 	for i := range m.Members {
 		n += m.Members[i].size()
 	}
+	tags := uint64(0)
+	if len(m.UnusedTopics) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.UnusedTopics)))
+		body += 16 * len(m.UnusedTopics)
+		n += sizeTag(0, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -82,7 +136,22 @@ func (m *DescribeGroupResponse) append(b []byte) []byte {
 	for i := range m.Members {
 		b = m.Members[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.UnusedTopics) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.UnusedTopics) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.UnusedTopics)))
+		body += 16 * len(m.UnusedTopics)
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.UnusedTopics)))
+		for i := range m.UnusedTopics {
+			b = append(b, m.UnusedTopics[i][:]...)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -98,7 +167,22 @@ func (m *DescribeGroupResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_group_response")
+	m.UnusedTopics = m.UnusedTopics[:0]
+	tags := r.tags("describe_group_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.UnusedTopics = grow(m.UnusedTopics, r.count("describe_group_response.unused_topics", 16))
+			for i := range m.UnusedTopics {
+				m.UnusedTopics[i] = r.topicID("describe_group_response.unused_topics")
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this response belongs to.

@@ -423,6 +423,10 @@ func frameCases() []frameCase {
 		{"import_scheduled.json", "import scheduled response", 87, &ImportScheduledResponse{}},
 		{"describe_group.json", "describe group request", 26,
 			&DescribeGroupRequest{Group: "billing"}},
+		{"describe_group.json", "describe group request with topics to check", 26,
+			&DescribeGroupRequest{Group: "billing", CheckTopics: [][16]byte{{1}, {2}}}},
+		{"describe_group.json", "describe group response with an unused topic", 26,
+			&DescribeGroupResponse{Epoch: 12, EmptySinceMs: 1700000000000, UnusedTopics: [][16]byte{{2}}}},
 		{"describe_group.json", "describe group response", 26,
 			&DescribeGroupResponse{State: GroupStateMoving, Epoch: 12, EmptySinceMs: -1,
 				Members: []GroupMember{

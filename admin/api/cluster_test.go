@@ -45,6 +45,9 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	u.await("GET /cluster/partitions?topic=lone", `200 "replicas":\[3\]`, moving)
 	u.expect(`POST /topics/t/messages {"messages":[{"value":"job"}]}`, "200")
 	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":30}`, `200 .*"job"`)
+	u.expect(`POST /topics/lone/messages {"messages":[{"value":"job"}]}`, "200")
+	u.expect(`POST /groups/g/lease {"topic":"lone","wait_seconds":30}`, `200 .*"job"`)
+	u.expect(`POST /groups/healthy/lease {"topic":"t","wait_seconds":30}`, `200 .*"job"`)
 
 	c.Nodes[2].Crash()
 	u.await("GET /cluster/partitions?topic=t", `200 (.*"leader":[12],[^}]*"in_sync":\[1,2\]){6}`,
@@ -53,6 +56,10 @@ func TestClusterAPIAggregatesNodesAppliesChangesAndSurvivesANodeLoss(t *testing.
 	if strings.Contains(partial, `"unfinished"`) {
 		t.Errorf("an autoscaler gets a partial count: %s", partial)
 	}
+	if whole := u.expect("GET /groups/healthy", `200 .*"unfinished":1`); strings.Contains(whole, `"missing"`) {
+		t.Errorf("a group that never used the offline topic is incomplete: %s", whole)
+	}
+	u.expect("GET /groups/healthy/dead", "200")
 	u.expect("DELETE /topics/lone?execute=true", "200")
 	u.expect("GET /cluster/partitions?unhealthy=true", `200 (.*"in_sync":\[1,2\]){6}`)
 	u.await("GET /cluster", `200 "up":false`, `200 (.*"up":true){3}`)

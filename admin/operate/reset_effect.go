@@ -52,13 +52,17 @@ func DeleteEffectIn(ctx context.Context, a *pulsemq.Admin, group, only string) (
 	if err != nil {
 		return e, err
 	}
+	used := map[string][]uint32{}
+	for _, p := range partitions {
+		used[p.Topic] = append(used[p.Topic], p.Partition)
+	}
 	var topic pulsemq.TopicDescription
 	for _, p := range partitions { // sorted by topic
 		if p.Topic == "" {
 			continue
 		}
 		if p.Topic != topic.Name {
-			if topic, err = a.AwaitLeaders(ctx, p.Topic); err != nil {
+			if topic, err = a.AwaitLeaders(ctx, p.Topic, used[p.Topic]...); err != nil {
 				return e, err
 			}
 		}

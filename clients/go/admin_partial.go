@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,8 +12,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// partialWait is how long a partial Admin waits for a broker or an election.
-const partialWait = 3 * time.Second
+// partialWait returns how long a partial Admin waits for a broker or an election. It leaves most of a short
+// timeout to the brokers that do respond.
+func partialWait(ctx context.Context) time.Duration {
+	const longest = 3 * time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(longest, time.Until(deadline)/3)
+	}
+	return longest
+}
 
 // ErrPartial means that a result is missing unavailable partitions.
 var ErrPartial = errors.New("pulsemq: the result is incomplete")
@@ -23,12 +31,15 @@ type absences struct {
 	partitions map[partKey]error
 	// coordinators are partitions of proto.TransactionsTopic.
 	coordinators []uint32
+	// silent maps the nodes that did not respond in time to their errors. They are not asked again.
+	silent sync.Map
 }
 
 // Partial returns an Admin for a single inspection of a cluster in which a broker may be down. Its
 // GroupOffsets and DescribeQueue methods skip a partition that stays unavailable for a few seconds,
-// and do not ask for it again. A regular Admin waits for a new leader instead, but a partition with
-// one replica cannot elect one. ListTransactions skips unavailable coordinators.
+// or for a third of the context's remaining time, and do not ask for it again. A regular Admin waits for a
+// new leader instead, but a partition with one replica cannot elect one. ListTransactions skips unavailable
+// coordinators.
 // Call [Admin.Missing] afterward to find out whether anything was skipped.
 func (a *Admin) Partial() *Admin {
 	return &Admin{client: a.client, absent: &absences{partitions: map[partKey]error{}}}

@@ -9,16 +9,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// surveyItemsMax limits the partitions that one request of a survey names.
+// surveyItemsMax limits the partitions or topics that one request of a survey names.
 const surveyItemsMax = 1000
 
 // A survey collects a group's state from every partition. Leaders can change while it asks one broker
 // after another, so it keeps track of the partitions that no response has covered yet.
 type survey[T any] struct {
 	admin *Admin
+	group string
 	// ask requests the named partitions from a broker, or all that it leads if none are named.
 	ask func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]T, *proto.Coverage, error)
 	// identify returns a result's partition and error.
@@ -27,16 +29,22 @@ type survey[T any] struct {
 	names   map[TopicID]string
 	results map[proto.TopicPartition]*T // nil if the group doesn't use the partition
 	missing map[partKey]error           // in the last round
+	unused  map[TopicID]bool            // the coordinator's response for each topic that it was asked about
 }
 
 // run returns the results of all topics, or only of the given one, sorted by topic and partition. It
 // waits for elections, and fails if a partition stays unavailable. A partial Admin skips that partition.
+// Topics that the group has never used don't need to be available.
 func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
 	a := s.admin
 	s.names, s.results = map[TopicID]string{}, map[proto.TopicPartition]*T{}
+	s.unused = map[TopicID]bool{}
 	var last error
-	for r, began := (failover{client: a.client}), time.Now(); ; {
+	for r, skipAt := (failover{client: a.client}), time.Now().Add(partialWait(ctx)); ; {
 		err := s.round(ctx, only)
+		if err == nil && len(s.missing) > 0 {
+			s.dropUnusedTopics(ctx)
+		}
 		incomplete := err == nil && len(s.missing) > 0
 		if incomplete {
 			err = missingError(s.missing)
@@ -48,7 +56,7 @@ func (s *survey[T]) run(ctx context.Context, only string) ([]T, error) {
 			last = err // an interrupted round doesn't know which partition is at fault
 		}
 		skip := incomplete && a.absent != nil && ctx.Err() == nil
-		if (!skip || time.Since(began) < partialWait) && r.again(ctx, err) {
+		if (!skip || time.Now().Before(skipAt)) && r.again(ctx, err) {
 			continue
 		}
 		if skip && ctx.Err() == nil {
@@ -79,7 +87,7 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 		if err != nil {
 			return err
 		}
-		if only != "" && topic.Name != only {
+		if only != "" && topic.Name != only || s.unused[topic.ID] {
 			continue
 		}
 		s.names[topic.ID] = topic.Name
@@ -110,14 +118,62 @@ func (s *survey[T]) round(ctx context.Context, only string) error {
 	return nil
 }
 
-// askLeader asks a broker for all its partitions, and then by name for the expected ones that it did not
-// cover. A broker before 0.4 covers none.
-func (s *survey[T]) askLeader(ctx context.Context, node uint32, expected []proto.TopicPartition) error {
-	if s.admin.absent != nil && s.admin.client.cluster.Several() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, partialWait)
-		defer cancel()
+// dropUnusedTopics removes the missing partitions of the topics that the group has never used. If the group's
+// coordinator doesn't respond, or is older than 0.7, all of them stay missing.
+func (s *survey[T]) dropUnusedTopics(ctx context.Context) {
+	needed := map[string]bool{}
+	for key := range s.missing {
+		needed[key.topic] = true
 	}
+	var unchecked [][16]byte
+	for id, name := range s.names {
+		if _, checked := s.unused[id]; needed[name] && !checked {
+			unchecked = append(unchecked, id)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, partialWait(ctx))
+	defer cancel()
+	for ids := range slices.Chunk(unchecked, surveyItemsMax) {
+		live, err := s.admin.client.coordinator(ctx, s.group)
+		var response *proto.DescribeGroupResponse
+		if err == nil {
+			response, err = conn.Call[proto.DescribeGroupResponse](ctx, live,
+				&proto.DescribeGroupRequest{Group: s.group, CheckTopics: ids})
+		}
+		if err != nil {
+			break
+		}
+		for _, id := range ids {
+			s.unused[id] = false
+		}
+		for _, id := range response.UnusedTopics {
+			s.unused[id], needed[s.names[id]] = true, false
+		}
+	}
+	maps.DeleteFunc(s.missing, func(key partKey, _ error) bool { return !needed[key.topic] })
+}
+
+// askLeader collects a broker's partitions. A partial Admin waits only once for a broker that hangs.
+func (s *survey[T]) askLeader(ctx context.Context, node uint32, expected []proto.TopicPartition) error {
+	absent := s.admin.absent
+	if absent == nil || !s.admin.client.cluster.Several() {
+		return s.collect(ctx, node, expected)
+	}
+	if err, silent := absent.silent.Load(node); silent {
+		return err.(error)
+	}
+	wait, cancel := context.WithTimeout(ctx, partialWait(ctx))
+	defer cancel()
+	err := s.collect(wait, node, expected)
+	if err != nil && wait.Err() != nil && ctx.Err() == nil {
+		absent.silent.Store(node, err)
+	}
+	return err
+}
+
+// collect asks a broker for all its partitions, and then by name for the expected ones that it did not
+// cover. A broker before 0.4 covers none.
+func (s *survey[T]) collect(ctx context.Context, node uint32, expected []proto.TopicPartition) error {
 	items, coverage, err := s.ask(ctx, node, nil)
 	if err != nil {
 		return err

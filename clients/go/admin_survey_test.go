@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -77,5 +78,58 @@ func TestGroupOffsetsNameAPartitionWithoutALeader(t *testing.T) {
 	}
 	if err := a.Missing(); !errors.Is(err, ErrPartial) || !strings.Contains(err.Error(), name) {
 		t.Errorf("Missing returned %v, want the partition's name", err)
+	}
+}
+
+func TestGroupOffsetsNeedOnlyTheTopicsThatTheGroupHasUsed(t *testing.T) {
+	c := fake(t, 2)
+	c.Create("t", 2)
+	c.Create("unused", 1)
+	c.MoveLeader("unused", 0, 0)
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		if r, ok := request.(*proto.DescribeGroupRequest); ok {
+			f.Respond = &proto.DescribeGroupResponse{UnusedTopics: r.CheckTopics}
+		}
+		return f
+	})
+	regular := connect(t, c).Admin()
+	for _, a := range []*Admin{regular, regular.Partial()} {
+		if offsets, err := a.GroupOffsets(within(t), "g"); err != nil || len(offsets) != 2 || a.Missing() != nil {
+			t.Errorf("got %+v, %v and %v, want a complete result", offsets, err, a.Missing())
+		}
+	}
+}
+
+func TestPartialAdminReturnsBeforeAShortDeadline(t *testing.T) {
+	c := fake(t, 2)
+	c.Create("t", 2)
+	c.MoveLeader("t", 1, 0)
+	a := connect(t, c).Admin().Partial()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	if offsets, err := a.GroupOffsets(ctx, "g"); err != nil || len(offsets) != 1 || a.Missing() == nil {
+		t.Errorf("got %+v, %v and %v, want partition 0 and a missing partition", offsets, err, a.Missing())
+	}
+}
+
+func TestInterruptedRetryKeepsTheBrokersReason(t *testing.T) {
+	c := fake(t, 2)
+	ctx, cancel := context.WithCancel(within(t))
+	defer cancel()
+	var attempts atomic.Int32
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		switch {
+		case request.Command() != proto.CommandDeleteGroup:
+		case attempts.Add(1) == 1:
+			f.Reject = ErrPartitionUnavailable.Errorf("partition 2 is offline")
+		default:
+			f.Silent = true
+			cancel()
+		}
+		return f
+	})
+	err := connect(t, c).Admin().DeleteGroup(ctx, "g")
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "partition 2 is offline") {
+		t.Errorf("got %v, want the cancellation and the first attempt's error", err)
 	}
 }

@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -111,8 +112,16 @@ func (r *failover) again(ctx context.Context, err error, topics ...string) bool 
 // retried runs call, retrying it as failover allows.
 func retried[R any](ctx context.Context, c *Client, call func() (R, error), topics ...string) (R,
 	error) {
+	var rejected error
 	for r := (failover{client: c}); ; {
-		if result, err := call(); !r.again(ctx, err, topics...) {
+		result, err := call()
+		if _, responded := proto.CodeOf(err); responded {
+			rejected = err
+		} else if rejected != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			// The rejection is why the time ran out. The interrupted attempt may still succeed.
+			err = fmt.Errorf("%v; last attempt: %w", rejected, err)
+		}
+		if !r.again(ctx, err, topics...) {
 			return result, err
 		}
 	}

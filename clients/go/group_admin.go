@@ -245,7 +245,8 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 
 // DeleteGroupOffsets makes a group leave one topic. It deletes the group's offsets there, and the states of a
 // queue group's jobs, including dead jobs. It returns [ErrGroupNotEmpty] if a member subscribes to the topic,
-// and [ErrUnknownCommand] from a broker before 0.6.
+// and [ErrUnknownCommand] from a broker before 0.6. If a partition stays offline, it deletes the offsets in
+// the other partitions and returns [ErrPartitionUnavailable].
 func (a *Admin) DeleteGroupOffsets(ctx context.Context, group, topic string) error {
 	d, err := a.DescribeTopic(ctx, topic)
 	if err == nil {
@@ -256,8 +257,8 @@ func (a *Admin) DeleteGroupOffsets(ctx context.Context, group, topic string) err
 }
 
 // GroupOffsets returns a group's progress in every partition that it has ever owned or committed
-// to, sorted by topic and partition. The group may have an offset in any partition, so the call waits
-// for elections, and fails with the name of a partition that stays unavailable.
+// to, sorted by topic and partition. The call waits for elections, and fails with the name of a partition
+// that stays unavailable, unless the cluster knows that the group has never used its topic.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
 	return a.GroupOffsetsIn(ctx, group, "")
 }
@@ -265,7 +266,7 @@ func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, 
 // GroupOffsetsIn is like [Admin.GroupOffsets] for one topic. Only that topic's partitions need to be
 // available.
 func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]GroupOffset, error) {
-	s := survey[proto.FetchOffsetsResult]{admin: a,
+	s := survey[proto.FetchOffsetsResult]{admin: a, group: group,
 		ask: func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]proto.FetchOffsetsResult, *proto.Coverage, error) {
 			request := &proto.FetchOffsetsRequest{Group: group, All: named == nil}
 			for _, p := range named {

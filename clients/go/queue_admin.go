@@ -90,7 +90,7 @@ func (a *Admin) DescribeQueue(ctx context.Context, group string) ([]QueuePartiti
 // DescribeQueueIn is like [Admin.DescribeQueue] for one topic. Only that topic's partitions need to be
 // available.
 func (a *Admin) DescribeQueueIn(ctx context.Context, group, topic string) ([]QueuePartition, error) {
-	s := survey[proto.QueuePartition]{admin: a,
+	s := survey[proto.QueuePartition]{admin: a, group: group,
 		ask: func(ctx context.Context, node uint32, named []proto.TopicPartition) ([]proto.QueuePartition, *proto.Coverage, error) {
 			response, err := askNode[proto.DescribeQueueResponse](ctx, a, node,
 				&proto.DescribeQueueRequest{Group: group, All: named == nil, Items: named})

@@ -105,7 +105,7 @@ func (a *Admin) transactionsPage(ctx context.Context,
 	wait := ctx
 	if a.absent != nil && a.client.cluster.Several() {
 		var cancel context.CancelFunc
-		wait, cancel = context.WithTimeout(ctx, partialWait)
+		wait, cancel = context.WithTimeout(ctx, partialWait(ctx))
 		defer cancel()
 	}
 	page, err := retried(wait, a.client, func() (*proto.DescribeTransactionsResponse, error) {

@@ -71,7 +71,8 @@ type heldGroup struct {
 	Deleted    bool   `json:"deleted"`
 	operate.ResetEffect
 
-	lag int64
+	lag     int64
+	missing error // the partitions that the counts leave out
 }
 
 func (g *heldGroup) rerunText() (text string) {
@@ -85,9 +86,13 @@ func (g *heldGroup) rerunText() (text string) {
 		counted(g.Rerun, "finished job"))
 }
 
-// groupHeld describes a group's state in one topic, or in all if topic is empty.
+// groupHeld describes a group's state in one topic, or in all if topic is empty. A group can leave some
+// of a topic's partitions, so those that are offline are left out. A deletion needs all partitions.
 func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldGroup, err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		if topic != "" {
+			a = a.Partial()
+		}
 		d, err := a.DescribeGroup(ctx, name)
 		if err != nil {
 			return err
@@ -105,6 +110,7 @@ func (s *session) groupHeld(ctx context.Context, name, topic string) (held heldG
 		if d.Kind == pulsemq.GroupQueue {
 			held.ResetEffect, err = operate.DeleteEffectIn(ctx, a, name, topic)
 		}
+		held.missing = a.Missing()
 		return err
 	})
 	return held, err

@@ -42,8 +42,8 @@ LAG SECONDS is the age of the oldest of those messages, based on its timestamp.
 With --watch, the output refreshes until interrupted. If a broker becomes unreachable, the
 command prints a warning and keeps trying.
 
-Partitions led by a node that is down are left out. The command then says so and exits
-with 1.`,
+Offline partitions are left out. If the group has used their topic, the command says so
+and exits with 1.`,
 		Example: "  pulsectl group lag billing\n  pulsectl group lag -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {

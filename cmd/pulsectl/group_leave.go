@@ -22,7 +22,11 @@ group's lag. A queue group also gives up its unfinished and dead jobs in that to
 retention no longer waits for them.
 
 The group can keep consuming its other topics, but no consumer may subscribe to this one.
-A consumer that subscribes later may process every retained message again.`,
+A consumer that subscribes later may process every retained message again.
+
+If some of the topic's partitions are offline, the group leaves the others. The command
+then waits for the offline partitions until --timeout, and exits with 1. Run it again
+when they are back.`,
 		Example:           "  pulsectl group leave billing --topic orders\n  pulsectl group leave billing --topic orders --execute",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -50,6 +54,11 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 		_, err := a.DescribeTopic(ctx, topic)
 		return err
 	})
+	missing := ""
+	if err == nil && held.missing != nil {
+		missing = s.formatError(held.missing)
+		fmt.Fprintf(s.err, "pulsectl: %s\n", missing)
+	}
 	switch {
 	case errors.Is(err, pulsemq.ErrUnknownCommand):
 		return fmt.Errorf("leaving a topic needs brokers of release 0.6 or later: %w", err)
@@ -62,8 +71,9 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 			Partitions int    `json:"partitions"`
 			Lag        int64  `json:"lag"`
 			Executed   bool   `json:"executed"`
+			Missing    string `json:"missing,omitempty"`
 			operate.ResetEffect
-		}{group, topic, held.Partitions, held.lag, execute, held.ResetEffect})
+		}{group, topic, held.Partitions, held.lag, execute, missing, held.ResetEffect})
 	case execute:
 		_, err = fmt.Fprintf(s.out, "Group %s has left topic %s.\n", printable(group), printable(topic))
 	default:

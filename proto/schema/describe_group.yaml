@@ -9,6 +9,8 @@ request:
   doc: Names the group.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
+  tagged:
+    - {tag: 0, name: check_topics, type: '[]topic_id', doc: 'The topics to check for `unused_topics`. The broker checks the first 1,000.'}
 response:
   doc: Describes the group.
   fields:
@@ -17,6 +19,8 @@ response:
     - {name: epoch, type: i64, doc: 'The group epoch.'}
     - {name: empty_since_ms, type: i64, doc: 'When the group became empty, in Unix milliseconds, or -1 if it has members.'}
     - {name: members, type: '[]group_member', doc: 'The members, sorted by ID.'}
+  tagged:
+    - {tag: 0, name: unused_topics, type: '[]topic_id', doc: 'The topics in `check_topics` that are known to have none of the group''s offsets or job states. A client that collects those can skip these topics while they are unavailable. Absent before release 0.7.'}
 structs:
   - name: group_member
     doc: A group member and its assignment.

@@ -48,7 +48,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	case *proto.DescribeGroupRequest:
 		err = c.describe(r, body, command.View)
 	case *proto.DeleteGroupRequest:
-		err = c.delete(r, body)
+		err = c.delete(r, body, command.Readable)
 	case *proto.DeleteOffsetsRequest:
 		err = c.deleteOffsets(r, body, command.View)
 	default:
@@ -347,17 +347,17 @@ func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
 }
 
 func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest,
-	catalog Catalog) *proto.Error {
+	view core.View) *proto.Error {
 	e := c.ByName[b.Group]
 	if e == nil {
 		return unknownGroup(b.Group)
 	}
 	response := &proto.DescribeGroupResponse{Kind: proto.GroupKind(e.Kind), State: e.state(),
-		Epoch: e.Epoch, EmptySinceMs: -1}
+		Epoch: e.Epoch, EmptySinceMs: -1, UnusedTopics: e.neverUsedOf(b.CheckTopics, view)}
 	if len(e.Members) == 0 {
 		response.EmptySinceMs = e.EmptySince
 	}
-	assignments, leaving := e.describedAssignments(catalog), e.partitionsByMember(false, revokedFrom)
+	assignments, leaving := e.describedAssignments(view), e.partitionsByMember(false, revokedFrom)
 	for i, m := range e.Members {
 		response.Members = append(response.Members, proto.GroupMember{
 			MemberID: m.ID, InstanceID: m.Instance, ClientName: m.Client, Host: m.Host,

@@ -19,7 +19,8 @@ import (
 // crash in between leaves a group without offsets, which is deleted again.
 //
 // The first step changes nothing, and it can't finish while one of the group's partitions is offline.
-// It therefore times out while a node is down, and a client that uses the group cancels it.
+// A request is rejected at once if such a partition is known. Otherwise the step times out while a node is
+// down, and a client that uses the group cancels it.
 //
 // A late request cannot harm a new group with the same name, because it deletes nothing owned at an
 // epoch above the old group's.
@@ -62,7 +63,7 @@ var errOffsetsUnavailable = &proto.Error{Code: proto.CodePartitionUnavailable,
 var errDeletionCanceled = &proto.Error{Code: proto.CodePartitionUnavailable,
 	Text: "the group was not deleted, because a client has started to use it: stop its clients and try again"}
 
-func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *proto.Error {
+func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest, readable mail.TopicAccess) *proto.Error {
 	e, err := c.existing(b.Group)
 	if err != nil {
 		return err
@@ -70,12 +71,43 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 	if len(e.Members) > 0 {
 		return notEmpty(e)
 	}
+	if err := c.checkPartitionsOnline(e, readable); err != nil {
+		return err
+	}
 	if c.deleting >= deletionsMax || !c.shard().CanSendRPC() {
 		return errOverloadedGroups
 	}
 	request := *r
 	c.beginDeletion(e, &deletion{request: &request})
 	return nil
+}
+
+// checkPartitionsOnline returns an error if a partition that may have a group's offsets is offline. The error
+// names the partition, unless the client may not read its topic.
+func (c *Coordinator) checkPartitionsOnline(e *groupState, readable mail.TopicAccess) (err *proto.Error) {
+	m := c.shard()
+	view := m.Ports.View()
+	if m.Options.Cluster == nil || !m.anyNodeDown(view) {
+		return nil
+	}
+	view.TopicsAfter("", func(t *core.Topic) bool {
+		number := slices.IndexFunc(t.Partitions, func(p core.TopicPartition) bool { return m.offline(&p) })
+		switch {
+		case number < 0 || core.TopicReserved(t.Name) || !e.usedTopics.MayHave(t.Name):
+		case readable != nil && !readable.ReadsTopic(t.Name):
+			err = errOffsetsUnavailable
+		default:
+			err = proto.CodePartitionUnavailable.Errorf(
+				"group %s was not deleted, because topic %s partition %d is offline and may have its offsets: try again when the partition is back",
+				core.Quote(e.Name), core.Quote(t.Name), number)
+		}
+		return err == nil || err == errOffsetsUnavailable
+	})
+	return err
+}
+
+func (m *Shard) anyNodeDown(view core.View) bool {
+	return slices.ContainsFunc(view.Brokers(), func(b core.Broker) bool { return m.Ports.Members.Unreachable(b.ID) })
 }
 
 // beginDeletion asks every shard for the group's committed offsets.
@@ -111,8 +143,7 @@ const deletionCheckInterval = int64(250 * time.Millisecond)
 // node that it doesn't need has gone down. It cancels a first step that has timed out.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
-	down := func(b core.Broker) bool { return m.Ports.Members.Unreachable(b.ID) }
-	if !d.deleting && m.Now >= d.deadline && slices.ContainsFunc(m.Ports.View().Brokers(), down) {
+	if !d.deleting && m.Now >= d.deadline && m.anyNodeDown(m.Ports.View()) {
 		d.cancel(errOffsetsUnavailable)
 		return
 	}

@@ -1,6 +1,8 @@
 package group_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,4 +84,56 @@ func TestADeletionCannotBeCanceledOnceItDeletesOffsets(t *testing.T) {
 	n.Intercept = nil
 	n.Until("the end of the deletion", func() bool { return len(n.Responses()) == 1 })
 	expect(t, "committed", n.committed(), -1)
+}
+
+type readsNothing struct{}
+
+func (readsNothing) ReadsTopic(string) bool { return false }
+
+// whileOffline sends a request for group g while the only node counts as down, so that all partitions are offline.
+func (n *kafkaNode) whileOffline(m proto.Message, readable mail.TopicAccess) mail.Response {
+	if !shardtest.Clustered() {
+		n.T.Skip("only a cluster has offline partitions")
+	}
+	members, r := n.Machines[0].Ports.Members, n.GroupRequest("g", m)
+	r.Body.(*mail.GroupCommand).Readable = readable
+	members.SetUnreachable([]core.NodeID{n.View.Brokers()[0].ID})
+	defer members.SetUnreachable(nil)
+	return n.One(r)
+}
+
+func TestADeletionNamesAnOfflinePartition(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	n.Create("a-topic-of-others", 1)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	for readable, named := range map[mail.TopicAccess]bool{nil: true, readsNothing{}: false} {
+		err := n.whileOffline(&proto.DeleteGroupRequest{Group: "g"}, readable).Err
+		shardtest.WantCode(t, err, proto.CodePartitionUnavailable)
+		expect(t, "the partition is named in "+err.Text, strings.Contains(err.Text, `topic "orders" partition 0`), named)
+	}
+	expect(t, "committed", n.committed(), 7)
+}
+
+func TestLeavingATopicNamesAnOfflinePartition(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	unused := n.Create("unused", 1)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	err := n.whileOffline(&proto.DeleteOffsetsRequest{Group: "g", TopicID: n.topic.ID}, nil).Err
+	shardtest.WantCode(t, err, proto.CodePartitionUnavailable)
+	expect(t, "the partition is named in "+err.Text, strings.Contains(err.Text, "partition 0 is offline"), true)
+	expect(t, "error for an unused topic", n.whileOffline(&proto.DeleteOffsetsRequest{Group: "g", TopicID: unused.ID}, nil).Err, nil)
+}
+
+func TestADescriptionReportsOnlyTopicsThatTheGroupNeverUsed(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	unused := n.Create("unused", 1)
+	n.offsets(mail.OffsetsCommit, "", -1, 7)
+	request := &proto.DescribeGroupRequest{Group: "g", CheckTopics: [][16]byte{n.topic.ID, unused.ID, {9}}}
+	var want [][16]byte
+	if shardtest.Clustered() { // a standalone broker doesn't record a group's topics
+		want = append(want, unused.ID)
+	}
+	if got := n.One(n.GroupRequest("g", request)).Body.(*proto.DescribeGroupResponse).UnusedTopics; !slices.Equal(got, want) {
+		t.Errorf("got the unused topics %v, want %v", got, want)
+	}
 }

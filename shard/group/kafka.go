@@ -53,7 +53,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.ShareGroupDescribeRequest:
 		return c.describeConsumer(r, command.Kafka.Group, Queue)
 	case *kmsg.DeleteGroupsRequest:
-		return c.delete(r, &proto.DeleteGroupRequest{Group: command.Kafka.Group})
+		return c.delete(r, &proto.DeleteGroupRequest{Group: command.Kafka.Group}, command.Readable)
 	default:
 		core.Assert(false, "a session sends a coordinator only requests about groups")
 	}

@@ -65,13 +65,24 @@ func (c *Coordinator) deleteOffsets(r *mail.Request, b *proto.DeleteOffsetsReque
 
 // confirmDeletion responds to a DELETE_OFFSETS.
 func (c *offsetsCall) confirmDeletion() {
+	var offline []core.PartitionNumber
 	for _, o := range c.body.Offsets {
-		if o.Code != proto.CodeNone {
+		switch {
+		case o.Code == proto.CodeNone:
+		case c.shard.offline(partitionOf(&o)):
+			offline = append(offline, o.Number)
+		default:
 			c.shard.Reject(&c.request, o.Code.Errorf(
 				"the offset of group %s in partition %d was not deleted: try again when the group has no consumers, open transactions or jobs being dead-lettered there",
 				core.Quote(c.group), o.Number))
 			return
 		}
+	}
+	if len(offline) > 0 {
+		c.shard.Reject(&c.request, proto.CodePartitionUnavailable.Errorf(
+			"group %s has left %d of the topic's %d partitions, but partition %d is offline: try again when all partitions are back",
+			core.Quote(c.group), len(c.body.Offsets)-len(offline), len(c.body.Offsets), offline[0]))
+		return
 	}
 	c.shard.Reply(&c.request, &proto.DeleteOffsetsResponse{Partitions: uint32(len(c.body.Offsets))})
 }

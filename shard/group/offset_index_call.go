@@ -74,7 +74,10 @@ func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
 	case c.background:
 		return offline && c.substitute(o)
 	case c.native:
-		return false
+		if offline && !c.state.neverUsed(o.Topic) {
+			o.Code = proto.CodePartitionUnavailable
+		}
+		return offline
 	case c.found != nil && !c.found[p.ID]:
 		o.Offset, o.LastEpoch = -1, -1
 	case !offline && deferred == nil:
@@ -107,7 +110,7 @@ func (c *offsetsCall) substitute(o *mail.GroupOffset) bool {
 			return false
 		}
 		x.scheduleRefresh(refreshRetryDelay)
-	case n == nil && (x.complete() || c.shard.IndexesOffsets() && !c.state.possibleTopics().MayHave(o.Topic.Name)):
+	case n == nil && (x.complete() || c.state.neverUsed(o.Topic)):
 		o.Offset, o.LastEpoch = -1, -1
 	case n == nil || n.state == entryListed || n.state == entryStaged || n.uncertain || n.outdated(p):
 		return false

@@ -36,6 +36,25 @@ func (e *groupState) possibleTopics() mail.TopicFilter {
 	return e.usedTopics
 }
 
+// neverUsed reports whether the group is known to have no state in a topic. Below the level of offset indexes,
+// a crash can lose the record of a topic.
+func (e *groupState) neverUsed(t *core.Topic) bool {
+	return e.coordinator.shard().IndexesOffsets() && !e.possibleTopics().MayHave(t.Name)
+}
+
+// checkedTopicsMax limits the topics that one DESCRIBE_GROUP checks.
+const checkedTopicsMax = 1000
+
+// neverUsedOf returns those of some topics that the group has never used.
+func (e *groupState) neverUsedOf(ids [][16]byte, view core.View) (unused [][16]byte) {
+	for _, id := range ids[:min(len(ids), checkedTopicsMax)] {
+		if t := view.TopicByID(id); t != nil && e.neverUsed(t) {
+			unused = append(unused, id)
+		}
+	}
+	return unused
+}
+
 // shardsToAsk lists the shards that may have a group's offsets. It omits a node only if that node is
 // down and leads none of the group's topics.
 func (m *Shard) shardsToAsk(view core.View, used mail.TopicFilter) []mail.Address {

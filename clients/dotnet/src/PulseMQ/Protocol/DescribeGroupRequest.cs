@@ -10,6 +10,11 @@ public sealed record DescribeGroupRequest : IMessage<DescribeGroupRequest>
     /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
+    /// <summary>
+    /// The topics to check for `unused_topics`. The broker checks the first 1,000.
+    /// </summary>
+    public IReadOnlyList<Guid> CheckTopics { get; set; } = [];
+
     /// <inheritdoc/>
     public static byte Command => 27;
 
@@ -26,7 +31,18 @@ public sealed record DescribeGroupRequest : IMessage<DescribeGroupRequest>
         {
             Group = r.Text("describe_group_request.group"),
         };
-        r.SkipTags("describe_group_request");
+        foreach (var tag in r.Tags("describe_group_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.CheckTopics = r.List("describe_group_request.check_topics", 16, () => r.TopicId("describe_group_request.check_topics"));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -34,6 +50,11 @@ public sealed record DescribeGroupRequest : IMessage<DescribeGroupRequest>
     public void Write(Writer w)
     {
         w.Text(Group);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (CheckTopics.Count > 0)
+        {
+            tags.Add(0, t => t.List(CheckTopics, x => t.TopicId(x)));
+        }
+        w.Tags(tags);
     }
 }

@@ -24,6 +24,13 @@ public sealed record DescribeGroupResponse : IMessage<DescribeGroupResponse>
     /// <summary>The members, sorted by ID.</summary>
     public required IReadOnlyList<GroupMember> Members { get; init; }
 
+    /// <summary>
+    /// The topics in `check_topics` that are known to have none of the group's offsets or job
+    /// states. A client that collects those can skip these topics while they are unavailable.
+    /// Absent before release 0.7.
+    /// </summary>
+    public IReadOnlyList<Guid> UnusedTopics { get; set; } = [];
+
     /// <inheritdoc/>
     public static byte Command => 27;
 
@@ -44,7 +51,18 @@ public sealed record DescribeGroupResponse : IMessage<DescribeGroupResponse>
             EmptySinceMs = r.I64("describe_group_response.empty_since_ms"),
             Members = r.List("describe_group_response.members", 41, () => GroupMember.Read(r)),
         };
-        r.SkipTags("describe_group_response");
+        foreach (var tag in r.Tags("describe_group_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.UnusedTopics = r.List("describe_group_response.unused_topics", 16, () => r.TopicId("describe_group_response.unused_topics"));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -56,6 +74,11 @@ public sealed record DescribeGroupResponse : IMessage<DescribeGroupResponse>
         w.I64(Epoch);
         w.I64(EmptySinceMs);
         w.List(Members, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (UnusedTopics.Count > 0)
+        {
+            tags.Add(0, t => t.List(UnusedTopics, x => t.TopicId(x)));
+        }
+        w.Tags(tags);
     }
 }

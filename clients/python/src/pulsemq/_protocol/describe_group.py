@@ -4,20 +4,24 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import AssignedTopic, GroupAssignment
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
-_L0 = Struct(">BBqq")
-_L1 = Struct(">qIIq")
+_L0 = Struct(">16s")
+_L1 = Struct(">BBqq")
+_L2 = Struct(">qIIq")
 
 
 class DescribeGroupRequest(Message):
     """Names the group.
 
     group: The group name.
+    check_topics: The topics to check for `unused_topics`. The broker checks the first
+        1,000.
     """
 
     __slots__ = (
         "group",
+        "check_topics",
     )
     COMMAND = 27
     VERSION = 1
@@ -26,18 +30,32 @@ class DescribeGroupRequest(Message):
     def __init__(
         self,
         group: str,
+        check_topics: list[bytes] | None = None,
     ) -> None:
         self.group = group
+        self.check_topics = check_topics
 
     @classmethod
     def read(cls, r: Reader) -> DescribeGroupRequest:
         group = r.text("describe_group_request.group")
-        r.skip_tags("describe_group_request")
-        return cls(group)
+        check_topics: list[bytes] | None = None
+        for tag in r.tags("describe_group_request"):
+            if tag == 0:
+                check_topics = [r.one(_L0, "describe_group_request.check_topics") for _ in range(r.count("describe_group_request.check_topics", 16))]
+            else:
+                r.skip_value()
+        return cls(group, check_topics)
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.group.encode())
-        b.append(0)
+        tags = TagWriter()
+        if self.check_topics:
+            value = bytearray()
+            put_uvarint(value, len(self.check_topics))
+            for a_check_topics in self.check_topics:
+                value += _L0.pack(a_check_topics)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class DescribeGroupResponse(Message):
@@ -49,6 +67,9 @@ class DescribeGroupResponse(Message):
     empty_since_ms: When the group became empty, in Unix milliseconds, or -1 if it has
         members.
     members: The members, sorted by ID.
+    unused_topics: The topics in `check_topics` that are known to have none of the
+        group's offsets or job states. A client that collects those can skip these topics
+        while they are unavailable. Absent before release 0.7.
     """
 
     __slots__ = (
@@ -57,6 +78,7 @@ class DescribeGroupResponse(Message):
         "epoch",
         "empty_since_ms",
         "members",
+        "unused_topics",
     )
     COMMAND = 27
     VERSION = 1
@@ -69,28 +91,36 @@ class DescribeGroupResponse(Message):
         epoch: int,
         empty_since_ms: int,
         members: list[GroupMember],
+        unused_topics: list[bytes] | None = None,
     ) -> None:
         self.kind = kind
         self.state = state
         self.epoch = epoch
         self.empty_since_ms = empty_since_ms
         self.members = members
+        self.unused_topics = unused_topics
 
     @classmethod
     def read(cls, r: Reader) -> DescribeGroupResponse:
-        kind, state, epoch, empty_since_ms = r.unpack(_L0, "describe_group_response.kind")
+        kind, state, epoch, empty_since_ms = r.unpack(_L1, "describe_group_response.kind")
         members = [GroupMember.read(r) for _ in range(r.count("describe_group_response.members", 41))]
-        r.skip_tags("describe_group_response")
+        unused_topics: list[bytes] | None = None
+        for tag in r.tags("describe_group_response"):
+            if tag == 0:
+                unused_topics = [r.one(_L0, "describe_group_response.unused_topics") for _ in range(r.count("describe_group_response.unused_topics", 16))]
+            else:
+                r.skip_value()
         return cls(
             kind,
             state,
             epoch,
             empty_since_ms,
             members,
+            unused_topics,
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L0.pack(
+        b += _L1.pack(
             self.kind,
             self.state,
             self.epoch,
@@ -99,7 +129,14 @@ class DescribeGroupResponse(Message):
         put_uvarint(b, len(self.members))
         for a_members in self.members:
             a_members.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.unused_topics:
+            value = bytearray()
+            put_uvarint(value, len(self.unused_topics))
+            for a_unused_topics in self.unused_topics:
+                value += _L0.pack(a_unused_topics)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class GroupMember(Structure):
@@ -165,7 +202,7 @@ class GroupMember(Structure):
             session_timeout_ms,
             rebalance_timeout_ms,
             heard_ms,
-        ) = r.unpack(_L1, "group_member.member_epoch")
+        ) = r.unpack(_L2, "group_member.member_epoch")
         assignment = GroupAssignment.read(r)
         leaving = [AssignedTopic.read(r) for _ in range(r.count("group_member.leaving", 19))]
         r.skip_tags("group_member")
@@ -187,7 +224,7 @@ class GroupMember(Structure):
         put_bytes(b, self.instance_id.encode())
         put_bytes(b, self.client_name.encode())
         put_bytes(b, self.host.encode())
-        b += _L1.pack(
+        b += _L2.pack(
             self.member_epoch,
             self.session_timeout_ms,
             self.rebalance_timeout_ms,

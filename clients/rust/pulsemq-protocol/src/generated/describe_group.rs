@@ -11,20 +11,33 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct DescribeGroupRequest {
     /// The group name.
     pub group: String,
+    /// The topics to check for `unused_topics`. The broker checks the first 1,000.
+    pub check_topics: Vec<[u8; 16]>,
 }
 
 impl Structure for DescribeGroupRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             group: r.string("describe_group_request.group")?,
+            ..Self::default()
         };
-        r.skip_tags("describe_group_request")?;
+        r.tags("describe_group_request", |tag, r| {
+            match tag {
+                0 => m.check_topics = r.list("describe_group_request.check_topics", 16, |r| r.topic_id("describe_group_request.check_topics"))?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_sized(self.group.as_bytes());
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.check_topics.is_empty() {
+            tags.add(0, |b| b.put_list(&self.check_topics, |b, x| b.extend_from_slice(x.as_slice())));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -51,18 +64,29 @@ pub struct DescribeGroupResponse {
     pub empty_since_ms: i64,
     /// The members, sorted by ID.
     pub members: Vec<GroupMember>,
+    /// The topics in `check_topics` that are known to have none of the group's offsets or job
+    /// states. A client that collects those can skip these topics while they are unavailable.
+    /// Absent before release 0.7.
+    pub unused_topics: Vec<[u8; 16]>,
 }
 
 impl Structure for DescribeGroupResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             kind: GroupKind(r.u8("describe_group_response.kind")?),
             state: GroupState(r.u8("describe_group_response.state")?),
             epoch: r.i64("describe_group_response.epoch")?,
             empty_since_ms: r.i64("describe_group_response.empty_since_ms")?,
             members: r.list("describe_group_response.members", 41, GroupMember::read)?,
+            ..Self::default()
         };
-        r.skip_tags("describe_group_response")?;
+        r.tags("describe_group_response", |tag, r| {
+            match tag {
+                0 => m.unused_topics = r.list("describe_group_response.unused_topics", 16, |r| r.topic_id("describe_group_response.unused_topics"))?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -72,7 +96,11 @@ impl Structure for DescribeGroupResponse {
         b.put_number(self.epoch);
         b.put_number(self.empty_since_ms);
         b.put_list(&self.members, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.unused_topics.is_empty() {
+            tags.add(0, |b| b.put_list(&self.unused_topics, |b, x| b.extend_from_slice(x.as_slice())));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -2,25 +2,52 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
+import java.util.List;
+import java.util.UUID;
 
 /**
  * Names the group.
  *
  * @param group The group name.
+ * @param checkTopics The topics to check for `unused_topics`. The broker checks the first
+ *     1,000.
  */
 public record DescribeGroupRequest(
-    String group) {
+    String group,
+    List<UUID> checkTopics) {
+  /** Omits the tagged fields. */
+  public DescribeGroupRequest(
+      String group) {
+    this(group, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeGroupRequest withCheckTopics(List<UUID> checkTopics) {
+    return new DescribeGroupRequest(group, checkTopics);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeGroupRequest read(Reader r) {
     String group = r.string("describe_group_request.group");
-    r.skipTags("describe_group_request");
-    return new DescribeGroupRequest(group);
+    List<UUID> checkTopics = List.of();
+    for (Reader.TaggedFields tags = r.tags("describe_group_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> checkTopics = r.list("describe_group_request.check_topics", 16, () -> r.topicId("describe_group_request.check_topics"));
+        default -> tags.skip();
+      }
+    }
+    return new DescribeGroupRequest(group, checkTopics);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.string(group);
-    w.noTags();
+    Tags tags = new Tags();
+    if (!checkTopics.isEmpty()) {
+      tags.add(0, t -> t.list(checkTopics, x -> t.topicId(x)));
+    }
+    w.tags(tags);
   }
 }

@@ -2,8 +2,10 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
+import java.util.UUID;
 
 /**
  * Describes the group.
@@ -14,13 +16,32 @@ import java.util.List;
  * @param emptySinceMs When the group became empty, in Unix milliseconds, or -1 if it has
  *     members.
  * @param members The members, sorted by ID.
+ * @param unusedTopics The topics in `check_topics` that are known to have none of the
+ *     group's offsets or job states. A client that collects those can skip these topics while
+ *     they are unavailable. Absent before release 0.7.
  */
 public record DescribeGroupResponse(
     int kind,
     int state,
     long epoch,
     long emptySinceMs,
-    List<GroupMember> members) {
+    List<GroupMember> members,
+    List<UUID> unusedTopics) {
+  /** Omits the tagged fields. */
+  public DescribeGroupResponse(
+      int kind,
+      int state,
+      long epoch,
+      long emptySinceMs,
+      List<GroupMember> members) {
+    this(kind, state, epoch, emptySinceMs, members, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeGroupResponse withUnusedTopics(List<UUID> unusedTopics) {
+    return new DescribeGroupResponse(kind, state, epoch, emptySinceMs, members, unusedTopics);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeGroupResponse read(Reader r) {
     int kind = r.u8("describe_group_response.kind");
@@ -28,8 +49,14 @@ public record DescribeGroupResponse(
     long epoch = r.i64("describe_group_response.epoch");
     long emptySinceMs = r.i64("describe_group_response.empty_since_ms");
     List<GroupMember> members = r.list("describe_group_response.members", 41, () -> GroupMember.read(r));
-    r.skipTags("describe_group_response");
-    return new DescribeGroupResponse(kind, state, epoch, emptySinceMs, members);
+    List<UUID> unusedTopics = List.of();
+    for (Reader.TaggedFields tags = r.tags("describe_group_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> unusedTopics = r.list("describe_group_response.unused_topics", 16, () -> r.topicId("describe_group_response.unused_topics"));
+        default -> tags.skip();
+      }
+    }
+    return new DescribeGroupResponse(kind, state, epoch, emptySinceMs, members, unusedTopics);
   }
 
   /** Writes the structure. */
@@ -39,6 +66,10 @@ public record DescribeGroupResponse(
     w.i64(epoch);
     w.i64(emptySinceMs);
     w.list(members, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!unusedTopics.isEmpty()) {
+      tags.add(0, t -> t.list(unusedTopics, x -> t.topicId(x)));
+    }
+    w.tags(tags);
   }
 }
