@@ -133,3 +133,54 @@ func TestInterruptedRetryKeepsTheBrokersReason(t *testing.T) {
 		t.Errorf("got %v, want the cancellation and the first attempt's error", err)
 	}
 }
+
+// hangingLeader returns a cluster in which node 2 leads partition 1 of the topic "t", and hangs. The client has
+// connected only to node 1.
+func hangingLeader(t *testing.T) (*fakebroker.Cluster, *Admin) {
+	c := fake(t, 2)
+	c.Create("t", 2)
+	c.MoveLeader("t", 0, 1)
+	c.MoveLeader("t", 1, 2)
+	c.Node(2).Stall()
+	t.Cleanup(c.Node(2).Resume)
+	client, err := Connect(within(t), c.Node(1).Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	return c, client.Admin()
+}
+
+func TestPartialAdminAsksAHangingNodeOnlyOnce(t *testing.T) {
+	c, a := hangingLeader(t)
+	a = a.Partial()
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		if r, ok := request.(*proto.DescribeGroupRequest); ok && r.Group == "unrelated" {
+			f.Respond = &proto.DescribeGroupResponse{UnusedTopics: r.CheckTopics}
+		}
+		return f
+	})
+	for _, group := range []string{"unrelated", "g"} {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		if _, err := a.GroupOffsets(ctx, group); err != nil || (a.Missing() != nil) != (group == "g") {
+			t.Errorf("%s: got %v and %v, want a missing partition only for g", group, err, a.Missing())
+		}
+		c.Node(2).Resume() // it would respond if it were asked again
+	}
+}
+
+func TestLeavingATopicDoesNotWaitForItsLeaders(t *testing.T) {
+	c, a := hangingLeader(t)
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		if request.Command() == proto.CommandDeleteOffsets {
+			f.Respond = &proto.DeleteOffsetsResponse{}
+		}
+		return f
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	if err := a.DeleteGroupOffsets(ctx, "g", "t"); err != nil {
+		t.Error(err)
+	}
+}

@@ -248,10 +248,10 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 // and [ErrUnknownCommand] from a broker before 0.6. If a partition stays offline, it deletes the offsets in
 // the other partitions and returns [ErrPartitionUnavailable].
 func (a *Admin) DeleteGroupOffsets(ctx context.Context, group, topic string) error {
-	d, err := a.DescribeTopic(ctx, topic)
+	d, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: topic}) // needs no leader
 	if err == nil {
 		_, err = askCoordinator[proto.DeleteOffsetsResponse](ctx, a.client, group,
-			&proto.DeleteOffsetsRequest{Group: group, TopicID: d.ID})
+			&proto.DeleteOffsetsRequest{Group: group, TopicID: d.TopicID})
 	}
 	return err
 }

@@ -51,6 +51,9 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 		if execute {
 			return a.DeleteGroupOffsets(ctx, group, topic)
 		}
+		if held.missing != nil {
+			return nil // the topic exists, and its leaders may hang
+		}
 		_, err := a.DescribeTopic(ctx, topic)
 		return err
 	})
