@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,8 +26,10 @@ const (
 // A release's own tests record what its users could rely on. They run here against this build, on new
 // data directories and therefore at the newest feature level.
 func TestEarlierTestsStillPass(t *testing.T) {
-	for _, s := range sources(t) {
-		if s.level >= core.LevelMirroring { // release 0.3 and later
+	all := slices.DeleteFunc(sources(t), func(s source) bool { return s.level < core.LevelMirroring }) // before 0.3
+	for i, s := range all {
+		// Each release's tests must be compiled, so the sample has only the oldest release and the latest two.
+		if *everything || i == 0 || i >= len(all)-2 {
 			t.Run(s.version, s.runOwnTests)
 		}
 	}

@@ -13,7 +13,7 @@ import { isError } from '../thrown.js';
 import { optional } from '../waiting.js';
 import { Malformed, Reader, Writer } from '../wire.js';
 
-const clientVersion = '0.6.0';
+const clientVersion = '0.7.0';
 const magic = 0x504d5131;
 const headerBytes = 14;
 const answerBit = 0x80;
