@@ -37,6 +37,11 @@ var actions = []action{
 	{"grow", 40, 1, (*application).grow},
 	{"temporary-topic", 60, 2, (*application).toggleTopic},
 	{"temporary-group", 60, 1, (*application).toggleGroup},
+	{"kafka-commit", 60, 2, (*application).kafkaCommit},
+	{"reassign", 50, 1, (*application).reassign},
+	{"reset", 50, 2, (*application).reset},
+	{"resume", 40, 1, (*application).resume},
+	{"expire", 40, 1, (*application).expireReplay},
 }
 
 func actionNamed(name string) *action {
@@ -74,16 +79,20 @@ func (a *application) pause(r *rand.Rand) bool {
 
 func (a *application) consumerGroup() string { return a.name + ".readers" }
 
-// commit moves the consumer group to the end of the topic.
-func (a *application) commit(*rand.Rand) bool {
-	ends := map[uint32]int64{}
+// commit moves the consumer group to the end of the topic, with a seek or a Kafka commit.
+func (a *application) commit(r *rand.Rand) bool {
+	ends := offsets{}
 	for _, p := range a.describe().Partitions {
 		ends[p.Number] = p.HighWatermark
 	}
 	for _, m := range a.messages {
 		m.replace(unread, consumed)
 	}
-	check(a.admin.SeekGroup(a.ctx, a.consumerGroup(), a.name, ends, false))
+	if r.IntN(2) == 0 {
+		a.commitOffsets(a.consumerGroup(), a.name, ends)
+	} else {
+		check(a.admin.SeekGroup(a.ctx, a.consumerGroup(), a.name, ends, false))
+	}
 	return true
 }
 

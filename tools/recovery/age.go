@@ -37,19 +37,19 @@ func (a *application) age(r *rand.Rand) bool {
 		}
 	}
 	a.setting(a.name, "retention.ms").set("1s")
-	a.shortenRetention()
+	a.shortenRetention(a.name)
 	trimmed := a.linger(a.trimmed())
 	a.setting(a.name, "retention.ms").set(absent)
-	a.resetRetention()
+	a.resetRetention(a.name)
 	return trimmed
 }
 
-func (a *application) shortenRetention() {
-	must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}}))
+func (a *application) shortenRetention(topic string) {
+	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Set: map[string]string{"retention.ms": "1s"}}))
 }
 
-func (a *application) resetRetention() {
-	must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"retention.ms"}}))
+func (a *application) resetRetention(topic string) {
+	must(a.admin.AlterTopic(a.ctx, topic, pulsemq.TopicChange{Unset: []string{"retention.ms"}}))
 }
 
 // trimmed returns a function that reports whether retention has reached each partition's oldest waiting job.
@@ -89,7 +89,7 @@ func (a *application) compacted() bool {
 
 // checkDiskUse waits until the topic and its archive use space only for dead jobs. No job may be waiting.
 func (a *application) checkDiskUse() {
-	a.shortenRetention()
+	a.shortenRetention(a.name)
 	var live int64
 	for _, g := range a.groups {
 		for _, p := range a.describeQueue(g) {
@@ -118,7 +118,7 @@ func (a *application) checkDiskUse() {
 			for _, p := range d.Partitions {
 				reported, reserved = reported+int64(p.SizeBytes), reserved+preallocatedBytes
 			}
-			for _, name := range must(filepath.Glob(filepath.Join(a.broker.data, "topics", d.ID.String(), "*", "*"))) {
+			for _, name := range must(filepath.Glob(filepath.Join(a.broker.Nodes[0].Data, "topics", d.ID.String(), "*", "*"))) {
 				if info, err := os.Stat(name); !os.IsNotExist(err) {
 					files += must(info, err).Size()
 				}
@@ -127,5 +127,5 @@ func (a *application) checkDiskUse() {
 		return process.Want(max(reported, files-reserved) <= 3*live+diskSlackBytes,
 			"the topic and its archive have %d bytes in %d bytes of files, for at most %d bytes of dead jobs", reported, files, live)
 	})
-	a.resetRetention()
+	a.resetRetention(a.name)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -13,7 +12,7 @@ func (b *batch) checkAlerts(n *broker, standby bool) {
 	var health struct {
 		Findings []struct{ Alarm, Severity, Subject, Summary, Detail string }
 	}
-	out, err := b.pulsectl(n.Address, "health -o json").Output() // a critical alert is an error too
+	out, err := b.pulsectl(n.address(), "health -o json").Output() // a critical alert is an error too
 	if json.Unmarshal(out, &health) != nil {
 		fail("health failed", "%v: %s", err, out)
 	}
@@ -21,7 +20,7 @@ func (b *batch) checkAlerts(n *broker, standby bool) {
 		if alert.Severity != "act" {
 			continue
 		}
-		f := &failure{"alert " + alert.Alarm, fmt.Sprintf("%s: %s (on the %s)", alert.Summary, alert.Detail, filepath.Base(n.data))}
+		f := &failure{"alert " + alert.Alarm, fmt.Sprintf("%s: %s (on the %s)", alert.Summary, alert.Detail, n.name)}
 		i := slices.IndexFunc(b.applications, func(a *application) bool { return strings.Contains(alert.Subject, a.name) })
 		if i < 0 {
 			panic(f)

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
@@ -31,6 +33,7 @@ type application struct {
 	client   *pulsemq.Client
 	admin    *pulsemq.Admin
 	producer *pulsemq.Producer
+	kafka    *kgo.Client
 
 	partitions       uint32
 	deadLetterTopics []string
@@ -61,6 +64,8 @@ func (a *application) use(b *broker, run func(*application)) {
 		defer a.client.Close()
 		a.admin, a.producer = a.client.Admin(), must(a.client.NewProducer(pulsemq.ProducerDeliveryTimeout(patience)))
 		defer a.producer.Close(a.ctx)
+		a.kafka = b.connectKafka()
+		defer a.kafka.Close()
 		run(a)
 	})
 	if f != nil && (f.kind != requestFailed || a.ctx.Err() == nil) {
@@ -94,6 +99,12 @@ func (a *application) setUp() {
 	}
 	if a.addGroup(); a.has("two-groups") {
 		a.addGroup()
+	}
+	if a.hasEvents() {
+		a.setUpEvents()
+	}
+	if a.hasReplay() {
+		a.setUpReplay()
 	}
 }
 

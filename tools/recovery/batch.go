@@ -21,10 +21,11 @@ const (
 	batchTimeMax = 20 * time.Minute
 )
 
-// A batch is histories of one route that share their brokers and their recovery, so that their waits overlap.
+// A batch is histories of one route and kind of broker that share their brokers and their recovery, so that their waits overlap.
 type batch struct {
 	*options
 	ctx          context.Context
+	clustered    bool
 	dir          string
 	bucket       *fakes3.Server
 	brokers      []*broker
@@ -36,7 +37,7 @@ type batch struct {
 func runBatch(ctx context.Context, o *options, histories []history) []*application {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeMax)
 	defer cancel()
-	b := &batch{options: o, ctx: ctx}
+	b := &batch{options: o, ctx: ctx, clustered: histories[0].has("cluster")}
 	for i, h := range histories {
 		b.applications = append(b.applications, newApplication(h, i))
 	}
@@ -49,7 +50,7 @@ func runBatch(ctx context.Context, o *options, histories []history) []*applicati
 		}
 	}
 	if o.keep {
-		fmt.Printf("%s: the data and logs are in %s\n", histories[0].route, b.dir)
+		fmt.Printf("%s: the data and logs are in %s\n", histories[0].brokerName(), b.dir)
 	} else {
 		os.RemoveAll(b.dir)
 	}
@@ -64,6 +65,10 @@ func (b *batch) run(r *route) {
 	recovered := r.recover(b)
 	b.each(recovered, func(a *application) { a.verify(r.keepsOffsets) })
 	b.checkAlerts(recovered, false)
+	if b.clustered {
+		b.eachWithEvents(recovered, (*application).prepareOutage)
+		b.beginOutage(recovered)
+	}
 	check(b.ctx.Err())
 	for _, a := range b.applications {
 		a.verified = a.failure == nil
@@ -72,12 +77,12 @@ func (b *batch) run(r *route) {
 
 func (b *batch) stopBrokers() {
 	for _, n := range b.brokers {
-		if n.Process == nil {
-			continue
-		}
 		n.Destroy()
-		if _, stack, found := strings.Cut(n.Logged(), "\npanic: "); found {
-			fmt.Printf("a broker has panicked: %.2000s\n", stack)
+		for _, node := range n.Nodes {
+			log, _ := os.ReadFile(node.Log) // a node that never started has none
+			if _, stack, found := strings.Cut(string(log), "\npanic: "); found {
+				fmt.Printf("a broker has panicked: %.2000s\n", stack)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -17,19 +18,18 @@ import (
 
 const (
 	shards = 3
+	nodes  = 3 // in a cluster
 
 	// backgroundInterval is how often a broker runs retention and compaction.
 	backgroundInterval = 250 * time.Millisecond
 )
 
-// A broker is a data directory and the process that runs on it.
+// A broker is a standalone broker or a cluster, through all its restarts.
 type broker struct {
-	*process.Process
-	programs  string // the directory of pulsemq and pulsectl
-	data      string
-	arguments []string
-	previous  bool  // it runs the previous release, or is still at its feature level
-	gate      *gate // nil unless it is backed up
+	*process.Cluster
+	name    string
+	level10 bool  // it runs release 0.5, or is still at its feature level
+	gate    *gate // nil unless it is backed up
 
 	ctx    context.Context // ends when the broker is killed
 	cancel func()
@@ -37,36 +37,70 @@ type broker struct {
 
 // newBroker returns a broker that has not started yet.
 func (b *batch) newBroker(name string, settings ...string) *broker {
-	n := &broker{programs: b.programs, data: filepath.Join(b.dir, name)}
-	n.arguments = slices.Concat(process.Small, b.bucket.Arguments(), process.Set("storage.data-dir="+n.data,
-		fmt.Sprint("broker.shards=", shards), "memory.limit=2GiB", "broker.optimize-for=cpu", "kafka.port=0",
-		"admin.sample-interval=5s",
+	size := 1
+	if b.clustered {
+		size = nodes
+	}
+	arguments := slices.Concat(process.Small, b.bucket.Arguments(), process.Set(
+		fmt.Sprint("broker.shards=", shards), "memory.limit=2GiB", "broker.optimize-for=cpu", "admin.sample-interval=5s",
 		fmt.Sprint("storage.retention-interval=", backgroundInterval), fmt.Sprint("storage.compaction-interval=", backgroundInterval)),
 		process.Set(settings...))
+	n := &broker{Cluster: must(process.NewCluster("", filepath.Join(b.dir, name), size, arguments...)), name: name}
+	for _, node := range n.Nodes {
+		_, port, _ := net.SplitHostPort(must(process.FreeAddress()))
+		node.Standalone, node.Arguments = !b.clustered, append(node.Arguments, process.Set("kafka.port="+port)...)
+	}
+	n.install(b.programs)
 	b.brokers = append(b.brokers, n)
 	return n
 }
 
-func (b *batch) start(n *broker) *broker {
-	n.ctx, n.cancel = context.WithCancel(b.ctx)
-	n.Process = must(process.Start(filepath.Join(n.programs, "pulsemq"), n.data+".log",
-		append([]string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, n.arguments...)...))
+// install chooses the directory of the pulsemq that each node runs after its next start.
+func (n *broker) install(programs string) {
+	for _, node := range n.Nodes {
+		node.Program = filepath.Join(programs, "pulsemq")
+	}
+}
+
+// start starts the given nodes, or all nodes.
+func (b *batch) start(n *broker, only ...*process.Node) *broker {
+	if n.ctx == nil || n.ctx.Err() != nil {
+		n.ctx, n.cancel = context.WithCancel(b.ctx)
+	}
+	check(n.Start(only...))
 	return n
 }
 
-// kill crashes the broker, and interrupts its applications.
+// restartCleanly restarts the nodes that run during an outage.
+func (b *batch) restartCleanly(n *broker) {
+	for _, node := range n.survivors() {
+		check(node.Terminate())
+	}
+	b.start(n, n.survivors()...)
+}
+
+// kill crashes all nodes, and interrupts their applications.
 func (n *broker) kill() {
-	check(n.Halt()) // it must not see the applications disconnect
+	for _, node := range n.Nodes {
+		if node.ID != outageNode || node.Alive() == nil {
+			check(node.Halt()) // it must not see the applications disconnect
+		}
+	}
 	n.cancel()
 	n.Destroy()
 }
 
+// address returns the address of a node that outages spare.
+func (n *broker) address() string { return n.Nodes[0].Clients }
+
 // connect returns a client that doesn't go through the gate.
 func (n *broker) connect() *pulsemq.Client {
-	address := n.Address
-	return must(pulsemq.Connect(n.ctx, address, pulsemq.ClientRequestTimeout(patience), pulsemq.ClientDialTimeout(patience),
+	return must(pulsemq.Connect(n.ctx, n.address(), pulsemq.ClientRequestTimeout(patience), pulsemq.ClientDialTimeout(patience),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)),
-		pulsemq.ClientDial(func(ctx context.Context, network, _ string) (net.Conn, error) {
+		pulsemq.ClientDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if n.gate != nil {
+				address = cmp.Or(n.gate.targets[address], address)
+			}
 			return new(net.Dialer).DialContext(ctx, network, address)
 		})))
 }

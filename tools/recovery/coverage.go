@@ -11,12 +11,23 @@ import (
 // pairs is a set of pairs of features or actions. Each pair is sorted.
 type pairs map[[2]string]bool
 
+// sideParts act on topics of their own, so the main topic's features and actions don't affect them.
+var sideParts = []string{"pinned", "offline-commits", "kafka-commit", "reassign", "reset", "resume", "expire"}
+
+// clusterParts have no effect on a standalone broker.
+var clusterParts = []string{"pinned", "offline-commits", "reassign"}
+
+// pairsOf returns the pairs that can affect each other.
 func pairsOf(names []string) pairs {
 	all := pairs{}
-	names = union(names, nil)
+	if names = union(names, nil); !slices.Contains(names, "cluster") {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(clusterParts, name) })
+	}
 	for i, first := range names {
 		for _, second := range names[i+1:] {
-			all[[2]string{first, second}] = true
+			if first == "cluster" || second == "cluster" || slices.Contains(sideParts, first) == slices.Contains(sideParts, second) {
+				all[[2]string{first, second}] = true
+			}
 		}
 	}
 	return all
@@ -49,35 +60,57 @@ func (h history) sureParts() []string {
 	return h.parts()
 }
 
-// coveringHistories returns a fixed, short list of histories that has every pair on every route.
+// clusterHistories run on every route. Pairs don't ensure that a state is still there when the recovery begins.
+var clusterHistories = []string{
+	"cluster pinned offline-commits send:0 kafka-commit:0 reset:0 / reassign:0 kafka-commit:1 /",
+	"cluster pinned send:0 kafka-commit:0 expire:0 reset:0 / expire:0 /",
+	"cluster offline-commits send:0 reset:0 / resume:0 /",
+}
+
+// coveringHistories returns a fixed, short list of histories that has every pair on every route. Clusters cost more,
+// so they get only the pairs that a standalone broker can't have.
 func coveringHistories() (chosen []history) {
-	const choices = 300
-	for route := range routes {
-		var added []pairs // what each choice would add
-		for i := range choices {
-			added = append(added, pairsOf(generate(i*len(routes)+route).sureParts()))
-		}
-		for {
-			best := 0
-			for i := range added {
-				if len(added[i]) > len(added[best]) {
-					best = i
-				}
-			}
-			if len(added[best]) == 0 {
-				break
-			}
-			h := generate(best*len(routes) + route)
+	const choices = 600
+	for i, r := range routes {
+		var all []history
+		for choice := range choices {
+			h := generate(choice*len(routes) + i)
 			h.moment -= h.moment % 4 // the waits of different moments don't overlap
-			chosen = append(chosen, h)
-			for pair := range added[best] {
-				for _, other := range added {
-					delete(other, pair)
-				}
-			}
+			all = append(all, h)
+		}
+		missing := possiblePairs()
+		for _, clustered := range []bool{false, true} {
+			chosen = append(chosen, cover(missing, slices.DeleteFunc(slices.Clone(all), func(h history) bool {
+				return h.has("cluster") != clustered
+			}))...)
+		}
+		for _, text := range clusterHistories {
+			chosen = append(chosen, must(parseHistory(r.name+":0 "+text)))
 		}
 	}
 	return chosen
+}
+
+// cover picks histories greedily, and removes their pairs from missing.
+func cover(missing pairs, choices []history) (chosen []history) {
+	var added []pairs // what each choice would add
+	for _, h := range choices {
+		added = append(added, pairsOf(h.sureParts()))
+	}
+	for {
+		best := 0
+		for i := range added {
+			maps.DeleteFunc(added[i], func(pair [2]string, _ bool) bool { return !missing[pair] })
+			if len(added[i]) > len(added[best]) {
+				best = i
+			}
+		}
+		if len(added[best]) == 0 {
+			return chosen
+		}
+		chosen = append(chosen, choices[best])
+		maps.DeleteFunc(missing, func(pair [2]string, _ bool) bool { return added[best][pair] })
+	}
 }
 
 // printCoverage prints the pairs in each route's passing histories. A pair is effective unless one of its actions

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"math"
 	"net"
 	"sync"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // moments is about the number of different commands that a backup sends.
@@ -15,7 +17,8 @@ const moments = 10
 // A gate is a proxy that stops a backup between its stages, as large topics would. It knows nothing about those
 // stages: a new moment begins whenever the backup sends a command for the first time.
 type gate struct {
-	net.Listener
+	listeners []net.Listener
+	targets   map[string]string // the address of the node behind each listener
 
 	mu      sync.Mutex
 	seen    map[proto.Command]bool
@@ -37,10 +40,28 @@ func (g *gate) pass(command proto.Command) {
 	}
 }
 
-// serve forwards connections to a broker until the gate is closed.
-func (g *gate) serve(address string) {
+// newGate makes the nodes of a broker that has not started yet advertise the gate's ports.
+func newGate(n *broker) *gate {
+	g := &gate{targets: map[string]string{}}
+	for _, node := range n.Nodes {
+		l := must(net.Listen("tcp", "127.0.0.1:0"))
+		g.listeners, g.targets[l.Addr().String()] = append(g.listeners, l), node.Clients
+		node.Arguments = append(node.Arguments, process.Set(fmt.Sprint("network.advertised-port=", l.Addr().(*net.TCPAddr).Port))...)
+		go g.serve(l, node.Clients)
+	}
+	return g
+}
+
+func (g *gate) close() {
+	for _, l := range g.listeners {
+		l.Close()
+	}
+}
+
+// serve forwards connections to a node until the gate is closed.
+func (g *gate) serve(l net.Listener, address string) {
 	for {
-		client, err := g.Accept()
+		client, err := l.Accept()
 		if err != nil {
 			return
 		}

@@ -53,6 +53,19 @@ func generate(seed int) history {
 
 func (h history) has(feature string) bool { return slices.Contains(h.features, feature) }
 
+// brokerName is the same for histories that can share a broker.
+func (h history) brokerName() string {
+	if h.has("cluster") {
+		return h.route + " of a cluster"
+	}
+	return h.route
+}
+
+// uses reports whether the history has one of these features or actions.
+func (h history) uses(names ...string) bool {
+	return slices.ContainsFunc(h.parts(), func(part string) bool { return slices.Contains(names, part) })
+}
+
 // parts returns the names of the history's features, and then the action of each step.
 func (h history) parts() []string {
 	names := slices.Clone(h.features)

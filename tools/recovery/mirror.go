@@ -20,14 +20,14 @@ var notMirrored = regexp.MustCompile(`^setting (paused |durability |(flush|segme
 // over. Nothing may be lost.
 func (b *batch) promoteMirror() *broker {
 	source, standby := b.start(b.newBroker("source")), b.start(b.newBroker("standby"))
-	from := " --scheduled --from kafka://" + source.Kafka
+	from := " --scheduled --from kafka://" + source.Nodes[0].Kafka
 	log := must(os.Create(filepath.Join(b.dir, "mirror.log")))
 	defer log.Close()
 	stop := func() {}
 	defer func() { stop() }()
 	restart := func() {
 		stop()
-		mirror := b.pulsectl(standby.Address, "mirror run"+from)
+		mirror := b.pulsectl(standby.address(), "mirror run"+from)
 		mirror.Stderr = log
 		check(mirror.Start())
 		stop = sync.OnceFunc(func() {
@@ -38,6 +38,7 @@ func (b *batch) promoteMirror() *broker {
 	b.play(source, 0)
 	restart()
 	b.play(source, 1)
+	b.outage(source, func() {})
 	b.interrupt(source, restart)
 
 	client := source.connect()
@@ -52,8 +53,8 @@ func (b *batch) promoteMirror() *broker {
 			promote += " --exclude-topic " + a.name + "*"
 		}
 	}
-	succeed("dry run", b.pulsectl(standby.Address, promote))
-	succeed("promotion after a passing dry run", b.pulsectl(standby.Address, promote+" --execute"))
+	succeed("dry run", b.pulsectl(standby.address(), promote))
+	succeed("promotion after a passing dry run", b.pulsectl(standby.address(), promote+" --execute"))
 	source.kill()
 	return standby
 }
@@ -95,6 +96,9 @@ func (a *application) preparePromotion() {
 	if warned {
 		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
 	}
+	a.dropPins()
+	a.copyReset(true)
+	a.missRewind()
 	for name, f := range a.facts {
 		switch {
 		case notMirrored.MatchString(name), warned && strings.HasPrefix(name, "key ") && f.may(absent):

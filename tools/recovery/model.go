@@ -11,6 +11,8 @@ type model struct {
 	messages     []*message // indexed by number
 	groups       []*group   // those that exist
 	transactions [][]*message
+	eventsRead   [eventPartitions]int64 // the Kafka group's last commits
+	replayLog    replayLog
 
 	compacts, deletes bool // cleanup.policy
 	deletesUnfinished bool

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +23,8 @@ var routes = []route{
 	{"repeated-backup", false, func(b *batch) *broker { return b.backUp(true) }},
 	{"mirror", true, (*batch).promoteMirror},
 	{"bucket", true, (*batch).restoreBucket},
-	{"upgrade", true, (*batch).upgrade},
+	{"upgrade", true, func(b *batch) *broker { return b.upgrade(release06) }},
+	{"upgrade-0.5", true, func(b *batch) *broker { return b.upgrade(release05) }},
 }
 
 func routeNamed(name string) *route {
@@ -35,37 +34,52 @@ func routeNamed(name string) *route {
 	return nil
 }
 
-// restart stops the broker cleanly, and later kills it. Only the interrupted steps may be lost.
+// restart stops the broker cleanly, and later kills it. Only the interrupted steps may be lost. One node of a
+// cluster is down before and after each restart, so the others must recover its partitions' offsets alone.
 func (b *batch) restart() *broker {
 	n := b.start(b.newBroker("source"))
 	b.play(n, 0)
-	check(n.Terminate())
-	b.play(b.start(n), 1)
+	b.outage(n, func() { b.restartCleanly(n) })
+	b.play(n, 1)
 	b.interrupt(n, n.kill)
-	return b.start(n)
+	b.outage(b.start(n, n.survivors()...), func() {
+		if b.clustered {
+			n.kill()
+			b.start(n, n.survivors()...)
+		}
+	})
+	return n
 }
 
-// upgrade starts on the previous release, and finalizes the upgrade during the last phase. Nothing may be lost.
-func (b *batch) upgrade() *broker {
+// upgrade starts on an earlier release, and finalizes the upgrade during the last phase. Nothing may be lost.
+func (b *batch) upgrade(release string) *broker {
 	n := b.newBroker("source")
-	n.programs, n.previous = b.previous, true
+	n.install(b.earlier[release])
+	n.level10 = release == release05
 	b.play(b.start(n), 0)
-	check(n.Terminate())
-	n.programs = b.programs
-	b.play(b.start(n), 1)
-	b.interrupt(n, func() { succeed("finalize", b.pulsectl(n.Address, "upgrade finalize --execute")) })
-	n.previous = false
+	n.install(b.programs)
+	if n.level10 { // it can't commit to offline partitions
+		for _, node := range n.Nodes {
+			check(node.Terminate())
+			b.awaitHealthy(b.start(n, node))
+		}
+	} else {
+		b.outage(n, func() { b.restartCleanly(n) })
+	}
+	b.play(n, 1)
+	b.interrupt(n, func() { succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute")) })
+	n.level10 = false
 	return n
 }
 
 // backUp restores a backup that ran during the last phase. Each fact may be from any moment of that phase.
 func (b *batch) backUp(repeated bool) *broker {
-	g := &gate{Listener: must(net.Listen("tcp", "127.0.0.1:0"))}
-	defer g.Close()
-	source := b.start(b.newBroker("source", fmt.Sprint("network.advertised-port=", g.Addr().(*net.TCPAddr).Port)))
+	source := b.newBroker("source")
+	g := newGate(source)
+	defer g.close()
 	source.gate = g
-	go g.serve(source.Address)
-	backUp := func() { succeed("backup", b.pulsectl(g.Addr().String(), "backup copy")) }
+	b.start(source)
+	backUp := func() { succeed("backup", b.pulsectl(g.listeners[0].Addr().String(), "backup copy")) }
 	if repeated {
 		b.play(source, 0)
 		backUp()
@@ -74,6 +88,7 @@ func (b *batch) backUp(repeated bool) *broker {
 	} else {
 		b.play(source, 0, 1)
 	}
+	b.outage(source, func() {})
 
 	// The backup doesn't wait for the histories of moment 0, so it meets their leases and open transactions.
 	var racing sync.WaitGroup
@@ -95,10 +110,14 @@ func (b *batch) backUp(repeated bool) *broker {
 	defer g.watch(nil)
 	backUp()
 	source.kill()
+	for _, a := range b.applications {
+		a.dropPins()
+		a.copyReset(repeated)
+	}
 
 	target := b.start(b.newBroker("target"))
-	succeed("dry run", b.pulsectl(target.Address, "restore copy --dry-run"))
-	succeed("restore after a passing dry run", b.pulsectl(target.Address, "restore copy"))
+	succeed("dry run", b.pulsectl(target.address(), "restore copy --dry-run"))
+	succeed("restore after a passing dry run", b.pulsectl(target.address(), "restore copy"))
 	return target
 }
 
@@ -119,7 +138,7 @@ func (b *batch) restoreBucket() *broker {
 	defer client.Close()
 	must(client.Admin().CreateTopic(b.ctx, pulsemq.TopicSpec{Name: "empty"}))
 	b.play(source, 0, 1)
-	succeed("flush", b.pulsectl(source.Address, "remote flush --wait"))
+	succeed("flush", b.pulsectl(source.address(), "remote flush --wait"))
 	b.each(source, func(a *application) {
 		a.play(2, func() {})
 		a.transactions = nil // partitions come back from different moments
@@ -132,14 +151,23 @@ func (b *batch) restoreBucket() *broker {
 			a.awaitRestorePoint()
 		}
 	})
-	succeed("flush", b.pulsectl(source.Address, "remote flush empty --wait")) // uploads the metadata
+	succeed("flush", b.pulsectl(source.address(), "remote flush empty --wait")) // uploads the metadata
+	if b.clustered {                                                            // the deferred commits never reach their partitions at the source
+		b.beginOutage(source)
+		succeed("flush", b.pulsectl(source.address(), "remote flush __groups --wait"))
+	}
 	source.kill()
+	for _, a := range b.applications {
+		a.dropPins()
+	}
 
 	target := b.newBroker("target")
-	restore := append([]string{"remote", "restore", client.ClusterID(), "--retention", "1s"}, target.arguments...)
+	first := target.Nodes[0]
+	restore := append([]string{"remote", "restore", client.ClusterID(), "--retention", "1s", "--data-dir", first.Data}, first.Arguments...)
 	succeed("dry run", b.command("pulsemq", restore...))
 	succeed("restore after a passing dry run", b.command("pulsemq", append(restore, "--execute")...))
-	return b.start(target)
+	b.awaitHealthy(b.start(target))
+	return target
 }
 
 // changesTopic reports whether a message has recently moved between topics. A restore from the bucket may then

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,8 +63,19 @@ func shrink(ctx context.Context, h history, stillFails func([]history) []int) hi
 func shrinkFailure(ctx context.Context, o *options, failed *application) {
 	ctx, cancel := context.WithTimeout(ctx, o.shrink)
 	defer cancel()
-	failures := map[string]*failure{failed.String(): failed.failure}
-	h := shrink(ctx, failed.history, func(candidates []history) (failing []int) {
+	sameBroker := func(h history) history {
+		if failed.has("cluster") {
+			h.features = append(slices.Clone(h.features), "cluster")
+		}
+		return h
+	}
+	failures := map[string]*failure{}
+	// A batch has only one kind of broker, so every candidate keeps that of the failure.
+	h := shrink(ctx, failed.without(func(_ int, name string) bool { return name == "cluster" }), func(candidates []history) (failing []int) {
+		candidates = slices.Clone(candidates)
+		for i := range candidates {
+			candidates[i] = sameBroker(candidates[i])
+		}
 		for i, a := range runBatch(ctx, o, candidates) {
 			if a.failure != nil && a.failure.kind == failed.failure.kind && ctx.Err() == nil {
 				failing, failures[a.String()] = append(failing, i), a.failure
@@ -71,5 +83,6 @@ func shrinkFailure(ctx context.Context, o *options, failed *application) {
 		}
 		return failing
 	})
-	fmt.Printf("seed %d shrinks to\n    -history '%s'\n    %s\n", h.seed, h, failures[h.String()])
+	h = sameBroker(h)
+	fmt.Printf("seed %d shrinks to\n    -history '%s'\n    %s\n", h.seed, h, cmp.Or(failures[h.String()], failed.failure))
 }

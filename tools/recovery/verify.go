@@ -20,6 +20,13 @@ func (a *application) verify(keepsOffsets bool) {
 	a.observeTopics(found)
 	a.observeGroups(found)
 	a.observeMessages(found, keepsOffsets)
+	if a.hasEvents() {
+		a.observeOffsets(found)
+		a.observePins(found)
+	}
+	if a.hasReplay() {
+		a.observeReplay(found)
+	}
 	for _, g := range a.groups {
 		a.drainWaiting(found, g)
 	}
@@ -75,7 +82,7 @@ func (a *application) observeTopics(found observed) {
 	}
 	if found[settingName(a.name, "retention.ms")] != nil { // it was recovered in the middle of aging
 		a.expire()
-		a.resetRetention()
+		a.resetRetention(a.name)
 	}
 }
 
@@ -133,12 +140,7 @@ func (a *application) observeMessages(found observed, keepsOffsets bool) {
 	for _, s := range waiting.Schedules {
 		found.add("schedule "+s.Name, s.Cron)
 	}
-	committed, newest, seen := map[uint32]int64{}, map[uint32]int64{}, map[*message]int{}
-	if offsets, err := a.admin.GroupOffsetsIn(a.ctx, a.consumerGroup(), a.name); !errors.Is(err, pulsemq.ErrUnknownGroup) {
-		for _, o := range must(offsets, err) {
-			committed[o.Partition] = must(o.Committed, o.Err)
-		}
-	}
+	committed, newest, seen := a.agreedOffsets(a.consumerGroup(), a.name), offsets{}, map[*message]int{}
 	a.awaitVisible()
 	for _, r := range a.read(a.name) {
 		if a.addedTombstone(&r) {
