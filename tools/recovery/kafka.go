@@ -23,10 +23,16 @@ func (n *broker) connectKafka() *kgo.Client {
 		kgo.RequestTimeoutOverhead(patience), kgo.MetadataMinAge(100*time.Millisecond)))
 }
 
-// askCoordinator repeats a request after a retriable error, as Kafka consumers do.
-func (a *application) askCoordinator(kind string, request func() error) {
+// askCoordinator finds a group's coordinator, and starts over after a retriable error, as Kafka consumers do.
+func (a *application) askCoordinator(kind, group string, request func(coordinator *kgo.Broker) error) {
 	a.await(kind, func() error {
-		err := request()
+		found, err := (&kmsg.FindCoordinatorRequest{CoordinatorKey: group}).RequestWith(a.ctx, a.kafka)
+		if err == nil {
+			err = kerr.ErrorForCode(found.ErrorCode)
+		}
+		if err == nil {
+			err = request(a.kafka.Broker(int(found.NodeID)))
+		}
 		if refused := new(kerr.Error); errors.As(err, &refused) && !refused.Retriable {
 			return err
 		}
@@ -41,10 +47,10 @@ func (a *application) commitOffsets(group, topic string, all offsets) {
 		t.Partitions = append(t.Partitions,
 			kmsg.OffsetCommitRequestTopicPartition{Partition: int32(partition), Offset: offset, LeaderEpoch: -1})
 	}
-	a.askCoordinator("failed commit", func() error {
+	a.askCoordinator("failed commit", group, func(coordinator *kgo.Broker) error {
 		request := kmsg.NewPtrOffsetCommitRequest()
 		request.Group, request.Topics = group, []kmsg.OffsetCommitRequestTopic{t}
-		response, err := request.RequestWith(a.ctx, a.kafka)
+		response, err := request.RequestWith(a.ctx, coordinator)
 		if err != nil {
 			return err
 		}
@@ -58,13 +64,13 @@ func (a *application) commitOffsets(group, topic string, all offsets) {
 // fetchOffsets returns the offsets of a group that reads only one topic. If partitions are given, it fetches
 // their stable offsets, as a consumer does. Otherwise it asks for all topics, as a lag exporter does.
 func (a *application) fetchOffsets(group, topic string, partitions ...int32) (found offsets) {
-	a.askCoordinator("failed offset fetch", func() error {
+	a.askCoordinator("failed offset fetch", group, func(coordinator *kgo.Broker) error {
 		request, g := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
 		if g.Group = group; partitions != nil {
 			request.RequireStable, g.Topics = true, []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, Partitions: partitions}}
 		}
 		request.Groups = append(request.Groups, g)
-		response, err := request.RequestWith(a.ctx, a.kafka)
+		response, err := request.RequestWith(a.ctx, coordinator)
 		if err != nil {
 			return err
 		}

@@ -38,11 +38,14 @@ func (b *batch) promoteMirror() *broker {
 	b.play(source, 0)
 	restart()
 	b.play(source, 1)
-	b.outage(source, func() {})
-	b.interrupt(source, restart)
-
 	client := source.connect()
 	defer client.Close()
+	if b.clustered {
+		b.eachWithEvents(standby, func(a *application) { a.awaitCopy(client.Admin()) })
+		b.outage(source, func() { b.eachWithEvents(standby, (*application).awaitAvailableOffsets) })
+	}
+	b.interrupt(source, restart)
+
 	b.each(standby, func(a *application) { a.awaitCopy(client.Admin()) })
 	b.checkAlerts(standby, true)
 	stop()
@@ -80,6 +83,23 @@ func (a *application) awaitCopy(source *pulsemq.Admin) {
 			})
 		}
 	}
+}
+
+// awaitAvailableOffsets waits until the standby has the commits of an outage, except those for offline partitions.
+func (a *application) awaitAvailableOffsets() {
+	if !a.has("offline-commits") {
+		return
+	}
+	a.doing = "waiting for the mirror during an outage"
+	a.await("stuck mirror", func() error {
+		copied := a.storedOffsets(a.kafkaGroup(), a.eventsTopic())
+		for p, offset := range a.eventsRead {
+			if !a.offline[p] && copied[uint32(p)] != offset {
+				return process.Want(false, "the standby has the offsets %v, want %d in partition %d", copied, offset, p)
+			}
+		}
+		return nil
+	})
 }
 
 // preparePromotion does what the manual asks of an operator. It deletes the topics that the source has deleted,

@@ -12,6 +12,7 @@ type model struct {
 	groups       []*group   // those that exist
 	transactions [][]*message
 	eventsRead   [eventPartitions]int64 // the Kafka group's last commits
+	offline      [eventPartitions]bool  // during the last outage
 	replayLog    replayLog
 
 	compacts, deletes bool // cleanup.policy

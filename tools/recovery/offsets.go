@@ -124,7 +124,8 @@ func (a *application) commitOffline() {
 	a.advance(0, 1, 2)
 	for _, p := range must(a.admin.DescribeTopic(a.ctx, a.eventsTopic())).Partitions {
 		// The bucket route flushes only the coordinators' logs, which have the deferred commits.
-		if offline := len(p.Replicas) < nodes && slices.Contains(p.Replicas, outageNode); offline || a.route != "bucket" {
+		offline := len(p.Replicas) < nodes && slices.Contains(p.Replicas, outageNode)
+		if a.offline[p.Number] = offline; offline || a.route != "bucket" {
 			a.facts.get(offsetName(p.Number)).protect()
 		}
 	}
