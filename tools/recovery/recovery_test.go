@@ -74,6 +74,16 @@ func TestFixedSeedsCoverEveryPairOnEveryRoute(t *testing.T) {
 	}
 }
 
+func TestStandaloneHistoryCoversNothingThatNeedsACluster(t *testing.T) {
+	names := []string{"pinned", "reset", "resume", "filter"}
+	if got, want := pairsOf(names), (pairs{{"reset", "resume"}: true}); !maps.Equal(got, want) {
+		t.Errorf("a standalone history covers %v, want %v", got, want)
+	}
+	if got := pairsOf(append(names, "cluster")); !got[[2]string{"pinned", "reset"}] || !got[[2]string{"cluster", "filter"}] {
+		t.Errorf("a cluster's history covers only %v", got)
+	}
+}
+
 func TestPrintedHistoryCanBeRunAgain(t *testing.T) {
 	for seed := range 20 {
 		want := generate(seed)
