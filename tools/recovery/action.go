@@ -41,6 +41,7 @@ var actions = []action{
 	{"reassign", 50, 1, (*application).reassign},
 	{"reset", 50, 2, (*application).reset},
 	{"resume", 40, 1, (*application).resume},
+	{"stay", 40, 1, (*application).stay},
 	{"expire", 40, 1, (*application).expireReplay},
 }
 

@@ -28,8 +28,9 @@ const (
 type broker struct {
 	*process.Cluster
 	name    string
-	level10 bool  // it runs release 0.5, or is still at its feature level
-	gate    *gate // nil unless it is backed up
+	release string // the commit of the earlier release that it runs, if any
+	level10 bool   // it runs release 0.5, or is still at its feature level
+	gate    *gate  // nil unless it is backed up
 
 	ctx    context.Context // ends when the broker is killed
 	cancel func()

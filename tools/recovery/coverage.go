@@ -11,8 +11,12 @@ import (
 // pairs is a set of pairs of features or actions. Each pair is sorted.
 type pairs map[[2]string]bool
 
+func (p pairs) remove(others pairs) {
+	maps.DeleteFunc(p, func(pair [2]string, _ bool) bool { return others[pair] })
+}
+
 // sideParts act on topics of their own, so the main topic's features and actions don't affect them.
-var sideParts = []string{"pinned", "offline-commits", "kafka-commit", "reassign", "reset", "resume", "expire"}
+var sideParts = []string{"pinned", "offline-commits", "kafka-commit", "reassign", "reset", "resume", "stay", "expire"}
 
 // clusterParts have no effect on a standalone broker.
 var clusterParts = []string{"pinned", "offline-commits", "reassign"}
@@ -64,7 +68,8 @@ func (h history) sureParts() []string {
 var clusterHistories = []string{
 	"cluster pinned offline-commits send:0 kafka-commit:0 reset:0 / reassign:0 kafka-commit:1 /",
 	"cluster pinned send:0 kafka-commit:0 expire:0 reset:0 / expire:0 /",
-	"cluster offline-commits send:0 reset:0 / resume:0 /",
+	"cluster offline-commits send:0 resume:0 reset:0 / stay:0 /",
+	"cluster pinned offline-commits send:0 reassign:1 stay:0 expire:0 / kafka-commit:0 reset:0 resume:0 reassign:2 /",
 }
 
 // coveringHistories returns a fixed, short list of histories that has every pair on every route. Clusters cost more,
@@ -80,12 +85,16 @@ func coveringHistories() (chosen []history) {
 		}
 		missing := possiblePairs()
 		for _, clustered := range []bool{false, true} {
+			if clustered {
+				for _, text := range clusterHistories {
+					h := must(parseHistory(r.name + ":0 " + text))
+					chosen = append(chosen, h)
+					missing.remove(pairsOf(h.sureParts()))
+				}
+			}
 			chosen = append(chosen, cover(missing, slices.DeleteFunc(slices.Clone(all), func(h history) bool {
 				return h.has("cluster") != clustered
 			}))...)
-		}
-		for _, text := range clusterHistories {
-			chosen = append(chosen, must(parseHistory(r.name+":0 "+text)))
 		}
 	}
 	return chosen
@@ -109,7 +118,7 @@ func cover(missing pairs, choices []history) (chosen []history) {
 			return chosen
 		}
 		chosen = append(chosen, choices[best])
-		maps.DeleteFunc(missing, func(pair [2]string, _ bool) bool { return added[best][pair] })
+		missing.remove(added[best])
 	}
 }
 

@@ -52,6 +52,8 @@ func newGate(n *broker) *gate {
 	return g
 }
 
+func (g *gate) address() string { return g.listeners[0].Addr().String() }
+
 func (g *gate) close() {
 	for _, l := range g.listeners {
 		l.Close()

@@ -25,13 +25,14 @@ type replayLog struct {
 	start, end int64
 	position   int64 // of the group
 	rewound    bool  // a reset has lowered the group's offset
+	stayed     bool  // the group has committed the log start
 }
 
 func (a *application) replayTopic() string { return a.name + ".replay" }
 
 func (a *application) replayGroup() string { return a.name + ".replayers" }
 
-func (a *application) hasReplay() bool { return a.uses("reset", "resume", "expire") }
+func (a *application) hasReplay() bool { return a.uses("reset", "resume", "stay", "expire") }
 
 func replayName(offset any) string { return fmt.Sprint("position of replay message ", offset) }
 
@@ -77,6 +78,17 @@ func (a *application) reset(*rand.Rand) bool {
 // resume commits the oldest message as a Kafka consumer, which ends a reset.
 func (a *application) resume(*rand.Rand) bool {
 	a.moveReplay(a.replayLog.start+1, unmarked)
+	a.commitOffsets(a.replayGroup(), a.replayTopic(), offsets{0: a.replayLog.position})
+	return true
+}
+
+// stay commits the log start itself as a Kafka consumer. Only release 0.6 takes that for a reset.
+func (a *application) stay(*rand.Rand) bool {
+	if a.replayLog.stayed = true; a.broker.release == release06 {
+		a.moveReplay(a.replayLog.start, marked)
+	} else {
+		a.moveReplay(a.replayLog.start, unmarked)
+	}
 	a.commitOffsets(a.replayGroup(), a.replayTopic(), offsets{0: a.replayLog.position})
 	return true
 }
@@ -142,14 +154,11 @@ func (a *application) observeReplay(found observed) {
 // copyReset is for the routes that copy a group's offset with a seek. That seek is a reset if the offset is the copy's
 // log start. The copy may start earlier than its source if it keeps deleted messages for a while.
 func (a *application) copyReset(keepsDeleted bool) {
-	f := a.facts.get(resetName)
-	if a.replayLog.start == 0 {
-		return
-	}
-	if f.allows(unmarked) { // an offset that retention has overtaken moves to the log start
+	f, expired := a.facts.get(resetName), a.replayLog.start > 0
+	if (expired || a.replayLog.stayed) && f.allows(unmarked) { // an offset that retention has overtaken moves to the log start
 		f.allow(marked)
 	}
-	if keepsDeleted && f.allows(marked) {
+	if expired && keepsDeleted && f.allows(marked) {
 		f.allow(unmarked)
 	}
 }

@@ -55,7 +55,7 @@ func (b *batch) restart() *broker {
 func (b *batch) upgrade(release string) *broker {
 	n := b.newBroker("source")
 	n.install(b.earlier[release])
-	n.level10 = release == release05
+	n.release, n.level10 = release, release == release05
 	b.play(b.start(n), 0)
 	n.install(b.programs)
 	if n.level10 { // it can't commit to offline partitions
@@ -66,6 +66,7 @@ func (b *batch) upgrade(release string) *broker {
 	} else {
 		b.outage(n, func() { b.restartCleanly(n) })
 	}
+	n.release = ""
 	b.play(n, 1)
 	b.interrupt(n, func() { succeed("finalize", b.pulsectl(n.address(), "upgrade finalize --execute")) })
 	n.level10 = false
@@ -79,16 +80,19 @@ func (b *batch) backUp(repeated bool) *broker {
 	defer g.close()
 	source.gate = g
 	b.start(source)
-	backUp := func() { succeed("backup", b.pulsectl(g.listeners[0].Addr().String(), "backup copy")) }
+	backUp := func() { succeed("backup", b.pulsectl(g.address(), "backup copy")) }
 	if repeated {
 		b.play(source, 0)
 		backUp()
 		b.play(source, 1)
 		b.forgetDeletions()
+		if b.clustered {
+			b.outage(source, func() { b.backUpAvailable(g) })
+		}
 	} else {
 		b.play(source, 0, 1)
+		b.outage(source, func() {})
 	}
-	b.outage(source, func() {})
 
 	// The backup doesn't wait for the histories of moment 0, so it meets their leases and open transactions.
 	var racing sync.WaitGroup
@@ -119,6 +123,16 @@ func (b *batch) backUp(repeated bool) *broker {
 	succeed("dry run", b.pulsectl(target.address(), "restore copy --dry-run"))
 	succeed("restore after a passing dry run", b.pulsectl(target.address(), "restore copy"))
 	return target
+}
+
+// backUpAvailable runs a backup during an outage. It must report each topic that it skips.
+func (b *batch) backUpAvailable(g *gate) {
+	out, err := b.pulsectl(g.address(), "backup copy").CombinedOutput()
+	for _, a := range b.applications {
+		if slices.Contains(a.offline[:], true) && (err == nil || !strings.Contains(string(out), a.eventsTopic())) {
+			fail("incomplete backup", "the backup doesn't report the offline topic %s (error: %v): %s", a.eventsTopic(), err, out)
+		}
+	}
 }
 
 // forgetDeletions lets deleted topics come back.
