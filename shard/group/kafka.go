@@ -43,7 +43,9 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.ShareGroupHeartbeatRequest:
 		return c.heartbeatShare(r, b, command)
 	case *mail.GroupOffsets:
-		return c.offsets(r, b, command)
+		if !c.fetchForLostGroup(r, b, command.Kafka.Group) {
+			return c.offsets(r, b, command)
+		}
 	case *kmsg.ListGroupsRequest:
 		c.listKafka(r, b)
 	case *kmsg.DescribeGroupsRequest:
