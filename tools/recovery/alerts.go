@@ -5,18 +5,33 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
+
+type finding struct{ Alarm, Severity, Subject, Summary, Detail string }
+
+// findings returns a broker's alerts. It waits until all nodes respond, because a slow node looks like one that is down.
+func (b *batch) findings(n *broker) []finding {
+	var health struct{ Findings []finding }
+	err := process.Poll(b.ctx, patience, func() error {
+		health.Findings = nil
+		out, err := b.pulsectl(n.address(), "health -o json").Output() // a critical alert is an error too
+		if json.Unmarshal(out, &health) != nil {
+			return fmt.Errorf("%v: %s", err, out)
+		}
+		return process.Want(!slices.ContainsFunc(health.Findings, func(f finding) bool { return f.Alarm == "NodeDown" }),
+			"a node is down: %+v", health.Findings)
+	})
+	if err != nil {
+		fail("health failed", "%v", err)
+	}
+	return health.Findings
+}
 
 // checkAlerts fails if a broker has a critical alert that no history has given it a reason for.
 func (b *batch) checkAlerts(n *broker, standby bool) {
-	var health struct {
-		Findings []struct{ Alarm, Severity, Subject, Summary, Detail string }
-	}
-	out, err := b.pulsectl(n.address(), "health -o json").Output() // a critical alert is an error too
-	if json.Unmarshal(out, &health) != nil {
-		fail("health failed", "%v: %s", err, out)
-	}
-	for _, alert := range health.Findings {
+	for _, alert := range b.findings(n) {
 		if alert.Severity != "act" {
 			continue
 		}

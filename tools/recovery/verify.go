@@ -193,7 +193,9 @@ func (m *message) checkAttributes(r *pulsemq.Record) {
 func (a *application) drain(found observed, g *group, expectsMore func() bool, state func(*pulsemq.QueueMessage, *job) string) {
 	a.serve(g, expectsMore, func(delivery *pulsemq.QueueMessage, j *job) {
 		found.add(g.jobName(j.message), state(delivery, j))
-		if err := delivery.Ack().Wait(a.ctx); !j.allows(absent) || !errors.Is(err, pulsemq.ErrLeaseLost) {
+		if err := delivery.Ack().Wait(a.ctx); a.failedOver(err) {
+			j.allow(ready, absent) // it may be found twice
+		} else if !j.allows(absent) || !errors.Is(err, pulsemq.ErrLeaseLost) {
 			check(err)
 		}
 	})

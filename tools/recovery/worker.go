@@ -118,9 +118,16 @@ func (a *application) settle(g *group, j *job, delivery *pulsemq.QueueMessage, o
 		g.fail(j)
 		err = delivery.Reject("rejected").Wait(a.ctx)
 	}
-	if !j.fragile || !errors.Is(err, pulsemq.ErrLeaseLost) {
+	if a.failedOver(err) { // the outcome may be lost, and the job then runs again
+		j.add(ready)
+	} else if !j.fragile || !errors.Is(err, pulsemq.ErrLeaseLost) {
 		check(err)
 	}
+}
+
+// failedOver reports whether a worker's outcome has met a new leader. A cluster on a slow machine can replace one at any time.
+func (a *application) failedOver(err error) bool {
+	return a.has("cluster") && errors.Is(err, pulsemq.ErrNotLeader)
 }
 
 // work gives each of a group's ready jobs an outcome that doesn't depend on the order of delivery.
