@@ -20,14 +20,14 @@ var notMirrored = regexp.MustCompile(`^setting (paused |durability |(flush|segme
 // over. Nothing may be lost.
 func (b *batch) promoteMirror() *broker {
 	source, standby := b.start(b.newBroker("source")), b.start(b.newBroker("standby"))
-	from := " --scheduled --from kafka://" + source.Kafka
+	from := " --scheduled --from kafka://" + source.Nodes[0].Kafka
 	log := must(os.Create(filepath.Join(b.dir, "mirror.log")))
 	defer log.Close()
 	stop := func() {}
 	defer func() { stop() }()
 	restart := func() {
 		stop()
-		mirror := b.pulsectl(standby.Address, "mirror run"+from)
+		mirror := b.pulsectl(standby.address(), "mirror run"+from)
 		mirror.Stderr = log
 		check(mirror.Start())
 		stop = sync.OnceFunc(func() {
@@ -38,10 +38,14 @@ func (b *batch) promoteMirror() *broker {
 	b.play(source, 0)
 	restart()
 	b.play(source, 1)
-	b.interrupt(source, restart)
-
 	client := source.connect()
 	defer client.Close()
+	if b.clustered {
+		b.eachWithEvents(standby, func(a *application) { a.awaitCopy(client.Admin()) })
+		b.outage(source, func() { b.eachWithEvents(standby, (*application).awaitAvailableOffsets) })
+	}
+	b.interrupt(source, restart)
+
 	b.each(standby, func(a *application) { a.awaitCopy(client.Admin()) })
 	b.checkAlerts(standby, true)
 	stop()
@@ -52,8 +56,8 @@ func (b *batch) promoteMirror() *broker {
 			promote += " --exclude-topic " + a.name + "*"
 		}
 	}
-	succeed("dry run", b.pulsectl(standby.Address, promote))
-	succeed("promotion after a passing dry run", b.pulsectl(standby.Address, promote+" --execute"))
+	succeed("dry run", b.pulsectl(standby.address(), promote))
+	succeed("promotion after a passing dry run", b.pulsectl(standby.address(), promote+" --execute"))
 	source.kill()
 	return standby
 }
@@ -81,6 +85,23 @@ func (a *application) awaitCopy(source *pulsemq.Admin) {
 	}
 }
 
+// awaitAvailableOffsets waits until the standby has the commits of an outage, except those for offline partitions.
+func (a *application) awaitAvailableOffsets() {
+	if !a.has("offline-commits") {
+		return
+	}
+	a.doing = "waiting for the mirror during an outage"
+	a.await("stuck mirror", func() error {
+		copied := a.storedOffsets(a.kafkaGroup(), a.eventsTopic())
+		for p, offset := range a.eventsRead {
+			if !a.offline[p] && copied[uint32(p)] != offset {
+				return process.Want(false, "the standby has the offsets %v, want %d in partition %d", copied, offset, p)
+			}
+		}
+		return nil
+	})
+}
+
 // preparePromotion does what the manual asks of an operator. It deletes the topics that the source has deleted,
 // and accepts the mirror's warning about tombstones.
 func (a *application) preparePromotion() {
@@ -95,6 +116,9 @@ func (a *application) preparePromotion() {
 	if warned {
 		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
 	}
+	a.dropPins()
+	a.copyReset(true)
+	a.missRewind()
 	for name, f := range a.facts {
 		switch {
 		case notMirrored.MatchString(name), warned && strings.HasPrefix(name, "key ") && f.may(absent):

@@ -11,6 +11,9 @@ type model struct {
 	messages     []*message // indexed by number
 	groups       []*group   // those that exist
 	transactions [][]*message
+	eventsRead   [eventPartitions]int64 // the Kafka group's last commits
+	offline      [eventPartitions]bool  // during the last outage
+	replayLog    replayLog
 
 	compacts, deletes bool // cleanup.policy
 	deletesUnfinished bool
