@@ -52,12 +52,14 @@ func (m *Machine) dispatchDelayed(r *mail.Request) {
 	}
 }
 
-// reject fails a partition request and frees its batch.
+// reject fails a partition request and frees its batch. It forwards a share consumer's outcomes instead.
 func (m *Machine) reject(r *mail.Request, err *proto.Error) {
 	if r.Kind == mail.RequestProduce {
 		r.Slab.Release()
 	}
-	m.Reject(r, err)
+	if r.Kind != mail.RequestSettle || !m.queues.Forward(r, err) {
+		m.Reject(r, err)
+	}
 }
 
 // addressee returns the partition that an RPC is for. If that partition cannot serve or is not of one

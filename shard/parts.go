@@ -126,7 +126,8 @@ func (m *Machine) partTypes() []partType {
 		create:   func(s *partitionState) port.Part { return m.queues.NewPartition(s.committedOffsets()) },
 		wanted:   func(s *partitionState) bool { return m.queues.HasArchive(s.Topic) }, // to trim it
 		requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue, mail.RequestCopyJobs},
-		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive},
+		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive,
+			mail.MessageSettle},
 		service: port.Service{
 			Requests: requests{
 				mail.RequestUnlease:     m.queues.Unlease,
@@ -136,6 +137,7 @@ func (m *Machine) partTypes() []partType {
 			Messages: messages{
 				mail.MessageQueuePermits: m.permitsReserved,
 				mail.MessageQueueReport:  m.reportQueue,
+				mail.MessageHandover:     m.adoptHandover,
 				mail.MessageIsolate:      m.isolate,
 				mail.MessageCheckFilter:  m.queues.CheckFilter,
 			},

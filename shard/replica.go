@@ -30,9 +30,10 @@ type localReplica struct {
 	epochEstablished bool // a majority has the first entry of the leader assignment's epoch
 
 	transfer      leaderTransfer
-	drainedEpoch  core.Term // the last epoch in which it drained for a replica move
-	proposedEpoch core.Term // the last epoch for which the controller has proposed it as the leader
-	takeoverUntil int64     // monotonic; see takeoverWait
+	servedEpoch   core.LeaderEpoch // that of the serving copy; the log may already have a later one
+	drainedEpoch  core.Term        // the last epoch in which it drained for a replica move
+	proposedEpoch core.Term        // the last epoch for which the controller has proposed it as the leader
+	takeoverUntil int64            // monotonic; see takeoverWait
 
 	parked     core.Queue[parkedRequest] // requests that wait for the replica to serve
 	confirming core.Queue[parkedRequest] // requests that wait for a quorum to confirm the leader

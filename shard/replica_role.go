@@ -64,6 +64,7 @@ func (r *localReplica) serve() {
 	r.stopFollowerReads()
 	m := r.machine()
 	r.startServing(r.log.Replica(), nil).local = r
+	r.servedEpoch = r.serving.LeaderEpoch()
 	m.counts.Elections++
 	r.transferIfCorrupt()
 	r.corruptTransferAt = m.Now + int64(replica.CorruptionReportDelay)
@@ -78,6 +79,7 @@ func (r *localReplica) stepDown() {
 		// Don't fail the unacknowledged batches with NOT_LEADER, which tells the client that
 		// nothing was stored. Other replicas may still commit them.
 		p.acker.failAcks(port.ErrDeposed)
+		r.handOverQueues()
 		r.stopServing(r.notLeader())
 	}
 	r.release(&r.confirming, func(*parkedRequest) bool { return true })

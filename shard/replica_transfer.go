@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue"
 )
 
 // This file ends a leader's epoch without failing a request (ADR 161). Replication does not rely on
@@ -47,9 +48,9 @@ func (t *leaderTransfer) waitsForAcks() bool {
 }
 
 // rejects reports whether an RPC must go to the next leader. A drain stops only those that append records,
-// because requests in flight may need the others.
+// because requests in flight may need the others. A handover is passed on when the epoch ends.
 func (t *leaderTransfer) rejects(kind mail.MessageKind) bool {
-	return t.stage == transferReady ||
+	return t.stage == transferReady && kind != mail.MessageHandover ||
 		t.stage == transferDraining && (kind == mail.MessageAppendInternal || kind == mail.MessageRequeue)
 }
 
@@ -136,9 +137,8 @@ func (r *localReplica) setTransferStage(stage transferStage) {
 	r.transfer.stage = stage
 	r.log.AwaitSuccessor(stage == transferReady)
 	if p := r.serving; p != nil {
-		if p.Draining = stage >= transferDraining; !p.Draining {
-			p.Advanced(p.Log) // its parts resume
-		}
+		p.Draining = stage >= transferDraining
+		p.Advanced(p.Log) // its parts wind down or resume
 	}
 }
 
@@ -149,6 +149,21 @@ func (p *partition) drained() bool {
 			d, ok := part.Part.(port.Drainer)
 			return ok && !d.Drained()
 		})
+}
+
+// handOverQueues sends the next leader the queue state that is only in memory, if the epoch ends as planned.
+func (r *localReplica) handOverQueues() {
+	if p := r.serving; p.Draining {
+		r.machine().queues.HandOver(&p.Partition, existing[*queue.Partition](&p.partitionState), r.servedEpoch,
+			r.replicas.shuttingDown)
+	}
+}
+
+// adoptHandover passes a former leader's state to the partition.
+func (m *Machine) adoptHandover(r *mail.Message) {
+	if p := m.addressee(r, kindData|kindGroups); p != nil {
+		m.queues.Adopt(&p.Partition, existing[*queue.Partition](&p.partitionState), r)
+	}
 }
 
 // TransferLeaderships asks for this shard's leaderships to move to other nodes before shutdown. It

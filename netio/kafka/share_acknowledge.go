@@ -62,7 +62,7 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	}
 	var ranges []proto.SettledRange
 	part, e := h.part(topic, number)
-	if e == nil {
+	if e == nil || part != nil && e.Code == proto.CodeNotLeader { // the shard forwards them to the leader
 		ranges, e = part.outcomes(batches, h.requests)
 		r := h.session.reactor
 		if t := r.View().TopicByID(topic); e != nil && t != nil { // no shard will get to redirect the client
@@ -73,16 +73,20 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 		failed(e)
 		return
 	}
-	for _, r := range ranges {
-		for offset := r.BaseOffset; offset < r.NextOffset &&
-			r.Outcome != proto.SettlementExtend; offset++ {
+	for i, r := range ranges {
+		if r.Outcome == proto.SettlementExtend {
+			ranges[i].DelayMs = uint32(max(h.groupState.Settings.LeaseMillis, 0))
+			h.noteLease(part)
+			continue
+		}
+		for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 			delete(part.attempts, offset)
 			h.records--
 		}
 	}
 	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
 		q := mail.Request{Kind: mail.RequestSettle, Partition: part.id(), LeaderEpoch: -1,
-			Body: &mail.Settle{Group: h.group, Member: h.member, Ranges: chunk}}
+			Body: &mail.Settle{Group: h.group, Member: h.member, Ranges: chunk, Forward: true}}
 		p.steps = append(p.steps, step{q, func(a *mail.Response, e *proto.Error) {
 			if e != nil {
 				failed(e)

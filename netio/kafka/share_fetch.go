@@ -25,6 +25,7 @@ type shareFetch struct {
 	deadline int64 // Reactor.Uptime
 	results  map[shareKey]*shareResult
 	order    []shareKey
+	hints    hintWriter
 }
 
 type shareKey struct {
@@ -45,7 +46,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(failed)})
 		return
 	}
-	f := &shareFetch{shareSession: h, request: m, results: make(map[shareKey]*shareResult),
+	f := &shareFetch{shareSession: h, request: m, hints: hintWriter{session: s}, results: make(map[shareKey]*shareResult),
 		deadline: s.reactor.Uptime() + min(int64(m.MaxWaitMillis)*1e6,
 			s.reactor.settings.FetchWaitMax)}
 	p := &plan{session: s}
@@ -57,10 +58,10 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 				h.close()
 				s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
 				return
-			} else if e != nil {
-				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
-			} else {
-				part.wanted = true
+			} else if part == nil {
+				f.reject(r, e)
+			} else if part.wanted = true; e != nil {
+				h.fail(part, e)
 			}
 			h.acknowledge(p, t.TopicID, requested.Partition, requested.AcknowledgementBatches,
 				func(e *proto.Error) {
@@ -72,6 +73,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		for _, part := range h.parts {
 			if part.topic.ID == t.TopicID && slices.Contains(t.Partitions, part.number) {
 				h.forget(part)
+				h.releaseMoved(part)
 			}
 		}
 	}
@@ -82,6 +84,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	}
 	p.next(func() {
 		h.wants, s.call = h.ready, f
+		h.interrupted = h.interrupted || slices.ContainsFunc(h.parts, h.mustRedirect)
 		if f.fetches() && len(h.deliveries) == 0 {
 			f.lend()
 		}
@@ -121,6 +124,14 @@ func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
 	return f.results[index]
 }
 
+// reject sets a partition's error, and names the leader if the error does.
+func (f *shareFetch) reject(r *shareResult, e *proto.Error) {
+	r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
+	if hint := hintOf(e); hint.node != 0 && f.hints.addEndpoint(hint.node) {
+		r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = hint.node, hint.epoch
+	}
+}
+
 // lend allows the next shard that may have records to deliver as many as the request can accept.
 func (f *shareFetch) lend() {
 	if f.wants == 0 || f.lent != 0 {
@@ -140,7 +151,7 @@ func (f *shareFetch) lend() {
 func (f *shareFetch) resume() {
 	s := f.session
 	late := s.reactor.Uptime() - f.deadline
-	done := !f.fetches() || late >= 0 || len(f.deliveries) > 0 || s.reactor.Phase() != netio.Serving
+	done := !f.fetches() || late >= 0 || len(f.deliveries) > 0 || f.interrupted || s.reactor.Phase() != netio.Serving
 	if !done {
 		f.lend()
 	}
@@ -159,18 +170,18 @@ func (f *shareFetch) resume() {
 
 func (f *shareFetch) finish() kmsg.Response {
 	for _, part := range f.parts {
-		if part.err != nil {
-			r := f.result(part.topic.ID, part.number)
-			r.ErrorCode, r.ErrorMessage = shareCodeOf(part.err)
-			part.err = nil
+		if part.err != nil && !f.awaitsAcks(part) {
+			f.reject(f.result(part.topic.ID, part.number), part.err)
+			part.err, part.redirected = nil, part.moved
 		}
 	}
+	f.interrupted = false
 	limit, bytes := f.session.responseBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
 		fits := bytes == 0 || bytes+d.batches.Bytes <= limit
 		switch {
 		case !d.part.wanted:
-			f.release(d)
+			f.release(d.part, d.ranges)
 		case !f.fetches() || !fits || !f.add(d):
 			return false
 		default:
@@ -180,6 +191,10 @@ func (f *shareFetch) finish() kmsg.Response {
 		return true
 	})
 	response := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.lockMillis}
+	for _, b := range f.hints.endpoints {
+		response.NodeEndpoints = append(response.NodeEndpoints,
+			kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+	}
 	slices.SortStableFunc(f.order, func(a, b shareKey) int {
 		return slices.Compare(a.topic[:], b.topic[:])
 	})

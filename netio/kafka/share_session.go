@@ -54,6 +54,8 @@ type shareSession struct {
 	wants       uint64       // ready shards that may have records
 	creditShard core.ShardID // the current or last holder of the credit
 	lent        uint32
+
+	interrupted bool // a partition has moved, so the fetch must not wait for records
 }
 
 // sharePart is one partition of a session.
@@ -67,6 +69,9 @@ type sharePart struct {
 	capacity     int              // the entries of attempts that memory is reserved for
 	peak         int              // the most entries since the last trim
 	acknowledged uint64           // the last request that acknowledged records here
+	leasedUntil  int64            // when the last of the sent records' leases ends; Reactor.Uptime
+	moved        bool             // another node leads it
+	redirected   bool             // the client has been told so
 }
 
 func (p *sharePart) id() core.PartitionID { return p.topic.Partitions[p.number].ID }
@@ -152,6 +157,7 @@ func (h *shareSession) noteAttempts(p *sharePart, ranges []proto.LeasedRange) {
 		}
 	}
 	h.records += len(p.attempts)
+	h.noteLease(p)
 	if p.peak = max(p.peak, len(p.attempts)); p.peak > p.capacity {
 		s, bytes := h.session, (p.peak-p.capacity)*shareRecordBytes
 		s.reactor.Memory.Subscriptions.Charge(&s.kept, s.conn.MemoryPrincipal(), bytes)
@@ -183,17 +189,17 @@ func (h *shareSession) forget(p *sharePart) {
 	p.wanted, p.leasing, p.err = false, false, nil
 }
 
-// release gives back a delivery that will never be sent. Otherwise its records would wait for their
-// lease to expire, and lose an attempt.
-func (h *shareSession) release(d delivery) {
-	settle := &mail.Settle{Group: h.group, Member: h.member}
-	for _, r := range d.ranges {
+// release gives back records that the client will never acknowledge. Otherwise they would wait for their
+// lease to expire.
+func (h *shareSession) release(p *sharePart, ranges []proto.LeasedRange) {
+	settle := &mail.Settle{Group: h.group, Member: h.member, Forward: true}
+	for _, r := range ranges {
 		settle.Ranges = append(settle.Ranges, proto.SettledRange{BaseOffset: r.BaseOffset,
 			NextOffset: r.NextOffset, Attempt: r.Attempt, Outcome: proto.SettlementRelease})
 	}
 	// No session has this ID, so the response is dropped.
 	r := h.session.reactor
-	h.session.conn.Submit(d.shard, &mail.Request{Kind: mail.RequestSettle, ID: shareIDBit, Partition: d.part.id(),
+	h.session.conn.Submit(r.Shard(p.id()), &mail.Request{Kind: mail.RequestSettle, ID: shareIDBit, Partition: p.id(),
 		LeaderEpoch: -1, Received: r.Now(), Wait: r.settings.RequestTimeout, Body: settle})
 }
 
@@ -204,7 +210,7 @@ func (h *shareSession) lease(p *sharePart, start int64) {
 	h.shards |= 1 << shard
 	h.submit(shard, mail.Request{Kind: mail.RequestLease, Partition: p.id(),
 		Body: &mail.Lease{Group: h.group, Member: h.member, Owner: h.groupState.Epoch,
-			Start: core.Offset(start), BytesMax: uint32(h.bytesMax),
+			Start: core.Offset(start), BytesMax: uint32(h.bytesMax), Share: true,
 			TimeoutMillis: uint32(max(h.groupState.Settings.LeaseMillis, 0))}})
 }
 
@@ -237,13 +243,17 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	case !p.wanted:
 	case a.Err == nil:
 		h.ready |= 1 << shard
+		p.err, p.moved, p.redirected = nil, false, false
+	case a.Kind == mail.ResponseLeased && core.NodeID(hintOf(a.Err).node) == s.reactor.settings.NodeID:
+		h.lease(p, -1) // this node leads the next epoch too
 	case a.Err.Offsets != nil && h.groupState.Settings.Earliest > 0:
 		h.lease(p, a.Err.Offsets.Earliest)
 	case a.Err.Offsets != nil:
 		h.lease(p, a.Err.Offsets.Latest)
 	default:
 		h.forget(p) // a lease that has timed out may still be there
-		p.wanted, p.err = true, a.Err
+		p.wanted = true
+		h.fail(p, a.Err)
 	}
 	s.Resume()
 }
@@ -259,7 +269,13 @@ func (h *shareSession) close() {
 		return
 	}
 	for _, d := range h.deliveries {
+		if d.part.moved {
+			h.release(d.part, d.ranges)
+		}
 		h.session.reactor.Return(d.shard, d.batches)
+	}
+	for _, p := range h.parts {
+		h.releaseMoved(p)
 	}
 	for shard := range h.session.reactor.Shards() {
 		if h.shards&(1<<shard) != 0 {

@@ -145,6 +145,16 @@ const MessageFlushArchive MessageKind = 0x46
 // filters. If not, the response is INVALID_CONFIG with a text in Body. It needs core.LevelRecovery.
 const MessageCheckFilter MessageKind = 0x47
 
+// Messages from a partition's former leader to its current one. Package shard/queue/handover defines their bodies.
+// They need core.LevelHandover.
+const (
+	// MessageHandover has a part of the queue state that the former leader kept only in memory.
+	MessageHandover MessageKind = 0x48
+	// MessageSettle has the outcomes of jobs that the former leader leased. The response follows once they are
+	// durable, and is LEASE_LOST unless all took effect.
+	MessageSettle MessageKind = 0x49
+)
+
 // Messages that result from a metadata change. They never leave the node, because every node
 // applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (

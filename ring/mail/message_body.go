@@ -41,6 +41,8 @@ var ErrMessage = errors.New("malformed message between shards")
 //	READ_ARCHIVE         as COUNT_GROUPS
 //	TRIM_ARCHIVE         as COUNT_GROUPS
 //	FLUSH_ARCHIVE        as COUNT_GROUPS
+//	HANDOVER             as COUNT_GROUPS
+//	SETTLE               as COUNT_GROUPS
 //	0x70 to 0x73         as COUNT_GROUPS (transactions)
 //	FIND_PRODUCERS       request u64 | body
 //	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
@@ -82,7 +84,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
-		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive:
+		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive, MessageHandover,
+		MessageSettle:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
@@ -115,7 +118,8 @@ func (k MessageKind) Routable() bool {
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageStartQueue || k == MessageIsolate ||
 		k == MessageScrubReplica || k == MessageToken || k == MessageMemory || k == MessageCountGroups ||
 		k == MessageReadArchive || k == MessageTrimArchive || k == MessageFlushArchive || k == MessageCheckFilter ||
-		k == MessageOffsetReset || k == MessageTakeover || k.aboutTransactions()
+		k == MessageOffsetReset || k == MessageTakeover || k == MessageHandover || k == MessageSettle ||
+		k.aboutTransactions()
 }
 
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
@@ -153,7 +157,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
-		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive:
+		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive, MessageHandover,
+		MessageSettle:
 		m.Partition = core.PartitionID(r.u64())
 		m.Body = r.rest
 	case MessageAwaitMetadata:

@@ -70,6 +70,8 @@ func vectors(t testing.TB) []struct {
 		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},
 		{Message{Kind: MessageFlushArchive, RequestID: 6, Partition: 18, Body: []byte{7: 9}},
 			"000000000000000600000000000000120000000000000009"},
+		{Message{Kind: MessageHandover, RequestID: 6, Partition: 18, Body: []byte{9}}, "0000000000000006000000000000001209"},
+		{Message{Kind: MessageSettle, RequestID: 6, Partition: 18, Body: []byte{9}}, "0000000000000006000000000000001209"},
 		{Message{Kind: MessageCheckFilter, RequestID: 6, Group: "g", Body: []byte("key=a")},
 			"00000000000000060000000000000000000000000000000000056b65793d6167"},
 		{Message{Kind: MessageAppendInternal, RequestID: 4, Partition: 99, Batch: testBatch(t)},

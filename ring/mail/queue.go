@@ -26,6 +26,8 @@ type Lease struct {
 	TimeoutMillis uint32      // lease timeout; 0 uses the topic's
 	Workers       uint32      // how many records the worker processes at once; 0 if unknown
 	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 is the default
+	// Share is set for a Kafka share consumer, which sends outcomes only to the node that leased the jobs.
+	Share bool
 }
 
 // Leased is the body of ResponseLeased. It belongs to the reactor until the response's batches are
@@ -46,6 +48,8 @@ type Settle struct {
 	Ranges        []proto.SettledRange
 	// Transaction is set if the outcomes, which are then all acks, are part of a transaction.
 	Transaction *Transaction
+	// Forward asks a node that no longer leads the partition to pass the outcomes on to the leader.
+	Forward bool
 }
 
 // NeedsLease distinguishes a worker's outcome from an operator's, which is about jobs that nobody

@@ -65,7 +65,7 @@ type LogWatcher interface {
 }
 
 // Drainer is a part with work that a change of leader would interrupt. It starts no such work while
-// Partition.Draining is set. If the leader stays after all, the part gets a call to LogAdvanced.
+// Partition.Draining is set. The part gets a call to LogAdvanced when that changes.
 type Drainer interface {
 	LogWatcher
 	// Drained reports whether that work has finished.

@@ -32,6 +32,7 @@ type Partition struct {
 	Retired     bool // it no longer serves; late completions must do nothing
 	RetiredErr  *proto.Error
 	Draining    bool // its leadership is about to move; see Drainer
+	Handover    HandoverPosition
 	Follower    bool // it serves a follower's readers
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
@@ -47,6 +48,21 @@ type Partition struct {
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts
+}
+
+// HandoverPosition identifies the latest mail.MessageHandover that a leader has applied.
+type HandoverPosition struct {
+	epoch     core.LeaderEpoch
+	requestID uint64
+}
+
+// Advance reports whether a message is newer than all earlier ones, and records it if so.
+func (h *HandoverPosition) Advance(epoch core.LeaderEpoch, requestID uint64) bool {
+	if epoch < h.epoch || epoch == h.epoch && requestID <= h.requestID {
+		return false
+	}
+	h.epoch, h.requestID = epoch, requestID
+	return true
 }
 
 // HighWatermark returns the offset below which records are durable enough to be read. Most readers

@@ -244,13 +244,14 @@ func (q *queueGroup) Expire() {
 	q.searching() // ends the search if it has timed out
 	for _, v := range q.levels {
 		e := v.window.Expire(m.Now, q.delayTime(), q.attemptsMax(), q.backoff)
-		if e.TimedOut > 0 {
+		if e.TimedOut+e.Unclaimed > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}
 		q.count(progress.QueueCounts{TimedOut: uint64(e.TimedOut)})
 		q.countOutcomes(0, e.TimedOut)
 		v.failAllPermanently(e.Exhausted, window.TimedOut)
 		v.failAllPermanently(e.Abandoned, window.Abandoned)
+		v.returnJobs(e.Returned)
 	}
 	q.pruneDeparted()
 	q.trim()

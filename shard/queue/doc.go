@@ -27,7 +27,8 @@
 // Without a dead-letter topic, the record stays in the window (dead.go) until it would hold something back,
 // and then moves to an archive (archiver.go). An ack in a transaction holds
 // the record until the transaction ends (reserve.go). Leases exist only in memory, except for those of
-// HTTP workers (hand_off.go).
+// HTTP workers (hand_off.go). After a planned move, the old leader sends its leases and rate limits to the new
+// one (handover.go), and forwards the outcomes of Kafka share consumers (forward.go).
 //
 // # Which record is next
 //

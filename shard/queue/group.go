@@ -71,6 +71,8 @@ type queueGroup struct {
 	failing       bool        // it has a circuit breaker, and the latest outcome was a failure
 	breakerOpen   bool        // as last reported by the limiter
 	breakerStored bool        // the window's value once the ops in flight are stored
+	tookOver      bool        // it has adopted all of the previous leader's leases
+	unknownLeases bool        // the previous leader didn't know all of them
 	addingLevels  bool        // AddLevel ops are in flight
 	importing     bool        // the entry of an IMPORT_JOBS is in flight
 	pieces        port.Pieces // of a large archived job that is being imported

@@ -47,6 +47,7 @@ type consumer struct {
 	finalAttempts int
 	leaseDeadline int64     // upper bound on its lease deadlines; monotonic
 	older         *consumer // the same member's previous consumer
+	share         bool      // see mail.Lease.Share
 	started       bool      // its group has a window
 	waiting       bool      // in queue.ready
 	served        bool      // has had a delivery since it started waiting
@@ -96,7 +97,7 @@ func (p *Partition) Lease(r *mail.Request) {
 	q.holders++
 	s := &consumer{subscription: l, queue: q, member: b.Member, owner: b.Owner,
 		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.holders,
-		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member]}
+		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member], share: b.Share}
 	if s.bytesMax = queueGrantBytes; b.BytesMax > 0 {
 		s.bytesMax = min(s.bytesMax, int64(b.BytesMax))
 	}

@@ -27,18 +27,26 @@ type limiter struct {
 func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
 	response := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
 	report, ok := limit.ParseReport(r.Body)
-	// If the group has no limits here, one of the two nodes has stale metadata.
-	if settings := m.settingsOf(r.Group); ok && settings.Coordinated() {
-		l := m.limiters[r.Group]
-		if l == nil || l.coordinator != coordinator {
-			l = m.newLimiter(coordinator, r.Group, settings)
-		}
-		l.Configure(settings)
+	if l := m.limiterFor(coordinator, r.Group); ok && l != nil {
 		response.Records = uint32(l.Report(m.Now, r.RequestID, report))
 		response.Owner = int64(l.Hold(m.Now))
 		l.Expire()
 	}
 	m.RespondToRPC(r.From, r.RequestID, response)
+}
+
+// limiterFor finds or creates a group's limiter. It returns nil if the group has no limits, which means that
+// this node or the sender has stale metadata.
+func (m *Shard) limiterFor(coordinator *port.Partition, group string) *limiter {
+	settings, l := m.settingsOf(group), m.limiters[group]
+	if !settings.Coordinated() {
+		return nil
+	}
+	if l == nil || l.coordinator != coordinator {
+		l = m.newLimiter(coordinator, group, settings)
+	}
+	l.Configure(settings)
+	return l
 }
 
 func (m *Shard) newLimiter(coordinator *port.Partition, group string,

@@ -32,6 +32,8 @@ type Partition struct {
 	starter    groupStarter
 	archiver   *archiver // nil until there are dead jobs
 
+	forwarders map[forwarder]bool // whose outcomes are being written
+
 	appended    bool        // in Shard.appended
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
 	leasedEarly bool        // this turn's ops lease an uncommitted job
@@ -96,9 +98,12 @@ func (p *Partition) Receive(r mail.Request) {
 
 // Message handles a request from another partition.
 func (p *Partition) Message(r *mail.Message) {
-	if r.Kind == mail.MessageStartQueue {
+	switch r.Kind {
+	case mail.MessageStartQueue:
 		p.startGroup(r)
-	} else {
+	case mail.MessageSettle:
+		p.settleForwarded(r)
+	default:
 		p.serveArchive(r)
 	}
 }
@@ -121,13 +126,14 @@ func (p *Partition) Resume(group string) {
 }
 
 // Drained implements port.Drainer. A job whose lease is stored but not delivered would lose an attempt, and
-// wait out the next leader's failoverGrace.
+// wait out the next leader's failoverGrace. A permit that is neither used nor returned would lower the group's rate.
 func (p *Partition) Drained() bool {
 	if a := p.archiver; a != nil && a.call.request.Kind == mail.MessageRequeue && !a.call.late {
 		return false // the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
-		return slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
+		return q.permits.outstanding() ||
+			slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
 	})
 }
 

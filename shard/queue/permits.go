@@ -92,6 +92,11 @@ func (p *Partition) PermitsReserved(group string) {
 	}
 }
 
+// outstanding reports whether the partition has permits, or is about to get some; t may be nil.
+func (t *permits) outstanding() bool {
+	return t != nil && (t.left > 0 || t.reporting && t.next.Wanted > 0 && t.hold != proto.QueueHoldCoordinator)
+}
+
 func (t *permits) returnUnused() {
 	t.next.Unused += t.left
 	t.left = 0
@@ -103,6 +108,10 @@ func (t *permits) report() {
 		return
 	}
 	q, m, r := t.queue, t.queue.shard(), &t.next
+	if q.partition.Draining { // permits would be lost with the leadership
+		t.returnUnused()
+		r.Wanted = 0
+	}
 	r.Held = t.left
 	for _, v := range q.levels {
 		r.Held += v.window.Leased()
@@ -120,6 +129,7 @@ func (t *permits) report() {
 		r.Wanted = 0
 	}
 	r.Partition, r.Epoch, r.BreakerOpen = q.partition.ID, q.partition.LeaderEpoch(), q.breakerOpen
+	r.TookOver = q.tookOver
 	t.reporting, t.reportedAt, t.due, t.counted = true, m.Now, false, r.Held
 	coordinator := proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))
 	m.SendRPC(&t.rpc, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,

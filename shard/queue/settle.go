@@ -18,6 +18,8 @@ type settlement struct {
 	queue    *queueGroup
 	results  []proto.SettledResult
 	archived []*archiveEnd // tasks that follow the outcomes in the windows
+	// forwarded replaces the request if another node has forwarded the outcomes.
+	forwarded func(*proto.Error)
 }
 
 var settlements = port.NewPool[settlement]()
@@ -52,12 +54,9 @@ func (p *Partition) settleNow(r *mail.Request) {
 	written := false
 	var archived []*archiveEnd
 	for i := range b.Ranges {
-		var n int64
 		failed := q.failed
-		for _, v := range q.levels {
-			records, wrote := v.settle(b.Member, &b.Ranges[i])
-			n, written = n+records, written || wrote
-		}
+		n, wrote := q.settle(b.Member, &b.Ranges[i])
+		written = written || wrote
 		if !q.hasDeadLetterTopic() {
 			results[i].Dead = uint32(q.failed - failed)
 		}
@@ -105,6 +104,15 @@ func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
 		result.Error = *proto.CodeLeaseLost.Errorf("lease lost: %d of the jobs at offsets [%d, %d) are no longer leased to this worker for attempt %d",
 			lost, r.BaseOffset, r.NextOffset, r.Attempt)
 	}
+}
+
+// settle is level.settle for all of the group's levels.
+func (q *queueGroup) settle(member string, r *proto.SettledRange) (records int64, written bool) {
+	for _, v := range q.levels {
+		n, wrote := v.settle(member, r)
+		records, written = records+n, written || wrote
+	}
+	return records, written
 }
 
 // settle applies an outcome, such as an ack, to one range. It returns the number of records
@@ -276,7 +284,12 @@ func (st *settlement) stored(stale bool) {
 		st.endArchived()
 		return
 	}
-	if st.Stop() {
+	switch {
+	case st.forwarded != nil && stale:
+		st.forwarded(progress.ErrLeasesEnded)
+	case st.forwarded != nil:
+		st.forwarded(nil)
+	case st.Stop():
 		m.respondToSettle(&st.Request, st.results)
 	}
 	st.done()
@@ -284,7 +297,9 @@ func (st *settlement) stored(stale bool) {
 
 // fail responds with an error because the outcomes did not reach the disk.
 func (st *settlement) fail(err *proto.Error) {
-	if st.Stop() {
+	if st.forwarded != nil {
+		st.forwarded(err)
+	} else if st.Stop() {
 		st.queue.shard().Reject(&st.Request, err)
 	}
 	st.done()

@@ -107,6 +107,7 @@ var dirRules = []dirRule{
 		"shard/port", "shard/push", "shard/progress",
 		"shard/expiry", "shard/progress/offsetstate", "shard/queue/...", "ring/mail"}, nil},
 	{"shard/queue/window", []string{"core", "shard/queue/limit"}, nil},
+	{"shard/queue/handover", []string{"core", "proto", "shard/queue/limit", "shard/queue/window"}, nil},
 	{"shard/queue/limit", []string{"core", "proto"}, nil},
 	{"shard/schedule", []string{"core", "proto", "segment", "segment/format", "shard/port",
 		"shard/schedule/...", "ring/mail", "cluster/access"}, nil},

@@ -42,6 +42,7 @@ type holder struct {
 
 	held, wanted int
 	queued       bool
+	tookOver     bool // see Report.TookOver
 
 	reserved, inherited           int // set aside for its next report; held by former leaders
 	reservedUntil, inheritedUntil int64
@@ -74,14 +75,16 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	h := l.byPartition[r.Partition]
 	switch {
 	case h == nil:
-		h = &holder{partition: r.Partition}
-		l.byPartition[r.Partition], l.holders = h, append(l.holders, h)
+		h = l.holder(r.Partition)
 	case r.Epoch > h.epoch:
 		h.inherited, h.held, h.inheritedUntil = h.inherited+h.held, 0, now+int64(handoverTime)
 	case r.Epoch < h.epoch || number < h.number:
 		return 0
 	case number == h.number:
 		return h.responded
+	}
+	if h.tookOver = r.TookOver; h.tookOver {
+		l.held, h.inherited = l.held-h.inherited, 0
 	}
 	l.held += r.Held - h.held
 	h.epoch, h.number, h.reportedAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
@@ -95,16 +98,31 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 			l.unreserve(other)
 		}
 	}
-	if h.wanted > 0 && h.reserved == 0 && !h.queued {
-		h.queued = true
-		l.waiting.Push(h)
-	}
+	l.enqueue(h)
 	l.distribute(now, h)
 	h.responded = min(h.reserved, h.wanted)
 	h.held += h.responded
 	h.reserved -= h.responded
 	l.unreserve(h)
 	return h.responded
+}
+
+// holder finds or adds a partition.
+func (l *Limiter) holder(id core.PartitionID) *holder {
+	h := l.byPartition[id]
+	if h == nil {
+		h = &holder{partition: id}
+		l.byPartition[id], l.holders = h, append(l.holders, h)
+	}
+	return h
+}
+
+// enqueue makes a partition wait for permits if it needs any.
+func (l *Limiter) enqueue(h *holder) {
+	if h.wanted > 0 && h.reserved == 0 && !h.queued {
+		h.queued = true
+		l.waiting.Push(h)
+	}
 }
 
 func (l *Limiter) interval() int64 { return l.config.RateMax.Interval() }

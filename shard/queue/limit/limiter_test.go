@@ -41,7 +41,7 @@ func TestLostDuplicatedAndLateReports(t *testing.T) {
 }
 
 func TestReportLayout(t *testing.T) {
-	r := Report{1, 2, 3, 4, 5, 6, 7, false}
+	r := Report{1, 2, 3, 4, 5, 6, 7, false, false}
 	b := r.Bytes()
 	const want = "0000000000000001000000020000000300000004000000050000000600000007"
 	if parsed, ok := ParseReport(b); !ok || parsed != r || hex.EncodeToString(b) != want {
@@ -50,6 +50,10 @@ func TestReportLayout(t *testing.T) {
 	r.BreakerOpen = true
 	if parsed, _ := ParseReport(r.Bytes()); parsed != r {
 		t.Errorf("%+v is read as %+v", r, parsed)
+	}
+	r.BreakerOpen, r.TookOver = false, true
+	if parsed, _ := ParseReport(r.Bytes()); parsed != r || hex.EncodeToString(r.Bytes()) != want+"0001" {
+		t.Errorf("%x is read as %+v", r.Bytes(), parsed)
 	}
 	if _, ok := ParseReport(b[1:]); ok {
 		t.Error("a short report is read")

@@ -32,7 +32,7 @@ const (
 // Report is a partition's status message to a group's limiter.
 //
 //	partition u64 | leader epoch u32 | held u32 | wanted u32 | unused u32 | succeeded u32 | failed u32
-//	and a byte 1 when the breaker is open
+//	| breaker open u8 | took over u8, without trailing zeros
 type Report struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
@@ -45,17 +45,23 @@ type Report struct {
 	Succeeded, Failed int // deliveries
 
 	BreakerOpen bool // the last state the partition learned, possibly from another limiter
+	TookOver    bool // Held includes the previous leader's leases; needs core.LevelHandover
 }
 
 const reportBytes = 8 + 6*4
 
 // Bytes encodes the report as a message body.
 func (r *Report) Bytes() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, reportBytes+1), uint64(r.Partition))
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, reportBytes+2), uint64(r.Partition))
 	for _, n := range [...]int{int(r.Epoch), r.Held, r.Wanted, r.Unused, r.Succeeded, r.Failed} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
 	}
-	if r.BreakerOpen {
+	switch {
+	case r.BreakerOpen && r.TookOver:
+		b = append(b, 1, 1)
+	case r.TookOver:
+		b = append(b, 0, 1)
+	case r.BreakerOpen:
 		b = append(b, 1)
 	}
 	return b
@@ -68,7 +74,7 @@ func ParseReport(b []byte) (r Report, ok bool) {
 		return r, false
 	}
 	field := func(i int) int { return int(binary.BigEndian.Uint32(b[8+4*i:])) }
+	flag := func(i int) bool { return len(b) > reportBytes+i && b[reportBytes+i] == 1 }
 	return Report{core.PartitionID(binary.BigEndian.Uint64(b)), core.LeaderEpoch(field(0)),
-		field(1), field(2), field(3), field(4), field(5),
-		len(b) > reportBytes && b[reportBytes] == 1}, true
+		field(1), field(2), field(3), field(4), field(5), flag(0), flag(1)}, true
 }

@@ -47,4 +47,6 @@
 //
 // A group has a window for each priority level. If it has several levels, per-key limits or a filter, a
 // gate (gate.go, key.go, lock.go) decides which of the available records may be claimed.
+//
+// handover.go carries marks and per-key rates over to a new leader.
 package window

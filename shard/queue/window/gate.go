@@ -68,8 +68,16 @@ func (w *Window) key(i slot) *key {
 }
 
 // Gate installs a new gate, replacing any existing one. No record can be claimed until it is
-// admitted. Windows that share locks must be gated and ungated together.
+// admitted. Windows that share locks must be gated and ungated together. If the rate limit stays the
+// same, the keys keep their waits.
 func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
+	if old := w.gate; old != nil && limits.Rate != core.RateUnlimited && old.interval == limits.Rate.Interval() {
+		waits, others := w.KeyWaits(now)
+		defer func() {
+			w.ReleaseKeys(others, now)
+			w.AdoptKeys(waits, true, now)
+		}()
+	}
 	w.Ungate()
 	g := &gate{admitted: w.slotOf(w.Low()), unadmitted: w.readyCount, due: never,
 		settled: w.byState[Settled], locks: locks,

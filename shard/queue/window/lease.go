@@ -8,7 +8,7 @@ import (
 
 // NoHolder is the holder of a record that has lost its lease and has not been leased since. A lease
 // is lost through a disconnect, a timeout or a broker restart. The last worker knows the attempt
-// number and may still settle the record.
+// number and may still settle the record. NoHolder also matches a previous leader's leases (handover.go).
 const NoHolder = 0
 
 // Take finds the next run of records in [from, next) that the holder leased in the given attempt,
@@ -65,7 +65,7 @@ func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
 func (w *Window) isLeasedTo(i slot, holder uint32, attempts uint16) bool {
 	r := w.at(i)
 	if holder == NoHolder {
-		return (r.mark == backingOff || r.mark == free && r.state == Available) &&
+		return (r.mark == backingOff || r.mark == free && r.state == Available || r.isUnclaimed()) &&
 			r.attempts == attempts && attempts > 0
 	}
 	return r.mark == leased && r.tag == holder && r.attempts == attempts
@@ -101,7 +101,12 @@ func (w *Window) Postpone(attempts uint16, base, next, now, wait int64) (records
 		if !w.isLeasedTo(i, NoHolder, attempts) {
 			continue
 		}
-		if r := w.at(i); r.mark != backingOff || r.at < now+wait {
+		switch r := w.at(i); r.mark {
+		case leased:
+			w.setDeadline(i, max(r.at, now+wait))
+		case backingOff:
+			w.backOff(i, r, now, max(r.at-now, wait))
+		default:
 			w.backOff(i, r, now, wait)
 		}
 		records++
@@ -163,7 +168,7 @@ func (w *Window) InheritLeases(old *Window, end int64) {
 		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
 		if at, to := w.slots(offset, offset+1); at < to && w.isLeasedTo(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
-			if r.at, r.tag = was.at, was.tag; r.tag == NoHolder {
+			if r.at, r.tag = was.at, was.tag; r.tag == NoHolder || r.tag == recovered {
 				m = backingOff
 			}
 			w.set(at, r, Available, m, false)
@@ -234,8 +239,10 @@ const delayMax = int64(core.QueueBackoffMax / time.Millisecond)
 // Expired is the result of Expire.
 type Expired struct {
 	TimedOut  int     // number of leases that timed out
+	Unclaimed int     // number of a previous leader's leases that ended with attempts left
 	Exhausted []Range // timed-out records with no attempts left
 	Abandoned []Range // records with no attempts left whose worker did not return
+	Returned  []Range // records whose latest attempt must not count
 }
 
 // Expire ends the leases and delays that have run out. now is in monotonic nanoseconds and wall is
@@ -270,7 +277,13 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 		switch {
 		case (r.mark == leased || r.mark == backingOff) && r.at > now:
 			w.setDeadline(i, r.at)
-		case r.mark == leased:
+		case r.mark == leased && r.tag == unclaimedShare:
+			w.set(i, r, Available, closing, false)
+			e.Returned = addRange(e.Returned, w.offsetOf(i))
+		case r.isUnclaimed() && !w.exhausted(i, attemptsMax):
+			e.Unclaimed++
+			w.backOff(i, r, now, backoff(r.attempts))
+		case r.mark == leased && !r.isUnclaimed():
 			e.TimedOut++
 			if w.exhausted(i, attemptsMax) {
 				w.set(i, r, Available, closing, false)
@@ -278,7 +291,7 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 				continue
 			}
 			w.backOff(i, r, now, backoff(r.attempts))
-		case r.mark == backingOff:
+		case r.mark == backingOff || r.mark == leased:
 			if w.exhausted(i, attemptsMax) {
 				w.set(i, r, Available, closing, false)
 				e.Abandoned = addRange(e.Abandoned, w.offsetOf(i))
@@ -300,7 +313,10 @@ func (w *Window) Recover(now, wall int64, backoff BackoffFunc) {
 			continue
 		}
 		if left--; r.mark == free && r.attempts > 0 {
-			w.backOff(i, w.at(i), now, backoff(r.attempts))
+			r = w.at(i)
+			if w.backOff(i, r, now, backoff(r.attempts)); r.mark == backingOff {
+				r.tag = recovered
+			}
 		}
 	}
 	if w.delayEnd-wall > delayMax {

@@ -1,0 +1,64 @@
+package kafka
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A share consumer discards its acks for a partition as soon as it learns that the leader has changed. So
+// when a partition moves, the session reports that only after the consumer has acknowledged the records that
+// it has. The shard forwards those acks to the new leader.
+
+// fail records a partition's error for the next response.
+func (h *shareSession) fail(p *sharePart, e *proto.Error) {
+	r := h.session.reactor
+	if t := r.View().TopicByID(p.topic.ID); t != nil && e.Code == proto.CodeNotLeader && e.Leader == nil {
+		e = cmp.Or(r.CheckLeader(&t.Partitions[p.number]), e) // a shard without a replica names no leader
+	}
+	if p.err = e; e.Code == proto.CodeNotLeader && !p.moved {
+		// The consumer's acks may be queued behind the current fetch.
+		p.moved, h.interrupted = true, true
+	}
+}
+
+// noteLease is called when some of a partition's leases begin or are renewed.
+func (h *shareSession) noteLease(p *sharePart) {
+	p.leasedUntil = max(p.leasedUntil, h.session.reactor.Uptime()+int64(h.lockMillis)*1e6)
+}
+
+// awaitsAcks reports whether a partition has moved, and the consumer still has records to acknowledge.
+func (h *shareSession) awaitsAcks(p *sharePart) bool {
+	return p.moved && (len(p.attempts) > 0 && h.session.reactor.Uptime() < p.leasedUntil ||
+		slices.ContainsFunc(h.deliveries, func(d delivery) bool { return d.part == p }))
+}
+
+// mustRedirect reports whether the consumer should learn of a move now. That is true only once, so a consumer
+// that keeps the partition in its session doesn't get a stream of empty responses.
+func (h *shareSession) mustRedirect(p *sharePart) bool {
+	return p.moved && !p.redirected && p.err != nil && !h.awaitsAcks(p)
+}
+
+// releaseMoved gives back the unacknowledged records of a partition that has moved, because the new leader
+// can't see that the consumer has left.
+func (h *shareSession) releaseMoved(p *sharePart) {
+	if !p.moved {
+		return
+	}
+	var ranges []proto.LeasedRange
+	for _, offset := range slices.Sorted(maps.Keys(p.attempts)) {
+		if n := len(ranges) - 1; n >= 0 && ranges[n].NextOffset == offset && ranges[n].Attempt == p.attempts[offset] {
+			ranges[n].NextOffset++
+		} else {
+			ranges = append(ranges, proto.LeasedRange{BaseOffset: offset, NextOffset: offset + 1, Attempt: p.attempts[offset]})
+		}
+	}
+	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
+		h.release(p, chunk)
+	}
+	h.records -= len(p.attempts)
+	clear(p.attempts)
+}

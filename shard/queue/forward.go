@@ -1,0 +1,119 @@
+package queue
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/handover"
+)
+
+// A Kafka share consumer sends a job's outcome only to the node that leased the job, and never resends it.
+// If that node no longer leads the partition, it forwards the outcome.
+
+// forwardedSettle is a SETTLE request that waits for the leader's response.
+type forwardedSettle struct {
+	shard     *Shard
+	request   mail.Request
+	notLeader *proto.Error
+	rpc       port.RPC
+	timer     port.Timer
+}
+
+// Forward sends a request that has failed here to the partition's leader, if the request asks for that. It
+// reports whether it did.
+func (m *Shard) Forward(r *mail.Request, err *proto.Error) bool {
+	b, ok := r.Body.(*mail.Settle)
+	if !ok || !b.Forward || err.Code != proto.CodeNotLeader || m.Stopping || !m.CanSendRPC() ||
+		!m.levelEnabled(core.LevelHandover) {
+		return false
+	}
+	f := &forwardedSettle{shard: m, request: *r, notLeader: err}
+	m.Wheel.Arm(&f.timer, f, min(m.Deadline(r), m.Now+int64(handoverTimeout)))
+	m.SendRPC(&f.rpc, f, &mail.Message{Kind: mail.MessageSettle, Partition: r.Partition,
+		Body: handover.EncodeSettle(b.Group, b.Ranges)})
+	return true
+}
+
+// OnResponse responds to the client.
+func (f *forwardedSettle) OnResponse(response *mail.Message) {
+	m, ranges := f.shard, f.request.Body.(*mail.Settle).Ranges
+	m.Wheel.Disarm(&f.timer)
+	switch response.Code {
+	case proto.CodeNone:
+		results := make([]proto.SettledResult, len(ranges))
+		for i, r := range ranges {
+			results[i].Settled = uint32(r.NextOffset - r.BaseOffset)
+		}
+		m.respondToSettle(&f.request, results)
+	case proto.CodeLeaseLost:
+		m.Reject(&f.request, proto.CodeLeaseLost.Errorf("lease lost: some of these jobs are no longer leased to this consumer"))
+	default:
+		m.Reject(&f.request, f.notLeader)
+	}
+}
+
+// Expire fails the request, because no leader has responded.
+func (f *forwardedSettle) Expire() {
+	f.rpc.Cancel()
+	f.shard.Reject(&f.request, f.notLeader)
+}
+
+// forwarder identifies a mail.MessageSettle.
+type forwarder struct {
+	from      mail.Address
+	requestID uint64
+}
+
+// settleForwarded handles mail.MessageSettle. It names no member, so it can't affect a lease that this
+// leader has granted.
+func (p *Partition) settleForwarded(r *mail.Message) {
+	m, sender := p.shard, forwarder{r.From, r.RequestID}
+	if p.forwarders[sender] {
+		return // it was resent while its outcomes are being written
+	}
+	respond := func(code proto.Code) {
+		delete(p.forwarders, sender)
+		m.RespondToRPC(sender.from, sender.requestID, mail.Message{Code: code})
+	}
+	m.RefreshSettings()
+	group, ranges, ok := handover.ParseSettle(r.Body)
+	q, err := p.existing(group)
+	switch {
+	case !ok:
+		respond(proto.CodeInvalidRequest)
+		return
+	case err != nil:
+		respond(err.Code)
+		return
+	case p.settles+len(ranges) > settleRangesWaitMax:
+		respond(proto.CodeOverloaded)
+		return
+	}
+	code, written := proto.CodeNone, false
+	for i := range ranges {
+		records, wrote := q.settle("", &ranges[i])
+		if written = written || wrote; records < ranges[i].NextOffset-ranges[i].BaseOffset {
+			code = proto.CodeLeaseLost
+		}
+	}
+	if !written {
+		respond(code)
+		return
+	}
+	if p.forwarders == nil {
+		p.forwarders = map[forwarder]bool{}
+	}
+	p.forwarders[sender] = true
+	p.settles += len(ranges)
+	st := settlements.Get(m.Shard)
+	st.queue, st.results = q, make([]proto.SettledResult, len(ranges))
+	st.forwarded = func(err *proto.Error) {
+		if err != nil {
+			code = err.Code
+		}
+		respond(code)
+	}
+	q.settles = append(q.settles, st)
+	q.markDirty()
+}
