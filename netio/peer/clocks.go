@@ -38,6 +38,25 @@ type clockMonitor struct {
 type clockReading struct {
 	node         core.NodeID
 	wall, agreed int64
+	behindSince  int64 // when later reports began to be behind this one; monotonic, or 0
+}
+
+// A ping that was delayed, for example because this node stalled, shows a clock that is behind by that delay.
+// A partition would time its retries by that error for as long as this node leads it. So a report that is more
+// than lateReport behind the previous one counts only once that has lasted for lateReportWait.
+const (
+	lateReport     = 10 * time.Millisecond
+	lateReportWait = time.Second
+)
+
+// update replaces the reading with a newer one, unless that may only be late.
+func (r *clockReading) update(next clockReading, now int64, skewMax time.Duration) {
+	if behind := time.Duration(r.wall - next.wall); behind > lateReport && behind <= skewMax {
+		if r.behindSince = cmp.Or(r.behindSince, now); time.Duration(now-r.behindSince) < lateReportWait {
+			return
+		}
+	}
+	*r = next
 }
 
 func (c *clockMonitor) setMembers(members []core.Broker) {
@@ -67,7 +86,7 @@ func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 		r.agreed = t.Agreed - now
 	}
 	if i := slices.IndexFunc(c.readings, func(o clockReading) bool { return o.node == r.node }); i >= 0 {
-		c.readings[i] = r
+		c.readings[i].update(r, now, c.clock.SkewMax)
 	} else if len(c.readings) < link.NodesMax {
 		c.readings = append(c.readings, r)
 	}

@@ -151,3 +151,14 @@ func TestOnlyPeersConfirmTheTime(t *testing.T) {
 		}
 	}
 }
+
+func TestALatePingDoesNotSetTheClockBack(t *testing.T) {
+	const late = -200e6
+	r := clockReading{node: 2}
+	if r.update(clockReading{node: 2, wall: late}, 1e9, time.Minute); r.wall != 0 {
+		t.Errorf("one late ping moved the peer's clock by %v", time.Duration(r.wall))
+	}
+	if r.update(clockReading{node: 2, wall: late}, 2e9, time.Minute); r.wall != late {
+		t.Error("a clock that has been behind for a second is still ignored")
+	}
+}
