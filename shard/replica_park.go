@@ -39,7 +39,7 @@ type parkedRequest struct {
 	// The error is sent if this node turns out to be still the leader.
 	err *proto.Error
 	// query is set instead of Request if what is parked is another shard's query (see
-	// respondConfirmed).
+	// holdQuery).
 	query   *mail.Message
 	respond func(*partition, *mail.Message)
 }
@@ -145,12 +145,17 @@ func (p *partition) respondConfirmed(msg *mail.Message, respond func(*partition,
 		respond(p, msg)
 		return
 	}
-	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
-	if err != nil {
+	r.holdQuery(&r.confirming, msg, r.replicas.replicator.ConfirmLeadership(r.log.Slot), respond)
+}
+
+// holdQuery is like hold, for another shard's RPC.
+func (r *localReplica) holdQuery(in *core.Queue[parkedRequest], msg *mail.Message, round uint32,
+	respond func(*partition, *mail.Message)) {
+	if err := r.hold(in, &mail.Request{}, round); err != nil {
 		r.machine().RespondToRPC(msg.From, msg.RequestID, mail.Message{Code: err.Code})
 		return
 	}
-	parked := r.confirming.At(r.confirming.Len() - 1)
+	parked := in.At(in.Len() - 1)
 	parked.query, parked.respond = new(*msg), respond
 }
 

@@ -159,10 +159,16 @@ func (r *localReplica) handOverQueues() {
 	}
 }
 
-// adoptHandover passes a former leader's state to the partition.
-func (m *Machine) adoptHandover(r *mail.Message) {
-	if p := m.addressee(r, kindData|kindGroups); p != nil {
-		m.queues.Adopt(&p.Partition, existing[*queue.Partition](&p.partitionState), r)
+// adoptHandover passes a former leader's state to the partition. The state waits for a replica that is about to
+// serve, because that one may move on before the sender would try again.
+func (m *Machine) adoptHandover(msg *mail.Message) {
+	adopt := func(p *partition, msg *mail.Message) {
+		m.queues.Adopt(&p.Partition, existing[*queue.Partition](&p.partitionState), msg)
+	}
+	if r := m.replicas.byID[msg.Partition]; r != nil && r.serving == nil && r.paused() {
+		r.holdQuery(&r.parked, msg, 0, adopt)
+	} else if p := m.addressee(msg, kindData|kindGroups); p != nil {
+		adopt(p, msg)
 	}
 }
 
