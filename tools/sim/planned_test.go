@@ -22,6 +22,7 @@ const plannedDelayMax = 25 * time.Millisecond
 type plannedScene struct {
 	repairScene
 	flows    []*flow
+	groups   []*timedGroup
 	sending  bool
 	backoffs []string // the errors that made a client back off
 }
@@ -43,6 +44,7 @@ func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
 		o.Cluster.Listeners = append(o.Cluster.Listeners,
 			core.Listener{Name: core.ListenerKafka, Address: fmt.Sprintf("node%d:9092", n.ID)})
 		o.NoPoison = true // for speed
+		n.Skew = 0        // scheduled messages follow their leader's clock
 	})
 	p := &c.Plan
 	p.Kafka, p.DiskLatencyMax, c.Network.DelayMax = true, 500e3, 500e3
@@ -54,17 +56,16 @@ func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
 	s.topic.Factor = 3
 	s.topic.Resize(len(s.Nodes))
 	s.CreateAll(s.topic)
-	var owners []int64
-	member := &client.GroupMember{Client: s.NewClient("member"), Topic: s.topic, Version: -1,
-		Assigned: func(epochs []int64) { owners = epochs },
-		Join: proto.JoinGroupRequest{Group: "g", Kind: proto.GroupKindQueue, MemberID: "m", Topics: []string{s.topic.Name},
-			SessionTimeoutMs: client.SessionSteadyMs, RebalanceTimeoutMs: client.SessionSteadyMs}}
-	s.Every(60e6, func() bool { member.Beat(); return true })
-	s.wait("an assignment", func() bool { return owners != nil })
+	owners := s.join("g")
 	s.Sleep(3e9) // the metadata gets its voters
 	for number, owner := range owners {
-		s.flows = append(s.flows, s.startFlow(uint32(number), owner))
+		s.startFlow(uint32(number), owner)
 	}
+	s.flows[0].startLimitedGroups()
+	s.flows[0].startRetryingGroups()
+	s.flows[0].startShareConsumer()
+	s.startScheduledFlow()
+	s.startTransactionalFlow()
 	s.Sleep(100e6)
 	s.sending = true
 	s.Sleep(100e6)
@@ -75,11 +76,30 @@ func runPlannedScene(t *testing.T, seed uint64, test func(*plannedScene)) {
 	s.check(seed)
 }
 
+// join adds the member "m" to a queue group, and returns its owner epochs by partition.
+func (s *plannedScene) join(group string) (owners []int64) {
+	member := &client.GroupMember{Client: s.NewClient("member"), Topic: s.topic, Version: -1,
+		Assigned: func(epochs []int64) { owners = epochs },
+		Join: proto.JoinGroupRequest{Group: group, Kind: proto.GroupKindQueue, MemberID: "m", Topics: []string{s.topic.Name},
+			SessionTimeoutMs: client.SessionSteadyMs, RebalanceTimeoutMs: client.SessionSteadyMs}}
+	s.Every(60e6, func() bool { member.Beat(); return true })
+	s.wait("an assignment", func() bool { return owners != nil })
+	return owners
+}
+
+func (s *plannedScene) coordinatorOf(group string) uint32 {
+	return proto.PartitionForKey([]byte(group), uint32(len(s.NewestView().TopicByName(core.GroupsTopic).Partitions)))
+}
+
 func (s *plannedScene) check(seed uint64) {
 	if s.Failed != nil {
 		s.t.Fatalf("seed %d: %v", seed, s.Failed)
 	}
+	for _, g := range s.groups {
+		g.check()
+	}
 	var longest time.Duration
+	var slowest string
 	for _, f := range s.flows {
 		for consumer, arrivedAt := range f.arrivedAt {
 			if len(f.sentAt) == 0 || len(arrivedAt) != len(f.sentAt) || f.unacked > 0 {
@@ -87,11 +107,13 @@ func (s *plannedScene) check(seed uint64) {
 					seed, consumer, f.number, len(arrivedAt), len(f.sentAt), f.unacked)
 			}
 			for offset, at := range arrivedAt {
-				longest = max(longest, time.Duration(at-f.sentAt[offset]))
+				if delay := time.Duration(at - f.sentAt[offset]); delay > longest {
+					longest, slowest = delay, fmt.Sprintf("the %s of %s/%d", consumer, f.topic.Name, f.number)
+				}
 			}
 		}
 	}
-	s.t.Logf("seed %d: the longest delay was %v", seed, longest)
+	s.t.Logf("seed %d: the longest delay was %v, for %s", seed, longest, slowest)
 	if longest > plannedDelayMax || len(s.backoffs) > 0 {
 		s.t.Errorf("seed %d: want at most %v, and no backoff; clients backed off after %q", seed, plannedDelayMax,
 			slices.Compact(s.backoffs))
@@ -160,6 +182,29 @@ func TestPlannedTransfers(t *testing.T) {
 	withPlannedScene(t, func(s *plannedScene) {
 		for i := range 20 {
 			s.transfer(s.replicas()[1+i%2])
+		}
+	})
+}
+
+func TestPlannedTransfersOfCoordinatorsAndInternalPartitions(t *testing.T) {
+	withPlannedScene(t, func(s *plannedScene) {
+		move := func(topic string, number uint32) {
+			partition := func() core.TopicPartition { return s.NewestView().TopicByName(topic).Partitions[number] }
+			for range 3 {
+				p := partition()
+				to := p.Voters[(slices.Index(p.Voters, p.Leader)+1)%len(p.Voters)]
+				s.alter(proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader, Topic: topic, Partition: number,
+					NodeID: uint32(to)})
+				s.wait("the new leader", func() bool { return partition().Leader == to })
+				s.Sleep(70e6)
+			}
+		}
+		for _, group := range []string{"rate", "in-flight", "share"} {
+			move(core.GroupsTopic, s.coordinatorOf(group))
+		}
+		move(core.TransactionsTopic, s.transactionCoordinator())
+		for _, topic := range s.Topics[1:] {
+			move(topic.Name, 0)
 		}
 	})
 }

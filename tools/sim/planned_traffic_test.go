@@ -11,7 +11,9 @@ import (
 const (
 	sendInterval  = 4e6
 	jobTime       = 6e6 // longer than sendInterval, so that a job is always running
+	shareJobTime  = 2e6 // a share consumer fetches nothing meanwhile
 	clientBackoff = 100e6
+	plannedKeys   = 5
 )
 
 // route is one client's idea of a partition's leader. Like an SDK, it retries at once only if it has been
@@ -19,6 +21,8 @@ const (
 type route struct {
 	*client.Client
 	flow   *flow
+	topic  string
+	number uint32
 	leader proto.LeaderHint
 }
 
@@ -26,7 +30,7 @@ type route struct {
 type attempt func(conn *client.Conn, failed func(*proto.Error))
 
 func (r *route) refresh() {
-	p := r.NewestView().TopicByName(r.flow.topic.Name).Partitions[r.flow.number]
+	p := r.NewestView().TopicByName(r.topic).Partitions[r.number]
 	r.leader = proto.LeaderHint{NodeID: uint32(p.Leader), LeaderEpoch: int32(p.LeaderEpoch)}
 }
 
@@ -66,24 +70,35 @@ func (r *route) call(request func() proto.Message, done func(proto.Message)) {
 // flow is the traffic of one partition: a producer, a consumer for each protocol, and a worker.
 type flow struct {
 	*plannedScene
+	topic     *client.Topic
 	number    uint32
 	unacked   int                        // sends and acks in flight
 	sentAt    map[int64]int64            // by offset
 	arrivedAt map[string]map[int64]int64 // by consumer and offset
 }
 
-func (s *plannedScene) startFlow(number uint32, owner int64) *flow {
-	f := &flow{plannedScene: s, number: number, sentAt: map[int64]int64{},
-		arrivedAt: map[string]map[int64]int64{"consumer": {}, "Kafka consumer": {}, "worker": {}}}
+func (s *plannedScene) newFlow(topic *client.Topic, number uint32, consumers ...string) *flow {
+	f := &flow{plannedScene: s, topic: topic, number: number, sentAt: map[int64]int64{},
+		arrivedAt: map[string]map[int64]int64{}}
+	for _, name := range consumers {
+		f.arrivedAt[name] = map[int64]int64{}
+	}
+	s.flows = append(s.flows, f)
+	return f
+}
+
+func (s *plannedScene) startFlow(number uint32, owner int64) {
+	f := s.newFlow(s.topic, number, "consumer", "Kafka consumer", "worker")
 	f.produce(f.newRoute())
 	f.consume(f.newRoute(), 0)
 	f.consumeKafka(f.newRoute(), client.KafkaConns{}, 0)
 	f.work(f.newRoute(), owner)
-	return f
 }
 
-func (f *flow) newRoute() *route {
-	r := &route{Client: f.NewClient("planned"), flow: f}
+func (f *flow) newRoute() *route { return f.newRouteTo(f.topic.Name, f.number) }
+
+func (f *flow) newRouteTo(topic string, number uint32) *route {
+	r := &route{Client: f.NewClient("planned"), flow: f, topic: topic, number: number}
 	for _, n := range f.Nodes {
 		f.wait("a connection", func() bool { return r.ConnTo(n) != nil })
 	}
@@ -120,7 +135,7 @@ func (f *flow) produce(r *route) {
 		return
 	}
 	f.Builder.Reset(proto.CodecNone)
-	f.AppendRecord(&proto.Record{Timestamp: f.Clock.Now() / 1e6, Value: []byte("job")})
+	f.AppendRecord(&proto.Record{Timestamp: f.Clock.Now() / 1e6, Key: []byte{byte(f.Random.IntN(plannedKeys))}, Value: []byte("job")})
 	batch, now := f.BuildBatch(), f.Clock.Elapsed
 	f.unacked++
 	r.call(func() proto.Message {
@@ -169,18 +184,32 @@ func (f *flow) consumeKafka(r *route, conns client.KafkaConns, offset int64) {
 }
 
 func (f *flow) work(r *route, owner int64) {
+	f.lease(r, "g", owner, 0, func(lease proto.LeasedRange, _ byte) {
+		if f.arrived("worker", lease.BaseOffset, lease.NextOffset); lease.Attempt != 1 {
+			f.Fail("partition %d: got %+v, want a first attempt", f.number, lease)
+		}
+		f.unacked++
+		f.After(jobTime, func() {
+			f.settle(r, "g", lease, proto.SettlementAck, 0, func() { f.unacked-- })
+		})
+	})
+}
+
+// lease subscribes a worker, and passes it each job with its key.
+func (f *flow) lease(r *route, group string, owner int64, leaseMs uint32, handle func(job proto.LeasedRange, key byte)) {
 	r.do(func(conn *client.Conn, failed func(*proto.Error)) {
 		r.Leased = func(_ *client.Conn, _ uint64, m *proto.LeasedPush) {
 			if m.Error != nil && m.Error.Failed() {
 				failed(m.Error)
 			}
+			keys := f.keysIn(m.Batches)
 			for _, lease := range m.Leases {
-				f.arrived("worker", lease.BaseOffset, lease.NextOffset)
-				f.unacked++
-				f.After(jobTime, func() { f.ack(r, lease) })
+				for offset := lease.BaseOffset; offset < lease.NextOffset; offset++ {
+					handle(proto.LeasedRange{BaseOffset: offset, NextOffset: offset + 1, Attempt: lease.Attempt}, keys[offset])
+				}
 			}
 		}
-		conn.Request(&proto.LeaseRequest{Group: "g", MemberID: "m", CreditRecords: 1 << 20,
+		conn.Request(&proto.LeaseRequest{Group: group, MemberID: "m", CreditRecords: 1 << 20, AckTimeoutMs: leaseMs,
 			Add: []proto.LeasePartition{{TopicID: f.topic.ID, Partition: f.number, LeaderEpoch: -1, OwnerEpoch: owner}}},
 			func(m proto.Message, e *proto.Error) {
 				if m == nil {
@@ -192,15 +221,30 @@ func (f *flow) work(r *route, owner int64) {
 	})
 }
 
-func (f *flow) ack(r *route, lease proto.LeasedRange) {
+func (f *flow) keysIn(batches []byte) map[int64]byte {
+	keys := map[int64]byte{}
+	for len(batches) > 0 {
+		b, rest, err := proto.NextBatch(batches)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		f.topic.Partitions[f.number].EachRecord(b, func(r *proto.Record) { keys[r.Offset] = r.Key[0] })
+		batches = rest
+	}
+	return keys
+}
+
+// settle sends an outcome, which must take effect. It then calls done, unless that is nil.
+func (f *flow) settle(r *route, group string, job proto.LeasedRange, outcome proto.Settlement, delayMs uint32, done func()) {
 	r.call(func() proto.Message {
-		return &proto.SettleRequest{Group: "g", MemberID: "m", TopicID: f.topic.ID, Partition: f.number,
-			Ranges: []proto.SettledRange{{BaseOffset: lease.BaseOffset, NextOffset: lease.NextOffset,
-				Attempt: lease.Attempt, Outcome: proto.SettlementAck}}}
+		return &proto.SettleRequest{Group: group, MemberID: "m", TopicID: f.topic.ID, Partition: f.number,
+			Ranges: []proto.SettledRange{{BaseOffset: job.BaseOffset, NextOffset: job.NextOffset,
+				Attempt: job.Attempt, Outcome: outcome, DelayMs: delayMs}}}
 	}, func(m proto.Message) {
-		f.unacked--
-		if e := client.FirstItemError(m); e != nil || lease.Attempt != 1 {
-			f.Fail("partition %d: the ack of %+v returned %v; want a first attempt and no error", f.number, lease, e)
+		if e := client.FirstItemError(m); e != nil {
+			f.Fail("partition %d, group %s: the %v of %+v returned %v", f.number, group, outcome, job, e)
+		} else if done != nil {
+			done()
 		}
 	})
 }
