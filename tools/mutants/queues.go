@@ -17,6 +17,20 @@ var queues = []mutant{
 		Tests: []string{"TestKeyStaysLockedThroughAPowerLoss"},
 	},
 	{
+		Name:  "queue-handover",
+		Rule:  "A leader that moves as planned hands its leases and rate limits to the next one.",
+		Find:  "if p := r.serving; p.Draining {",
+		Put:   "if p := r.serving; false {",
+		Tests: []string{"TestPlannedTransfers"},
+	},
+	{
+		Name:  "queue-forwarded-ack",
+		Rule:  "A former leader forwards a share consumer's acks.",
+		Find:  "!ok || !b.Forward ||",
+		Put:   "!ok || b.Forward ||",
+		Tests: []string{"TestPlannedTransferForwardsALateShareAck"},
+	},
+	{
 		Name:  "queue-early-lease",
 		Rule:  "A new job and its first lease share one commit, also in a cluster.",
 		Find:  "!p.appended && slices.ContainsFunc(p.list, (*queueGroup).leasesEarly)",

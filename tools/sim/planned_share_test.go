@@ -77,6 +77,8 @@ func (c *shareConsumer) fetch(k *client.KafkaConn, epoch int32, acks []shareAck,
 	})
 }
 
+const slowLeaseMs = 2500
+
 // slowShareSession is a session of the group "slow", whose jobs have a single attempt.
 type slowShareSession struct {
 	*flow
@@ -94,6 +96,10 @@ func (s *plannedScene) openSlowSession(n *world.Node) *slowShareSession {
 func (s *plannedScene) holdJobs() (*slowShareSession, []shareAck) {
 	s.join("slow")
 	s.call(s.Nodes[0], &proto.AlterQueueRequest{Group: "slow", Set: []proto.TopicConfig{{Key: "queue.max.deliveries", Value: "1"}}})
+	s.callKafka(s.Nodes[0], &kmsg.IncrementalAlterConfigsRequest{Version: 1,
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+			ResourceName: "slow", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: "share.record.lock.duration.ms", Value: new(fmt.Sprint(slowLeaseMs))}}}}})
 	c := s.openSlowSession(s.replicas()[0])
 	acks := acceptAll(c.fetch(nil))
 	if len(acks) == 0 {
@@ -141,6 +147,15 @@ func TestPlannedTransferReleasesTheJobsOfAShareConsumerThatLeaves(t *testing.T) 
 		s.transfer(s.replicas()[1])
 		c.conn.Wire.HangUp(false)
 		s.Sleep(int64(plannedDelayMax))
+		s.expectFirstJob(acks[0].FirstOffset, true)
+	})
+}
+
+func TestPlannedTransferCostsNoAttemptIfAShareConsumerDiscardsItsAcks(t *testing.T) {
+	runPlannedScene(t, 1, func(s *plannedScene) {
+		_, acks := s.holdJobs()
+		s.transfer(s.replicas()[1])
+		s.Sleep(slowLeaseMs * 1e6)
 		s.expectFirstJob(acks[0].FirstOffset, true)
 	})
 }
