@@ -50,4 +50,6 @@
 //
 // A requeue removes the key filter until the keys have been read again. A group whose levels share key locks has
 // no key filter, because a job may start only once every level's keys are known.
+//
+// handover.go carries marks and per-key rates over to a new leader.
 package window
