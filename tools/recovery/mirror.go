@@ -117,7 +117,7 @@ func (a *application) preparePromotion() {
 		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
 	}
 	a.dropPins()
-	a.copyReset(true)
+	a.copyReset()
 	a.missRewind()
 	for name, f := range a.facts {
 		switch {

@@ -25,7 +25,6 @@ type replayLog struct {
 	start, end int64
 	position   int64 // of the group
 	rewound    bool  // a reset has lowered the group's offset
-	stayed     bool  // the group has committed the log start
 }
 
 func (a *application) replayTopic() string { return a.name + ".replay" }
@@ -84,7 +83,7 @@ func (a *application) resume(*rand.Rand) bool {
 
 // stay commits the log start itself as a Kafka consumer. Only release 0.6 takes that for a reset.
 func (a *application) stay(*rand.Rand) bool {
-	if a.replayLog.stayed = true; a.broker.release == release06 {
+	if a.broker.release == release06 {
 		a.moveReplay(a.replayLog.start, marked)
 	} else {
 		a.moveReplay(a.replayLog.start, unmarked)
@@ -97,9 +96,6 @@ func (a *application) stay(*rand.Rand) bool {
 func (a *application) expireReplay(*rand.Rand) bool {
 	for log := &a.replayLog; log.start < log.end; log.start++ {
 		a.facts.get(replayName(log.start)).set(anything)
-	}
-	if a.broker.gate != nil { // a backup may find the topic empty, and then has no message to start at
-		a.facts.get(resetName).allow(unmarked)
 	}
 	a.emptyReplay()
 	a.resetRetention(a.replayTopic())
@@ -151,22 +147,19 @@ func (a *application) observeReplay(found observed) {
 	}
 }
 
-// copyReset is for the routes that copy a group's offset with a seek. That seek is a reset if the offset is the copy's
-// log start. The copy may start earlier than its source if it keeps deleted messages for a while.
-func (a *application) copyReset(keepsDeleted bool) {
-	f, expired := a.facts.get(resetName), a.replayLog.start > 0
-	if (expired || a.replayLog.stayed) && f.allows(unmarked) { // an offset that retention has overtaken moves to the log start
-		f.allow(marked)
-	}
-	if expired && keepsDeleted && f.allows(marked) {
-		f.allow(unmarked)
+// copyReset is for the routes that copy a group's offset. A copy is an ordinary commit, and never a reset.
+func (a *application) copyReset() {
+	f := a.facts.get(resetName)
+	for _, values := range []*[]string{&f.now, &f.allowed} {
+		if i := slices.Index(*values, marked); i >= 0 {
+			*values = union(slices.Delete(*values, i, i+1), []string{unmarked})
+		}
 	}
 }
 
 // missRewind lets a mirror keep a higher offset, as it does if it wasn't running during the reset.
 func (a *application) missRewind() {
 	if log := &a.replayLog; log.rewound {
-		a.facts.get(resetName).allow(unmarked)
 		a.facts.get(replayName(log.start)).allow(consumed)
 	}
 }

@@ -113,7 +113,7 @@ func (b *batch) backUp(repeated bool) *broker {
 	source.kill()
 	for _, a := range b.applications {
 		a.dropPins()
-		a.copyReset(repeated)
+		a.copyReset()
 	}
 
 	target := b.start(b.newBroker("target"))
