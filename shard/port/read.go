@@ -127,7 +127,7 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	}
 	_, outside := errors.AsType[*segment.RangeError](r.Err)
 	_, corrupt := errors.AsType[*segment.CorruptError](r.Err)
-	if outside || corrupt && r.Offset < p.Replica.LogStartOffset() { // expired records are not repaired
+	if outside || corrupt && r.AlsoExpired && r.Offset < p.Replica.LogStartOffset() { // expired records are not repaired
 		return p.OutOfRange(r.Offset)
 	}
 	if errors.Is(r.Err, segment.ErrStoreBusy) {
