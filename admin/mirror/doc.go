@@ -18,4 +18,6 @@
 // below the watermarks that are read after that offset. The offsets are safe only once every
 // partition has reached those watermarks, so no input counts as consumed while its output is missing.
 // If that takes long, they are copied as provisional offsets in the meantime (provisional.go).
+//
+// Several mirrors share a topic's stored problem. If only one of them has a problem, the others keep clearing it.
 package mirror

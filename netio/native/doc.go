@@ -17,4 +17,7 @@
 //	parts of a scattered request       64 in flight  the rest wait
 //	pushed records                     credit        the rest wait
 //	a connection without HELLO         timeout       HANDSHAKE_REQUIRED, closed
+//
+// A connection's window starts at 16 KiB, and grows as the client uses it. A connection with too many unread
+// responses gets OVERLOADED, and so does one that pipelines many lists of all topics.
 package native

@@ -48,4 +48,8 @@
 // A requeue that has no room fails, because waiting for workers would block the partition's other archive tasks.
 // It can't see a newer value or tombstone that has left the log. An interrupted rewrite can change the order in
 // which jobs are requeued. Spans share the state file with waiting jobs, and about 200,000 fit.
+//
+// A new leader lists archived jobs only after it has read up to 32 MiB of the archive, and a search by ID reads all of it.
+// If a single broker stops right after a topic's last queue group is deleted, the archive is trimmed only when
+// another group starts or the topic's settings change.
 package queue
