@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/admin/backup"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -617,5 +618,15 @@ func TestStandbyReportsNoLossForAGroupThatTheSourceHasDeleted(t *testing.T) {
 	destination.awaitCommitted("workers", "jobs", 2)
 	if node.Stop(); strings.Contains(node.Logged(), "unfinished jobs were deleted") {
 		t.Error("the standby reports lost jobs, want none")
+	}
+}
+
+// Kafka consumers can read the messages that only retention has passed, so they need the trim too.
+func TestATrimIsCopiedEvenIfTheStandbysRetentionIsAhead(t *testing.T) {
+	m := newMirror(startFixture(t), startFixture(t), Options{})
+	m.mode = modeRun
+	p := &partition{topic: &topic{}, start: 600, next: 900, jobsChecked: true}
+	if got := m.trimOffset(p, &kmsg.FetchResponseTopicPartition{LogStartOffset: 500}); got != 500 {
+		t.Fatalf("the standby is trimmed to offset %d, want 500", got)
 	}
 }
