@@ -247,6 +247,7 @@ func (q *queueGroup) Expire() {
 		if e.TimedOut+e.Unclaimed > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}
+		q.unclaimed += e.Unclaimed
 		q.count(progress.QueueCounts{TimedOut: uint64(e.TimedOut)})
 		q.countOutcomes(0, e.TimedOut)
 		v.failAllPermanently(e.Exhausted, window.TimedOut)

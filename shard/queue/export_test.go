@@ -78,3 +78,12 @@ func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
 func (s *consumer) ListCapacity() int {
 	return cap(s.subscription.parked) + cap(s.subscription.departed)
 }
+
+// TakeOverFromItself leaves the group as a planned move would: no worker has claimed its leases yet.
+func (x *queueGroup) TakeOverFromItself() {
+	sections := x.handOver(false)
+	for _, s := range x.consumers {
+		x.levels[0].window.AbandonLeases(s.holder, x.shard().Now, 0, func(uint16) int64 { return int64(failoverGrace) }, 0)
+	}
+	x.adopt(&sections[0], true)
+}

@@ -73,6 +73,8 @@ type queueGroup struct {
 	breakerStored bool        // the window's value once the ops in flight are stored
 	tookOver      bool        // it has adopted all of the previous leader's leases
 	unknownLeases bool        // the previous leader didn't know all of them
+	unclaimed     int         // adopted leases that ran out, although their jobs may still be running
+	claimsUntil   int64       // until then, those jobs count toward max.in.flight; monotonic
 	addingLevels  bool        // AddLevel ops are in flight
 	importing     bool        // the entry of an IMPORT_JOBS is in flight
 	pieces        port.Pieces // of a large archived job that is being imported

@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/handover"
+	"github.com/pulsemq/pulsemq/shard/queue/limit"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -147,7 +148,7 @@ func (q *queueGroup) adopt(s *handover.Section, exact bool) {
 	}
 	v, now := q.levels[s.Level], q.shard().Now
 	for _, jobs := range s.Jobs {
-		v.window.AdoptJobs(jobs, now)
+		v.window.AdoptJobs(jobs, now, q.attemptsMax())
 		v.shortenBackoffs(jobs.Base, jobs.Next)
 		q.unknownLeases = q.unknownLeases || jobs.State == window.MovedUnknown
 	}
@@ -157,6 +158,7 @@ func (q *queueGroup) adopt(s *handover.Section, exact bool) {
 		// With relaxed attempts, the log doesn't show the leased jobs, so this leader can't count them.
 		q.tookOver = int(s.Level) == len(q.levels)-1 && !q.unknownLeases &&
 			q.config().Attempts != core.QueueAttemptsRelaxed
+		q.claimsUntil = now + int64(limit.HandoverTime)
 		if q.permits != nil {
 			q.permits.due = true
 		}

@@ -116,6 +116,9 @@ func (t *permits) report() {
 	for _, v := range q.levels {
 		r.Held += v.window.Leased()
 	}
+	if q.tookOver && m.Now < q.claimsUntil { // after a failover, the limiter would count them this long
+		r.Held += q.unclaimed
+	}
 	if !t.due && r.Held == t.counted && r.Unused+r.Succeeded+r.Failed == 0 {
 		return
 	}

@@ -91,6 +91,17 @@ func TestInFlightLimitAppliesAcrossPartitions(t *testing.T) {
 	}
 }
 
+func TestAnUnclaimedJobCountsAsInFlightAsLongAsAfterAFailover(t *testing.T) {
+	m := newTeam(t, "max.in.flight=1")
+	for _, w := range m.workers {
+		m.Owner(w.ID).Parts(w.ID).Queue.ByName()["g"].TakeOverFromItself()
+	}
+	m.pass(limit.HandoverTime - limit.Burst)
+	m.wantLeased(1, 1, proto.QueueHoldConcurrency)
+	m.pass(2 * limit.ReportInterval)
+	m.wantLeased(2, 2, proto.QueueHoldConcurrency)
+}
+
 func TestRateLimitAppliesAcrossPartitions(t *testing.T) {
 	m := newTeam(t, "max.rate=100")
 	m.settle(proto.SettlementAck)

@@ -61,7 +61,7 @@ func (l *Limiter) AdoptShares(now int64, shares []Share) {
 		}
 		if inherited > 0 && !h.tookOver {
 			l.held += inherited
-			h.inherited, h.inheritedUntil = h.inherited+inherited, now+int64(handoverTime)
+			h.inherited, h.inheritedUntil = h.inherited+inherited, now+int64(HandoverTime)
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	case h == nil:
 		h = l.holder(r.Partition)
 	case r.Epoch > h.epoch:
-		h.inherited, h.held, h.inheritedUntil = h.inherited+h.held, 0, now+int64(handoverTime)
+		h.inherited, h.held, h.inheritedUntil = h.inherited+h.held, 0, now+int64(HandoverTime)
 	case r.Epoch < h.epoch || number < h.number:
 		return 0
 	case number == h.number:

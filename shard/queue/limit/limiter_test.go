@@ -28,7 +28,7 @@ func TestLostDuplicatedAndLateReports(t *testing.T) {
 		{"a late report", 0, 4, Report{Partition: 1}, 0},
 		{"a new leader", 0, 1, Report{Partition: 1, Epoch: 1, Wanted: 9}, 0},
 		{"the former one", 0, 6, Report{Partition: 1, Wanted: 9}, 0},
-		{"after the handover", handoverTime, 2, Report{Partition: 1, Epoch: 1, Wanted: 9}, 3},
+		{"after the handover", HandoverTime, 2, Report{Partition: 1, Epoch: 1, Wanted: 9}, 3},
 		{"the other is silent", ReportTimeout, 3, Report{Partition: 1, Epoch: 1, Held: 3, Wanted: 9},
 			2},
 	} {

@@ -24,9 +24,9 @@ const (
 	// reservationTimeout is how long permits stay reserved for a partition. Reservations must
 	// expire because the partition may miss the notice about them.
 	reservationTimeout = ReportInterval + Burst
-	// handoverTime is how long a former leader's leases still count toward the group's limit.
+	// HandoverTime is how long a former leader's leases still count toward the group's limit.
 	// Workers are still processing those records, and will resume the leases with the new leader.
-	handoverTime = 2 * time.Second
+	HandoverTime = 2 * time.Second
 )
 
 // Report is a partition's status message to a group's limiter.

@@ -71,22 +71,19 @@ func (w *Window) key(i slot) *key {
 // admitted. Windows that share locks must be gated and ungated together. If the rate limit stays the
 // same, the keys keep their waits.
 func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
-	if old := w.gate; old != nil && limits.Rate != core.RateUnlimited && old.interval == limits.Rate.Interval() {
-		waits, others := w.KeyWaits(now)
-		defer func() {
-			w.ReleaseKeys(others, now)
-			w.AdoptKeys(waits, true, now)
-		}()
+	ks := keys{freshMax: freshMin}
+	if limits.Rate != core.RateUnlimited {
+		ks.interval = limits.Rate.Interval()
+		ks.firstDue = now + min(ks.interval, int64(time.Second))
+		ks.freshMax += int16(min(int64(limit.Burst)/ks.interval, gatedGapMax))
+		if w.gate != nil && w.gate.interval == ks.interval {
+			ks = w.detachKeys()
+		}
 	}
+	ks.activeMax = limits.Active
 	w.Ungate()
 	g := &gate{admitted: w.slotOf(w.Low()), unadmitted: w.readyCount, due: never,
-		settled: w.byState[Settled], locks: locks,
-		keys: keys{activeMax: limits.Active, freshMax: freshMin}}
-	if limits.Rate != core.RateUnlimited {
-		g.interval = limits.Rate.Interval()
-		g.firstDue = now + min(g.interval, int64(time.Second))
-		g.freshMax = freshMin + int16(min(int64(limit.Burst)/g.interval, gatedGapMax))
-	}
+		settled: w.byState[Settled], locks: locks, keys: ks}
 	for i := w.low; i < w.high; i = w.blockEnd(i) {
 		b := w.block(i)
 		for b.gated = new([blockSlots]gated); b.bits[classReady] != 0; b.bits[classReady] &= b.bits[classReady] - 1 {
@@ -94,6 +91,19 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 		}
 	}
 	w.readyCount, w.readyAlone, w.gate = 0, 0, g
+}
+
+// detachKeys makes every key idle, and returns the keys for the next gate. It visits only the keys that have
+// records, because the rate limit may keep far more idle ones.
+func (w *Window) detachKeys() keys {
+	for i := w.low; i < w.high; i++ {
+		if k := w.key(i); k != nil {
+			if k.active, k.fresh, k.throttled = 0, 0, false; k.backlog != 0 {
+				w.gate.backlogs[k.backlog-1] = offsetQueue{}
+			}
+		}
+	}
+	return w.gate.keys
 }
 
 // Ungate removes the gate, if there is one.

@@ -83,16 +83,18 @@ func (w *Window) MovedJobs(now int64, shares map[uint32]bool) (list []MovedJobs)
 }
 
 // AdoptJobs applies a run from the previous leader's MovedJobs. It skips jobs that have changed since.
-func (w *Window) AdoptJobs(jobs MovedJobs, now int64) {
+// A worker on its final attempt keeps at least the time that Recover gave it to return.
+func (w *Window) AdoptJobs(jobs MovedJobs, now int64, attemptsMax uint16) {
 	for i, to := w.slots(jobs.Base, jobs.Next); i < to; i++ {
 		r := w.at(i)
 		if r.mark != backingOff || r.attempts != jobs.Attempts {
 			continue
 		}
-		switch leases := jobs.State == MovedLeased || jobs.State == MovedShared; {
-		case leases:
+		extended, final := r.tag != recovered, jobs.State != MovedShared && w.exhausted(i, attemptsMax)
+		switch {
+		case jobs.State == MovedLeased || jobs.State == MovedShared:
 			deadline := now + jobs.Wait
-			if r.tag != recovered { // its worker has already extended the lease
+			if extended || final {
 				deadline = max(deadline, r.at)
 			}
 			if r.tag = unclaimed; jobs.State == MovedShared {
@@ -100,7 +102,7 @@ func (w *Window) AdoptJobs(jobs MovedJobs, now int64) {
 			}
 			w.setDeadline(i, deadline)
 			w.set(i, r, Available, leased, false)
-		case r.tag != recovered:
+		case extended || final:
 		case jobs.State == MovedWaiting:
 			w.backOff(i, r, now, jobs.Wait)
 		default:

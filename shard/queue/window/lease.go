@@ -239,7 +239,7 @@ const delayMax = int64(core.QueueBackoffMax / time.Millisecond)
 // Expired is the result of Expire.
 type Expired struct {
 	TimedOut  int     // number of leases that timed out
-	Unclaimed int     // number of a previous leader's leases that ended with attempts left
+	Unclaimed int     // number of a previous leader's leases that ran out
 	Exhausted []Range // timed-out records with no attempts left
 	Abandoned []Range // records with no attempts left whose worker did not return
 	Returned  []Range // records whose latest attempt must not count
@@ -274,6 +274,9 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 			continue
 		}
 		r := w.at(i)
+		if r.isUnclaimed() && r.at <= now {
+			e.Unclaimed++
+		}
 		switch {
 		case (r.mark == leased || r.mark == backingOff) && r.at > now:
 			w.setDeadline(i, r.at)
@@ -281,7 +284,6 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 			w.set(i, r, Available, closing, false)
 			e.Returned = addRange(e.Returned, w.offsetOf(i))
 		case r.isUnclaimed() && !w.exhausted(i, attemptsMax):
-			e.Unclaimed++
 			w.backOff(i, r, now, backoff(r.attempts))
 		case r.mark == leased && !r.isUnclaimed():
 			e.TimedOut++
