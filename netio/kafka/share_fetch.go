@@ -72,8 +72,9 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	for _, t := range m.ForgottenTopicsData {
 		for _, part := range h.parts {
 			if part.topic.ID == t.TopicID && slices.Contains(t.Partitions, part.number) {
-				h.forget(part)
-				h.releaseMoved(part)
+				if h.forget(part); part.moved {
+					h.releaseMoved(part)
+				}
 			}
 		}
 	}

@@ -30,6 +30,17 @@ func (h *shareSession) noteLease(p *sharePart) {
 	p.leasedUntil = max(p.leasedUntil, h.session.reactor.Uptime()+int64(h.lockMillis)*1e6)
 }
 
+// noteReturn is called when this node leads a partition again, in a later epoch. The shard then no longer
+// knows that the earlier leases are this session's.
+func (h *shareSession) noteReturn(p *sharePart) {
+	p.movedUntil = max(p.leasedUntil, h.session.reactor.Uptime()+int64(h.lockMillis)*1e6)
+}
+
+// handedOver reports whether the session may have leases from an earlier leader epoch.
+func (h *shareSession) handedOver(p *sharePart) bool {
+	return p.moved || h.session.reactor.Uptime() < p.movedUntil
+}
+
 // awaitsAcks reports whether a partition has moved, and the consumer still has records to acknowledge.
 func (h *shareSession) awaitsAcks(p *sharePart) bool {
 	return p.moved && (len(p.attempts) > 0 && h.session.reactor.Uptime() < p.leasedUntil ||
@@ -43,9 +54,10 @@ func (h *shareSession) mustRedirect(p *sharePart) bool {
 }
 
 // releaseMoved gives back the unacknowledged records of a partition that has moved, because the new leader
-// can't see that the consumer has left.
+// can't see that the consumer has left. Once their leases have ended, another consumer may have them with the
+// same attempt number.
 func (h *shareSession) releaseMoved(p *sharePart) {
-	if !p.moved {
+	if !h.handedOver(p) {
 		return
 	}
 	var ranges []proto.LeasedRange
@@ -56,8 +68,10 @@ func (h *shareSession) releaseMoved(p *sharePart) {
 			ranges = append(ranges, proto.LeasedRange{BaseOffset: offset, NextOffset: offset + 1, Attempt: p.attempts[offset]})
 		}
 	}
-	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
-		h.release(p, chunk)
+	if h.session.reactor.Uptime() < p.leasedUntil {
+		for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
+			h.release(p, chunk)
+		}
 	}
 	h.records -= len(p.attempts)
 	clear(p.attempts)

@@ -70,6 +70,7 @@ type sharePart struct {
 	peak         int              // the most entries since the last trim
 	acknowledged uint64           // the last request that acknowledged records here
 	leasedUntil  int64            // when the last of the sent records' leases ends; Reactor.Uptime
+	movedUntil   int64            // when the last lease of an earlier leader epoch ends; Reactor.Uptime
 	moved        bool             // another node leads it
 	redirected   bool             // the client has been told so
 }
@@ -243,8 +244,12 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	case !p.wanted:
 	case a.Err == nil:
 		h.ready |= 1 << shard
+		if p.moved {
+			h.noteReturn(p)
+		}
 		p.err, p.moved, p.redirected = nil, false, false
 	case a.Kind == mail.ResponseLeased && core.NodeID(hintOf(a.Err).node) == s.reactor.settings.NodeID:
+		h.noteReturn(p)
 		h.lease(p, -1) // this node leads the next epoch too
 	case a.Err.Offsets != nil && h.groupState.Settings.Earliest > 0:
 		h.lease(p, a.Err.Offsets.Earliest)
@@ -269,7 +274,7 @@ func (h *shareSession) close() {
 		return
 	}
 	for _, d := range h.deliveries {
-		if d.part.moved {
+		if h.handedOver(d.part) {
 			h.release(d.part, d.ranges)
 		}
 		h.session.reactor.Return(d.shard, d.batches)
