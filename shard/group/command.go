@@ -93,7 +93,7 @@ func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.E
 		return nil, err
 	}
 	g := New(name, kind, c.epochFloor, c.stampMillis())
-	if c.shard().TracksGroupTopics() {
+	if c.shard().TracksGroupTopics() && c.epochFloor < epochsPerEra { // a lost group may have had this name
 		g.usedTopics = mail.NoTopics()
 	}
 	e = c.add(g)

@@ -72,6 +72,17 @@ func TestADeposedCoordinatorServesNoStableFetch(t *testing.T) {
 	shardtest.WantCode(t, fetch().Err, proto.CodeNotLeader)
 }
 
+// The group may have committed in the topic through the new coordinator.
+func TestADeposedCoordinatorReportsNoUnusedTopic(t *testing.T) {
+	n := newClusteredNativeNode(t)
+	unused := n.Create("unused", 1)
+	describe := n.start(n.GroupRequest("g", &proto.DescribeGroupRequest{Group: "g", CheckTopics: [][16]byte{unused.ID}}))
+	groups := n.View.TopicByName(core.GroupsTopic)
+	n.Depose(groups, core.PartitionNumber(proto.PartitionForKey([]byte("g"), uint32(len(groups.Partitions)))))
+	n.Until("the response", func() bool { return describe() != nil })
+	shardtest.WantCode(t, describe().Err, proto.CodeNotLeader)
+}
+
 // In a cluster, the member may have its assignment from this coordinator's successor.
 func TestHeartbeatWithANewerAssignmentIsRetriableOnlyInACluster(t *testing.T) {
 	n := shardtest.New(t, 1)

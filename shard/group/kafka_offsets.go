@@ -100,11 +100,12 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 
 // NeedsConfirmation reports whether a request is a fetch of offsets that a deposed coordinator could
 // get wrong. It could report no offsets for a group or topic that it does not know, miss a deferred
-// commit, or claim a partition under an old epoch (mixed_group.go).
+// commit, or claim a partition under an old epoch (mixed_group.go). It could also describe a topic as unused.
 func (c *Coordinator) NeedsConfirmation(r *mail.Request) bool {
 	command := r.Body.(*mail.GroupCommand).Kafka
 	if command == nil {
-		return false
+		describe, ok := r.Body.(*mail.GroupCommand).Message.(*proto.DescribeGroupRequest)
+		return ok && len(describe.CheckTopics) > 0
 	}
 	b, ok := command.Request.(*mail.GroupOffsets)
 	return ok && (b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll) &&
