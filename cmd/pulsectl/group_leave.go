@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,9 +25,9 @@ retention no longer waits for them.
 The group can keep consuming its other topics, but no consumer may subscribe to this one.
 A consumer that subscribes later may process every retained message again.
 
-If some of the topic's partitions are offline, the group leaves the others. The command
-then waits for the offline partitions until --timeout, and exits with 1. Run it again
-when they are back.`,
+If some of the topic's partitions are offline, a dry run counts the others and exits
+with 1. With --execute, the group leaves the available partitions. The command waits for
+the rest until --timeout, and then exits with 1. Run it again when they are back.`,
 		Example:           "  pulsectl group leave billing --topic orders\n  pulsectl group leave billing --topic orders --execute",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -60,7 +61,10 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 	missing := ""
 	if err == nil && held.missing != nil {
 		missing = s.formatError(held.missing)
-		fmt.Fprintf(s.err, "pulsectl: %s\n", missing)
+		if execute { // the group has left every partition, so only the counts are incomplete
+			fmt.Fprintf(s.err, "pulsectl: %s\n", missing)
+			held.missing = nil
+		}
 	}
 	switch {
 	case errors.Is(err, pulsemq.ErrUnknownCommand):
@@ -68,7 +72,7 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 	case err != nil:
 		return err
 	case s.output == outputJSON:
-		return printJSON(s, struct {
+		err = printJSON(s, struct {
 			Group      string `json:"group"`
 			Topic      string `json:"topic"`
 			Partitions int    `json:"partitions"`
@@ -83,5 +87,5 @@ func (s *session) leaveTopic(ctx context.Context, group, topic string, execute b
 		_, err = fmt.Fprintf(s.out, "Group %s has offsets in %s of topic %s, and a lag of %s.\n%sNothing was changed. Add --execute to leave the topic.\n",
 			printable(group), counted(held.Partitions, "partition"), printable(topic), counted(held.lag, "message"), held.rerunText())
 	}
-	return err
+	return cmp.Or(err, held.missing)
 }
