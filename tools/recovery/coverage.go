@@ -16,20 +16,18 @@ func (p pairs) remove(others pairs) {
 }
 
 // sideParts act on topics of their own, so the main topic's features and actions don't affect them.
-var sideParts = []string{"pinned", "offline-commits", "kafka-commit", "reassign", "reset", "resume", "stay", "expire"}
+var sideParts = []string{"kafka-commit", "reset", "resume", "stay", "expire"}
 
-// clusterParts have no effect on a standalone broker.
-var clusterParts = []string{"pinned", "offline-commits", "reassign"}
+// clusterParts are covered by clusterHistories instead of by pairs.
+var clusterParts = []string{"cluster", "pinned", "offline-commits", "reassign"}
 
 // pairsOf returns the pairs that can affect each other.
 func pairsOf(names []string) pairs {
 	all := pairs{}
-	if names = union(names, nil); !slices.Contains(names, "cluster") {
-		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(clusterParts, name) })
-	}
+	names = slices.DeleteFunc(union(names, nil), func(name string) bool { return slices.Contains(clusterParts, name) })
 	for i, first := range names {
 		for _, second := range names[i+1:] {
-			if first == "cluster" || second == "cluster" || slices.Contains(sideParts, first) == slices.Contains(sideParts, second) {
+			if slices.Contains(sideParts, first) == slices.Contains(sideParts, second) {
 				all[[2]string{first, second}] = true
 			}
 		}
@@ -73,7 +71,7 @@ var clusterHistories = []string{
 }
 
 // coveringHistories returns a fixed, short list of histories that has every pair on every route. Clusters cost more,
-// so they get only the pairs that a standalone broker can't have.
+// so they get only clusterHistories.
 func coveringHistories() (chosen []history) {
 	const choices = 600
 	for i, r := range routes {
@@ -83,18 +81,9 @@ func coveringHistories() (chosen []history) {
 			h.moment -= h.moment % 4 // the waits of different moments don't overlap
 			all = append(all, h)
 		}
-		missing := possiblePairs()
-		for _, clustered := range []bool{false, true} {
-			if clustered {
-				for _, text := range clusterHistories {
-					h := must(parseHistory(r.name + ":0 " + text))
-					chosen = append(chosen, h)
-					missing.remove(pairsOf(h.sureParts()))
-				}
-			}
-			chosen = append(chosen, cover(missing, slices.DeleteFunc(slices.Clone(all), func(h history) bool {
-				return h.has("cluster") != clustered
-			}))...)
+		chosen = append(chosen, cover(possiblePairs(), slices.DeleteFunc(all, func(h history) bool { return h.has("cluster") }))...)
+		for _, text := range clusterHistories {
+			chosen = append(chosen, must(parseHistory(r.name+":0 "+text)))
 		}
 	}
 	return chosen

@@ -74,13 +74,16 @@ func TestFixedSeedsCoverEveryPairOnEveryRoute(t *testing.T) {
 	}
 }
 
-func TestStandaloneHistoryCoversNothingThatNeedsACluster(t *testing.T) {
-	names := []string{"pinned", "reset", "resume", "filter"}
-	if got, want := pairsOf(names), (pairs{{"reset", "resume"}: true}); !maps.Equal(got, want) {
-		t.Errorf("a standalone history covers %v, want %v", got, want)
-	}
-	if got := pairsOf(append(names, "cluster")); !got[[2]string{"pinned", "reset"}] || !got[[2]string{"cluster", "filter"}] {
-		t.Errorf("a cluster's history covers only %v", got)
+func TestFixedSeedsRunEveryClusterPartOnEveryRoute(t *testing.T) {
+	histories := coveringHistories()
+	for _, r := range routes {
+		for _, part := range slices.Concat(clusterParts, sideParts) {
+			if !slices.ContainsFunc(histories, func(h history) bool {
+				return h.route == r.name && h.has("cluster") && slices.Contains(h.sureParts(), part)
+			}) {
+				t.Errorf("no cluster on the route %s has %s", r.name, part)
+			}
+		}
 	}
 }
 
