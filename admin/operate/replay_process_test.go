@@ -118,14 +118,15 @@ func TestTheSDKReplaysAndDiscardsOneDeadLetter(t *testing.T) {
 	}
 }
 
-func TestOnlyAnUnnamedDestinationMustBeDescribed(t *testing.T) {
+// Without its settings, a replay can't tell whether it would delete jobs there.
+func TestAReplayFailsIfItCannotDescribeTheDestination(t *testing.T) {
 	client := processtest.StartCluster(t, 1).Connect()
 	processtest.Must(t, client.Close())
 	for _, to := range []string{"", "jobs"} {
 		r := &Replay{client: client, topics: map[string]int{"jobs": 1}, destinations: map[string]*destination{}}
 		r.options.To = to
-		if _, err := r.destination(t.Context(), "jobs"); (err == nil) != (to != "") {
-			t.Errorf("with --to %q, a destination that can't be described gives the error %v", to, err)
+		if _, err := r.destination(t.Context(), "jobs"); err == nil {
+			t.Errorf("with --to %q, the replay accepted a destination that it could not describe", to)
 		}
 	}
 }

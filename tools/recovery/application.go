@@ -91,6 +91,9 @@ func (a *application) setUp() {
 	if a.has("partitions") {
 		a.partitions = 2
 	}
+	if a.broker.release != "" {
+		delete(topic, "retention.strict") // it is newer than those releases
+	}
 	a.createTopic(a.name, a.partitions, topic)
 	for _, c := range a.describe().Config {
 		if c.Source == pulsemq.ConfigSourceTopic {

@@ -25,7 +25,7 @@ var features = []feature{
 	{name: "reject-producers", percent: 35, not: "delete-unfinished", topic: "retention.unfinished=reject-producers"},
 	{name: "compact", percent: 20, topic: "cleanup.policy=compact" + compaction},
 	{name: "compact-delete", percent: 25, not: "compact", topic: "cleanup.policy=compact,delete" + compaction},
-	{name: "small-segments", percent: 40, topic: "segment.bytes=1MiB segment.ms=2s"},
+	{name: "small-segments", percent: 40, topic: "segment.bytes=1MiB segment.ms=2s retention.strict=true"},
 	{name: "tiering", percent: 45,
 		topic: "remote.storage.enable=true remote.restore.point.ms=10s local.retention.ms=0s local.retention.bytes=0B"},
 	{name: "relaxed", percent: 40, topic: "durability=batch flush.ms=20ms flush.bytes=64KiB queue.attempts=relaxed"},
