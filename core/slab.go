@@ -15,8 +15,10 @@ type Slab struct {
 	Origin uint8
 	// Next lets the allocator link released slabs.
 	Next *Slab
+	// Responses is how many of the references belong to unsent responses.
+	Responses int32
 	// Different shards use adjacent headers at the same time, so each header fills a cache line.
-	_ [8]byte
+	_ [4]byte
 }
 
 // SlabAllocator takes back slabs whose last reference was released.

@@ -122,8 +122,12 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			if len(run) > 0 {
 				s.recordAppendTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
 			}
+			left := readCopySlabMax
+			if i == l.chunks.len()-1 {
+				left = c.used - at + len(run)
+			}
 			// Copying pays only if it merges slices, and a consumer that is caught up gets one run.
-			if len(run) > 0 && (len(r.Slices) == 0 && !more || !s.copySmall(r, run)) {
+			if len(run) > 0 && (len(r.Slices) == 0 && !more || !s.copySmall(r, run, left)) {
 				r.Slices, c.readTo = append(r.Slices, run), max(c.readTo, at)
 				if !retained {
 					c.slab.Retain()

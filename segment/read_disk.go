@@ -105,8 +105,15 @@ func (d *diskRead) locate() {
 }
 
 // initialBytes returns how many bytes to read when starting at the first requested batch.
-func (d *diskRead) initialBytes() int {
-	return max(readBytesMin, min(d.read.BytesMax, core.ResponseChunkBytesMax)+2*core.DiskAlignment)
+func (d *diskRead) initialBytes() int { return initialReadBytes(d.read.BytesMax) }
+
+func initialReadBytes(bytesMax int) int {
+	return max(readBytesMin, min(bytesMax, core.ResponseChunkBytesMax)+2*core.DiskAlignment)
+}
+
+// ReadMemory returns the size of the slab that a Read from disk needs, unless its first batch exceeds bytesMax.
+func ReadMemory(bytesMax int) int64 {
+	return int64(core.SlabClassBytes(initialReadBytes(bytesMax) + core.IndexIntervalBytes))
 }
 
 // untilLastRecord shortens a read of n bytes if the index shows that the requested records end sooner. A queue's
@@ -396,7 +403,7 @@ func (d *diskRead) collectFrame(w *frameWalk, h *format.FrameHeader, payload []b
 	if len(run) > 0 {
 		d.reads.recordAppendTime(r, h.AppendTime)
 	}
-	if len(run) > 0 && !d.reads.copySmall(r, run) {
+	if len(run) > 0 && !d.reads.copySmall(r, run, len(w.b)-w.at) {
 		r.Slices = append(r.Slices, run)
 		if !w.retained { // a run before this one may have been copied out of the slab
 			d.slab.Retain()

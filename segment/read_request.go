@@ -163,13 +163,13 @@ func (r *Read) collect(f *frameFields, payload []byte, limit core.Offset) (run [
 
 // copySmall copies a few small consecutive batches (run) into the read's shared buffer, so that
 // many small frames become one slice instead of hundreds. It returns false if run is too large or
-// memory has run out.
-func (s *environment) copySmall(r *Read, run []byte) bool {
+// memory has run out. left is the most that the read can still find, including run.
+func (s *environment) copySmall(r *Read, run []byte, left int) bool {
 	if len(run) >= readCopyBytesMax {
 		return false
 	}
 	if r.copySlab == nil || r.copyAt+len(run) > len(r.copySlab.Bytes) {
-		slab := s.ports.Slabs.Get(min(readCopySlabMax, max(r.BytesMax-r.Bytes+len(run), len(run))))
+		slab := s.ports.Slabs.Get(max(min(readCopySlabMax, left, r.BytesMax-r.Bytes+len(run)), len(run)))
 		if slab == nil {
 			r.copySlab = nil
 			return false

@@ -128,3 +128,11 @@ func (m *Machine) permitsReserved(r *mail.Message) {
 		}
 	}
 }
+
+func (m *Machine) unlease(r *mail.Request) {
+	var queues *queue.Partition
+	if p := m.partitions[r.Partition]; p != nil {
+		queues = existing[*queue.Partition](&p.partitionState)
+	}
+	m.queues.Unlease(r, queues)
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -14,10 +15,10 @@ import (
 func TestFetchWaitsForMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 4 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
-	shardtest.ProduceN(n, id, 1, 1, 900<<10)
+	shardtest.ProduceN(n, id, 4, 1, 900<<10)
 	var out []mail.Response
 	for i := range 4 {
-		f := n.FetchRequest(id, 0)
+		f := n.FetchRequest(id, core.Offset(i))
 		f.Conn.Slot = uint32(i)
 		f.BytesMax = 1 << 20
 		n.Send(&f)

@@ -129,7 +129,7 @@ func (m *Machine) partTypes() []partType {
 		messages: []mail.MessageKind{mail.MessageStartQueue, mail.MessageReadArchive, mail.MessageTrimArchive},
 		service: port.Service{
 			Requests: requests{
-				mail.RequestUnlease:     m.queues.Unlease,
+				mail.RequestUnlease:     m.unlease,
 				mail.RequestLeaseCredit: m.queues.LeaseCredit,
 				mail.RequestLeaseRecall: m.queues.LeaseRecall,
 			},

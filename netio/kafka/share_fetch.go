@@ -69,8 +69,8 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		}
 	}
 	for _, t := range m.ForgottenTopicsData {
-		for _, part := range h.parts {
-			if part.topic.ID == t.TopicID && slices.Contains(t.Partitions, part.number) {
+		for _, number := range t.Partitions {
+			if part := h.byKey[shareKey{t.TopicID, number}]; part != nil {
 				h.forget(part)
 			}
 		}
@@ -131,7 +131,7 @@ func (f *shareFetch) lend() {
 		f.creditShard = core.ShardID((int(f.creditShard) + 1) % f.session.reactor.Shards())
 		if f.wants&(1<<f.creditShard) != 0 {
 			f.wants &^= 1 << f.creditShard
-			f.lent = uint32(records)
+			f.lent, f.recalling = uint32(records), false
 			f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseCredit, Records: f.lent})
 		}
 	}
@@ -152,7 +152,8 @@ func (f *shareFetch) resume() {
 		f.close()
 		s.call = nil
 		s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
-	case f.lent > 0 && (done || f.wants&^(1<<f.creditShard) != 0):
+	case f.lent > 0 && !f.recalling && (done || f.wants&^(1<<f.creditShard) != 0):
+		f.recalling = true
 		f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseRecall})
 	}
 }

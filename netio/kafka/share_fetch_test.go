@@ -43,3 +43,21 @@ func TestFollowerRedirectsAnAcknowledgmentOfUnknownRecords(t *testing.T) {
 		}
 	}
 }
+
+// Each recall makes the shard look at all partitions, and each partition's response resumes the fetch.
+func TestShareFetchHasOneRecallInFlight(t *testing.T) {
+	b := newShardBench(t, 1, 1)
+	h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)
+	f := &shareFetch{shareSession: h, request: &kmsg.ShareFetchRequest{MaxRecords: 10, MaxBytes: 1000}, deadline: b.reactor.Uptime()}
+	h.lent = 10
+	for recalls := 1; recalls <= 2; recalls++ {
+		for range 100 {
+			f.resume()
+		}
+		b.reactor.Turn()
+		if b.deliver(); b.requests[mail.RequestLeaseRecall] != recalls {
+			t.Fatalf("got %d recalls, want %d", b.requests[mail.RequestLeaseRecall], recalls)
+		}
+		b.session.shareResponse(0, &mail.Response{Kind: mail.ResponseLeaseCredit, ID: h.id, Recalled: true}) // the shard keeps the credit
+	}
+}

@@ -25,7 +25,7 @@ const (
 	shareRecordsMin = 32
 
 	// These estimate the memory of a session's partition, and of an entry in its attempts.
-	sharePartBytes   = 384
+	sharePartBytes   = 448
 	shareRecordBytes = 40
 )
 
@@ -42,6 +42,7 @@ type shareSession struct {
 
 	parts      []*sharePart
 	byID       map[core.PartitionID]*sharePart
+	byKey      map[shareKey]*sharePart
 	groupState mail.ShareGroup // the coordinator's last response
 	deliveries []delivery      // leased, and not sent yet
 	records    int             // total entries in the parts' attempts
@@ -52,6 +53,7 @@ type shareSession struct {
 	shards      uint64       // one bit per shard that was asked to lease
 	ready       uint64       // shards that are leasing; others would drop credit
 	wants       uint64       // ready shards that may have records
+	recalling   bool         // creditShard has yet to respond to a recall
 	creditShard core.ShardID // the current or last holder of the credit
 	lent        uint32
 }
@@ -93,7 +95,7 @@ func (s *session) shareSessionFor(group, member string, epoch int32) (*shareSess
 	if epoch == shareEpochOpen {
 		s.shares++
 		s.share = &shareSession{session: s, id: shareIDBit | s.shares, group: group, member: member,
-			byID: make(map[core.PartitionID]*sharePart)}
+			byID: make(map[core.PartitionID]*sharePart), byKey: make(map[shareKey]*sharePart)}
 	}
 	switch h := s.share; {
 	case h == nil || h.group != group || h.member != member:
@@ -126,7 +128,7 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 	}
 	h.reserved += sharePartBytes
 	p := &sharePart{topic: topic.Topic, number: number}
-	h.parts, h.byID[partition.ID] = append(h.parts, p), p
+	h.parts, h.byID[partition.ID], h.byKey[shareKey{id, number}] = append(h.parts, p), p, p
 	return p, nil
 }
 
@@ -226,6 +228,7 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 	}
 	switch p := h.byID[a.Partition]; {
 	case a.Kind == mail.ResponseLeaseCredit:
+		h.recalling = h.recalling && !a.Recalled
 		if h.lent -= a.Records; a.Recalled && h.lent > 0 {
 			return // records are on their way
 		}

@@ -19,7 +19,7 @@ type Connection struct {
 	fetchCount    int
 	subscriptions []Subscription // in the order of their creation
 
-	reservedBytes int64 // bytes of responses that are being read or sent
+	reservedBytes int64 // memory of the responses that are being read or sent
 	// Readers that are waiting for the connection's memory quota. The queue is empty while
 	// reservedBytes is 0, so a waiting reader can count on a later release to wake it.
 	waiting core.Queue[ConnectionReader]

@@ -2,6 +2,7 @@ package port
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -12,13 +13,15 @@ import (
 // Memory tracks the payload bytes that the shard holds, and the readers waiting for memory.
 //
 // Invariants: Pending is the total size of the batches in queued acks, held produces and
-// dead-letter writes. Answers is the total size of the responses being read or sent.
+// dead-letter writes. Responses is the memory of the responses being read or sent, and counts each
+// slab once.
 type Memory struct {
 	// Batches that are appended or held but not acked, and dead-letter writes that are not durable.
 	Pending   int64
 	Responses int64
 
 	waiting core.Queue[Reader] // readers waiting for the shard's memory
+	refused refusedReaders
 }
 
 // TrackMemory makes the shard ask every MemoryUser for its memory within about a second. The shard does
@@ -50,8 +53,8 @@ type Owner interface{ Returned(bytes int64) }
 // memoryQuotaMin fits the largest chunk or batch, including its slab.
 const memoryQuotaMin = 2 << 20
 
-// memoryQuota returns the memory limit of one partition or connection: an eighth of the shard's,
-// but at least one maximum-size batch, which could otherwise never be served.
+// memoryQuota returns the most memory that one partition or connection can use: an eighth of the
+// shard's, but at least one maximum-size batch, which could otherwise never be served.
 func (s *Shard) memoryQuota() int64 { return max(s.Options.MemoryBytes/8, memoryQuotaMin) }
 
 // PartitionQuota returns the memory limit for one partition's batches.
@@ -73,13 +76,30 @@ func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 
 // HasReadMemory reports whether the shard has the memory to read that many more bytes.
 func (s *Shard) HasReadMemory(bytes int64) bool {
-	return s.Memory.Responses == 0 ||
-		s.Memory.Responses+bytes <= max(s.Options.MemoryBytes/2, memoryQuotaMin)
+	return s.Memory.Responses == 0 || s.Memory.Responses+bytes <= s.responseBytesMax()
+}
+
+func (s *Shard) responseBytesMax() int64 { return max(s.Options.MemoryBytes/2, memoryQuotaMin) }
+
+// connectionQuota returns the memory limit of a connection's responses. It shrinks with the cube of the
+// fraction that other connections leave free. Memory can't be taken back from a client that stops reading, and
+// with this curve, a hundred such clients in a row still leave an eighth of it. See ADR 10.
+func (s *Shard) connectionQuota(c *Connection) int64 {
+	free := min(1, 1-float64(s.Memory.Responses-c.reservedBytes)/float64(s.responseBytesMax()))
+	return int64(float64(s.memoryQuota()) * free * free * free)
+}
+
+// readBytesMin is the size below which a shorter read from disk saves no memory.
+const readBytesMin = 32 << 10
+
+// ReadSize lowers the size of a read, so that its slab fits in the connection's quota.
+func (s *Shard) ReadSize(c *Connection, bytes int64) int64 {
+	return min(bytes, max(s.connectionQuota(c)/2, readBytesMin))
 }
 
 // HasReadMemoryFor reports whether a connection's memory quota allows reading that many more bytes.
 func (s *Shard) HasReadMemoryFor(c *Connection, bytes int64) bool {
-	return c.reservedBytes == 0 || c.reservedBytes+bytes <= s.memoryQuota()
+	return c.reservedBytes == 0 || c.reservedBytes+bytes <= s.connectionQuota(c)
 }
 
 // WaitForMemory queues a reader until sent responses have released memory.
@@ -92,6 +112,31 @@ func (s *Shard) WaitForMemory(r Reader) {
 func (s *Shard) WaitForConnection(c *Connection, r ConnectionReader) {
 	s.Stats.MemoryWaits++
 	c.waiting.Push(r)
+}
+
+// refusedReaders wait because the store was too busy for their reads. The store doesn't announce when it has
+// room again, so they retry after refusedRetry.
+type refusedReaders struct {
+	core.Queue[ConnectionReader]
+	timer Timer
+}
+
+const refusedRetry = int64(10 * time.Millisecond)
+
+// WaitForStore queues a reader whose read has failed with segment.ErrStoreBusy.
+func (s *Shard) WaitForStore(r ConnectionReader) {
+	s.Stats.MemoryWaits++
+	q := &s.Memory.refused
+	if q.Push(r); !q.timer.Armed {
+		s.Wheel.Arm(&q.timer, q, s.Now+refusedRetry)
+	}
+}
+
+// Expire retries the readers, oldest first.
+func (q *refusedReaders) Expire() {
+	for n := q.Len(); n > 0; n-- {
+		q.Pop().ReadLater()
+	}
 }
 
 // ReserveMemory charges response memory to a connection and the shard.
@@ -107,7 +152,7 @@ func (s *Shard) ReleaseMemory(c *Connection, bytes int64) {
 	s.ReleaseConnection(c)
 }
 
-// AdjustMemory replaces a read's reservation with the size that it actually found.
+// AdjustMemory replaces a read's reservation with the memory that its result pins.
 func (s *Shard) AdjustMemory(c *Connection, found, reserved int64) {
 	s.ReserveMemory(c, found-reserved)
 	if found < reserved {
@@ -148,31 +193,56 @@ func (s *Shard) CanResumeReader() bool {
 
 var batchesPool = NewPool[mail.Batches]()
 
+// Pinned returns the memory that a response keeps in use: its whole slabs, or its bytes if they are on the heap.
+func Pinned(slabs []*core.Slab, bytes int) int64 {
+	total := 0
+	for _, slab := range slabs {
+		total += len(slab.Bytes)
+	}
+	return int64(max(total, bytes))
+}
+
 // Pack moves a read's result into a response's batches. It swaps their slices to avoid allocating.
 // The store has already merged small pieces of data, so the result fits in one socket write.
+//
+// The owner must have reserved the Pinned memory. The shard gets back the slabs that other responses pin too.
 func (s *Shard) Pack(r *segment.Read, owner Owner) *mail.Batches {
 	batches := batchesPool.Get(s)
 	batches.Slices, r.Slices = r.Slices, batches.Slices[:0]
 	batches.Slabs, r.Slabs = r.Slabs, batches.Slabs[:0]
 	batches.Bytes, batches.Owner = r.Bytes, owner
+	for _, slab := range batches.Slabs {
+		if slab.Responses++; slab.Responses > 1 {
+			s.Memory.Responses -= int64(len(slab.Bytes))
+		}
+	}
 	return batches
 }
 
-// Unpack releases the memory of a response's batches.
-func (s *Shard) Unpack(batches *mail.Batches) {
+// Unpin releases the slabs of a response's batches, and empties its slices.
+func (s *Shard) Unpin(batches *mail.Batches) {
 	for i, slab := range batches.Slabs {
+		if slab.Responses--; slab.Responses > 0 {
+			s.Memory.Responses += int64(len(slab.Bytes)) // the owner releases it, but it stays pinned
+		}
 		slab.Release()
 		batches.Slabs[i] = nil
 	}
 	clear(batches.Slices)
-	*batches = mail.Batches{Slices: batches.Slices[:0], Slabs: batches.Slabs[:0]}
+	batches.Slices, batches.Slabs = batches.Slices[:0], batches.Slabs[:0]
+}
+
+// Unpack releases a response's batches.
+func (s *Shard) Unpack(batches *mail.Batches) {
+	s.Unpin(batches)
+	*batches = mail.Batches{Slices: batches.Slices, Slabs: batches.Slabs}
 	batchesPool.Put(s, batches)
 }
 
 // Returned releases batches that the reactor has sent, and notifies their owners.
 func (s *Shard) Returned(batches *mail.Batches) {
 	for batches != nil {
-		owner, bytes, next := batches.Owner.(Owner), int64(batches.Bytes), batches.Next
+		owner, bytes, next := batches.Owner.(Owner), Pinned(batches.Slabs, batches.Bytes), batches.Next
 		s.Unpack(batches)
 		owner.Returned(bytes)
 		batches = next

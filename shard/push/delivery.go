@@ -9,7 +9,7 @@ import (
 // Delivery is one push: a read followed by a response.
 type Delivery struct {
 	Read     segment.Read
-	Reserved int64 // memory reserved for the read, and then the size actually read
+	Reserved int64 // memory reserved for the read, and then what its result pins
 }
 
 // Reset empties a delivery but keeps the capacity of its slices.
@@ -29,13 +29,13 @@ func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want ReadRange
 	owner segment.ReadOwner) {
 	s.Credit -= credit
 	s.inFlight++
-	d.Reserved = want.Bytes
+	d.Reserved = segment.ReadMemory(int(want.Bytes))
 	s.Shard.ReserveMemory(s.Client, d.Reserved)
 	d.Read.Offset, d.Read.Limit = want.Offset, p.StableOffset()
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
 }
 
-// AdjustReservation replaces a delivery's memory reservation with the size actually delivered.
+// AdjustReservation replaces a delivery's memory reservation with what its result pins.
 func (s *Subscription[S]) AdjustReservation(d *Delivery, bytes int64) {
 	s.Shard.AdjustMemory(s.Client, bytes, d.Reserved)
 	d.Reserved = bytes

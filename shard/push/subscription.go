@@ -22,7 +22,7 @@ type Subscription[S subscribed] struct {
 	reactor     uint8
 	inFlight    int
 	inFlightMax int
-	blocked     bool // waiting for memory held by its connection's other responses
+	blocked     bool // waiting for memory held by its connection's other responses, or for the store
 	ended       bool
 }
 
@@ -62,11 +62,11 @@ func (s *Subscription[S]) Delivering() bool { return s.inFlight > 0 }
 // Ended reports whether the subscription has ended.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 
-// Find returns the subscription's entry for a partition. The optional others argument lists the
+// Find returns the subscription's entry for a partition. The others argument lists the
 // entries of all the partition's subscribers. Find searches that list or the subscription's own,
 // whichever is shorter.
 func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
-	if others == nil || len(s.Partitions) < len(others) {
+	if len(s.Partitions) < len(others) {
 		others = s.Partitions
 	}
 	for _, h := range others {
@@ -138,7 +138,15 @@ func (s *Subscription[S]) Fits(bytes int64) bool {
 	return false
 }
 
-// ReadLater resumes the subscription after a wait for the connection's memory.
+// AwaitStore pauses the subscription, because the store was too busy for a delivery's read.
+func (s *Subscription[S]) AwaitStore() {
+	if !s.blocked {
+		s.blocked = true
+		s.Shard.WaitForStore(s)
+	}
+}
+
+// ReadLater resumes the subscription after a wait for the connection's memory or for the store.
 func (s *Subscription[S]) ReadLater() {
 	s.blocked = false
 	s.kind.Resume()

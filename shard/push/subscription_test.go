@@ -44,11 +44,8 @@ func TestSharesLeaveBothLists(t *testing.T) {
 			count += len(subscriptions[of].Partitions)
 			for id := range sources {
 				want := there[[2]int{of, id}]
-				for _, others := range [][]*testShare{nil, sources[id]} {
-					if got := subscriptions[of].Find(core.PartitionID(id), others); got != want {
-						t.Fatalf("subscription %d, partition %d: found %p, want %p", of, id, got,
-							want)
-					}
+				if got := subscriptions[of].Find(core.PartitionID(id), sources[id]); got != want {
+					t.Fatalf("subscription %d, partition %d: found %p, want %p", of, id, got, want)
 				}
 			}
 		}
@@ -141,5 +138,21 @@ func TestRemovedPartitionsLeaveNoCapacity(t *testing.T) {
 	if usage.Retained > 16<<10 || cap(s.Partitions) > 16 || cap(source) > 16 {
 		t.Errorf("one partition keeps lists of %d and %d entries (%v), want at most 16 entries and 16 KiB",
 			cap(s.Partitions), cap(source), usage)
+	}
+}
+
+// countedShare counts how often a search looks at it.
+type countedShare struct {
+	testShare
+	looks *int
+}
+
+func (s *countedShare) PartitionID() core.PartitionID { *s.looks++; return s.id }
+
+func TestFindDoesNotScanForAPartitionWithoutSubscribers(t *testing.T) {
+	looks := 0
+	s := Subscription[*countedShare]{Partitions: []*countedShare{{testShare{id: 1}, &looks}}}
+	if s.Find(2, nil) != nil || looks > 0 {
+		t.Errorf("Find looked at %d partitions, want none", looks)
 	}
 }

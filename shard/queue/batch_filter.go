@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // filterBytesMin is the smallest delivery worth filtering. Below it, the background job costs more
@@ -13,6 +14,7 @@ const filterBytesMin = 16 << 10
 // batchFilter removes unleased records from a delivery's batches. Consumers take the records of a
 // large batch a few at a time, and would otherwise receive and decode the whole batch each time.
 type batchFilter struct {
+	shard   *port.Shard
 	batches *mail.Batches
 	leases  []proto.LeasedRange
 	owner   filterOwner
@@ -54,13 +56,8 @@ func (c *batchFilter) Run() {
 // Done swaps in the filtered batches if they are smaller, and continues the delivery.
 func (c *batchFilter) Done() {
 	if n := len(c.out); n > 0 && n < c.batches.Bytes {
-		for i, slab := range c.batches.Slabs {
-			slab.Release()
-			c.batches.Slabs[i] = nil
-		}
-		clear(c.batches.Slices)
-		c.batches.Slabs, c.batches.Slices, c.batches.Bytes = c.batches.Slabs[:0],
-			append(c.batches.Slices[:0], c.out), n
+		c.shard.Unpin(c.batches)
+		c.batches.Slices, c.batches.Bytes = append(c.batches.Slices, c.out), n
 	}
 	c.owner.filterDone()
 }

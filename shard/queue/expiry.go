@@ -29,7 +29,7 @@ func (v *level) skipExpired(span window.Span, r *segment.Read) {
 		return
 	}
 	limits := v.claimLimits(int64(v.expiredRun))
-	limits.End, limits.AttemptsMax = int64(r.Next), 0
+	limits.End, limits.WindowMax, limits.AttemptsMax = int64(r.Next), v.windowMax(), 0
 	ahead, _ := v.window.Claim(&limits, nil)
 	v.expiredRun = min(v.expiredRun+span.Records+v.endExpired(ahead, r), queueGrantRecordsMax)
 	v.window.Unclaim(ahead.Tag, ahead.Base, ahead.Next)

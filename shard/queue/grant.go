@@ -85,7 +85,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 		return
 	}
 	m := q.shard()
-	s.subscription.AdjustReservation(&g.Delivery, int64(r.Bytes))
+	s.subscription.AdjustReservation(&g.Delivery, port.Pinned(r.Slabs, r.Bytes))
 	g.batches = m.Pack(r, g)
 	if q.config().Attempts == core.QueueAttemptsRelaxed {
 		g.stored(false)
@@ -245,14 +245,14 @@ func (g *grant) startFilter() bool {
 		return false
 	}
 	// If the worker pool is busy, the batches are sent unfiltered.
-	return g.consumer.queue.shard().Ports.Workers.Submit(&batchFilter{batches: g.batches,
+	return g.consumer.queue.shard().Ports.Workers.Submit(&batchFilter{shard: g.consumer.queue.partition.Shard, batches: g.batches,
 		leases: g.leased.Ranges, owner: g})
 }
 
 // filterDone continues the delivery with the filtered batches.
 func (g *grant) filterDone() {
 	q := g.consumer.queue
-	g.consumer.subscription.AdjustReservation(&g.Delivery, int64(g.batches.Bytes))
+	g.consumer.subscription.AdjustReservation(&g.Delivery, port.Pinned(g.batches.Slabs, g.batches.Bytes))
 	g.end(g.level.removed || q.partition.Retired || q.shard().Stopping)
 }
 

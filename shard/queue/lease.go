@@ -66,6 +66,16 @@ func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.E
 	})
 }
 
+// consumerOf returns the subscription's consumer of a partition, or nil. All its consumers have the same group.
+func (l *leaseSubscription) consumerOf(p *Partition) *consumer {
+	if p != nil && len(l.Partitions) > 0 {
+		if q := p.byName[l.Partitions[0].queue.name]; q != nil {
+			return l.Find(p.ID, q.consumers)
+		}
+	}
+	return nil
+}
+
 // Lease adds a partition to a lease subscription, and starts the group there if needed.
 func (p *Partition) Lease(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Lease)
@@ -81,7 +91,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		l, err = m.leaseSubscription(r)
 	}
 	if err == nil {
-		if s := l.Find(p.ID, nil); s != nil && s.started {
+		if s := l.consumerOf(p); s != nil && s.started {
 			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is already in the subscription",
 				p.Number, p.Topic.Name)
 		} else if s != nil { // the client is retrying after a timeout
@@ -230,8 +240,9 @@ func (s *consumer) start(r *mail.Request) {
 	}
 }
 
-// Unlease takes a partition off a lease subscription, or ends it.
-func (m *Shard) Unlease(r *mail.Request) {
+// Unlease takes a partition off a lease subscription, or ends it. p is nil if the shard has no queues
+// for the request's partition.
+func (m *Shard) Unlease(r *mail.Request, p *Partition) {
 	m.RefreshSettings()
 	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l == nil {
@@ -244,7 +255,7 @@ func (m *Shard) Unlease(r *mail.Request) {
 	}
 	if r.Partition == 0 {
 		l.End()
-	} else if s := l.Find(r.Partition, nil); s != nil {
+	} else if s := l.consumerOf(p); s != nil {
 		s.end(false)
 	}
 	m.ReleaseConnection(l.Client)

@@ -151,9 +151,13 @@ func (v *level) quantum() int64 { return deliveryRecordsMin << (levelWeightBits 
 // claimLimits returns the limits for a delivery of up to the given number of records.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
-	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		Start: v.claimStart(), End: q.jobsEnd(), WindowMax: v.windowMax(), AttemptsMax: q.attemptsMax(),
+	limits := window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
+		Start: v.claimStart(), End: q.jobsEnd(), AttemptsMax: q.attemptsMax(),
 		LeasedMax: q.config().WindowMax, Now: p.shard.Now}
+	if v.window.High() < limits.End { // windowMax looks at all groups of the partition, and limits only new records
+		limits.WindowMax = v.windowMax()
+	}
+	return limits
 }
 
 // available returns the number of records that could be leased now.

@@ -1,6 +1,8 @@
 package read
 
 import (
+	"errors"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -55,9 +57,9 @@ func (s *subscription) NextReadSize() int64 {
 	case s.Ended():
 		return 0
 	case s.ready.Len() > 1:
-		return min(s.Credit, deliverBytesShared)
+		return s.shard.ReadSize(s.Client, min(s.Credit, deliverBytesShared))
 	}
-	return min(s.Credit, core.ResponseChunkBytesMax)
+	return s.shard.ReadSize(s.Client, min(s.Credit, core.ResponseChunkBytesMax))
 }
 
 // reserve starts a delivery of the partition's unread records.
@@ -81,11 +83,10 @@ func (d *delivery) ReadDone(r *segment.Read) {
 		d.abort(r)
 		return
 	}
-	bytes := int64(r.Bytes)
 	p.ChargeRead(r.Bytes)
 	p.CountRead(r)
-	s.Credit += d.Reserved - bytes // the last push may overdraw by a batch
-	s.AdjustReservation(&d.Delivery, bytes)
+	s.Credit += int64(r.BytesMax - r.Bytes) // the last push may overdraw by a batch
+	s.AdjustReservation(&d.Delivery, port.Pinned(r.Slabs, r.Bytes))
 	h.offset, h.lastEpoch, h.state = r.Next, core.LeaderEpoch(r.Term), pushIdle
 	s.ResponseOf(mail.ResponseDeliver, p.Partition, h.offset, s.shard.Pack(r, d))
 	s.Send()
@@ -102,8 +103,12 @@ func (d *delivery) abort(r *segment.Read) {
 		err = p.ReadError(r)
 	}
 	empty, next, download := r.Bytes == 0, r.Next, port.PendingDownload(r.Err)
+	refused := errors.Is(r.Err, segment.ErrStoreBusy) && !p.Retired
+	if refused {
+		h.subscription.AwaitStore()
+	}
 	r.Release()
-	h.subscription.Credit += d.Reserved
+	h.subscription.Credit += int64(r.BytesMax)
 	d.Returned(d.Reserved)
 	switch {
 	case h.Ended:
@@ -111,6 +116,7 @@ func (d *delivery) abort(r *segment.Read) {
 	case download != nil && !p.Retired:
 		h.download.Await(download, h)
 		return
+	case refused:
 	case err != nil:
 		h.fail(err)
 		return

@@ -1,6 +1,8 @@
 package read
 
 import (
+	"errors"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -158,7 +160,7 @@ func (f *fetch) run() {
 
 // begin reserves memory for one chunk and sets up its read.
 func (f *fetch) begin(want int64) {
-	f.reservedBytes = want
+	f.reservedBytes = segment.ReadMemory(int(want))
 	f.partition.Shard.ReserveMemory(f.client, f.reservedBytes)
 	f.reading = true
 	f.read.Offset, f.read.Limit, f.read.Uncommitted = f.offset, f.readEnd(), f.uncommitted
@@ -171,7 +173,7 @@ func (f *fetch) NextReadSize() int64 {
 	if f.done {
 		return 0
 	}
-	return int64(min(f.bytesLeft, core.ResponseChunkBytesMax))
+	return f.partition.Shard.ReadSize(f.client, int64(min(f.bytesLeft, core.ResponseChunkBytesMax)))
 }
 
 func (f *fetch) checkServable() *proto.Error {
@@ -199,6 +201,10 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	if r.Err != nil || p.Retired {
 		if d := port.PendingDownload(r.Err); d != nil && !p.Retired {
 			f.awaitDownload(r, d)
+			return
+		}
+		if errors.Is(r.Err, segment.ErrStoreBusy) && !p.Retired {
+			f.awaitStore(r)
 			return
 		}
 		err := p.ReadError(r)
@@ -290,12 +296,13 @@ func (f *fetch) respond(r *segment.Read) {
 	p := f.partition
 	m := p.Shard
 	p.CountRead(r)
-	m.AdjustMemory(f.client, int64(r.Bytes), f.reservedBytes)
-	f.reservedBytes = int64(r.Bytes)
+	pinned := port.Pinned(r.Slabs, r.Bytes)
+	m.AdjustMemory(f.client, pinned, f.reservedBytes)
+	f.reservedBytes = pinned
 	// The log may be truncated before the next chunk.
 	f.requested, f.offset, f.lastEpoch, f.skippedGap = r.Next, r.Next, core.LeaderEpoch(r.Term), false
-	// Another chunk follows if this read was limited by the chunk size rather than by the client.
-	chunked := r.BytesMax < f.bytesLeft
+	// Another chunk follows if the client allows more than one chunk.
+	chunked := core.ResponseChunkBytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
 	f.recordsLeft -= r.Records
 	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < f.readEnd() &&

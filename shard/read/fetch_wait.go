@@ -1,6 +1,9 @@
 package read
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+)
 
 // waitFor parks the fetch on its partition until more than found bytes are available. If its wait
 // has expired, it sends an empty response.
@@ -68,6 +71,18 @@ func (f *fetch) waitForMemory() {
 	if !f.moreFollows && !f.timer.Armed {
 		m.Wheel.Arm(&f.timer, f, max(f.deadline, m.Now+int64(memoryWaitMin)))
 	}
+}
+
+// awaitStore handles a read that the store was too busy for. The fetch waits as it does for memory.
+func (f *fetch) awaitStore(r *segment.Read) {
+	r.Release()
+	f.releaseMemory()
+	if f.set != nil && f.set.skipForMemory(f) {
+		f.end()
+		return
+	}
+	f.waitForMemory()
+	f.partition.Shard.WaitForStore(f)
 }
 
 // ReadNow resumes the fetch when it leaves the run queue or a memory queue.

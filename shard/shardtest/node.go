@@ -42,6 +42,7 @@ type Node struct {
 	ids      byte
 	requests uint64
 	Held     bool // disk operations do not complete
+	NoSlabs  bool // the store gets no memory
 	Defaults core.TopicConfig
 	Store    segment.Options
 	null     *NullDiskNode // set if the disk stores nothing
@@ -172,7 +173,17 @@ func (n *Node) slabs() core.SlabSource {
 	if n.null != nil {
 		return n.null.slabs
 	}
-	return core.HeapSlabs{}
+	return heapSlabs{n}
+}
+
+// heapSlabs runs out while Node.NoSlabs is set.
+type heapSlabs struct{ node *Node }
+
+func (h heapSlabs) Get(bytes int) *core.Slab {
+	if h.node.NoSlabs {
+		return nil
+	}
+	return core.HeapSlabs{}.Get(bytes)
 }
 
 // Metadata is the shard that owns the metadata.

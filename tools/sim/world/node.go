@@ -527,20 +527,27 @@ func (n *Node) ending() {
 	n.restart(w.Between(10e6, 200e6))
 }
 
-// responsesInFlight empties a stopped shard's rings, and returns the size in bytes of the responses
-// in them.
+// responsesInFlight empties a stopped shard's rings, and returns the memory of the responses in them.
 func (n *Node) responsesInFlight(shard int) (bytes int64) {
+	seen := map[*core.Slab]bool{}
+	count := func(b *mail.Batches) {
+		for ; b != nil; b = b.Next {
+			bytes += port.Pinned(b.Slabs, b.Bytes)
+			for _, slab := range b.Slabs {
+				if seen[slab] {
+					bytes -= int64(len(slab.Bytes))
+				}
+				seen[slab] = true
+			}
+		}
+	}
 	for _, links := range n.Step.Links {
 		link := links[shard]
 		for response, ok := link.Responses.Pop(); ok; response, ok = link.Responses.Pop() {
-			for b := response.Batches; b != nil; b = b.Next {
-				bytes += int64(b.Bytes)
-			}
+			count(response.Batches)
 		}
 		for request, ok := link.Requests.Pop(); ok; request, ok = link.Requests.Pop() {
-			for b := request.Batches; b != nil; b = b.Next {
-				bytes += int64(b.Bytes)
-			}
+			count(request.Batches)
 		}
 	}
 	return bytes
