@@ -258,6 +258,11 @@ sim: ## Run the deterministic simulator: make sim NODES=3 WORKLOADS=any FAULTS=p
 	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) \
 		$(if $(WORKLOADS),-workloads $(WORKLOADS)) $(if $(FAULTS),-faults $(FAULTS)) $(SIMFLAGS)
 
+.PHONY: cost
+cost: ## Count what each kind of client costs a simulated broker and its other clients: make cost ONLY=worker
+	@cd "$(ROOT)" && go run ./tools/sim/cost/instrument bin/cost && \
+		go run -overlay bin/cost/overlay.json ./tools/sim/cost -kinds '$(ONLY)'
+
 ##@ Benchmarks
 
 # Benchmarks keep their data in DIR while they run, and write their reports to OUT.

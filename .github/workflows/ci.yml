@@ -20,6 +20,7 @@ jobs:
         step:
           - test
           - test-long
+          - cost
           - test-race
           - test-process
           - test-system

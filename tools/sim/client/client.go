@@ -55,7 +55,7 @@ func (k *Client) ConnTo(n *world.Node) *Conn {
 	if p == nil {
 		p = k.NewConn(k.name, n)
 		p.Leased = func(id uint64, m *proto.LeasedPush) { k.Leased(p, id, m) }
-		p.pushed = func(id uint64, m *proto.DeliverPush) { k.pushed(p, id, m) }
+		p.Pushed = func(id uint64, m *proto.DeliverPush) { k.pushed(p, id, m) }
 		p.Connect(0)
 		k.Conns[n.ID] = p
 	}

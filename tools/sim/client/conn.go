@@ -28,8 +28,8 @@ type Conn struct {
 	// requests in flight have been notified.
 	Ready func()
 	Gone  func()
-	// pushed handles DELIVER, and leased handles LEASED.
-	pushed func(id uint64, m *proto.DeliverPush)
+	// Pushed handles DELIVER, and Leased handles LEASED.
+	Pushed func(id uint64, m *proto.DeliverPush)
 	Leased func(id uint64, m *proto.LeasedPush)
 	Closed bool // permanently
 }
@@ -158,8 +158,8 @@ func (p *Conn) frame(h proto.FrameHeader, payload []byte) {
 	switch h.Command {
 	case proto.CommandDeliver:
 		var m proto.DeliverPush
-		if p.decode(h, payload, &m) && p.pushed != nil {
-			p.pushed(h.RequestID, &m)
+		if p.decode(h, payload, &m) && p.Pushed != nil {
+			p.Pushed(h.RequestID, &m)
 		}
 		return
 	case proto.CommandLeased:

@@ -279,3 +279,9 @@ func (c *Wire) Resume() {
 	c.Stalled = false
 	c.moveDown()
 }
+
+// Throttle makes each direction carry one piece at a time, which takes delay nanoseconds. A piece has a random
+// size of up to pieceBytes.
+func (c *Wire) Throttle(delay int64, pieceBytes int) {
+	c.path.delayMin, c.path.delayMax, c.path.piecesMax = delay, delay, pieceBytes
+}

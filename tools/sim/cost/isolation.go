@@ -1,0 +1,122 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/sim/world"
+)
+
+// behavior is what is wrong with a client's connection.
+type behavior struct {
+	name  string
+	apply func(*world.Wire)
+}
+
+var behaviors = []behavior{
+	{"slow", func(w *world.Wire) { w.Throttle(100e6, 10_000) }}, // 50 KB/s
+	{"frozen", (*world.Wire).Stall},
+	{"distant", func(w *world.Wire) { w.Throttle(125e6, 256<<10) }},
+}
+
+const (
+	neighbors = 40
+	// The bystander's backlog, and that of each of the neighbors' partitions, in batches.
+	backlogBatches, historyBatches = 40, 12
+	batchRecords                   = 100
+	// slowdownMax is how many times longer the bystander may take than when it is alone.
+	slowdownMax = 5
+	// patience is how long the bystander keeps trying, in simulated time.
+	patience = 500e6
+)
+
+// checkIsolation measures a bystander while many clients of a kind have each behavior.
+func (r *results) checkIsolation(k kind) error {
+	return runScene(256*core.MiB, func(s *scene) {
+		backlog, live, history := s.createTopics("backlog", 1, 1), s.createTopics("live", 1, 1), s.createTopics("history", 1, 32)
+		s.fill(backlog, backlogBatches)
+		if k.role == consumer {
+			s.fill(history, historyBatches) // which pushes the backlog out of the cache
+		}
+		s.sleep(2e9)
+		aloneNanos, aloneRequests := s.bystander("alone", backlog, live)
+		for _, b := range behaviors {
+			name := k.name + "-" + b.name
+			actors := s.startNeighbors(name, k, b, history)
+			var nanos int64
+			var requests int
+			used := s.measure(func() { nanos, requests = s.bystander(name, backlog, live) })
+			if s.Failed != nil {
+				return
+			}
+			name = k.name + "/" + b.name + "/bystander"
+			held := s.node.Step.Shard(0).Memory.Responses
+			r.check(name+"/time", nanos/1e6, slowdownMax*aloneNanos/1e6, "ms, up from %d, while responses hold %d KiB; most steps at %s",
+				aloneNanos/1e6, held>>10, used.hot)
+			r.check(name+"/requests", int64(requests), int64(10*aloneRequests), "requests, up from %d", aloneRequests)
+			for _, a := range actors {
+				a.stopped = true
+				a.wire.Reset()
+			}
+			s.sleep(500e6)
+		}
+	})
+}
+
+func (s *scene) fill(topics []topic, batches int) {
+	s.feeder.topics = topics
+	s.run(func(a *actor) {
+		for _, p := range a.partitions() {
+			for range batches {
+				a.produce(p, s.batch(batchRecords), nil)
+			}
+		}
+	}, s.feeder)
+}
+
+// startNeighbors starts clients one after another, so that the first ones can take as much as they are allowed.
+func (s *scene) startNeighbors(name string, k kind, b behavior, topics []topic) (actors []*actor) {
+	for i := range neighbors {
+		a := s.newActor(fmt.Sprint(name, i), topics)
+		a.group, a.earliest, actors = name, true, append(actors, a)
+		started := false
+		a.begin(func() {
+			a.connect(k.kafka)
+			script := k.start(a)
+			started, a.expendable = true, true
+			for b.apply(a.wire); ; a.waitUpTo(100e6, func() bool { return false }) {
+				script.step()
+			}
+		})
+		s.await(a.name, func() bool { return started })
+	}
+	s.sleep(500e6)
+	return actors
+}
+
+// bystander produces, tails and catches up with both protocols. It returns the time and the requests that it needed.
+func (s *scene) bystander(name string, backlog, live []topic) (nanos int64, requests int) {
+	for i, k := range []kind{{start: pullConsumer}, {start: kafkaConsumer, kafka: true}} {
+		tail, behind := s.newActor(fmt.Sprint("tail-", name, i), live), s.newActor(fmt.Sprint("behind-", name, i), backlog)
+		behind.earliest = true
+		scripts := map[*actor]script{}
+		s.run(func(a *actor) { a.connect(k.kafka); scripts[a] = k.start(a) }, tail, behind)
+		if s.Failed != nil {
+			return 0, 0
+		}
+		began := s.Clock.Elapsed
+		wanted := map[*actor]int{tail: steadySteps, behind: backlogBatches * batchRecords}
+		s.run(func(a *actor) {
+			for i := 0; a == s.feeder && i < steadySteps; i++ {
+				a.produce(partition{live[0], 0}, s.batch(1), nil)
+			}
+			for a.received < wanted[a] && s.Clock.Elapsed < began+patience {
+				scripts[a].step()
+			}
+		}, tail, behind, s.feeder)
+		nanos, requests = nanos+s.Clock.Elapsed-began, requests+tail.requests+behind.requests
+		tail.wire.HangUp(false)
+		behind.wire.HangUp(false)
+	}
+	return nanos, requests
+}
