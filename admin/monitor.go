@@ -195,7 +195,9 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 	switch r.Report {
 	case report.OfStatus:
 		m.sample()
-		return m.status(), nil
+		status := m.status()
+		status.Holders = m.memoryHolders(ctx)
+		return status, nil
 	case report.OfHistory:
 		m.sample()
 		return m.past(query.HistoryQuery)

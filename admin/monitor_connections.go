@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/alert"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -47,10 +48,10 @@ func (m *Monitor) listConnections(ctx context.Context,
 	}
 	m.connections.note(infos)
 	for _, info := range infos {
-		id, before := info.ID, m.connections.older[info.ID]
+		before := m.connections.older[info.ID]
 		in := info.Age - before.age
 		c := report.Connection{
-			ID:   fmt.Sprintf(connectionID, m.Config.Broker.NodeID, id.Reactor, id.Slot, id.Serial),
+			ID:   m.connectionID(info.ID),
 			Name: info.Name, Version: info.Version, User: info.Principal, Address: info.Remote,
 			AgeSeconds: info.Age.Seconds(), IdleSeconds: info.Idle.Seconds(),
 			BlockedSeconds: info.Blocked.Seconds(),
@@ -69,6 +70,29 @@ func (m *Monitor) listConnections(ctx context.Context,
 	list.Total = len(list.Items)
 	list.KeepBusiest(cmp.Or(q.Limit, report.ConnectionsMax))
 	return list, nil
+}
+
+// holdersMax is how many connections the Overloaded alert names.
+const holdersMax = 3
+
+// memoryHolders returns the connections with the most unsent bytes, if the Overloaded alert is firing.
+func (m *Monitor) memoryHolders(ctx context.Context) []report.Connection {
+	if !alert.IsOverloaded(m.history) {
+		return nil
+	}
+	infos, _ := m.Server.Connections(ctx) // the alert must fire even if a reactor is too busy to respond
+	infos = slices.DeleteFunc(infos, func(c netio.ConnInfo) bool { return c.BytesWaiting == 0 })
+	slices.SortStableFunc(infos, func(a, b netio.ConnInfo) int { return cmp.Compare(b.BytesWaiting, a.BytesWaiting) })
+	var holders []report.Connection
+	for _, c := range infos[:min(len(infos), holdersMax)] {
+		holders = append(holders, report.Connection{ID: m.connectionID(c.ID), Name: c.Name, Address: c.Remote,
+			BytesWaiting: c.BytesWaiting})
+	}
+	return holders
+}
+
+func (m *Monitor) connectionID(id netio.ConnID) string {
+	return fmt.Sprintf(connectionID, m.Config.Broker.NodeID, id.Reactor, id.Slot, id.Serial)
 }
 
 // commandClientsMax bounds the names of one report.CommandUse.

@@ -462,9 +462,9 @@ var Table = []*Alert{down, {
 	Meaning: "clients got OVERLOADED errors in the last 5 minutes",
 	Check:   "`pulsectl top` shows the load on each node. The error text that clients receive names the limit that they reached.",
 	Next:    "Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load.",
-	when: []condition{{increase, `pulsemq_request_failures_total{code="OVERLOADED"}`, 5, ">",
-		0}},
-	detail: counted("%s rejected with OVERLOADED in the last 5 min"),
+	when:    []condition{overloaded},
+	detail:  counted("%s rejected with OVERLOADED in the last 5 min"),
+	cause:   unsentResponses,
 }, {
 	Name: "SeedsIncomplete", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s has no other node in cluster.seeds",

@@ -31,10 +31,11 @@ type Connections struct {
 	Missing []string     `json:"missing,omitempty" doc:"The nodes that could not be asked, each with the reason."`
 }
 
-// KeepBusiest sorts the items and drops those beyond a limit.
+// KeepBusiest sorts the items and drops those beyond a limit. Unsent bytes count as traffic, so that a client
+// that holds memory without reading isn't dropped.
 func (l *Connections) KeepBusiest(limit int) {
 	slices.SortFunc(l.Items, func(a, b Connection) int {
-		return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut),
+		return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut+float64(b.BytesWaiting), a.BytesIn+a.BytesOut+float64(a.BytesWaiting)),
 			cmp.Compare(a.ID, b.ID))
 	})
 	l.Items = l.Items[:min(len(l.Items), max(limit, 0), ConnectionsMax)]

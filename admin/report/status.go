@@ -28,6 +28,8 @@ type Status struct {
 	Remote  Remote          `json:"remote,omitzero"`
 	// Blockers holds, by topic, the transactional ID that delays an overdue restore point.
 	Blockers map[string]string `json:"blockers,omitempty"`
+	// Holders are the connections with the most unsent bytes. They are listed only while the node is overloaded.
+	Holders []Connection `json:"holders,omitempty"`
 	// AtConnectionLimit is set by the caller if that is why Broker.Error is set.
 	AtConnectionLimit bool `json:"-"`
 }

@@ -22,7 +22,8 @@ func newConnections(s *session) *cobra.Command {
 
 IN/S and OUT/S are bytes per second since the list was last requested, or since the client
 connected. BLOCKED is how long the client has left pending data unread. ERRORS counts the
-errors returned to the client, except for leader changes and checks whether a topic or group exists.`,
+errors returned to the client, except for leader changes and checks whether a topic or group exists.
+UNSENT is the size of the responses that wait in the broker's memory for the client to read them.`,
 		Example: "  pulsectl connections\n  pulsectl connections --match billing -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -57,14 +58,14 @@ errors returned to the client, except for leader changes and checks whether a to
 }
 
 var connectionColumns = []string{"ID", "CLIENT", "USER", "ADDRESS", "AGE", "IN/S", "OUT/S",
-	"BLOCKED", "ERRORS"}
+	"BLOCKED", "ERRORS", "UNSENT"}
 
 func connectionRows(list []report.Connection) (rows [][]string) {
 	for _, c := range list {
 		rows = append(rows, []string{c.ID, cell([]byte(c.Name)), cell([]byte(c.User)), c.Address,
 			words.Seconds(c.AgeSeconds), words.Bytes(c.BytesIn), words.Bytes(c.BytesOut),
 			words.Seconds(c.BlockedSeconds),
-			strings.TrimSpace(fmt.Sprint(c.Failures, " ", c.LastFailure))})
+			strings.TrimSpace(fmt.Sprint(c.Failures, " ", c.LastFailure)), words.Bytes(float64(c.BytesWaiting))})
 	}
 	return rows
 }
