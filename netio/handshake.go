@@ -28,6 +28,8 @@ const (
 
 var errTLSRequired = proto.CodeHandshakeRequired.Errorf("this port requires TLS: use mqs://")
 
+var errHandshakeDropped = errors.New("dropped to make room for a newer connection: too many handshakes were in progress")
+
 // handshakes runs the TLS handshakes of new connections, each in its own goroutine.
 type handshakes struct {
 	security *Security
@@ -158,7 +160,15 @@ func (h *handshakes) run(one *handshake, l *Listener, conn *net.TCPConn, s *sock
 		s.transport.identity, err = s.transport.trust.Identity(s.transport.chains)
 	}
 	if err != nil && err != io.EOF { // EOF is a load balancer's probe
-		h.failed(s.remote, err)
+		h.failed(s.remote, handshakeError(err))
+	}
+	return err
+}
+
+// handshakeError explains a cancellation. Shutdown cancels handshakes too, but those are not logged.
+func handshakeError(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errHandshakeDropped
 	}
 	return err
 }

@@ -175,6 +175,9 @@ func TestHandshakesAreEvictedByAddress(t *testing.T) {
 	for range 5000 {
 		h.begin(crowd)
 	}
+	if err := handshakeError(first.ctx.Err()); err != errHandshakeDropped {
+		t.Errorf("a dropped handshake is logged as %q", err)
+	}
 	if h.count != handshakesMax || lone.ctx.Err() != nil || first.ctx.Err() == nil {
 		t.Error(h.count, lone.ctx.Err(), first.ctx.Err())
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,8 +88,7 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 	case s.output == outputJSON:
 		err = printJSON(s, healthReport{healthy, o.Findings})
 	case len(o.Findings) == 0:
-		_, err = fmt.Fprintf(s.out, "All is well: %s, %s, %s.\n", counted(len(o.Brokers), "node"),
-			counted(len(o.Topics), "topic"), counted(len(o.Groups), "group"))
+		_, err = fmt.Fprint(s.out, allIsWell(ctx, a, &o))
 	default:
 		for _, f := range o.Findings {
 			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (alert %s, see %s)\n", severityName(f.Severity),
@@ -101,6 +102,41 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 		return errFindings
 	}
 	return err
+}
+
+// allIsWell describes a cluster without alerts. The overview combines topics and groups beyond a limit, so
+// it then lists them to count them.
+func allIsWell(ctx context.Context, a *pulsemq.Admin, o *operate.Overview) string {
+	topics, groups, note := len(o.Topics), len(o.Groups), ""
+	var topicsErr, groupsErr error
+	const shared = "Some topics or groups have no metrics of their own, and share the alerts of " + alert.Others + ".\n"
+	if slices.ContainsFunc(o.Topics, func(t report.TopicActivity) bool { return t.Name == alert.Others }) {
+		note = shared
+		topics, topicsErr = countIf(a.Topics(ctx), func(t pulsemq.Topic) bool { return !operate.Internal(t.Name) })
+	}
+	if slices.ContainsFunc(o.Groups, func(g report.GroupActivity) bool { return g.Name == alert.Others }) {
+		note = shared
+		groups, groupsErr = countIf(a.ListGroups(ctx), func(g pulsemq.GroupListing) bool {
+			return !strings.HasPrefix(g.Group, alert.ReplayGroupPrefix)
+		})
+	}
+	if topicsErr != nil || groupsErr != nil { // the cluster is healthy even if this user can't list them
+		return fmt.Sprintf("All is well: %s.\n%s", counted(len(o.Brokers), "node"), note)
+	}
+	return fmt.Sprintf("All is well: %s, %s, %s.\n%s", counted(len(o.Brokers), "node"), counted(topics, "topic"),
+		counted(groups, "group"), note)
+}
+
+func countIf[T any](items iter.Seq2[T, error], counts func(T) bool) (n int, _ error) {
+	for item, err := range items {
+		if err != nil {
+			return 0, err
+		}
+		if counts(item) {
+			n++
+		}
+	}
+	return n, nil
 }
 
 // severityName returns the name that the Prometheus rules and the console use for a severity.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -56,7 +57,7 @@ A-Z, a-z, 0-9, period, underscore and hyphen.
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				created, err := a.CreateTopic(ctx, spec)
 				if err != nil {
-					return err
+					return explainCreateError(err, spec)
 				}
 				s.warnOfTwoReplicas(spec.Replicas)
 				if s.output == outputJSON {
@@ -158,4 +159,12 @@ func summarize(t pulsemq.Topic) topicSummary {
 		summary.Replicas = len(t.Partitions[0].Replicas)
 	}
 	return summary
+}
+
+// explainCreateError says how to check the result after a timeout, because the broker may still create the topic.
+func explainCreateError(err error, spec pulsemq.TopicSpec) error {
+	if spec.ValidateOnly || !errors.Is(err, pulsemq.ErrTimedOut) && !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("the topic may still be created, so check with `pulsectl topic describe %s`: %w", spec.Name, err)
 }
