@@ -130,7 +130,7 @@ func (m *Machine) partTypes() []partType {
 			mail.MessageSettle},
 		service: port.Service{
 			Requests: requests{
-				mail.RequestUnlease:     m.queues.Unlease,
+				mail.RequestUnlease:     m.unlease,
 				mail.RequestLeaseCredit: m.queues.LeaseCredit,
 				mail.RequestLeaseRecall: m.queues.LeaseRecall,
 			},
