@@ -103,7 +103,7 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 		if c.base >= limit {
 			return
 		}
-		retained := false
+		later := l.bytesAfterChunk(i)
 		for at := c.find(r.Next); at < c.used; {
 			f := readFrameFields(c.slab.Bytes[at:])
 			stored := at + frameTimeAt
@@ -122,17 +122,13 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			if len(run) > 0 {
 				s.recordAppendTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
 			}
-			left := readCopySlabMax
-			if i == l.chunks.len()-1 {
-				left = c.used - at + len(run)
-			}
+			left := len(run) + c.used - at + later
 			// Copying pays only if it merges slices, and a consumer that is caught up gets one run.
 			if len(run) > 0 && (len(r.Slices) == 0 && !more || !s.copySmall(r, run, left)) {
 				r.Slices, c.readTo = append(r.Slices, run), max(c.readTo, at)
-				if !retained {
+				if n := len(r.Slabs); n == 0 || r.Slabs[n-1] != c.slab { // consecutive chunks can share a slab
 					c.slab.Retain()
 					r.Slabs = append(r.Slabs, c.slab)
-					retained = true
 				}
 			}
 			if !more {
@@ -140,6 +136,15 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			}
 		}
 	}
+}
+
+// bytesAfterChunk returns the size of the chunks after chunk i, or readCopySlabMax if that is less.
+func (l *Log) bytesAfterChunk(i int) (bytes int) {
+	for i++; i < l.chunks.len() && bytes < readCopySlabMax; i++ {
+		c := l.chunks.at(i)
+		bytes += max(c.used-c.start, core.DiskAlignment)
+	}
+	return min(bytes, readCopySlabMax)
 }
 
 // LookupTime finds the first visible record, in offset order, with a timestamp at or after t

@@ -23,7 +23,7 @@ func (f *fetch) askShards(read bool) {
 		f.sets = make([]mail.FetchSet, s.reactor.Shards())
 	}
 	for i := range f.sets {
-		f.sets[i] = mail.FetchSet{Parts: f.sets[i].Parts[:0], BatchBytes: f.batchBytes()}
+		f.sets[i] = mail.FetchSet{Parts: f.sets[i].Parts[:0], BatchBytes: f.batchBytes(), Holding: f.bytesRead > 0}
 	}
 	wanted := func(p *fetchPart) bool { return p.state == partUnknown || read && p.available > 0 }
 	count := 0

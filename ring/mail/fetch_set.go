@@ -9,6 +9,8 @@ type FetchSet struct {
 	// BatchBytes is the expected size of a batch. Once the shard has read records, it starts no read
 	// that has less room than this.
 	BatchBytes int
+	// Holding is set if the response already has records, whose memory is released only when it is sent.
+	Holding bool
 }
 
 // FetchPart is one partition of a FetchSet.

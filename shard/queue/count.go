@@ -69,6 +69,5 @@ func (v *level) full() bool {
 	if w.Ready()+w.Unadmitted() > 0 {
 		return w.LeasesLeft(&limits) <= 0
 	}
-	return w.Records() >= limits.WindowMax &&
-		int64(q.partition.RecordsEnd()) > w.High()
+	return int64(q.partition.RecordsEnd()) > w.High() && w.Records() >= v.windowMax()
 }

@@ -67,7 +67,7 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	for _, v := range q.levels {
 		w, c := v.window, v.committedCounts()
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
-		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
+		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.windowMax()))
 		d.Available += uint64(c.Ready)
 		d.Suspects += uint64(w.Suspects())
 		unread = max(unread, int64(c.Unadmitted)+min(v.newRecords(), v.jobsAfterWindow()))

@@ -128,14 +128,14 @@ func (s *fetchSet) store(f *fetch, batches *mail.Batches) {
 }
 
 // skipForMemory is called when there is no memory for f's read. It stops the set from starting
-// more reads, and reports whether f must be skipped too. A fetch may wait only if the set has
-// nothing else to return, because the memory that it waits for could be the set's own.
+// more reads, and reports whether f must be skipped too. A fetch may wait only if the response has
+// nothing else to return, because the memory that it waits for could be the response's own.
 func (s *fetchSet) skipForMemory(f *fetch) bool {
 	for i := s.next; i < len(s.parts); i++ {
 		s.parts[i].BytesMax = 0
 	}
 	s.parts[f.part].BytesMax, s.parts[f.part].Next = 0, f.offset
-	return s.active > 1 || s.batches != nil
+	return s.active > 1 || s.batches != nil || s.request.Body.(*mail.FetchSet).Holding
 }
 
 // ended is called when one of the set's fetches has ended, with or without a result.

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -38,4 +40,24 @@ func TestSetWithoutWatchesKeepsNoMemory(t *testing.T) {
 	if last := set.Parts[999].Outcome; last != mail.FetchWatched || got != 0 {
 		t.Errorf("the last part has outcome %d and %d sources are kept, want a finished set and none", last, got)
 	}
+}
+
+// The memory that the set would wait for is released only when the response is complete.
+func TestASetDoesNotWaitForMemoryThatItsResponseHolds(t *testing.T) {
+	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 })
+	id := n.Create("t", 1).Partitions[0].ID
+	shardtest.ProduceN(n, id, 4, 1, 900<<10)
+	for offset := range core.Offset(4) {
+		set := &mail.FetchSet{Holding: offset > 0,
+			Parts: []mail.FetchPart{{Partition: id, Offset: offset, LeaderEpoch: -1, ReadyBytes: 1, BytesMax: 1 << 20}}}
+		n.Send(&mail.Request{Kind: mail.RequestFetchSet, Body: set, BytesMax: 1 << 20})
+		n.RunUntilIdle()
+		if !slices.ContainsFunc(n.Responses(), func(a mail.Response) bool { return a.Kind == mail.ResponseFetchSet }) {
+			t.Fatalf("round %d got no response", offset)
+		}
+		if set.Parts[0].Batches == nil {
+			return
+		}
+	}
+	t.Fatal("the connection's memory did not run out")
 }
