@@ -47,6 +47,8 @@ type change struct {
 	outcome   cluster.Change
 	unsent    []commandRange // orders not yet sent to the shards
 	pending   int            // orders that are not applied yet
+
+	duplicates []func() // respond to other requests that wanted to create the same topic
 }
 
 // commandRange is a compact list of orders, one for each index in [next, end). The indexes refer to
@@ -133,6 +135,9 @@ func (c *change) advance() bool {
 	}
 	s.current = nil
 	s.decider.finish(c)
+	for _, respond := range c.duplicates {
+		respond()
+	}
 	return true
 }
 
@@ -201,9 +206,7 @@ func (c *change) groupDone(err *proto.Error) {
 	if err != nil && err.Code != proto.CodeTopicExists {
 		c.group.err = err
 	}
-	if c.group.remaining--; c.group.remaining == 0 {
-		c.group.respond()
-	}
+	c.group.changeDone()
 }
 
 // Expire times out the client's request. The change itself continues.
@@ -221,9 +224,10 @@ type changeGroup struct {
 	err       *proto.Error
 }
 
-func (g *changeGroup) respond() {
-	switch {
-	case !g.Stop():
+// changeDone responds if no other change remains.
+func (g *changeGroup) changeDone() {
+	switch g.remaining--; {
+	case g.remaining > 0 || !g.Stop():
 	case g.err != nil:
 		g.Shard.Reject(&g.Request, g.err)
 	default:

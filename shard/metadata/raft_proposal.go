@@ -144,7 +144,11 @@ func (rn *raftNode) handleResult(e raftResult) {
 		case applied == nil:
 			rn.failUnknown(c)
 		case applied.rejection != nil:
-			c.fail(applied.rejection)
+			if create, ok := c.command.(*cluster.TopicCreate); ok {
+				rn.service.onceVisible(create.Name, func() { c.fail(applied.rejection) })
+			} else {
+				c.fail(applied.rejection)
+			}
 		case applied.finished:
 			rn.awaitPropagation(c, applied.outcome.Epoch)
 		default:

@@ -70,9 +70,9 @@ func (s *Service) handle(r *mail.Request) {
 	case *mail.ConfirmLeaders:
 		s.confirmLeaders(r, body)
 	case *mail.CreateGroupsTopic:
-		s.createCoordinatorTopic(r, s.state.PlanGroups)
+		s.createCoordinatorTopic(r, core.GroupsTopic, s.state.PlanGroups)
 	case *mail.CreateTransactionsTopic:
-		s.createCoordinatorTopic(r, s.state.PlanTransactions)
+		s.createCoordinatorTopic(r, core.TransactionsTopic, s.state.PlanTransactions)
 	default:
 		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
 	}
@@ -90,6 +90,9 @@ func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest, rules 
 	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), rules)
 	if err == nil {
 		err = s.checkGrowth(command, command.Name, command.Partitions)
+	} else if err.Code == proto.CodeTopicExists {
+		s.rejectExisting(r, body.Name, err)
+		return nil
 	}
 	if err != nil {
 		return err
@@ -161,11 +164,14 @@ func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *pr
 // autoCreate creates the named topics that don't exist. It skips any that cannot be created, and
 // the reactor then reports them as missing.
 func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
-	group := &changeGroup{}
+	group := &changeGroup{remaining: 1} // until all changes are submitted
 	s.shard.StartTimeout(&group.RequestTimeout, r)
 	for _, name := range body.Names {
 		command, err := s.state.PlanAutoCreate(name, s.shard.Ports.TopicIDs(),
 			s.shard.Options.Rules)
+		if err != nil && err.Code == proto.CodeTopicExists {
+			s.awaitTopic(group, name)
+		}
 		if err != nil || s.checkGrowth(command, command.Name, command.Partitions) != nil {
 			continue
 		}
@@ -176,28 +182,26 @@ func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 		}
 		group.remaining++
 	}
-	if group.remaining == 0 {
-		group.respond()
-	}
+	group.changeDone()
 }
 
 // createCoordinatorTopic creates one of core.CoordinatorTopics, which may already exist or be
 // pending.
-func (s *Service) createCoordinatorTopic(r *mail.Request,
+func (s *Service) createCoordinatorTopic(r *mail.Request, name string,
 	plan func(core.TopicID, cluster.Rules) (*cluster.TopicCreate, *proto.Error)) {
-	group := &changeGroup{}
+	group := &changeGroup{remaining: 1} // until all changes are submitted
 	s.shard.StartTimeout(&group.RequestTimeout, r)
 	command, err := plan(s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
 	if err == nil {
-		group.remaining = 1
-		if err = s.submit(&change{service: s, command: command, group: group}); err != nil {
-			group.remaining = 0
-		}
+		err = s.submit(&change{service: s, command: command, group: group})
 	}
-	if err != nil && err.Code != proto.CodeTopicExists {
+	switch {
+	case err == nil:
+		group.remaining++
+	case err.Code == proto.CodeTopicExists:
+		s.awaitTopic(group, name)
+	default:
 		group.err = err
 	}
-	if group.remaining == 0 {
-		group.respond()
-	}
+	group.changeDone()
 }

@@ -139,6 +139,37 @@ func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 
 // Two requests create the same topic in one turn. Both commands are written to the log, but only
 // the first succeeds.
+// A client that finds that a topic exists uses it next.
+func TestSecondCreateWaitsUntilTheTopicIsVisible(t *testing.T) {
+	for name, body := range map[string]any{
+		"created":        &proto.CreateTopicRequest{Name: "created", Partitions: 8},
+		"automatic":      &proto.MetadataRequest{Names: []string{"automatic"}},
+		core.GroupsTopic: &mail.CreateGroupsTopic{},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := shardtest.New(t, 2)
+			n.Outs[0].MessagesFull, n.Outs[1].MessagesFull = true, true
+			for range 2 {
+				n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: body})
+				for range 50 {
+					n.Turn()
+				}
+			}
+			if n.Service().State().View().TopicByName(name) == nil || n.View.TopicByName(name) != nil {
+				t.Fatal("want a topic that is decided but not visible")
+			}
+			if got := n.Responses(); len(got) != 0 {
+				t.Fatalf("got responses before the topic is visible: %+v", got)
+			}
+			n.Outs[0].MessagesFull, n.Outs[1].MessagesFull = false, false
+			n.RunUntilIdle()
+			if got := n.Responses(); len(got) != 2 || n.View.TopicByName(name) == nil {
+				t.Fatalf("want two responses and a visible topic, got %+v", got)
+			}
+		})
+	}
+}
+
 func TestConcurrentCreatesOfOneName(t *testing.T) {
 	n := shardtest.New(t, 1)
 	a := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: "t"}}
