@@ -7,7 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Only the leader knows whether a follower is in sync, but Kafka's tools ask any node. That node
@@ -21,16 +20,6 @@ const (
 	laggingEntryBytes = 8 + 4
 )
 
-// laggingCall gathers the lagging followers from all leaders.
-type laggingCall struct {
-	machine     *Machine
-	done        func(found mail.Lagging, complete bool)
-	timer       port.Timer
-	rpcs        []port.RPC
-	outstanding int
-	found       mail.Lagging
-}
-
 func (m *Machine) handleLaggingRequest(r *mail.Request) {
 	request := *r
 	m.gatherLagging(laggingTimeout, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
@@ -39,36 +28,19 @@ func (m *Machine) handleLaggingRequest(r *mail.Request) {
 // gatherLagging asks the shards of every reachable node. complete is false if one of them has not
 // responded in time.
 func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
-	shards := m.Addresses(m.Ports.View())
-	c := &laggingCall{machine: m, done: done, found: make(mail.Lagging),
-		rpcs: make([]port.RPC, len(shards))}
-	m.Wheel.Arm(&c.timer, c, m.Now+int64(wait))
-	for i, to := range shards {
+	found := make(mail.Lagging)
+	f := m.NewFanout(func(response *mail.Message) {
+		for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
+			id := core.PartitionID(binary.BigEndian.Uint64(b))
+			found[id] = append(found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
+		}
+	})
+	for _, to := range m.Addresses(m.Ports.View()) {
 		if !m.clustered() || !m.Ports.Members.Unreachable(to.Node) {
-			c.outstanding++
-			m.SendRPC(&c.rpcs[i], c, &mail.Message{Kind: mail.MessageListLagging, To: to})
+			f.Send(&mail.Message{Kind: mail.MessageListLagging, To: to})
 		}
 	}
-}
-
-// OnResponse adds one shard's response.
-func (c *laggingCall) OnResponse(response *mail.Message) {
-	for b := response.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
-		id := core.PartitionID(binary.BigEndian.Uint64(b))
-		c.found[id] = append(c.found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
-	}
-	if c.outstanding--; c.outstanding == 0 {
-		c.machine.Wheel.Disarm(&c.timer)
-		c.Expire()
-	}
-}
-
-// Expire finishes with the responses received so far.
-func (c *laggingCall) Expire() {
-	for i := range c.rpcs {
-		c.rpcs[i].Cancel()
-	}
-	c.done(c.found, c.outstanding == 0)
+	f.Await(wait, func(complete bool) { done(found, complete) })
 }
 
 // listLagging answers mail.MessageListLagging.

@@ -15,12 +15,10 @@ const filterCheckTimeout = time.Second
 
 // filterCheck asks every shard whether a queue group's partitions can store another filter (ADR 20).
 type filterCheck struct {
-	service     *Service
-	group       string
-	requests    []mail.Request // the one that is being checked, and the group's later ones
-	rpcs        []port.RPC
-	outstanding int
-	timer       port.Timer
+	service  *Service
+	group    string
+	requests []mail.Request // the one that is being checked, and the group's later ones
+	fanout   *port.Fanout
 }
 
 // admitQueueChange admits a group's requests in order, after a check if they change its filter.
@@ -34,14 +32,13 @@ func (s *Service) admitQueueChange(r *mail.Request, body *proto.AlterQueueReques
 	case i >= 0, len(s.filterChecks) == changesMax, !s.shard.CanSendRPC():
 		s.shard.Reject(r, errOverloaded)
 	default:
-		shards := s.shard.Addresses(s.state.View())
-		c := &filterCheck{service: s, group: body.Group, requests: []mail.Request{*r},
-			rpcs: make([]port.RPC, len(shards)), outstanding: len(shards)}
+		c := &filterCheck{service: s, group: body.Group, requests: []mail.Request{*r}}
 		s.filterChecks = append(s.filterChecks, c)
-		s.shard.Wheel.Arm(&c.timer, c, s.shard.Now+int64(filterCheckTimeout))
-		for i, to := range shards {
-			s.shard.SendRPC(&c.rpcs[i], c, &mail.Message{Kind: mail.MessageCheckFilter, To: to, Group: c.group, Body: []byte(filter)})
+		c.fanout = s.shard.NewFanout(c.onVerdict)
+		for _, to := range s.shard.Addresses(s.state.View()) {
+			c.fanout.Send(&mail.Message{Kind: mail.MessageCheckFilter, To: to, Group: c.group, Body: []byte(filter)})
 		}
+		c.fanout.Await(filterCheckTimeout, func(bool) { c.finish(nil) }) // even if verdicts are missing
 	}
 }
 
@@ -63,24 +60,16 @@ func (s *Service) filterToCheck(body *proto.AlterQueueRequest) string {
 	return after.Config.Filter
 }
 
-// OnResponse handles a shard's verdict.
-func (c *filterCheck) OnResponse(response *mail.Message) {
-	if c.outstanding--; response.Code == proto.CodeInvalidConfig {
+// onVerdict ends the check if a shard has rejected the filter.
+func (c *filterCheck) onVerdict(response *mail.Message) {
+	if response.Code == proto.CodeInvalidConfig {
 		c.finish(response.Code.Errorf("group %s: %s", core.Quote(c.group), response.Body))
-	} else if c.outstanding == 0 {
-		c.finish(nil)
 	}
 }
 
-// Expire admits the request without the missing verdicts.
-func (c *filterCheck) Expire() { c.finish(nil) }
-
 func (c *filterCheck) finish(err *proto.Error) {
 	s := c.service
-	s.shard.Wheel.Disarm(&c.timer)
-	for i := range c.rpcs {
-		c.rpcs[i].Cancel()
-	}
+	c.fanout.Cancel()
 	s.filterChecks = slices.DeleteFunc(s.filterChecks, func(other *filterCheck) bool { return other == c })
 	if err != nil {
 		s.shard.Reject(&c.requests[0], err)

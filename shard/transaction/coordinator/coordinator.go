@@ -93,7 +93,7 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	m.Wheel.Disarm(&c.sweep)
 	m.Wheel.Disarm(&c.handover.timer)
 	m.Wheel.Disarm(&c.orphans.timer)
-	c.orphans.cancelRPCs()
+	c.orphans.fanout.Cancel()
 	for _, id := range c.sorted {
 		if id.open != nil {
 			m.Wheel.Disarm(&id.open.timer)

@@ -86,8 +86,8 @@ func (m *Shard) FindProducers(r *mail.Message) {
 // orphanSearch is a coordinator's search for the connections of its orphans.
 type orphanSearch struct {
 	coordinator *Coordinator
-	timer       port.Timer // armed while there may be orphans
-	rpcs        []port.RPC
+	timer       port.Timer   // armed while there may be orphans
+	fanout      *port.Fanout // the latest search, or nil
 }
 
 func (id *identity) isOrphan() bool { return id.open != nil && id.session == nil && id.forSDK() }
@@ -102,7 +102,7 @@ func (c *Coordinator) watchIfOrphan(id *identity) {
 // Expire aborts the orphans whose connections were not found, and asks about the others.
 func (s *orphanSearch) Expire() {
 	c, m := s.coordinator, s.coordinator.shard
-	s.cancelRPCs()
+	s.fanout.Cancel()
 	mayAsk := m.hasLevel(core.LevelJobs) && m.CanSendRPC() // release 0.3 does not know the request
 	var body []byte
 	for e := c.byUse[inUse].Front(); e != nil; {
@@ -120,27 +120,19 @@ func (s *orphanSearch) Expire() {
 	if body == nil {
 		return
 	}
-	shards := m.allShards()
-	s.rpcs = make([]port.RPC, len(shards))
-	for i, to := range shards {
-		m.SendRPC(&s.rpcs[i], s, &mail.Message{Kind: mail.MessageFindProducers, To: to, Body: body})
+	s.fanout = m.NewFanout(s.keepFound)
+	for _, to := range m.allShards() {
+		s.fanout.Send(&mail.Message{Kind: mail.MessageFindProducers, To: to, Body: body})
 	}
 }
 
-// OnResponse keeps the transactions whose connections a shard has found.
-func (s *orphanSearch) OnResponse(response *mail.Message) {
+// keepFound keeps the transactions whose connections a shard has found.
+func (s *orphanSearch) keepFound(response *mail.Message) {
 	for b := response.Body; len(b) >= 8; b = b[8:] {
 		if id := s.coordinator.byProducer[core.ProducerID(be.Uint64(b))]; id != nil && id.open != nil {
 			id.open.searches = 0
 		}
 	}
-}
-
-func (s *orphanSearch) cancelRPCs() {
-	for i := range s.rpcs {
-		s.rpcs[i].Cancel()
-	}
-	s.rpcs = nil
 }
 
 // allShards is like port.Shard.Addresses, but includes the nodes that lead nothing.
