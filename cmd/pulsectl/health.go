@@ -88,7 +88,7 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 	case s.output == outputJSON:
 		err = printJSON(s, healthReport{healthy, o.Findings})
 	case len(o.Findings) == 0:
-		_, err = fmt.Fprint(s.out, allIsWell(ctx, a, &o))
+		_, err = fmt.Fprint(s.out, allIsWell(&o, a.Topics(ctx), a.ListGroups(ctx)))
 	default:
 		for _, f := range o.Findings {
 			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (alert %s, see %s)\n", severityName(f.Severity),
@@ -106,17 +106,17 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 
 // allIsWell describes a cluster without alerts. The overview combines topics and groups beyond a limit, so
 // it then lists them to count them.
-func allIsWell(ctx context.Context, a *pulsemq.Admin, o *operate.Overview) string {
+func allIsWell(o *operate.Overview, listTopics iter.Seq2[pulsemq.Topic, error], listGroups iter.Seq2[pulsemq.GroupListing, error]) string {
 	topics, groups, note := len(o.Topics), len(o.Groups), ""
 	var topicsErr, groupsErr error
 	const shared = "Some topics or groups have no metrics of their own, and share the alerts of " + alert.Others + ".\n"
 	if slices.ContainsFunc(o.Topics, func(t report.TopicActivity) bool { return t.Name == alert.Others }) {
 		note = shared
-		topics, topicsErr = countIf(a.Topics(ctx), func(t pulsemq.Topic) bool { return !operate.Internal(t.Name) })
+		topics, topicsErr = countIf(listTopics, func(t pulsemq.Topic) bool { return !operate.Internal(t.Name) })
 	}
 	if slices.ContainsFunc(o.Groups, func(g report.GroupActivity) bool { return g.Name == alert.Others }) {
 		note = shared
-		groups, groupsErr = countIf(a.ListGroups(ctx), func(g pulsemq.GroupListing) bool {
+		groups, groupsErr = countIf(listGroups, func(g pulsemq.GroupListing) bool {
 			return !strings.HasPrefix(g.Group, alert.ReplayGroupPrefix)
 		})
 	}
