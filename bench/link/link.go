@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
@@ -232,6 +233,21 @@ func (l *Link) control(f *Frame) (bool, error) {
 		return true, DecodeError(f.Payload)
 	}
 	return false, nil
+}
+
+// ReadFrame reads one frame of any kind. It is for tools that must see the frames that Next handles itself.
+func ReadFrame(r io.Reader) (proto.FrameHeader, []byte, error) {
+	head := make([]byte, proto.FrameHeaderBytes)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return proto.FrameHeader{}, nil, err
+	}
+	h, _, err := proto.DecodeFrameHeader(head, 1<<30)
+	if err != nil {
+		return h, nil, err
+	}
+	payload := make([]byte, h.PayloadBytes())
+	_, err = io.ReadFull(r, payload)
+	return h, payload, err
 }
 
 // DecodeError reads the payload of an ERROR.

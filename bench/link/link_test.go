@@ -35,17 +35,8 @@ func open(t *testing.T) (*Link, *peer) {
 
 // receive reads one frame.
 func (p *peer) receive() (proto.FrameHeader, []byte) {
-	head := make([]byte, proto.FrameHeaderBytes)
-	if _, err := io.ReadFull(p.conn, head); err != nil {
-		p.t.Error(err)
-		return proto.FrameHeader{}, nil
-	}
-	h, _, err := proto.DecodeFrameHeader(head, 1<<30)
+	h, payload, err := ReadFrame(p.conn)
 	if err != nil {
-		p.t.Error(err)
-	}
-	payload := make([]byte, h.PayloadBytes())
-	if _, err := io.ReadFull(p.conn, payload); err != nil {
 		p.t.Error(err)
 	}
 	return h, payload

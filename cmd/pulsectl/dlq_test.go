@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
@@ -82,16 +82,8 @@ func cmdDeadLetters(ts *testscript.TestScript, _ bool, args []string) {
 // awaitResponse reads frames up to the response to a request.
 func awaitResponse(c net.Conn, id uint64, m interface{ Decode([]byte) error }) error {
 	for {
-		head := make([]byte, proto.FrameHeaderBytes)
-		if _, err := io.ReadFull(c, head); err != nil {
-			return err
-		}
-		h, _, err := proto.DecodeFrameHeader(head, 1<<20)
+		h, payload, err := link.ReadFrame(c)
 		if err != nil {
-			return err
-		}
-		payload := make([]byte, h.PayloadBytes())
-		if _, err := io.ReadFull(c, payload); err != nil {
 			return err
 		}
 		if h.RequestID != id {

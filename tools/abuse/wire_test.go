@@ -2,12 +2,12 @@ package abuse
 
 import (
 	"errors"
-	"io"
 	"net"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
@@ -96,7 +96,7 @@ func responseTo(t *testing.T, c net.Conn, id uint64) (proto.FrameHeader, []byte)
 // PING that confirms a smaller window, whose opaque value is 0.
 func readResponse(c net.Conn) (proto.FrameHeader, []byte, error) {
 	for {
-		h, p, err := readFrame(c)
+		h, p, err := link.ReadFrame(c)
 		if err != nil || !pushed(h) {
 			return h, p, err
 		}
@@ -110,20 +110,6 @@ func readResponse(c net.Conn) (proto.FrameHeader, []byte, error) {
 
 // pushed reports whether the broker initiated a frame.
 func pushed(h proto.FrameHeader) bool { return !h.Answer && h.RequestID&proto.ServerIDBit != 0 }
-
-func readFrame(c net.Conn) (proto.FrameHeader, []byte, error) {
-	head := make([]byte, proto.FrameHeaderBytes)
-	if _, err := io.ReadFull(c, head); err != nil {
-		return proto.FrameHeader{}, nil, err
-	}
-	h, _, err := proto.DecodeFrameHeader(head, 1<<30)
-	if err != nil {
-		return h, nil, err
-	}
-	payload := make([]byte, h.PayloadBytes())
-	_, err = io.ReadFull(c, payload)
-	return h, payload, err
-}
 
 // rejection is the ERROR of a payload.
 func rejection(p []byte) *proto.Error {
@@ -155,7 +141,7 @@ func ping(c net.Conn) error {
 func closed(c net.Conn, within time.Duration) (last *proto.Error, err error) {
 	_ = c.SetReadDeadline(time.Now().Add(within))
 	for {
-		h, p, err := readFrame(c)
+		h, p, err := link.ReadFrame(c)
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return last, err

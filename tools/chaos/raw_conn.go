@@ -3,11 +3,11 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/link"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -52,20 +52,9 @@ func (l *rawConn) send(id uint64, m proto.Message) error {
 func (l *rawConn) next() (proto.FrameHeader, []byte, error) {
 	for {
 		l.conn.SetReadDeadline(time.Now().Add(rawConnTimeout))
-		head := make([]byte, proto.FrameHeaderBytes)
-		if _, err := io.ReadFull(l.conn, head); err != nil {
-			return proto.FrameHeader{}, nil, err
-		}
-		h, _, err := proto.DecodeFrameHeader(head, 1<<30)
-		if err != nil {
-			return h, nil, err
-		}
-		payload := make([]byte, h.PayloadBytes())
-		if _, err := io.ReadFull(l.conn, payload); err != nil {
-			return h, nil, err
-		}
-		if h.Answer || h.RequestID&proto.ServerIDBit == 0 {
-			return h, payload, nil
+		h, payload, err := link.ReadFrame(l.conn)
+		if err != nil || h.Answer || h.RequestID&proto.ServerIDBit == 0 {
+			return h, payload, err
 		}
 	}
 }
@@ -75,11 +64,7 @@ func rejectionOf(h proto.FrameHeader, payload []byte) error {
 	if h.Command != proto.CommandError {
 		return fmt.Errorf("answered with %v", h.Command)
 	}
-	rejection := &proto.Error{}
-	if err := rejection.Decode(payload); err != nil {
-		return err
-	}
-	return rejection
+	return link.DecodeError(payload)
 }
 
 // produceRequest is one message as a batch of its own, without a producer id.
