@@ -104,9 +104,12 @@ func (r *Replay) deny(group string) string {
 func (g *partitionGuard) describe(ctx context.Context, wait bool) (*pulsemq.PartitionDescription, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.replay.options.Timeout)
 	defer cancel()
-	for end := int64(math.MaxInt64); ; {
+	var open int64 // the offset of the transaction that it waits for
+	for end, waiting := int64(math.MaxInt64), false; ; waiting = true {
 		partitions, err := partitionsOf(ctx, g.replay.client.Admin(), g.topic, int64(g.number))
-		if err != nil {
+		if waiting && ctx.Err() != nil {
+			return nil, fmt.Errorf("wait for the open transaction at offset %d: %w", open, ctx.Err())
+		} else if err != nil {
 			return nil, err
 		}
 		p := &partitions[0]
@@ -117,9 +120,8 @@ func (g *partitionGuard) describe(ctx context.Context, wait bool) (*pulsemq.Part
 			g.replay.done.Unchecked = fmt.Sprintf("topic %s has an open transaction, so its newest messages were not checked", g.topic)
 			return p, nil
 		}
-		if err := sleep(ctx, transactionPollTime); err != nil {
-			return nil, fmt.Errorf("wait for the open transaction at offset %d: %w", p.HighWatermark, err)
-		}
+		open = p.HighWatermark
+		_ = sleep(ctx, transactionPollTime) // the next round reports a timeout
 	}
 }
 
