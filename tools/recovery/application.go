@@ -143,6 +143,10 @@ func (a *application) addGroup() {
 			a.offer(g, m)
 		}
 	}
+	if a.broker.release != "" { // up to 0.6, a group can get OVERLOADED while the broker's first one is being created
+		a.broker.creatingGroup.Lock()
+		defer a.broker.creatingGroup.Unlock()
+	}
 	must(a.admin.CreateQueue(a.ctx, pulsemq.QueueSpec{Name: a.name, Group: name, GroupConfig: own}))
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -31,6 +32,8 @@ type broker struct {
 	release string // the commit of the earlier release that it runs, if any
 	level10 bool   // it runs release 0.5, or is still at its feature level
 	gate    *gate  // nil unless it is backed up
+
+	creatingGroup sync.Mutex
 
 	ctx    context.Context // ends when the broker is killed
 	cancel func()

@@ -47,6 +47,9 @@ func (b *batch) promoteMirror() *broker {
 	b.interrupt(source, restart)
 
 	b.each(standby, func(a *application) { a.awaitCopy(client.Admin()) })
+	if b.clustered {
+		b.eachWithEvents(standby, func(a *application) { b.awaitMirrorRecovery(standby, a) })
+	}
 	b.checkAlerts(standby, true)
 	stop()
 	b.each(standby, (*application).preparePromotion)
@@ -60,6 +63,16 @@ func (b *batch) promoteMirror() *broker {
 	succeed("promotion after a passing dry run", b.pulsectl(standby.address(), promote+" --execute"))
 	source.kill()
 	return standby
+}
+
+// awaitMirrorRecovery waits until the alert has cleared that a long outage of the source raises for the events topic.
+func (b *batch) awaitMirrorRecovery(standby *broker, a *application) {
+	a.await("alert MirrorProblem", func() error {
+		all := b.findings(standby)
+		return process.Want(!slices.ContainsFunc(all, func(f finding) bool {
+			return f.Alarm == "MirrorProblem" && f.Subject == a.eventsTopic()
+		}), "the alert remains after the outage: %+v", all)
+	})
 }
 
 // awaitCopy waits until the standby has all topics, and has deleted the messages that the source has. It also
