@@ -62,6 +62,8 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 				f.reject(r, e)
 			} else if part.wanted = true; e != nil {
 				h.fail(part, e)
+			} else {
+				h.notePending(part)
 			}
 			h.acknowledge(p, t.TopicID, requested.Partition, requested.AcknowledgementBatches,
 				func(e *proto.Error) {
@@ -78,14 +80,14 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 			}
 		}
 	}
-	if f.fetches() && h.unleased() {
+	if f.fetches() && slices.ContainsFunc(h.pending, (*sharePart).unleased) {
 		p.shareGroup(proto.RightJoin, &mail.ShareGroup{Group: h.group, Member: h.member,
 			Settings: shareUnchanged},
 			f.handleMembership)
 	}
 	p.next(func() {
 		h.wants, s.call = h.ready, f
-		h.interrupted = h.interrupted || slices.ContainsFunc(h.parts, h.mustRedirect)
+		h.interrupted = h.interrupted || slices.ContainsFunc(h.pending, h.mustRedirect)
 		if f.fetches() && len(h.deliveries) == 0 {
 			f.lend()
 		}
@@ -107,8 +109,8 @@ func (f *shareFetch) handleMembership(a *mail.Response, e *proto.Error) {
 		return
 	}
 	f.groupState, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.responseBytes(f.request.MaxBytes)
-	for _, part := range f.parts {
-		if part.wanted && !part.leasing && f.groupState.Epoch >= 0 {
+	for _, part := range f.pending {
+		if part.unleased() && f.groupState.Epoch >= 0 {
 			f.lease(part, -1)
 		}
 	}
@@ -171,12 +173,14 @@ func (f *shareFetch) resume() {
 }
 
 func (f *shareFetch) finish() kmsg.Response {
-	for _, part := range f.parts {
+	f.pending = core.ShrinkSmallSlice(slices.DeleteFunc(f.pending, func(part *sharePart) bool {
 		if part.err != nil && !f.awaitsAcks(part) {
 			f.reject(f.result(part.topic.ID, part.number), part.err)
 			part.err, part.redirected = nil, part.moved
 		}
-	}
+		part.pending = part.err != nil || part.unleased()
+		return !part.pending
+	}))
 	f.interrupted = false
 	limit, bytes := f.session.responseBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {

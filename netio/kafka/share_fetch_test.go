@@ -44,7 +44,7 @@ func TestFollowerRedirectsAnAcknowledgmentOfUnknownRecords(t *testing.T) {
 	}
 }
 
-// Each recall makes the shard look at all partitions, and each partition's response resumes the fetch.
+// Each partition's response resumes the fetch, which must not repeat its recall.
 func TestShareFetchHasOneRecallInFlight(t *testing.T) {
 	b := newShardBench(t, 1, 1)
 	h, _ := b.session.shareSessionFor("g", "m", shareEpochOpen)

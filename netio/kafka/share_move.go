@@ -19,6 +19,7 @@ func (h *shareSession) fail(p *sharePart, e *proto.Error) {
 	if t := r.View().TopicByID(p.topic.ID); t != nil && e.Code == proto.CodeNotLeader && e.Leader == nil {
 		e = cmp.Or(r.CheckLeader(&t.Partitions[p.number]), e) // a shard without a replica names no leader
 	}
+	h.notePending(p)
 	if p.err = e; e.Code == proto.CodeNotLeader && !p.moved {
 		// The consumer's acks may be queued behind the current fetch.
 		p.moved, h.interrupted = true, true

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -32,7 +30,8 @@ const (
 // shareSession is a share consumer's session. It is one lease subscription (mail.Lease), and ends
 // with its connection, as in Kafka. Its unacknowledged records then go to other members.
 //
-// Invariant: shards have credit only while a ShareFetch is waiting.
+// Invariants: shards have credit only while a ShareFetch is waiting. Every partition that has an error,
+// or is wanted but not leasing, is in pending, so a fetch doesn't look at the others.
 type shareSession struct {
 	session       *session
 	id            uint64 // of the subscription
@@ -41,6 +40,7 @@ type shareSession struct {
 	requests      uint64
 
 	parts      []*sharePart
+	pending    []*sharePart
 	byID       map[core.PartitionID]*sharePart
 	byKey      map[shareKey]*sharePart
 	groupState mail.ShareGroup // the coordinator's last response
@@ -66,6 +66,7 @@ type sharePart struct {
 	number       int32
 	wanted       bool             // not removed by the request's forgotten topics
 	leasing      bool             // it is in the subscription, or about to be
+	pending      bool             // in shareSession.pending
 	err          *proto.Error     // not yet reported to the client
 	attempts     map[int64]uint32 // by offset, for sent records; needed to settle them
 	capacity     int              // the entries of attempts that memory is reserved for
@@ -78,6 +79,16 @@ type sharePart struct {
 }
 
 func (p *sharePart) id() core.PartitionID { return p.topic.Partitions[p.number].ID }
+
+// unleased reports whether the partition still needs to be added to the subscription.
+func (p *sharePart) unleased() bool { return p.wanted && !p.leasing }
+
+// notePending is called when a partition may have an error, or need to be added to the subscription.
+func (h *shareSession) notePending(p *sharePart) {
+	if !p.pending {
+		p.pending, h.pending = true, append(h.pending, p)
+	}
+}
 
 // delivery holds records leased by a shard. Its ranges are valid until the batches are returned.
 type delivery struct {
@@ -264,11 +275,6 @@ func (s *session) shareResponse(shard core.ShardID, a *mail.Response) {
 		h.fail(p, a.Err)
 	}
 	s.Resume()
-}
-
-// unleased reports whether any partitions still need to be added to the subscription.
-func (h *shareSession) unleased() bool {
-	return slices.ContainsFunc(h.parts, func(p *sharePart) bool { return p.wanted && !p.leasing })
 }
 
 // close ends the session; h may be nil.

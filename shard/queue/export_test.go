@@ -74,9 +74,9 @@ func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
 	x.writeArchived(batch, done)
 }
 
-// ListCapacity returns the capacity of the parked and departed lists of a consumer's subscription.
+// ListCapacity returns the capacity of the lists of a consumer's subscription.
 func (s *consumer) ListCapacity() int {
-	return cap(s.subscription.parked) + cap(s.subscription.departed)
+	return cap(s.subscription.parked) + cap(s.subscription.unparked) + cap(s.subscription.departed)
 }
 
 // TakeOverFromItself leaves the group as a planned move would: no worker has claimed its leases yet.

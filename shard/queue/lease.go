@@ -27,7 +27,9 @@ type leaseSubscription struct {
 	departed []*consumer // ended consumers that may still hold leases
 	// parked holds the consumers that are parked until the subscription can accept deliveries
 	// again. Some may have ended.
-	parked    []*consumer
+	parked []*consumer
+	// unparked holds the consumers that were last taken from parked. Some may have ended.
+	unparked  []*consumer
 	announced bool // the reactor knows that records are waiting for credit
 }
 
@@ -274,6 +276,9 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 // LeaseRecall returns unused credit to the reactor. If this shard has records to lease, it keeps
 // the credit instead and uses it in this turn. If it gave the credit back, two shards that both
 // have records could take the last credit from each other forever.
+//
+// It looks only at the consumers that have had to wait for credit. If another one has new records,
+// it asks for credit when its group is served.
 func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Response = mail.Response{Kind: mail.ResponseLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
@@ -286,6 +291,7 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 		m.Response.More = l.claimable()
 		if l.announced = m.Response.More; !l.announced {
 			l.unparkAll() // otherwise no consumer would ask for credit when records arrive
+			l.forgetUnparked()
 		}
 	}
 	m.Send(r.Reactor)
@@ -295,17 +301,18 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 // permits for each group that has none. While the shard waits for permits, it gives back the
 // subscription's credit. It asks for credit again when the permits arrive.
 func (l *leaseSubscription) requestPermits() {
-	for _, s := range l.Partitions {
-		if s.started && s.queue.permitted() == 0 && s.claimable() {
-			s.queue.requestPermits()
+	for _, list := range [...][]*consumer{l.parked, l.unparked} {
+		for _, s := range list {
+			if !s.Ended && s.queue.permitted() == 0 && s.claimable() {
+				s.queue.requestPermits()
+			}
 		}
 	}
 }
 
 func (l *leaseSubscription) claimable() bool {
-	return slices.ContainsFunc(l.Partitions, func(s *consumer) bool {
-		return s.started && s.claimable()
-	})
+	claimable := func(s *consumer) bool { return !s.Ended && s.claimable() }
+	return slices.ContainsFunc(l.parked, claimable) || slices.ContainsFunc(l.unparked, claimable)
 }
 
 // announceMore tells the reactor that records are waiting but the subscription has no credit. It
@@ -329,6 +336,9 @@ func (l *leaseSubscription) Resume() {
 }
 
 func (l *leaseSubscription) unparkAll() {
+	if len(l.parked) == 0 {
+		return
+	}
 	for _, s := range l.parked {
 		if !s.served {
 			s.markReady()
@@ -340,27 +350,32 @@ func (l *leaseSubscription) unparkAll() {
 			s.markReady()
 		}
 	}
-	clear(l.parked)
-	l.parked = l.parked[:0]
+	l.forgetUnparked()
+	l.parked, l.unparked = l.unparked, l.parked
+}
+
+func (l *leaseSubscription) forgetUnparked() {
+	clear(l.unparked)
+	l.unparked = l.unparked[:0]
 }
 
 // park parks the consumer until its subscription can accept deliveries again.
 func (s *consumer) park() {
 	l := s.subscription
 	s.waiting = false
-	l.purgeParked()
-	l.parked = append(l.parked, s)
+	l.parked = append(l.purge(l.parked), s)
 }
 
-// purgeParked removes ended consumers from the parked list once they outnumber the others. It also frees
-// the capacity that the remaining partitions can't use.
-func (l *leaseSubscription) purgeParked() {
-	if push.MostlyEnded(len(l.parked), len(l.Partitions)) {
-		l.parked = slices.DeleteFunc(l.parked, func(s *consumer) bool { return s.Ended })
+// purge removes ended consumers from a list once they outnumber the others. It also frees the capacity
+// that the remaining partitions can't use.
+func (l *leaseSubscription) purge(list []*consumer) []*consumer {
+	if push.MostlyEnded(len(list), len(l.Partitions)) {
+		list = slices.DeleteFunc(list, func(s *consumer) bool { return s.Ended })
 	}
-	if push.MostlyEnded(cap(l.parked)/2, max(len(l.parked), len(l.Partitions))) {
-		l.parked = append([]*consumer(nil), l.parked...)
+	if push.MostlyEnded(cap(list)/2, max(len(list), len(l.Partitions))) {
+		list = append([]*consumer(nil), list...)
 	}
+	return list
 }
 
 func (s *consumer) markReady() {
@@ -405,7 +420,7 @@ func (s *consumer) end(abandon bool) {
 		s.forget()
 	}
 	q.ready.Purge(len(q.consumers))
-	l.purgeParked()
+	l.parked, l.unparked = l.purge(l.parked), l.purge(l.unparked)
 	if len(q.consumers) == 0 {
 		for _, v := range q.levels {
 			if v.window.Shrink(); v.window.Size() == 0 {
