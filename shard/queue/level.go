@@ -154,7 +154,7 @@ func (v *level) claimLimits(records int64) window.ClaimLimits {
 	limits := window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
 		Start: v.claimStart(), End: q.jobsEnd(), AttemptsMax: q.attemptsMax(),
 		LeasedMax: q.config().WindowMax, Now: p.shard.Now}
-	if v.window.High() < limits.End { // windowMax looks at all groups of the partition, and limits only new records
+	if v.window.High() < limits.End { // windowMax limits only new records
 		limits.WindowMax = v.windowMax()
 	}
 	return limits

@@ -87,8 +87,8 @@ func (t *Table) UnfinishedBytes(group string, bytesFrom func(offset int64) int64
 }
 
 // reset restarts a queue group at an offset, and drops all priority levels but the lowest.
-func (p *groupEntry) reset(offset int64) {
-	p.levels = []*window.Window{p.levels[0]}
+func (t *Table) reset(p *groupEntry, offset int64) {
+	t.dropLevels(p, 1)
 	w := p.levels[0]
 	if w.Reset(offset); w.Sparse {
 		w.Failures = window.Failures{}
@@ -114,18 +114,27 @@ const offsetBytesSpare = 1 << 20
 
 // queueBytesReserved returns the most that the windows can take without getting more records.
 func (t *Table) queueBytesReserved() int {
-	bytes := core.QueueTextBytesMax + core.QueuePositionsBytesMax
-	for p, w := range t.allWindows {
-		bytes += queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.DeadRangeBytes()
+	bytes, _ := t.total.Reserved()
+	return bytes + t.overhead + core.QueueTextBytesMax + core.QueuePositionsBytesMax
+}
+
+// CheckQueues returns an error if the totals differ from the sums of the windows.
+func (t *Table) CheckQueues() error {
+	overhead := 0
+	for p := range t.allWindows {
+		overhead += queueBytes + len(p.group)
 	}
-	return bytes
+	if overhead != t.overhead {
+		return fmt.Errorf("the windows' overhead is counted as %d bytes, want %d", t.overhead, overhead)
+	}
+	return t.total.Check(t.AllWindows)
 }
 
 // QueueRoom returns how many more bytes of records the windows may hold. Growth is what entries that
 // are being written may add to the committed offsets.
 func (t *Table) QueueRoom(growth int) int {
 	limit := core.QueueBytesMax
-	if slices.ContainsFunc(t.windows, func(p *groupEntry) bool { return p.levels[0].Sparse }) {
+	if _, sparse := t.total.Reserved(); sparse {
 		limit = max(limit, core.ProgressBytesMax-t.bytes-growth-offsetBytesSpare)
 	}
 	return limit - t.queueBytesReserved()
@@ -207,6 +216,17 @@ func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 		p.startEpoch, t.windows = startEpoch, append(t.windows, p)
 	}
 	p.levels = append(p.levels, w)
+	t.total.Add(w)
+	t.overhead += queueBytes + len(p.group)
+}
+
+// dropLevels removes a group's windows from a priority level on.
+func (t *Table) dropLevels(p *groupEntry, from int) {
+	for _, w := range p.levels[from:] {
+		t.total.Remove(w)
+		t.overhead -= queueBytes + len(p.group)
+	}
+	p.levels = slices.Clone(p.levels[:from])
 }
 
 // ApplyQueue applies a queue group's durable entry. It returns Stale if the window has since been

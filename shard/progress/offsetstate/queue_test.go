@@ -102,6 +102,9 @@ func TestQueueTableModel(t *testing.T) {
 				if string(frozen(nil)) != string(windows) {
 					t.Fatal("the frozen windows differ from the snapshot of that time")
 				}
+				if err := table.CheckQueues(); err != nil {
+					t.Fatal(err)
+				}
 				var again Table
 				if err := again.Restore(snapshot); err != nil {
 					t.Fatal(err)

@@ -66,6 +66,9 @@ type Table struct {
 	entry   Entry         // being parsed
 	ops     []window.Op   // operations of the entry being applied
 
+	total    window.Total // of the windows
+	overhead int          // bytes that the windows take in their snapshot, excluding their contents
+
 	intents     map[core.IntentID]*Entry // of all groups
 	intentsPeak int                      // peak size of intents
 
@@ -220,7 +223,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
 		if t.Window(e.Group) != nil {
-			t.byGroup[e.Group].reset(e.Offset)
+			t.reset(t.byGroup[e.Group], e.Offset)
 		}
 	case Delete:
 		if !known {
@@ -270,6 +273,7 @@ func (t *Table) remove(group string) {
 	if p.levels != nil {
 		i := slices.Index(t.windows, p)
 		t.windows = slices.Delete(t.windows, i, i+1)
+		t.dropLevels(p, 0)
 	}
 	for _, in := range p.intents {
 		t.forgetIntent(in)

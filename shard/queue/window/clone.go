@@ -17,7 +17,7 @@ func (w *Window) Clone() *Window {
 		used[i].shared = true
 	}
 	c := *w
-	c.blocks = slices.Clone(used)
+	c.blocks, c.share = slices.Clone(used), share{}
 	c.deadLettering.deltas = slices.Clone(w.deadLettering.deltas)
 	c.causes.list, c.causes.spare = slices.Clone(w.causes.list), slices.Clone(w.causes.spare)
 	c.errors.byOffset = maps.Clone(w.errors.byOffset)

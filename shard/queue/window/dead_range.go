@@ -134,7 +134,10 @@ func (w *Window) Oldest() int64 {
 
 // SkipDead advances low past any dead records at the start of the window. A window written by an
 // earlier version may have some.
-func (w *Window) SkipDead() { w.advance() }
+func (w *Window) SkipDead() {
+	w.noteChange()
+	w.advance()
+}
 
 func (w *Window) encodeDeadRanges(b []byte) []byte {
 	if len(w.deadRanges) == 0 && w.flags() == 0 {

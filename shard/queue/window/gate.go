@@ -194,6 +194,7 @@ func (w *Window) Skip(next int64) bool {
 	if !w.Sparse || w.unread() < w.high {
 		return false
 	}
+	w.noteChange()
 	w.next = next
 	return true
 }

@@ -103,6 +103,7 @@ func (w *Window) NextKeyNote(recordsMin, room int) (op Op, due bool) {
 	if i == from {
 		return op, false
 	}
+	w.noteChange()
 	f.reserved = words
 	op.Next, op.Attempts, op.Text = w.offsetOf(i), uint16(bits.TrailingZeros(uint(words))), string(text)
 	return op, true

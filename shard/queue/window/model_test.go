@@ -17,6 +17,12 @@ import (
 
 // check recomputes a window's counters, and verifies each record's invariants.
 func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
+	if w.share.total == nil {
+		new(Total).Add(w)
+	}
+	if err := w.share.total.Check(func(each func(*Window) bool) { each(w) }); err != nil {
+		t.Fatalf("%v", err)
+	}
 	var byState [states]int
 	var byMark [marks]int
 	ready, text, lowest := 0, 0, w.high

@@ -49,6 +49,7 @@ func (w *Window) AnyReserved(attempts uint32, from, next int64) bool {
 // EndReservation ends the hold on the records in [base, next). A commit settles them. An abort
 // makes them available, with the attempt counted.
 func (w *Window) EndReservation(base, next int64, commit bool) {
+	w.noteChange()
 	for i, to := w.slots(base, next); i < to; i++ {
 		switch r := w.at(i); {
 		case r.state != Reserved: // it was trimmed

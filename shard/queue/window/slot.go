@@ -152,6 +152,7 @@ func (w *Window) extendTo(next int64) {
 
 // push adds a slot for the record at High, which the caller must pass to set.
 func (w *Window) push() (slot, *record) {
+	w.noteChange()
 	i, b := w.high, w.lastBlock()
 	r := w.at(i)
 	*r = record{offset: w.next}
@@ -171,6 +172,7 @@ func (w *Window) push() (slot, *record) {
 // pushRun adds available records up to the offset next, a block at a time. They are ready if they have
 // no mark. The window must have no gate.
 func (w *Window) pushRun(next int64, m mark, tag uint32) {
+	w.noteChange()
 	for w.next < next {
 		b, first := w.lastBlock(), int(w.high%blockSlots)
 		n := int(min(next-w.next, int64(blockSlots-first)))

@@ -103,6 +103,7 @@ type Window struct {
 	live      int64 // Low while the record at low is dead, and otherwise 0
 	first     slot
 	gate      *gate // nil while keys and priorities do not matter
+	share     share
 
 	readyCount int
 	readyAlone int
@@ -354,6 +355,7 @@ func (w *Window) passDead() {
 // Apply applies a stored op. room is the number of bytes available for failure text. Text that does
 // not fit is dropped.
 func (w *Window) Apply(op *Op, room int) {
+	w.noteChange()
 	switch op.Kind {
 	case Begin, AddLevel, Import:
 		return
@@ -543,6 +545,7 @@ func (w *Window) settleAll(next int64) {
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of
 // dead-lettering records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
+	w.noteChange()
 	w.Ungate()
 	w.settleAll(w.next)
 	w.removeDead(w.Oldest(), w.Low())
