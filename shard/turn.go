@@ -34,6 +34,7 @@ func (m *Machine) Tick() {
 func (m *Machine) Flush() {
 	m.BeginTurn()
 	m.advance()
+	m.ContinueSlices()
 	m.runReads()
 	m.registry.run(port.Sends)
 	m.ReceiveLoopback(m.Message)
@@ -71,7 +72,7 @@ func (m *Machine) Busy() bool {
 			return true
 		}
 	}
-	return m.census.busy() || m.reads.Busy() || m.CanResumeReader() ||
+	return m.census.busy() || m.reads.Busy() || m.CanResumeReader() || m.HasUnfinishedSlices() ||
 		m.advanced.Len() > 0 || m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() ||
 		m.HasPendingMessages() || m.HasPendingResponses() || m.clustered() && m.replicas.busy()
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
@@ -53,9 +54,10 @@ type Shard struct {
 	freeLists  []any // free lists, indexed by Pool
 
 	connections map[connectionKey]*Connection
-	turn        int64     // counts calls of BeginReads
-	reads       int       // bytes read in this turn
-	readSlice   TimeSlice // begins with the next read if it is zero
+	unfinished  core.Queue[func() bool] // see RunInSlices; one for each ended subscription, and the queues' settings
+	turn        int64                   // counts calls of BeginReads
+	reads       int                     // bytes read in this turn
+	readSlice   TimeSlice               // begins with the next read if it is zero
 
 	heapSlabs heapSlabs
 

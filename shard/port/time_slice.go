@@ -28,3 +28,35 @@ func (s *Shard) BeginSlice(length time.Duration) TimeSlice {
 
 // Over reports whether the work should stop and continue in the next turn.
 func (t TimeSlice) Over() bool { return t.clock != nil && t.clock.Monotonic() >= t.end }
+
+// RunInSlices calls step until it returns false. It starts now, and continues in later turns if that takes
+// longer than a BackgroundSlice.
+func (s *Shard) RunInSlices(step func() (more bool)) {
+	if !s.BeginSlice(BackgroundSlice).run(step) {
+		s.unfinished.Push(step)
+	}
+}
+
+// ContinueSlices gives the work that RunInSlices has left one slice, oldest first.
+func (s *Shard) ContinueSlices() {
+	if !s.HasUnfinishedSlices() {
+		return
+	}
+	for t := s.BeginSlice(BackgroundSlice); s.HasUnfinishedSlices() && t.run(*s.unfinished.Front()); {
+		s.unfinished.Pop()
+	}
+	s.unfinished.Shrink()
+}
+
+// HasUnfinishedSlices reports whether ContinueSlices has work.
+func (s *Shard) HasUnfinishedSlices() bool { return s.unfinished.Len() > 0 }
+
+// run calls step until the slice is over, and reports whether the work is done.
+func (t TimeSlice) run(step func() bool) bool {
+	for step() {
+		if t.Over() {
+			return false
+		}
+	}
+	return true
+}

@@ -59,7 +59,7 @@ func (s *Subscription[S]) CanDeliver() bool {
 // Delivering reports whether a delivery is in flight.
 func (s *Subscription[S]) Delivering() bool { return s.inFlight > 0 }
 
-// Ended reports whether the subscription has ended.
+// Ended reports whether the subscription has ended. It may not have left all its partitions yet.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 
 // Find returns the subscription's entry for a partition. The others argument lists the
@@ -118,13 +118,21 @@ func (s *Subscription[S]) Remove(h S, source *[]S) bool {
 	return true
 }
 
-// End calls leave for each partition, and removes the subscription from its connection.
-func (s *Subscription[S]) End(leave func(S)) {
+// End stops the subscription's deliveries, and removes it from its connection. It then calls leave for the
+// last entry of others, which may be nil, or of Partitions, until both are empty. That can take several turns.
+func (s *Subscription[S]) End(leave func(S), others *[]S) {
 	s.ended = true
-	for len(s.Partitions) > 0 {
-		leave(s.Partitions[len(s.Partitions)-1])
-	}
 	s.Client.RemoveSubscription(s.kind)
+	s.Shard.RunInSlices(func() bool {
+		list := s.Partitions
+		if others != nil && len(*others) > 0 {
+			list = *others
+		}
+		if len(list) > 0 {
+			leave(list[len(list)-1])
+		}
+		return len(list) > 0
+	})
 }
 
 // Fits reports whether the connection's memory quota has room for a delivery. If not, the

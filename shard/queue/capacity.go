@@ -57,7 +57,7 @@ func (v *level) ownCapacity() int {
 	return min(disk, max(q.config().WindowMax-size, min(disk-forOthers, memory)))
 }
 
-func (v *level) outOfCapacity() bool { return v.capacity() <= 0 }
+func (v *level) outOfCapacity() bool { return v.ownCapacity() <= 0 || v.outOfMemory() }
 
 // charge brings the window's share of Shard.jobs up to date.
 func (v *level) charge() {

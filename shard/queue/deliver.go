@@ -17,9 +17,10 @@ func (q *queueGroup) NextReadSize() int64 { return queueGrantBytes }
 // Serve starts deliveries to the waiting workers, round-robin.
 func (q *queueGroup) Serve() push.Next {
 	p, m := q.partition, q.shard()
-	if p.Retired || m.Stopping || q.stalled || !q.started() {
+	if p.refreshSettings(); p.Retired || m.Stopping || q.stalled || !q.started() {
 		return push.Done
 	}
+	p.ChargeRead(0) // begins the time slice, so that it also limits groups that have nothing to read
 	q.trim()
 	q.makeSparse()
 	if q.lacksLevels() {
@@ -47,7 +48,7 @@ func (q *queueGroup) Serve() push.Next {
 		s := q.ready.Front()
 		l := s.subscription
 		switch {
-		case s.Ended:
+		case s.gone():
 			q.ready.Pop()
 			continue
 		case s.makesWay(): // it must not ask for credit, which it would take from other shards in vain
@@ -152,7 +153,7 @@ func (v *level) deliverySize(credit int64) int64 {
 }
 
 // Start resumes the windows that were recovered at startup. That needs the groups' retry policies, so
-// if there is no metadata yet, the groups stall until RefreshSettings calls Start again.
+// if there is no metadata yet, the groups stall until refreshSettings calls Start again.
 func (p *Partition) Start() {
 	p.awaitsView = p.shard.view() == nil && p.Offsets.Table.Queues() > 0
 	for _, group := range p.Offsets.Table.QueueNames() {
@@ -191,12 +192,24 @@ func (p *Partition) Start() {
 // LogAdvanced rechecks the groups after records may have been appended or trimmed.
 func (p *Partition) LogAdvanced() {
 	for _, q := range p.list {
-		q.trim()
-		q.enqueue()
+		if !q.finished() {
+			q.trim()
+			q.enqueue()
+		}
 	}
 	if p.archiver != nil {
 		p.archiver.logAdvanced()
 	}
+}
+
+// finished reports whether the group has finished all jobs in the log, and has nothing to write or to report.
+// Only a new job gives it work, and neither a new worker nor another group's entry does.
+func (q *queueGroup) finished() bool {
+	if len(q.levels) != 1 || len(q.ops) > 0 || q.permits != nil || q.lacksLevels() {
+		return false
+	}
+	w := q.levels[0].window
+	return w.Sparse && w.Oldest() >= int64(q.partition.Replica.LogEndOffset())
 }
 
 // trim settles records that are no longer in the log, and counts them as removed. Their priorities
@@ -234,7 +247,7 @@ func (q *queueGroup) Expire() {
 	if !q.started() || q.partition.Retired || m.Stopping {
 		return
 	}
-	if m.RefreshSettings(); q.partition.awaitsView {
+	if q.partition.refreshSettings(); q.partition.awaitsView {
 		q.stall()
 		return
 	}

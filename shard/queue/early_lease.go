@@ -18,11 +18,9 @@ const earlyWritesMax = grantsPerSubscriptionMax / 2
 
 // BatchAppended implements port.BatchWatcher.
 func (p *Partition) BatchAppended(b *port.Batch) {
-	if p.filtered { // a filter that has just been replaced must end before this batch
-		p.appending = int64(b.Span)
-		p.shard.RefreshSettings()
-		p.appending = 0
-	}
+	p.appending = int64(b.Span)
+	p.refreshSettings() // a filter that has just been replaced must end before this batch
+	p.appending = 0
 	if !p.appended && slices.ContainsFunc(p.list, (*queueGroup).leasesEarly) {
 		p.appended, p.shard.appended = true, append(p.shard.appended, p)
 	}

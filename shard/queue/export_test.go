@@ -55,6 +55,7 @@ func (x *Shard) DeadLetterWriters() *deadLetterWriters { return &x.deadLetterWri
 func (x *deadLetterWriters) Active() int               { return x.active }
 func (x *queueGroup) Left() []*consumer                { return x.departed }
 func (x *queueGroup) Members() map[string]*consumer    { return x.members }
+func (x *queueGroup) Paused() bool                     { return x.settings.Paused }
 func (x *queueGroup) Shares() []*consumer              { return x.consumers }
 func (x *queueGroup) Window() *window.Window {
 	return x.partition.Offsets.Table.Window(x.name)

@@ -84,10 +84,13 @@ func (q *queueGroup) changedFilters() window.Filters {
 
 // CheckFilter handles mail.MessageCheckFilter.
 func (m *Shard) CheckFilter(r *mail.Message) {
-	m.RefreshSettings()
 	var response mail.Message
 	for _, p := range m.partitions {
-		if q := p.byName[r.Group]; q != nil && !p.Topic.Config.Mirror && q.filtersOverflow(string(r.Body)) {
+		q := p.byName[r.Group]
+		if q == nil || p.Topic.Config.Mirror {
+			continue
+		}
+		if p.refreshSettings(); q.filtersOverflow(string(r.Body)) {
 			response.Code = proto.CodeInvalidConfig
 			response.Body = fmt.Appendf(nil, "the filter was not changed, because %d filters already apply to the backlog in partition %d of topic %s, which is the limit: let the workers catch up, or add filter.backlog=drop to skip the waiting jobs that no longer match",
 				window.FiltersMax, p.Number, p.Topic.Name)
@@ -122,7 +125,6 @@ func (q *queueGroup) storeFilters() {
 // applyFilters applies the filters to the records after the group's windows. The jobs in them stay jobs.
 func (q *queueGroup) applyFilters() {
 	before := q.selector
-	q.partition.filtered = q.partition.filtered || len(q.filters.list) > 0
 	if q.selector, q.filters.applied = nil, q.settings.Filter; q.settings.Filter != "" {
 		q.selector = q.newSelector()
 	}

@@ -76,7 +76,7 @@ func (p *Partition) settleForwarded(r *mail.Message) {
 		delete(p.forwarders, sender)
 		m.RespondToRPC(sender.from, sender.requestID, mail.Message{Code: code})
 	}
-	m.RefreshSettings()
+	p.refreshSettings()
 	group, ranges, ok := handover.ParseSettle(r.Body)
 	q, err := p.existing(group)
 	switch {

@@ -48,7 +48,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	g.consumer.queue.retries.observe(r)
 	s, q, p := g.consumer, g.consumer.queue, g.consumer.queue.partition
 	switch {
-	case p.Retired || g.level.removed || s.Ended:
+	case p.Retired || g.level.removed || s.gone():
 		g.drop()
 		q.enqueue() // other workers may be waiting for the released records
 		return
@@ -233,7 +233,7 @@ func (g *grant) clearFinalAttempts() {
 
 // stored continues the delivery once the attempt counts are stored.
 func (g *grant) stored(stale bool) {
-	if stale || g.consumer.Ended || !g.startFilter() {
+	if stale || g.consumer.gone() || !g.startFilter() {
 		g.end(stale)
 	}
 }
@@ -258,7 +258,7 @@ func (g *grant) filterDone() {
 
 // end pushes the records. If the worker has left, it never saw them, so the attempt is undone.
 func (g *grant) end(stale bool) {
-	if !stale && !g.consumer.Ended {
+	if !stale && !g.consumer.gone() {
 		g.push()
 		return
 	}

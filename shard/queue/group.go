@@ -112,6 +112,7 @@ type queueGroup struct {
 	counts    progress.QueueCounts
 	index     int // index in partition.list
 
+	notedMemory int // see noteMemory
 	membersPeak int // see core.ShrinkMap
 	pruneAt     int // length of departed at which pruneDeparted scans the window
 }
@@ -136,6 +137,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
 	q.configure(p.shard.settingsOf(group))
 	q.loadFilters()
+	q.noteMemory()
 	p.byName[group] = q
 	p.list = append(p.list, q)
 	return q
@@ -148,6 +150,7 @@ func (q *queueGroup) release() {
 		return
 	}
 	q.dropped = true
+	q.noteMemory()
 	q.endPermits()
 	q.endSweep()
 	q.endTurn()

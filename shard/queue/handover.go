@@ -128,7 +128,9 @@ func (m *Shard) Adopt(p *port.Partition, queues *Partition, r *mail.Message) {
 	case epoch >= p.LeaderEpoch(): // this leader has been replaced, and doesn't know it yet
 		response.Code = proto.CodeNotLeader
 	case p.Handover.Advance(epoch, r.RequestID):
-		m.RefreshSettings()
+		if m.RefreshSettings(); queues != nil {
+			queues.refreshSettings()
+		}
 		exact := epoch+1 == p.LeaderEpoch() // no other leader has served in between
 		for i := range sections {
 			if s := &sections[i]; p.Topic.Name == core.GroupsTopic {

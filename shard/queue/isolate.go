@@ -90,7 +90,7 @@ func (s *consumer) quiet() bool { return s.queue.shard().Now < s.subscription.qu
 // draining reports whether the group is waiting for a worker to become idle.
 func (q *queueGroup) draining() bool {
 	s := q.drain.consumer
-	return s != nil && !s.Ended && s.quiet() && s.subscription.drainsFor == q && q.aloneLevel() != nil
+	return s != nil && !s.gone() && s.quiet() && s.subscription.drainsFor == q && q.aloneLevel() != nil
 }
 
 func (l *leaseSubscription) draining() bool {

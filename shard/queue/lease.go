@@ -31,6 +31,7 @@ type leaseSubscription struct {
 	// unparked holds the consumers that were last taken from parked. Some may have ended.
 	unparked  []*consumer
 	announced bool // the reactor knows that records are waiting for credit
+	graceful  bool // the worker has closed it, and gives its leases back without counting their attempts
 }
 
 // consumer is a member's lease subscription to one partition. It owns the resulting leases.
@@ -176,8 +177,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return progress.ErrOverloaded
 	}
 	growth, windows := cs.Table.QueueGrowth(b.Group)
-	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.WindowGrowth
-	room := cs.Table.QueueRoom(cs.Growth) - cs.WindowGrowth
+	held, room := cs.Table.Bytes()+cs.Growth, cs.Table.QueueRoom(cs.Growth)-cs.WindowGrowth
 	if p.byName[b.Group] == nil && len(p.byName) >= core.QueuesPerPartitionMax {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has reached its limit of %d queue groups: delete unused groups",
 			p.Number, p.Topic.Name, len(p.byName))
@@ -185,13 +185,14 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return err
 	}
 	if growth > 0 && held+growth > cs.Table.BytesMax() || windows > room {
+		full := cs.Table.QueueBytes() + cs.WindowGrowth
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: finish outstanding jobs, or delete unused groups. The offsets of %d groups use %d bytes, and the jobs of %d queue groups use %d bytes; the limits are %d and %d bytes",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
 			cs.Table.BytesMax(), full+room)
 		err.Limit = uint64(full + room)
 		return err
 	}
-	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.memory()))
+	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.notedMemory))
 }
 
 // queueBegin is the pending write that starts a group in a partition for its first member.
@@ -246,17 +247,12 @@ func (s *consumer) start(r *mail.Request) {
 // Unlease takes a partition off a lease subscription, or ends it. p is nil if the shard has no queues
 // for the request's partition.
 func (m *Shard) Unlease(r *mail.Request, p *Partition) {
-	m.RefreshSettings()
 	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l == nil {
 		return
 	}
-	if _, graceful := r.Body.(mail.ReleaseLeases); graceful {
-		for _, s := range slices.Concat(l.Partitions, l.departed) {
-			s.release()
-		}
-	}
 	if r.Partition == 0 {
+		_, l.graceful = r.Body.(mail.ReleaseLeases)
 		l.End()
 	} else if s := l.consumerOf(p); s != nil {
 		s.end(false)
@@ -386,16 +382,31 @@ func (s *consumer) markReady() {
 		s.waiting = true
 		s.queue.ready.Push(s)
 	}
-	s.queue.enqueue()
+	if !s.queue.finished() {
+		s.queue.enqueue()
+	}
 }
 
 // End removes the subscription from its connection and ends its leases.
 func (l *leaseSubscription) End() {
-	l.Subscription.End(func(s *consumer) { s.end(true) })
-	for len(l.departed) > 0 {
-		l.departed[len(l.departed)-1].abandonLeases()
+	l.parked, l.unparked = nil, nil
+	l.Subscription.End((*consumer).leave, &l.departed)
+}
+
+// leave ends the consumer and its leases, because its subscription has ended.
+func (s *consumer) leave() {
+	if s.queue.partition.refreshSettings(); s.subscription.graceful {
+		s.release()
+	}
+	if s.Ended {
+		s.abandonLeases()
+	} else {
+		s.end(true)
 	}
 }
+
+// gone reports whether the consumer has ended, or is about to because its subscription has.
+func (s *consumer) gone() bool { return s.Ended || s.subscription.Ended() }
 
 // fail ends the consumer and sends the client the error.
 func (s *consumer) fail(err *proto.Error) {
@@ -456,9 +467,7 @@ func (s *consumer) abandonLeases() {
 // forget drops a consumer that has no leases.
 func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
-	same := func(other *consumer) bool { return other == s }
-	q.departed, l.departed = slices.DeleteFunc(q.departed, same), slices.DeleteFunc(l.departed, same)
-	q.departed, l.departed = core.ShrinkSmallSlice(q.departed), core.ShrinkSmallSlice(l.departed)
+	q.departed, l.departed = s.removeFrom(q.departed), s.removeFrom(l.departed)
 	if q.members[s.member] == s {
 		if q.members[s.member] = s.older; s.older == nil {
 			delete(q.members, s.member)
@@ -472,6 +481,16 @@ func (s *consumer) forget() {
 			return
 		}
 	}
+}
+
+// removeFrom removes the consumer from a list, if it is there. That takes constant time for the last entry.
+func (s *consumer) removeFrom(list []*consumer) []*consumer {
+	for i, other := range slices.Backward(list) {
+		if other == s {
+			return core.ShrinkSmallSlice(slices.Delete(list, i, i+1))
+		}
+	}
+	return list
 }
 
 // pruneDeparted drops ended consumers whose leases have expired. It also drops those whose leases

@@ -8,7 +8,26 @@ import (
 )
 
 // CountMemory implements port.MemoryUser.
-func (p *Partition) CountMemory(to *ledger.Usage) { to[ledger.Jobs] += p.memory() }
+func (p *Partition) CountMemory(to *ledger.Usage) {
+	to[ledger.Jobs] += p.memory()
+	for _, q := range p.list {
+		q.noteMemory()
+	}
+}
+
+// noteMemory brings the group's share of Partition.notedMemory up to date. It is called when the group is created
+// or dropped, when a window's memory is charged, and by the ledger's periodic count.
+func (q *queueGroup) noteMemory() {
+	bytes := q.listed.memory + q.pieces.Len()
+	for _, v := range q.levels {
+		bytes += v.window.MemoryBytes()
+	}
+	if bytes = max(bytes, window.MemoryBytesMin); q.dropped {
+		bytes = 0
+	}
+	q.partition.notedMemory += bytes - q.notedMemory
+	q.notedMemory = bytes
+}
 
 // memory includes the windows of groups whose start is being written.
 func (p *Partition) memory() (bytes int) {
@@ -41,13 +60,21 @@ func (v *level) memoryCapacity() int {
 	return max(window.SlotsMin-w.Size(), w.SpareSlots()+max(0, room)/jobMemoryBytes)
 }
 
+// outOfMemory reports whether memoryCapacity is used up. It doesn't ask the ledger about a small window.
+func (v *level) outOfMemory() bool {
+	return v.window.Size() >= window.SlotsMin && v.memoryCapacity() <= 0
+}
+
 // chargeMemory tells the ledger how much the window has grown, and whether memory now holds it back.
 func (v *level) chargeMemory() {
 	memory := v.window.MemoryBytes()
 	if grown := memory - max(v.memory, window.MemoryBytesMin); grown > 0 {
 		v.queue.shard().Ledger.Add(ledger.Jobs, grown)
 	}
-	if v.memory = memory; v.memoryCapacity() <= 0 {
+	if memory != v.memory {
+		v.queue.noteMemory()
+	}
+	if v.memory = memory; v.outOfMemory() {
 		v.queue.partition.RejectState(ledger.Jobs, 0, ledger.NewState.Holding(v.memory).FollowedBy(jobMemoryBytes))
 	}
 }

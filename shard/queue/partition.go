@@ -32,14 +32,17 @@ type Partition struct {
 	starter    groupStarter
 	archiver   *archiver // nil until there are dead jobs
 
+	notedMemory int // the sum for its groups
+
 	forwarders map[forwarder]bool // whose outcomes are being written
 
 	appended    bool        // in Shard.appended
 	earlyEnd    core.Offset // uncommitted jobs below this offset may be leased
 	leasedEarly bool        // this turn's ops lease an uncommitted job
 
-	filtered  bool  // a group has a history of filters
-	appending int64 // during BatchAppended, the offsets of the batch
+	settingsEpoch uint64     // the metadata epoch of the groups' current settings
+	level         core.Level // the feature level at that epoch
+	appending     int64      // during BatchAppended, the offsets of the batch
 }
 
 // NewPartition creates the queue state of the partition that the committed offsets belong to.
@@ -83,7 +86,7 @@ func (p *Partition) RetentionHold() core.Offset {
 
 // Receive handles a worker's or an operator's request.
 func (p *Partition) Receive(r mail.Request) {
-	p.shard.RefreshSettings() // an outcome must follow a retry policy that was just acknowledged
+	p.refreshSettings() // an outcome must follow a retry policy that was just acknowledged
 	switch r.Kind {
 	case mail.RequestLease:
 		p.Lease(&r)
@@ -127,12 +130,13 @@ func (p *Partition) Resume(group string) {
 
 // Drained implements port.Drainer. A job whose lease is stored but not delivered would lose an attempt, and
 // wait out the next leader's failoverGrace. A permit that is neither used nor returned would lower the group's rate.
+// A worker that has left must have its leases ended here, because the next leader doesn't know that it left.
 func (p *Partition) Drained() bool {
 	if a := p.archiver; a != nil && a.call.request.Kind == mail.MessageRequeue && !a.call.late {
 		return false // the jobs would be requeued, and also stay dead
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
-		return q.permits.outstanding() ||
+		return q.permits.outstanding() || slices.ContainsFunc(q.consumers, (*consumer).gone) ||
 			slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
 	})
 }

@@ -35,9 +35,7 @@ func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
 	return core.QueueGroupDefaults()
 }
 
-// RefreshSettings updates the groups' settings when the metadata has changed. It runs before each
-// turn's deliveries, each request and each lease timeout, so that none of them uses the old settings
-// after a change is acknowledged.
+// RefreshSettings applies a change of the metadata to the limiters, and then to the partitions, in time slices.
 func (m *Shard) RefreshSettings() {
 	if len(m.partitions)+len(m.limiters) == 0 {
 		return
@@ -46,25 +44,52 @@ func (m *Shard) RefreshSettings() {
 	if view == nil || view.Epoch() == m.settingsEpoch {
 		return
 	}
-	upgraded := view.Level() != m.level
-	m.settingsEpoch, m.level = view.Epoch(), view.Level()
-	for _, p := range m.partitions {
-		p.starter.proceed()
-		for _, q := range p.list {
-			q.configure(m.settingsOf(q.name))
-			q.syncFilters()
-			if upgraded {
-				q.enqueue() // a full window may be compacted or made sparse now
-			}
-		}
-		if upgraded && p.archiver != nil {
-			p.archiver.logAdvanced() // archived jobs may expire now
-		}
-		if p.awaitsView {
-			p.Start()
+	m.settingsEpoch = view.Epoch()
+	m.configureLimiters()
+	if m.refreshDue = true; m.unrefreshed == 0 {
+		m.RunInSlices(m.refreshNext)
+	}
+}
+
+// refreshNext refreshes one partition. It finishes a pass before it begins the next one, so that frequent
+// changes starve no partition. It goes backward, so that the removal of a partition makes it skip no other.
+func (m *Shard) refreshNext() (more bool) {
+	if m.unrefreshed = min(m.unrefreshed-1, len(m.partitions)); m.unrefreshed <= 0 && m.refreshDue {
+		m.unrefreshed, m.refreshDue = len(m.partitions), false
+	}
+	if m.unrefreshed == 0 {
+		return false
+	}
+	m.partitions[m.unrefreshed-1].refreshSettings()
+	return true
+}
+
+// refreshSettings updates the groups' settings if the metadata has changed. It runs before each delivery,
+// request, append and lease timeout, so that none of them uses the old settings after a change is acknowledged.
+func (p *Partition) refreshSettings() {
+	if !p.registered {
+		return
+	}
+	view := p.shard.view()
+	if view == nil || view.Epoch() == p.settingsEpoch {
+		return
+	}
+	upgraded := view.Level() != p.level
+	p.settingsEpoch, p.level = view.Epoch(), view.Level()
+	p.starter.proceed()
+	for _, q := range p.list {
+		q.configure(p.shard.settingsOf(q.name))
+		q.syncFilters()
+		if upgraded {
+			q.enqueue() // a full window may be compacted or made sparse now
 		}
 	}
-	m.configureLimiters()
+	if upgraded && p.archiver != nil {
+		p.archiver.logAdvanced() // archived jobs may expire now
+	}
+	if p.awaitsView {
+		p.Start()
+	}
 }
 
 func (q *queueGroup) configure(settings core.QueueGroupConfig) {

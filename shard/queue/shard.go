@@ -1,7 +1,8 @@
 package queue
 
 import (
-	"github.com/pulsemq/pulsemq/core"
+	"fmt"
+
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/push"
@@ -20,8 +21,9 @@ type Shard struct {
 	partitions    []*Partition           // that have had a group, in order of first use
 	limiters      map[string]*limiter    // for the groups with limits that this shard coordinates
 	turns         map[string]grantedTurn // for the groups that this shard coordinates
-	settingsEpoch uint64                 // the metadata epoch of the groups' current settings
-	level         core.Level             // the feature level at that epoch
+	settingsEpoch uint64                 // the metadata epoch that RefreshSettings last saw
+	unrefreshed   int                    // the partitions that are left in refreshNext's pass, including the current one
+	refreshDue    bool                   // another pass must follow
 
 	counters []*gapCounter // those of filtered groups that have more to read; the first is reading
 
@@ -44,6 +46,23 @@ type DeadLetters struct {
 func (m *Shard) RunSenders() {
 	m.runKeyChecks()
 	m.RunDeadLetterWriters()
+}
+
+// Check returns an error if a cached total is wrong. It is slow, and meant for tests.
+func (m *Shard) Check() error {
+	for _, p := range m.partitions {
+		if err := p.Offsets.Table.CheckQueues(); err != nil {
+			return err
+		}
+		memory := 0
+		for _, q := range p.list {
+			memory += q.notedMemory
+		}
+		if memory != p.notedMemory {
+			return fmt.Errorf("partition %d counts %d bytes for its queue groups, want %d", p.ID, p.notedMemory, memory)
+		}
+	}
+	return nil
 }
 
 // Busy reports whether there is work for the next turn.

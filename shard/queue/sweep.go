@@ -69,7 +69,7 @@ func (s *sweeper) claim(v *level, records, end int64) window.Span {
 // whether jobs have expired.
 func (s *sweeper) Expire() {
 	q, p := s.queue, s.queue.partition
-	if !q.needsSweep() {
+	if p.refreshSettings(); !q.needsSweep() {
 		return
 	}
 	v := q.levels[s.turn%len(q.levels)]

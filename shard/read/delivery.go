@@ -79,7 +79,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	s, p := h.subscription, h.partition
 	expiry.Filter(p.Partition, r)
 	showFinalGap(p.Partition, r)
-	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.StableOffset() {
+	if h.Ended || s.Ended() || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.StableOffset() {
 		d.abort(r)
 		return
 	}
@@ -111,7 +111,7 @@ func (d *delivery) abort(r *segment.Read) {
 	h.subscription.Credit += int64(r.BytesMax)
 	d.Returned(d.Reserved)
 	switch {
-	case h.Ended:
+	case h.Ended || h.subscription.Ended():
 		return
 	case download != nil && !p.Retired:
 		h.download.Await(download, h)

@@ -108,7 +108,7 @@ func (s *subscription) Resume() {
 }
 
 // End removes the subscription from its connection.
-func (s *subscription) End() { s.Subscription.End((*subscribedPartition).end) }
+func (s *subscription) End() { s.Subscription.End((*subscribedPartition).end, nil) }
 
 // wake marks the partition as ready if it has unread data.
 func (h *subscribedPartition) wake() {

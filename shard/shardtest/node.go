@@ -1,6 +1,7 @@
 package shardtest
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -226,7 +227,7 @@ func (n *Node) Turn() bool {
 		moved = moved || n.Outs[i].Count != before ||
 			m.Busy() && !n.Outs[i].ResponsesFull && !n.Outs[i].MessagesFull ||
 			n.Disks[i].Pending() && !n.Held
-		if err := m.Err(); err != nil {
+		if err := errors.Join(m.Err(), m.Parts(0).Queues.Check()); err != nil {
 			n.T.Fatal(err)
 		}
 	}
