@@ -136,7 +136,8 @@ const turnedAtStep = int64(10 * time.Millisecond)
 func (l *Loop) turn() (worked bool, err error) {
 	defer l.latency.EndTurn()
 	m := l.machine
-	if l.stopping.Load() && !l.stopped {
+	// Workers that have just closed may still be giving their jobs back.
+	if l.stopping.Load() && !l.stopped && (!m.HasUnfinishedSlices() || m.Now > l.deadline.Load()) {
 		l.stopped = true
 		m.Stop()
 	}

@@ -37,13 +37,16 @@ func (s *Shard) RunInSlices(step func() (more bool)) {
 	}
 }
 
-// ContinueSlices gives the work that RunInSlices has left one slice, oldest first.
+// ContinueSlices gives the work that RunInSlices has left one slice. The pieces of work take turns.
 func (s *Shard) ContinueSlices() {
 	if !s.HasUnfinishedSlices() {
 		return
 	}
-	for t := s.BeginSlice(BackgroundSlice); s.HasUnfinishedSlices() && t.run(*s.unfinished.Front()); {
-		s.unfinished.Pop()
+	for t := s.BeginSlice(BackgroundSlice); s.HasUnfinishedSlices(); {
+		if step := s.unfinished.Pop(); !t.run(step) {
+			s.unfinished.Push(step)
+			break
+		}
 	}
 	s.unfinished.Shrink()
 }

@@ -405,6 +405,21 @@ func (s *consumer) leave() {
 	}
 }
 
+// finishLeaving ends a member's consumers whose subscriptions have ended. Otherwise a worker that has reconnected
+// could extend a lease that its earlier subscription is about to abandon.
+func (q *queueGroup) finishLeaving(member string) {
+	for s := q.members[member]; s != nil; s = s.older {
+		if s.subscription.Ended() {
+			s.leave()
+		}
+	}
+}
+
+// mustRelease reports whether a departed consumer is about to give its leases back.
+func (s *consumer) mustRelease() bool {
+	return s.subscription.graceful && s.leaseDeadline > s.queue.shard().Now
+}
+
 // gone reports whether the consumer has ended, or is about to because its subscription has.
 func (s *consumer) gone() bool { return s.Ended || s.subscription.Ended() }
 

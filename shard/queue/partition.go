@@ -137,6 +137,7 @@ func (p *Partition) Drained() bool {
 	}
 	return len(p.dirty) == 0 && p.writing == 0 && !slices.ContainsFunc(p.list, func(q *queueGroup) bool {
 		return q.permits.outstanding() || slices.ContainsFunc(q.consumers, (*consumer).gone) ||
+			slices.ContainsFunc(q.departed, (*consumer).mustRelease) ||
 			slices.ContainsFunc(q.levels, func(v *level) bool { return v.window.Claims() > 0 })
 	})
 }

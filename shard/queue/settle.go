@@ -38,6 +38,9 @@ func (p *Partition) Settle(r *mail.Request) {
 
 func (p *Partition) settleNow(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Settle)
+	if q := p.byName[b.Group]; q != nil {
+		q.finishLeaving(b.Member)
+	}
 	q, err := p.existing(b.Group)
 	if err == nil && p.settles+len(b.Ranges) > settleRangesWaitMax {
 		err = errOverloadedSettle

@@ -78,6 +78,21 @@ func TestSubscriptionEndsInTimeSlices(t *testing.T) {
 	}
 }
 
+func TestLeaseThatIsExtendedAfterAReconnectOutlivesTheOldSubscription(t *testing.T) {
+	w, _ := wideWorker(t)
+	n := w.N
+	w.Credit(40)
+	w.Wait(time.Second)
+	again, other := n.Worker(w.ID, 2), n.Worker(w.ID, 3)
+	again.Name = w.Name
+	again.Lease(-1)
+	n.SlowCPU()
+	n.Machines[0].Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
+	again.MustSettle(proto.SettledRange{BaseOffset: 0, NextOffset: 1, Attempt: 1, Outcome: proto.SettlementExtend})
+	other.Lease(-1)
+	shardtest.WantRecords(t, "another worker", append(other.Credit(1), other.Wait(time.Second)...), nil)
+}
+
 func TestSettingsChangeInTimeSlices(t *testing.T) {
 	w, partitions := wideWorker(t)
 	n := w.N
