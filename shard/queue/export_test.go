@@ -55,6 +55,7 @@ func (x *Shard) DeadLetterWriters() *deadLetterWriters { return &x.deadLetterWri
 func (x *deadLetterWriters) Active() int               { return x.active }
 func (x *queueGroup) Left() []*consumer                { return x.departed }
 func (x *queueGroup) Members() map[string]*consumer    { return x.members }
+func (x *queueGroup) Paused() bool                     { return x.settings.Paused }
 func (x *queueGroup) Shares() []*consumer              { return x.consumers }
 func (x *queueGroup) Window() *window.Window {
 	return x.partition.Offsets.Table.Window(x.name)
@@ -74,9 +75,9 @@ func (x *queueGroup) WriteArchived(batch proto.Batch, done func(*proto.Error)) {
 	x.writeArchived(batch, done)
 }
 
-// ListCapacity returns the capacity of the parked and departed lists of a consumer's subscription.
+// ListCapacity returns the capacity of the lists of a consumer's subscription.
 func (s *consumer) ListCapacity() int {
-	return cap(s.subscription.parked) + cap(s.subscription.departed)
+	return cap(s.subscription.parked) + cap(s.subscription.unparked) + cap(s.subscription.departed)
 }
 
 // TakeOverFromItself leaves the group as a planned move would: no worker has claimed its leases yet.

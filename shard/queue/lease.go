@@ -27,8 +27,11 @@ type leaseSubscription struct {
 	departed []*consumer // ended consumers that may still hold leases
 	// parked holds the consumers that are parked until the subscription can accept deliveries
 	// again. Some may have ended.
-	parked    []*consumer
+	parked []*consumer
+	// unparked holds the consumers that were last taken from parked. Some may have ended.
+	unparked  []*consumer
 	announced bool // the reactor knows that records are waiting for credit
+	graceful  bool // the worker has closed it, and gives its leases back without counting their attempts
 }
 
 // consumer is a member's lease subscription to one partition. It owns the resulting leases.
@@ -174,8 +177,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return progress.ErrOverloaded
 	}
 	growth, windows := cs.Table.QueueGrowth(b.Group)
-	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.WindowGrowth
-	room := cs.Table.QueueRoom(cs.Growth) - cs.WindowGrowth
+	held, room := cs.Table.Bytes()+cs.Growth, cs.Table.QueueRoom(cs.Growth)-cs.WindowGrowth
 	if p.byName[b.Group] == nil && len(p.byName) >= core.QueuesPerPartitionMax {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has reached its limit of %d queue groups: delete unused groups",
 			p.Number, p.Topic.Name, len(p.byName))
@@ -183,13 +185,14 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return err
 	}
 	if growth > 0 && held+growth > cs.Table.BytesMax() || windows > room {
+		full := cs.Table.QueueBytes() + cs.WindowGrowth
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: finish outstanding jobs, or delete unused groups. The offsets of %d groups use %d bytes, and the jobs of %d queue groups use %d bytes; the limits are %d and %d bytes",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
 			cs.Table.BytesMax(), full+room)
 		err.Limit = uint64(full + room)
 		return err
 	}
-	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.memory()))
+	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.notedMemory))
 }
 
 // queueBegin is the pending write that starts a group in a partition for its first member.
@@ -244,17 +247,12 @@ func (s *consumer) start(r *mail.Request) {
 // Unlease takes a partition off a lease subscription, or ends it. p is nil if the shard has no queues
 // for the request's partition.
 func (m *Shard) Unlease(r *mail.Request, p *Partition) {
-	m.RefreshSettings()
 	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l == nil {
 		return
 	}
-	if _, graceful := r.Body.(mail.ReleaseLeases); graceful {
-		for _, s := range slices.Concat(l.Partitions, l.departed) {
-			s.release()
-		}
-	}
 	if r.Partition == 0 {
+		_, l.graceful = r.Body.(mail.ReleaseLeases)
 		l.End()
 	} else if s := l.consumerOf(p); s != nil {
 		s.end(false)
@@ -274,6 +272,9 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 // LeaseRecall returns unused credit to the reactor. If this shard has records to lease, it keeps
 // the credit instead and uses it in this turn. If it gave the credit back, two shards that both
 // have records could take the last credit from each other forever.
+//
+// It looks only at the consumers that have had to wait for credit. If another one has new records,
+// it asks for credit when its group is served.
 func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Response = mail.Response{Kind: mail.ResponseLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
@@ -286,6 +287,7 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 		m.Response.More = l.claimable()
 		if l.announced = m.Response.More; !l.announced {
 			l.unparkAll() // otherwise no consumer would ask for credit when records arrive
+			l.forgetUnparked()
 		}
 	}
 	m.Send(r.Reactor)
@@ -295,17 +297,18 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 // permits for each group that has none. While the shard waits for permits, it gives back the
 // subscription's credit. It asks for credit again when the permits arrive.
 func (l *leaseSubscription) requestPermits() {
-	for _, s := range l.Partitions {
-		if s.started && s.queue.permitted() == 0 && s.claimable() {
-			s.queue.requestPermits()
+	for _, list := range [...][]*consumer{l.parked, l.unparked} {
+		for _, s := range list {
+			if !s.Ended && s.queue.permitted() == 0 && s.claimable() {
+				s.queue.requestPermits()
+			}
 		}
 	}
 }
 
 func (l *leaseSubscription) claimable() bool {
-	return slices.ContainsFunc(l.Partitions, func(s *consumer) bool {
-		return s.started && s.claimable()
-	})
+	claimable := func(s *consumer) bool { return !s.Ended && s.claimable() }
+	return slices.ContainsFunc(l.parked, claimable) || slices.ContainsFunc(l.unparked, claimable)
 }
 
 // announceMore tells the reactor that records are waiting but the subscription has no credit. It
@@ -329,6 +332,9 @@ func (l *leaseSubscription) Resume() {
 }
 
 func (l *leaseSubscription) unparkAll() {
+	if len(l.parked) == 0 {
+		return
+	}
 	for _, s := range l.parked {
 		if !s.served {
 			s.markReady()
@@ -340,27 +346,32 @@ func (l *leaseSubscription) unparkAll() {
 			s.markReady()
 		}
 	}
-	clear(l.parked)
-	l.parked = l.parked[:0]
+	l.forgetUnparked()
+	l.parked, l.unparked = l.unparked, l.parked
+}
+
+func (l *leaseSubscription) forgetUnparked() {
+	clear(l.unparked)
+	l.unparked = l.unparked[:0]
 }
 
 // park parks the consumer until its subscription can accept deliveries again.
 func (s *consumer) park() {
 	l := s.subscription
 	s.waiting = false
-	l.purgeParked()
-	l.parked = append(l.parked, s)
+	l.parked = append(l.purge(l.parked), s)
 }
 
-// purgeParked removes ended consumers from the parked list once they outnumber the others. It also frees
-// the capacity that the remaining partitions can't use.
-func (l *leaseSubscription) purgeParked() {
-	if push.MostlyEnded(len(l.parked), len(l.Partitions)) {
-		l.parked = slices.DeleteFunc(l.parked, func(s *consumer) bool { return s.Ended })
+// purge removes ended consumers from a list once they outnumber the others. It also frees the capacity
+// that the remaining partitions can't use.
+func (l *leaseSubscription) purge(list []*consumer) []*consumer {
+	if push.MostlyEnded(len(list), len(l.Partitions)) {
+		list = slices.DeleteFunc(list, func(s *consumer) bool { return s.Ended })
 	}
-	if push.MostlyEnded(cap(l.parked)/2, max(len(l.parked), len(l.Partitions))) {
-		l.parked = append([]*consumer(nil), l.parked...)
+	if push.MostlyEnded(cap(list)/2, max(len(list), len(l.Partitions))) {
+		list = append([]*consumer(nil), list...)
 	}
+	return list
 }
 
 func (s *consumer) markReady() {
@@ -371,16 +382,46 @@ func (s *consumer) markReady() {
 		s.waiting = true
 		s.queue.ready.Push(s)
 	}
-	s.queue.enqueue()
+	if !s.queue.finished() {
+		s.queue.enqueue()
+	}
 }
 
 // End removes the subscription from its connection and ends its leases.
 func (l *leaseSubscription) End() {
-	l.Subscription.End(func(s *consumer) { s.end(true) })
-	for len(l.departed) > 0 {
-		l.departed[len(l.departed)-1].abandonLeases()
+	l.parked, l.unparked = nil, nil
+	l.Subscription.End((*consumer).leave, &l.departed)
+}
+
+// leave ends the consumer and its leases, because its subscription has ended.
+func (s *consumer) leave() {
+	if s.queue.partition.refreshSettings(); s.subscription.graceful {
+		s.release()
+	}
+	if s.Ended {
+		s.abandonLeases()
+	} else {
+		s.end(true)
 	}
 }
+
+// finishLeaving ends a member's consumers whose subscriptions have ended. Otherwise a worker that has reconnected
+// could extend a lease that its earlier subscription is about to abandon.
+func (q *queueGroup) finishLeaving(member string) {
+	for s := q.members[member]; s != nil; s = s.older {
+		if s.subscription.Ended() {
+			s.leave()
+		}
+	}
+}
+
+// mustRelease reports whether a departed consumer is about to give its leases back.
+func (s *consumer) mustRelease() bool {
+	return s.subscription.graceful && s.leaseDeadline > s.queue.shard().Now
+}
+
+// gone reports whether the consumer has ended, or is about to because its subscription has.
+func (s *consumer) gone() bool { return s.Ended || s.subscription.Ended() }
 
 // fail ends the consumer and sends the client the error.
 func (s *consumer) fail(err *proto.Error) {
@@ -405,7 +446,7 @@ func (s *consumer) end(abandon bool) {
 		s.forget()
 	}
 	q.ready.Purge(len(q.consumers))
-	l.purgeParked()
+	l.parked, l.unparked = l.purge(l.parked), l.purge(l.unparked)
 	if len(q.consumers) == 0 {
 		for _, v := range q.levels {
 			if v.window.Shrink(); v.window.Size() == 0 {
@@ -441,9 +482,7 @@ func (s *consumer) abandonLeases() {
 // forget drops a consumer that has no leases.
 func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
-	same := func(other *consumer) bool { return other == s }
-	q.departed, l.departed = slices.DeleteFunc(q.departed, same), slices.DeleteFunc(l.departed, same)
-	q.departed, l.departed = core.ShrinkSmallSlice(q.departed), core.ShrinkSmallSlice(l.departed)
+	q.departed, l.departed = s.removeFrom(q.departed), s.removeFrom(l.departed)
 	if q.members[s.member] == s {
 		if q.members[s.member] = s.older; s.older == nil {
 			delete(q.members, s.member)
@@ -457,6 +496,16 @@ func (s *consumer) forget() {
 			return
 		}
 	}
+}
+
+// removeFrom removes the consumer from a list, if it is there. That takes constant time for the last entry.
+func (s *consumer) removeFrom(list []*consumer) []*consumer {
+	for i, other := range slices.Backward(list) {
+		if other == s {
+			return core.ShrinkSmallSlice(slices.Delete(list, i, i+1))
+		}
+	}
+	return list
 }
 
 // pruneDeparted drops ended consumers whose leases have expired. It also drops those whose leases
