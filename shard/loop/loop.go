@@ -218,7 +218,8 @@ func (l *Loop) receive(link *mail.Link, budget *turnBudget) (count, polls int) {
 		if r == nil {
 			break
 		}
-		switch r.Kind {
+		kind := r.Kind
+		switch kind {
 		case mail.RequestProduce:
 			budget.bytes -= int(r.Bytes)
 		case mail.RequestFetch, mail.RequestFetchSet, mail.RequestUnwatch, mail.RequestGroup:
@@ -227,7 +228,7 @@ func (l *Loop) receive(link *mail.Link, budget *turnBudget) (count, polls int) {
 		l.machine.Receive(r)
 		link.Requests.Advance()
 		budget.requests--
-		l.checkTime(budget)
+		l.checkTime(budget, kind)
 	}
 	link.Requests.Free()
 	if full { // the reactor probably has a backlog, and would otherwise wait for a timer

@@ -20,9 +20,10 @@ type turnBudget struct {
 
 func (b *turnBudget) spent() bool { return b.requests <= 0 || b.bytes <= 0 }
 
-// checkTime ends the budget if the turn has already taken a whole slice.
-func (l *Loop) checkTime(b *turnBudget) {
-	if b.requests%requestsPerTimeCheck != 0 && b.checkedBytes-b.bytes < bytesPerTimeCheck {
+// checkTime ends the budget if the turn has already taken a whole slice. It reads the clock after every
+// group request, because a join or a leave visits all of the group's members and partitions.
+func (l *Loop) checkTime(b *turnBudget, last mail.RequestKind) {
+	if last != mail.RequestGroup && b.requests%requestsPerTimeCheck != 0 && b.checkedBytes-b.bytes < bytesPerTimeCheck {
 		return
 	}
 	if b.checkedBytes = b.bytes; l.clock.Monotonic()-l.machine.Now >= int64(port.ForegroundSlice) {

@@ -76,3 +76,24 @@ func TestSlowRequestsAndMessagesEndATurnEarly(t *testing.T) {
 		t.Errorf("the turn took %d requests and %d messages, want %d and 1", r, m, requestsPerTimeCheck)
 	}
 }
+
+func TestOneSlowGroupRequestEndsATurn(t *testing.T) {
+	s, err := StartStepwise(StepOptions{Random: rand.Reader, Kicked: func(core.ShardID) {},
+		Options: Options{Disks: memDisks{mem.New()}, Clock: new(runningClock),
+			Log: slog.New(slog.DiscardHandler), Config: testConfig(1, 1)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Abandon()
+	link := s.Links[0][0]
+	link.Reactor = link.Shard // the responses are not read
+	for range requestsPerTimeCheck {
+		link.Requests.Push(mail.Request{Kind: mail.RequestGroup, Partition: 1000, Body: &mail.GroupCommand{}})
+	}
+	if _, _, err := s.Turn(0); err != nil {
+		t.Fatal(err)
+	}
+	if taken := requestsPerTimeCheck - link.Requests.Len(); taken != 1 {
+		t.Errorf("the turn took %d group requests, want 1", taken)
+	}
+}
