@@ -14,14 +14,17 @@ func (g *Group) reassign(now int64) {
 		return
 	}
 	for _, m := range g.Members {
-		m.load = 0
+		m.load, m.revoking = 0, false
 	}
 	subscribers, uniform := g.subscriberLists(), true
 	for i, t := range g.Topics {
 		uniform = uniform && len(subscribers[i]) == len(g.Members)
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
-			if p.Target == nil {
+			if p.Holder != nil && p.Holder.subscription == nil { // removed
+				p.Holder = nil
+			}
+			if p.Target == nil || p.Target.subscription == nil {
 				p.Target = p.Holder
 			}
 			if p.Target != nil && !p.Target.hasTopic(i) {
@@ -59,22 +62,23 @@ func (g *Group) assignUniform() {
 	base, extra := total/len(g.Members), total%len(g.Members)
 	order := slices.Clone(g.Members) // the busiest members keep the extra partitions
 	slices.SortStableFunc(order, func(a, b *Member) int { return b.load - a.load })
-	quota := make(map[*Member]int, len(order))
+	surplus := 0
 	for i, m := range order {
-		quota[m] = base
-		if i < extra {
-			quota[m]++
+		if m.quota = base; i < extra {
+			m.quota++
 		}
+		surplus += max(0, m.load-m.quota)
 	}
 	// First take away partitions that a member does not hold yet, which interrupts no consumer.
 	for _, held := range []bool{false, true} {
-		for i := len(g.Topics) - 1; i >= 0; i-- {
+		for i := len(g.Topics) - 1; i >= 0 && surplus > 0; i-- {
 			t := g.Topics[i]
-			for k := len(t.Partitions) - 1; k >= 0; k-- {
+			for k := len(t.Partitions) - 1; k >= 0 && surplus > 0; k-- {
 				p := &t.Partitions[k]
-				if m := p.Target; m != nil && m.load > quota[m] && (held || p.Holder != m) {
+				if m := p.Target; m != nil && m.load > m.quota && (held || p.Holder != m) {
 					p.Target = nil
 					m.load--
+					surplus--
 				}
 			}
 		}
@@ -85,12 +89,12 @@ func (g *Group) assignUniform() {
 		if p.Target != nil {
 			return
 		}
-		if m := p.Holder; m != nil && m.load < quota[m] { // its holder has room, so cancel the move
+		if m := p.Holder; m != nil && m.load < m.quota { // its holder has room, so cancel the move
 			p.Target = m
 			m.load++
 			return
 		}
-		for tried := 0; order[at].load >= quota[order[at]] && tried < len(order); tried++ {
+		for tried := 0; order[at].load >= order[at].quota && tried < len(order); tried++ {
 			at = (at + 1) % len(order)
 		}
 		p.Target = order[at]
@@ -152,27 +156,22 @@ func (g *Group) balance(subscribers [][]*Member) {
 
 // startMoves starts moving partitions to their targets. It revokes held ones and assigns free ones.
 func (g *Group) startMoves(now int64) {
-	revoking := make(map[*Member]bool)
-	g.eachPartition(func(_ *Topic, p *Partition) {
-		if p.Holder != nil && p.Holder != p.Target {
-			revoking[p.Holder] = true
-		}
-	})
+	g.grantFree(nil)
 	for _, m := range g.Members {
 		switch {
-		case revoking[m] && m.RebalanceDeadline == 0:
+		case m.revoking && m.RebalanceDeadline == 0:
 			m.RebalanceDeadline = now + m.RebalanceTimeout
-			m.Version = g.Epoch
-		case revoking[m]:
+			g.expiresAt = earlier(g.expiresAt, m.RebalanceDeadline)
+		case m.revoking:
 			// The set of revoked partitions may have changed. Issue a new assignment version,
 			// because confirming the old version would not prove that the member has released the
 			// new set.
-			m.Version = g.Epoch
 		case m.RebalanceDeadline != 0:
 			// The revocation was canceled, but the member may have released the partitions already.
 			m.RebalanceDeadline = 0
-			m.Version = g.Epoch
+		default:
+			continue
 		}
+		m.Version = max(m.Version, g.Epoch) // a grant has a later epoch
 	}
-	g.grantFree()
 }

@@ -98,9 +98,8 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 			g.useTopics(mail.OnlyTopic(name))
 		}
 		delete(old, t.ID)
-		for fits && len(mine.Partitions) < len(t.Partitions) {
-			mine.Partitions = append(mine.Partitions, Partition{})
-			changed = true
+		if fits && more > 0 {
+			mine.Partitions, changed = append(mine.Partitions, make([]Partition, more)...), true
 		}
 		topics = append(topics, mine)
 	}

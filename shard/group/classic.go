@@ -31,7 +31,7 @@ type classic struct {
 	outline   bool  // the record omits the metadata and assignments
 	memoryMax int   // the limit that the broker's memory puts on Group.fullSize
 	lacks     int   // the growth for the leader's last assignments, if they did not fit
-	retryAt   int64 // monotonic; when to check for the room that the group lacks
+	retryAt   int64 // monotonic; when to check for the room that the group lacks, or 0
 	// orphans are the assignments of members that left while the group lacked room. They are not stored.
 	orphans [][]byte
 }

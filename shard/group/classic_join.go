@@ -187,11 +187,9 @@ func (g *Group) putClassic(m, old *Member) {
 			c.leader = m.ID
 		}
 		m.Version, m.classic.assignment = old.Version, old.classic.assignment
-		i, _ := g.memberIndex(old.ID)
-		g.Members = slices.Delete(g.Members, i, i+1)
+		g.deleteMember(old)
 	}
-	i, _ := g.memberIndex(m.ID)
-	g.Members = slices.Insert(g.Members, i, m)
+	g.insertMember(m)
 	m.Epoch, g.EmptySince = g.nextEpoch(), 0
 }
 

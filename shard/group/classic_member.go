@@ -23,7 +23,6 @@ func (e *groupState) classicMember(id, instance string, generation int32) (*Memb
 		return nil, kafkaIllegalGeneration
 	}
 	m.LastHeartbeat = e.coordinator.shard().Now
-	e.coordinator.schedule(e)
 	return m, kafkaNone
 }
 

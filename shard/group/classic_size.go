@@ -256,8 +256,13 @@ func (c *classic) orphanBytes() (total int) {
 
 // retryGrowth rebalances a stable group once it has the room that it lacked.
 func (c *Coordinator) retryGrowth(e *groupState) {
-	now, lacking := c.shard().Now, e.lacking()
-	if lacking == 0 || e.classic.phase != classicStable || now < e.classic.retryAt {
+	now := c.shard().Now
+	if e.classic.retryAt == 0 || now < e.classic.retryAt || e.classic.phase != classicStable {
+		return
+	}
+	lacking := e.lacking()
+	if lacking == 0 {
+		e.classic.retryAt = 0
 		return
 	}
 	c.configure(e)

@@ -248,7 +248,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 	}
 	m := c.shard()
 	if old := e.heartbeats[member]; old != nil { // superseded by this heartbeat
-		old.end()
+		old.end(nil)
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
 	e.noteNativeMember() // it may have joined before transactions were in use
@@ -263,7 +263,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 	c.Changed(e)
 	wait := min(int64(b.WaitMs)*int64(time.Millisecond), member.SessionTimeout/3)
 	if member.Version != b.Applied || wait <= 0 {
-		c.replyHeartbeat(r, e, member, b.Applied)
+		c.replyHeartbeat(r, e, member, b.Applied, nil)
 		return nil
 	}
 	beat := &heartbeat{group: e, member: member, epoch: member.Epoch, request: *r,

@@ -66,11 +66,13 @@ type groupState struct {
 	extra       int        // in coordinator.extraMemory
 	tally       tally      // in coordinator.tally
 	stored      core.Index // index of the last frame about this group
+	recordIndex core.Index // index of the frame that has record
 	dirty       bool       // in coordinator.dirty
 	heartbeats  map[*Member]*heartbeat
+	notified    int64 // LastEpoch when heartbeats was last checked for new assignments
 	deletion    *deletion
 	joinPause   joinPause
-	pacer       *pacer // nil until a record is large
+	pacer       *pacer // nil until a record is large or delayed
 	report      limitReport
 	// neededAt is when a queue group's state, or a deferred commit, last kept the group from expiring.
 	// It is in milliseconds of the steady clock.
@@ -230,6 +232,9 @@ func (c *Coordinator) Check() error {
 	var tally tally
 	size := 0
 	for _, e := range c.ByName {
+		if err := e.check(); err != nil {
+			return err
+		}
 		size += e.size
 		tally.Members += len(e.Members)
 		tally.LeftOut += e.LeftOut
@@ -293,7 +298,7 @@ func (c *Coordinator) scheduleFlush() {
 
 // reply responds once the group's record is durable. e may be nil.
 func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto.Error) {
-	if e != nil && e.pacer != nil && e.pacer.timer.Armed {
+	if e != nil && e.pacer.delaying() {
 		e.pacer.replies = append(e.pacer.replies, &groupReply{request: *r, group: e, body: body, err: err})
 		c.delayedReplies++
 		return

@@ -28,6 +28,7 @@ func (c *Coordinator) Start() {
 			e.rebalancingSince = max(1, c.shard().Now)
 			c.count(e)
 		}
+		e.expiresAt = e.Deadline()
 		c.schedule(e)
 		if e.index != nil {
 			e.index.scheduleRefresh(refreshDelay)
@@ -99,7 +100,7 @@ func (c *Coordinator) flush() bool {
 			return c.abandonFlush(err)
 		}
 		for i, e := range c.dirty[:n] {
-			e.record, e.dirty, e.Dirty, e.stored = records[i], false, false, index
+			e.record, e.dirty, e.Dirty, e.stored, e.recordIndex = records[i], false, false, index, index
 			e.pace(m.Now)
 		}
 		c.dirty = slices.Delete(c.dirty, 0, n)

@@ -166,6 +166,27 @@ func members(n *shardtest.Node, group string) (ids []string) {
 	return ids
 }
 
+func TestChangesShareAWriteWhileARecordIsInFlight(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Create("orders", 4)
+	n.Groups()
+	n.Join("g", "first", "", "orders")
+	replica := &coordinatorOf(n, "g").Partition().Replica
+	before := replica.LastIndex()
+	n.Held = true
+	for i := range 10 {
+		n.Send(new(n.GroupRequest("g", nativeJoin(fmt.Sprint(i)))))
+		n.Turn()
+	}
+	expect(t, "responses while the disk is stalled", len(n.Responses()), 0)
+	n.Held = false
+	n.RunUntilIdle()
+	expect(t, "responses", len(n.Responses()), 10)
+	expect(t, "records", replica.LastIndex()-before, 2)
+	shardtest.PowerLoss(n)
+	expect(t, "members after a power loss", len(members(n, "g")), 11)
+}
+
 // After a failed write, the groups revert to the state in the log, and their members keep their
 // sessions.
 func TestLostGroupChangeIsNeverVisible(t *testing.T) {
@@ -174,7 +195,13 @@ func TestLostGroupChangeIsNeverVisible(t *testing.T) {
 	n.Create("orders", 4)
 	n.Groups()
 	a := n.Join("g", "a", "", "orders")
-	stored, lost := []string{"a"}, 0
+	// A group has one record in flight, so it takes a second group for a frame to wait behind another.
+	groups := []string{"g", "h"}
+	for coordinatorOf(n, groups[1]) != coordinatorOf(n, "g") {
+		groups[1] += "h"
+	}
+	n.Join(groups[1], "b", "", "orders")
+	stored, lost := []string{"a", "b"}, 0
 	for round := 0; lost == 0; round++ {
 		if round == 20 {
 			t.Fatal("no join was lost")
@@ -184,7 +211,7 @@ func TestLostGroupChangeIsNeverVisible(t *testing.T) {
 		names := map[uint64]string{}
 		for i := range 12 { // a slow disk, so that frames wait for the journal when the write fails
 			name := fmt.Sprintf("member-%02d-%02d", round, i)
-			r := n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: name,
+			r := n.GroupRequest(groups[i%2], &proto.JoinGroupRequest{Group: groups[i%2], MemberID: name,
 				SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, Topics: []string{"orders"}})
 			n.Send(&r)
 			names[r.ID], n.Held = name, i%3 != 2
@@ -204,8 +231,10 @@ func TestLostGroupChangeIsNeverVisible(t *testing.T) {
 			t.Fatalf("these joins got no response: %v", names)
 		}
 	}
-	if got := members(n, "g"); !slices.Equal(got, stored) {
-		t.Errorf("the group has %v, want %v", got, stored)
+	got := append(members(n, groups[0]), members(n, groups[1])...)
+	slices.Sort(got)
+	if slices.Sort(stored); !slices.Equal(got, stored) {
+		t.Errorf("the groups have %v, want %v", got, stored)
 	}
 	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Errorf("a member's heartbeat fails after the lost write: %v", err)

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,6 +36,13 @@ type Group struct {
 	Topics     []*Topic // subscribed topics that exist, sorted by name
 
 	topicsByID map[core.TopicID]*Topic // nil until a lookup needs it
+
+	// These spare a request from visiting all members or partitions.
+	static       map[string]*Member // by instance ID
+	membersBytes int                // the total of Member.baseSize
+	moving       int                // partitions whose holder is not their target
+	// expiresAt is when Expire must run next, or 0. It can be too early, because a heartbeat doesn't update it.
+	expiresAt int64
 
 	names         nameTable
 	subscriptions []*subscription // those that have members
@@ -124,11 +132,13 @@ type Member struct {
 	access memberAccess
 	topics []uint64 // subscription.topics without those that it may not read; valid during a rebalance
 
-	subscription *subscription // nil in a classic group
+	subscription *subscription // nil in a classic group, and after the member is removed
 
-	index  int // in Group.Members; set by indexMembers
-	load   int // number of partitions assigned; valid during a rebalance
-	marked int // set by queueAssignor.mark; valid during a rebalance
+	index    int  // in Group.Members; set by indexMembers
+	load     int  // number of partitions assigned; valid during a rebalance
+	marked   int  // set by queueAssignor.mark; valid during a rebalance
+	quota    int  // the load that it should have; valid during a rebalance
+	revoking bool // it holds a partition that must move; valid during a rebalance
 }
 
 // Catalog is the metadata view in which a group looks up topics.
@@ -172,16 +182,31 @@ func (g *Group) indexMembers() {
 }
 
 // StaticMember finds the member of an instance.
-func (g *Group) StaticMember(instance string) *Member {
-	if instance == "" {
-		return nil
-	}
-	for _, m := range g.Members {
-		if m.Instance == instance {
-			return m
+func (g *Group) StaticMember(instance string) *Member { return g.static[instance] }
+
+func (g *Group) insertMember(m *Member) {
+	i, _ := g.memberIndex(m.ID)
+	g.Members = slices.Insert(g.Members, i, m)
+	g.countMember(m)
+}
+
+// countMember must be called for each member that is added to Members.
+func (g *Group) countMember(m *Member) {
+	g.membersBytes += m.baseSize()
+	if m.Instance != "" {
+		if g.static == nil {
+			g.static = make(map[string]*Member)
 		}
+		g.static[m.Instance] = m
 	}
-	return nil
+}
+
+func (g *Group) deleteMember(m *Member) {
+	i, ok := g.memberIndex(m.ID)
+	core.Assert(ok && g.Members[i] == m, "a member is in its group")
+	g.Members = slices.Delete(g.Members, i, i+1)
+	g.membersBytes -= m.baseSize()
+	delete(g.static, m.Instance)
 }
 
 // JoinParams holds the parameters of a join request.
@@ -211,41 +236,25 @@ func compile(pattern string) (*regexp.Regexp, error) {
 // replaceStatic hands a static membership to a new process. The member keeps its partitions, but
 // under new epochs, because the old process may still be running.
 func (g *Group) replaceStatic(m *Member, j *JoinParams) {
-	i, _ := g.memberIndex(m.ID)
-	g.Members = slices.Delete(g.Members, i, i+1)
+	g.deleteMember(m)
 	m.ID, m.consumer = j.ID, nil
-	i, _ = g.memberIndex(m.ID)
-	g.Members = slices.Insert(g.Members, i, m)
+	g.insertMember(m)
 	m.Epoch = g.nextEpoch()
-	m.Version = m.Epoch
+	m.Version, m.RebalanceDeadline = m.Epoch, 0
 	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m && p.Target == m {
 			p.Epoch = m.Epoch
-		} else if p.Holder == m { // the new process has nothing to release
-			p.Holder = nil
 		}
 	})
-	m.RebalanceDeadline = 0
-	g.grantFree()
+	g.grantFree(m) // the new process has nothing to release
 }
 
+// remove ends a membership. Partitions refer to the member until the caller reassigns them, which it does
+// once for any number of members.
 func (g *Group) remove(m *Member, wallMillis int64) {
-	i, ok := g.memberIndex(m.ID)
-	core.Assert(ok && g.Members[i] == m, "a member is in its group")
-	g.Members = slices.Delete(g.Members, i, i+1)
+	g.deleteMember(m)
 	g.Dirty = true
 	g.subscribe(m, nil)
-	g.eachPartition(func(_ *Topic, p *Partition) {
-		if p.Holder == m {
-			p.Holder = nil
-		}
-		if p.Target == m {
-			p.Target = nil
-		}
-		if i := slices.Index(p.Workers, m); i >= 0 {
-			p.Workers = slices.Delete(p.Workers, i, i+1)
-		}
-	})
 	if g.classic != nil {
 		if g.hasAssignment(m) && g.lacking() > 0 {
 			g.classic.orphans = append(g.classic.orphans, m.classic.assignment)
@@ -257,12 +266,12 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 		g.timesEmptied++
 		g.Topics, g.catalogEpoch, g.unresolved = nil, 0, false
 		g.topicsByID, g.names, g.subscriptions, g.wide = nil, nameTable{}, nil, false
+		g.static, g.moving, g.expiresAt = nil, 0, 0
 	}
 }
 
 // Fence removes every member and returns an epoch higher than any issued before.
 func (g *Group) Fence(wallMillis int64) int64 {
-	g.Topics = nil // so that each removal doesn't visit them
 	for len(g.Members) > 0 {
 		g.remove(g.Members[len(g.Members)-1], wallMillis)
 	}
@@ -281,32 +290,32 @@ func (g *Group) Heartbeat(m *Member, applied, now int64) {
 		return
 	}
 	m.RebalanceDeadline = 0
-	g.eachPartition(func(_ *Topic, p *Partition) {
-		if p.Holder == m && p.Target != m {
-			p.Holder, g.Dirty = nil, true
-		}
-	})
-	g.grantFree()
+	g.grantFree(m)
 }
 
-// Deadline returns when Expire should run next, or false if there is no deadline.
-func (g *Group) Deadline() (at int64, ok bool) {
-	if g.classic != nil && g.classic.notBefore != 0 {
-		at, ok = g.classic.notBefore, true
+// Deadline returns the first time at which Expire has work, or 0 if there is none.
+func (g *Group) Deadline() (at int64) {
+	if g.classic != nil {
+		at = g.classic.notBefore
 	}
 	for _, m := range g.Members {
-		if m.awaitsRebalance() {
-			continue
-		}
-		by := m.LastHeartbeat + m.SessionTimeout
-		if m.RebalanceDeadline != 0 {
-			by = min(by, m.RebalanceDeadline)
-		}
-		if !ok || by < at {
-			at, ok = by, true
+		if !m.awaitsRebalance() {
+			at = earlier(at, m.deadline())
 		}
 	}
-	return at, ok
+	return at
+}
+
+func (m *Member) deadline() int64 {
+	return earlier(m.LastHeartbeat+m.SessionTimeout, m.RebalanceDeadline)
+}
+
+// earlier returns the earlier of two deadlines, where 0 means none.
+func earlier(a, b int64) int64 {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
 }
 
 // ResetTimeouts restarts every member's timeouts after the coordinator itself was paused.
@@ -321,10 +330,7 @@ func (g *Group) ResetTimeouts(now int64) {
 
 // Stable reports whether the group is stable, with every partition held by its target.
 func (g *Group) Stable() bool {
-	settled := g.classic == nil || g.classic.phase == classicEmpty ||
-		g.classic.phase == classicStable
-	g.eachPartition(func(_ *Topic, p *Partition) { settled = settled && p.Holder == p.Target })
-	return settled
+	return g.moving == 0 && (g.classic == nil || g.classic.phase == classicEmpty || g.classic.phase == classicStable)
 }
 
 func (g *Group) eachPartition(visit func(*Topic, *Partition)) {
@@ -335,21 +341,49 @@ func (g *Group) eachPartition(visit func(*Topic, *Partition)) {
 	}
 }
 
-// grantFree assigns free partitions to their targets.
-func (g *Group) grantFree() {
-	var given map[*Member]bool
+// grantFree frees the partitions that were revoked from released, unless that is nil, and grants all free
+// partitions to their targets. It counts the remaining moves and marks their holders.
+func (g *Group) grantFree(released *Member) {
 	epoch := int64(0)
-	g.eachPartition(func(_ *Topic, p *Partition) {
-		if p.Holder != nil || p.Target == nil {
-			return
+	g.moving = 0
+	for _, t := range g.Topics {
+		for i := range t.Partitions {
+			switch p := &t.Partitions[i]; {
+			case p.Holder == p.Target:
+			case p.Holder != nil && p.Holder != released:
+				p.Holder.revoking = true
+				g.moving++
+			case p.Target == nil:
+				p.Holder, g.Dirty = nil, true
+			default:
+				if epoch == 0 {
+					epoch = g.nextEpoch()
+				}
+				p.Holder, p.Epoch, p.Target.Version = p.Target, epoch, epoch
+			}
 		}
-		if given == nil {
-			given, epoch = make(map[*Member]bool), g.nextEpoch()
-		}
-		p.Holder, p.Epoch = p.Target, epoch
-		given[p.Target] = true
-	})
-	for m := range given { // all get the same version, so map order does not matter
-		m.Version = epoch
 	}
+}
+
+// check verifies the fields that are updated incrementally.
+func (g *Group) check() error {
+	static, bytes, moving := map[string]*Member{}, 0, 0
+	for _, m := range g.Members {
+		if bytes += m.baseSize(); m.Instance != "" {
+			static[m.Instance] = m
+		}
+	}
+	g.eachPartition(func(_ *Topic, p *Partition) {
+		if p.Holder != p.Target {
+			moving++
+		}
+	})
+	if !maps.Equal(static, g.static) || bytes != g.membersBytes || moving != g.moving {
+		return fmt.Errorf("group %s counts %d static members, %d bytes and %d moves, but a recount gives %d, %d and %d",
+			g.Name, len(g.static), g.membersBytes, g.moving, len(static), bytes, moving)
+	}
+	if at := g.Deadline(); earlier(g.expiresAt, at) != g.expiresAt {
+		return fmt.Errorf("group %s has a deadline at %d, but its timer is set for %d", g.Name, at, g.expiresAt)
+	}
+	return nil
 }

@@ -1,18 +1,13 @@
 package group
 
 import (
-	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/shard/ledger"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // Commands, timeouts and metadata updates change a group. This file handles the consequences,
 // including making the change durable.
-
-// topicVisitsMax limits the work for new assignments at one time. Each visits all of the group's topics.
-const topicVisitsMax = 16 << 10
 
 // Changed must be called after a group may have changed. It schedules the record to be stored,
 // sends new assignments to waiting members, and arms the next deadline.
@@ -40,35 +35,17 @@ func (c *Coordinator) Changed(e *groupState) {
 	if c.ByName[e.Name] == e {
 		c.count(e)
 	}
-	if len(e.heartbeats) > 0 {
-		var due []*heartbeat
-		for _, b := range e.heartbeats {
-			if b.membershipEnded() || b.member.Version != b.applied {
-				due = append(due, b)
-			}
-		}
-		slices.SortFunc(due, func(a, b *heartbeat) int { // keep map order out of the output
-			if a.request.Received != b.request.Received {
-				return int(max(-1, min(1, a.request.Received-b.request.Received)))
-			}
-			return slices.Compare([]byte(a.member.ID), []byte(b.member.ID))
-		})
-		atOnce := 1 + topicVisitsMax/max(1, len(e.Topics))
-		for i, b := range due {
-			if i < atOnce || b.membershipEnded() {
-				b.end()
-			} else {
-				m.Wheel.Arm(&b.timer, b, m.Now+int64(i/atOnce-1)*port.TimerSlack)
-			}
-		}
-	}
+	e.endHeartbeats()
 	e.sendClassicReplies()
+	if e.classic != nil {
+		e.expiresAt = e.Deadline()
+	}
 	c.schedule(e)
 }
 
 func (c *Coordinator) schedule(e *groupState) {
-	if at, ok := e.Deadline(); ok {
-		c.shard().Wheel.Arm(&e.timer, e, at)
+	if e.expiresAt != 0 {
+		c.shard().Wheel.Arm(&e.timer, e, e.expiresAt)
 	} else {
 		c.shard().Wheel.Disarm(&e.timer)
 	}
@@ -82,9 +59,14 @@ const pauseNanos = int64(time.Second)
 func (e *groupState) Expire() {
 	c := e.coordinator
 	m := c.shard()
-	if at, ok := e.Deadline(); ok && m.Now-at > pauseNanos {
+	if e.expiresAt = e.Deadline(); e.expiresAt == 0 || !m.Wheel.Passed(e.expiresAt) { // heartbeats have postponed it
+		c.schedule(e)
+		return
+	}
+	if m.Now-e.expiresAt > pauseNanos {
 		e.ResetTimeouts(m.Now)
 	}
 	e.Group.Expire(c.stampMillis(), m.Now)
+	e.expiresAt = e.Deadline()
 	c.Changed(e)
 }

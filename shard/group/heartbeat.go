@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -11,16 +12,40 @@ import (
 // A heartbeat is held until its member has an update or its wait time ends.
 
 // Expire responds to a heartbeat whose wait time has ended.
-func (b *heartbeat) Expire() { b.end() }
+func (b *heartbeat) Expire() { b.end(nil) }
 
-// end responds to a waiting heartbeat.
-func (b *heartbeat) end() {
+// endHeartbeats responds to the waiting heartbeats whose members have a new assignment or were removed.
+func (e *groupState) endHeartbeats() {
+	if e.notified == e.LastEpoch { // both take a new epoch
+		return
+	}
+	e.notified = e.LastEpoch
+	var due []*heartbeat
+	for _, b := range e.heartbeats {
+		if b.membershipEnded() || b.member.Version != b.applied {
+			due = append(due, b)
+		}
+	}
+	slices.SortFunc(due, func(a, b *heartbeat) int { // keep map order out of the output
+		return cmp.Or(cmp.Compare(a.request.Received, b.request.Received), cmp.Compare(a.member.ID, b.member.ID))
+	})
+	var all []proto.GroupAssignment
+	if len(due) > 1 {
+		all = e.withhold(e.assignments()...)
+	}
+	for _, b := range due {
+		b.end(all)
+	}
+}
+
+// end responds to a waiting heartbeat. If all is not nil, it has the assignment of each member.
+func (b *heartbeat) end(all []proto.GroupAssignment) {
 	e := b.group
 	c := e.coordinator
 	c.shard().Wheel.Disarm(&b.timer)
 	delete(e.heartbeats, b.member)
 	if !b.membershipEnded() {
-		c.replyHeartbeat(&b.request, e, b.member, b.applied)
+		c.replyHeartbeat(&b.request, e, b.member, b.applied, all)
 		return
 	}
 	err := proto.CodeUnknownMember.Errorf("this consumer was removed from group %s: rejoin with a new member ID",
@@ -65,11 +90,14 @@ func assignment(g *Group, m *Member) proto.GroupAssignment {
 }
 
 func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Member,
-	applied int64) {
+	applied int64, all []proto.GroupAssignment) {
 	response := &proto.HeartbeatResponse{GroupEpoch: e.Epoch}
-	if member.Version != applied {
-		a := e.nativeAssignment(member)
-		response.Assignment = &a
+	switch {
+	case member.Version == applied:
+	case all != nil:
+		response.Assignment = &all[member.index]
+	default:
+		response.Assignment = new(e.nativeAssignment(member))
 	}
 	c.reply(r, e, response, nil)
 }

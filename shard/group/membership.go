@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -24,8 +23,7 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 		default:
 			m = &Member{ID: j.ID, Instance: j.Instance, Epoch: g.nextEpoch()}
 			m.Version = m.Epoch
-			i, _ := g.memberIndex(j.ID)
-			g.Members = slices.Insert(g.Members, i, m)
+			g.insertMember(m)
 			g.EmptySince = 0
 		}
 	}
@@ -34,8 +32,11 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 		m.Client != j.Client || m.Host != j.Host {
 		g.Dirty = true
 	}
+	g.membersBytes -= m.baseSize()
 	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host =
 		j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
+	g.membersBytes += m.baseSize()
+	g.expiresAt = earlier(g.expiresAt, m.deadline())
 	changed := s != m.subscription
 	if changed {
 		g.subscribe(m, s)

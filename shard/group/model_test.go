@@ -183,6 +183,9 @@ func (w *world) beat(c *client, lost, behind bool) {
 }
 
 func (w *world) check() {
+	if err := w.group.check(); err != nil {
+		w.t.Fatal(err)
+	}
 	owned := map[partitionKey]string{}
 	for _, c := range w.clients {
 		if w.group.Member(c.id) == nil {
@@ -229,6 +232,7 @@ func (w *world) converge() {
 	for _, m := range w.group.Members {
 		if m.Away { // it does not come back
 			m.LastHeartbeat = w.now - m.SessionTimeout
+			w.group.expiresAt = earlier(w.group.expiresAt, w.now)
 		} else {
 			m.LastHeartbeat = w.now
 		}
@@ -336,7 +340,7 @@ func TestGroupModel(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				w.group = again
+				w.group, again.expiresAt = again, again.Deadline() // as in Coordinator.Start
 				// after a restart, every reactor has the newest view
 				w.behind = w.catalog.clone()
 			},

@@ -33,7 +33,7 @@ func TestMoveBy(t *testing.T) {
 	if gone := g.Expire(1, 19*second); len(gone) != 0 {
 		t.Fatal("removed before its time")
 	}
-	if at, ok := g.Deadline(); !ok || at != 20*second {
+	if at := g.Deadline(); at != 20*second {
 		t.Fatalf("the next deadline is %d", at)
 	}
 	if gone := g.Expire(1, 20*second); len(gone) != 1 || gone[0] != a {

@@ -81,25 +81,32 @@ type rpcReply struct {
 	requestID uint64
 }
 
-// nativeAssignment returns an SDK consumer's assignment. It withholds the partitions with a deferred commit,
-// because the consumer would start at the partition's older offset.
+// nativeAssignment returns an SDK consumer's assignment.
 func (e *groupState) nativeAssignment(m *Member) proto.GroupAssignment {
-	a := assignment(e.Group, m)
+	return e.withhold(assignment(e.Group, m))[0]
+}
+
+// withhold removes the partitions with a deferred commit from assignments, because an SDK consumer would start
+// at the partition's older offset.
+func (e *groupState) withhold(assignments ...proto.GroupAssignment) []proto.GroupAssignment {
 	if e.index == nil || len(e.index.entries) == 0 {
-		return a
+		return assignments
 	}
 	withheld := make(map[topicPartition]bool)
 	for _, n := range e.index.entries {
 		withheld[n.partition] = n.state == entryDeferred
 	}
-	for i := range a.Topics {
-		t := &a.Topics[i]
-		t.Partitions = slices.DeleteFunc(t.Partitions, func(p proto.AssignedPartition) bool {
-			return withheld[topicPartition{t.TopicID, int32(p.Partition)}]
-		})
+	for k := range assignments {
+		a := &assignments[k]
+		for i := range a.Topics {
+			t := &a.Topics[i]
+			t.Partitions = slices.DeleteFunc(t.Partitions, func(p proto.AssignedPartition) bool {
+				return withheld[topicPartition{t.TopicID, int32(p.Partition)}]
+			})
+		}
+		a.Topics = slices.DeleteFunc(a.Topics, func(t proto.AssignedTopic) bool { return len(t.Partitions) == 0 })
 	}
-	a.Topics = slices.DeleteFunc(a.Topics, func(t proto.AssignedTopic) bool { return len(t.Partitions) == 0 })
-	return a
+	return assignments
 }
 
 // releaseWithheld sends a new assignment to the SDK consumer from which a partition was withheld, if any.

@@ -21,7 +21,7 @@ func (g *Group) reassignQueue() {
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
 			for j := len(p.Workers) - 1; j >= 0; j-- {
-				if m := p.Workers[j]; m.hasTopic(i) {
+				if m := p.Workers[j]; m.subscription != nil && m.hasTopic(i) {
 					m.load++
 				} else {
 					p.Workers = slices.Delete(p.Workers, j, j+1)

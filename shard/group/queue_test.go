@@ -139,6 +139,9 @@ func (w *queueWorld) deliver(m *Member) {
 
 func (w *queueWorld) check() {
 	g := w.group
+	if err := g.check(); err != nil {
+		w.t.Fatal(err)
+	}
 	if !g.Stable() {
 		w.t.Fatal("a queue group waits for somebody")
 	}
@@ -246,7 +249,7 @@ func TestQueueModel(t *testing.T) {
 					t.Fatal(err)
 				}
 				again.AssignmentsMax = w.group.AssignmentsMax
-				w.group = again
+				w.group, again.expiresAt = again, again.Deadline() // as in Coordinator.Start
 			},
 			"fence": func(t *rapid.T) {
 				if rapid.IntRange(0, 5).Draw(t, "fence") == 0 {

@@ -201,8 +201,10 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 					readers = g.subscriberLists()
 				}
 				p.Workers = slices.Clone(readers[i])
-			case p.Holder != nil && p.Holder != p.Target:
-				p.Holder.RebalanceDeadline = now + p.Holder.RebalanceTimeout
+			case p.Holder != p.Target:
+				if g.moving++; p.Holder != nil {
+					p.Holder.RebalanceDeadline = now + p.Holder.RebalanceTimeout
+				}
 			}
 		}
 	}
@@ -229,6 +231,7 @@ func (r *recordReader) members(g *Group, now int64) {
 			m.subscription.members++
 		}
 		g.Members = append(g.Members, m)
+		g.countMember(m)
 	}
 }
 

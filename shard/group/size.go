@@ -60,9 +60,11 @@ func (g *Group) headerSize() int {
 }
 
 func (g *Group) membersSize() int {
-	size := g.headerSize()
-	for _, m := range g.Members {
-		size += m.size()
+	size := g.headerSize() + g.membersBytes
+	if g.classic != nil {
+		for _, m := range g.Members {
+			size += m.classic.size()
+		}
 	}
 	for _, s := range g.subscriptions {
 		size += g.subscriptionSize(s, s.members)
@@ -82,8 +84,11 @@ func (g *Group) subscriptionSize(s *subscription, members int) int {
 }
 
 // size excludes the member's subscription.
-func (m *Member) size() int {
-	return memberSize + len(m.ID) + len(m.Instance) + len(m.Client) + len(m.Host) + m.classic.size()
+func (m *Member) size() int { return m.baseSize() + m.classic.size() }
+
+// baseSize also excludes the member's state in the classic protocol.
+func (m *Member) baseSize() int {
+	return memberSize + len(m.ID) + len(m.Instance) + len(m.Client) + len(m.Host)
 }
 
 // sizeAfterJoin returns the size with a member that replaces old, unless that is nil.

@@ -1,6 +1,7 @@
 package group_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -75,6 +76,43 @@ func TestHeartbeatWaits(t *testing.T) {
 	if len(got) != 2 || revoking != 1 {
 		t.Fatalf("the join gave %d answers, %d told the waiting member", len(got), revoking)
 	}
+}
+
+func TestEachWaitingHeartbeatGetsItsOwnAssignment(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Create("orders", 12)
+	n.Groups()
+	describe := func() []proto.GroupMember {
+		return n.One(n.GroupRequest("g", &proto.DescribeGroupRequest{Group: "g"})).Body.(*proto.DescribeGroupResponse).Members
+	}
+	for _, id := range []string{"b", "c", "d"} {
+		n.Join("g", id, "", "orders")
+	}
+	waiting := map[uint64]string{}
+	for _, wait := range []uint32{0, 60_000} { // the first round finishes the rebalance
+		for _, m := range describe() {
+			r := n.GroupRequest("g", &proto.HeartbeatRequest{Group: "g", MemberID: m.MemberID, MemberEpoch: m.MemberEpoch,
+				Applied: m.Assignment.Version, WaitMs: wait})
+			n.Send(&r)
+			waiting[r.ID] = m.MemberID
+		}
+		n.RunUntilIdle()
+		n.Responses()
+	}
+	got := map[string]string{}
+	for _, response := range n.Ask(n.GroupRequest("g", nativeJoin("a"))) {
+		if r, ok := response.Body.(*proto.HeartbeatResponse); ok {
+			got[waiting[response.ID]] = fmt.Sprint(*r.Assignment)
+		}
+	}
+	for _, m := range describe()[1:] {
+		expect(t, "the assignment of "+m.MemberID, got[m.MemberID], fmt.Sprint(m.Assignment))
+	}
+}
+
+func nativeJoin(member string) *proto.JoinGroupRequest {
+	return &proto.JoinGroupRequest{Group: "g", MemberID: member, SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 20_000,
+		Topics: []string{"orders"}}
 }
 
 // Another process replaces a static member whose heartbeat is waiting. The old process must get an
