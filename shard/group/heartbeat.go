@@ -72,20 +72,13 @@ func (e *groupState) failHeartbeats(err *proto.Error) {
 // assignment returns the partitions that a member may read.
 func assignment(g *Group, m *Member) proto.GroupAssignment {
 	settled := true
-	topics := partitionsWhere(g, func(p *Partition) bool {
+	topics := partitionsWhere(g, m, func(p *Partition) bool {
 		if g.Kind == Queue {
 			return p.HasWorker(m)
 		}
 		settled = settled && (p.Target != m || p.Holder == m)
 		return p.Holder == m && p.Target == m
 	})
-	if g.Kind == Queue { // partitions have no single owner, so use the member epoch
-		for i := range topics {
-			for k := range topics[i].Partitions {
-				topics[i].Partitions[k].OwnerEpoch = m.Epoch
-			}
-		}
-	}
 	return proto.GroupAssignment{Version: m.Version, Settled: settled, Topics: topics}
 }
 
@@ -102,14 +95,17 @@ func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Mem
 	c.reply(r, e, response, nil)
 }
 
-func partitionsWhere(g *Group,
-	holds func(*Partition) bool) (topics []proto.AssignedTopic) {
+// partitionsWhere lists some partitions, with the epochs under which m uses them.
+func partitionsWhere(g *Group, m *Member, holds func(*Partition) bool) (topics []proto.AssignedTopic) {
 	for _, t := range g.Topics {
 		var list []proto.AssignedPartition
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; holds(p) {
-				list = append(list, proto.AssignedPartition{Partition: uint32(i),
-					OwnerEpoch: p.Epoch})
+				epoch := p.Epoch
+				if g.Kind == Queue { // a partition has no single owner
+					epoch = m.Epoch
+				}
+				list = append(list, proto.AssignedPartition{Partition: uint32(i), OwnerEpoch: epoch})
 			}
 		}
 		if list != nil {

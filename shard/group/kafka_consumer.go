@@ -232,7 +232,7 @@ func (e *groupState) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 		}
 	}
 	applied := m.Version
-	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(e.Group, func(p *Partition) bool {
+	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(e.Group, m, func(p *Partition) bool {
 		return p.Holder == m && p.Target != m
 	})) {
 		applied = -1

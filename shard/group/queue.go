@@ -82,7 +82,11 @@ func (s *queueAssignor) resize(p *Partition, readers []*Member) {
 	s.mark(p.Workers)
 	idle := s.idle[:0]
 	for _, m := range readers {
-		if m.marked != s.marks {
+		switch {
+		case m.marked == s.marks:
+		case want == len(readers): // there is nothing to choose
+			s.assign(p, m)
+		default:
 			idle = append(idle, m)
 		}
 	}
