@@ -33,6 +33,24 @@ func TestKafkaCommitOfTheSameOffsetWritesNothing(t *testing.T) {
 	expect(t, "frames", n.Machines[0].Parts(0).Progress.Counts.OffsetFrames, 1)
 }
 
+func TestASlowFetchOfOffsetsTakesSeveralTurns(t *testing.T) {
+	n := newKafkaNode(t, 1)
+	n.offsets(mail.OffsetsCommit, "", -1, 5, 6, 7, 8)
+	n.SlowCPU()
+	b := &mail.GroupOffsets{Op: mail.OffsetsFetch}
+	for i := range n.topic.Partitions {
+		b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: n.topic, Number: core.PartitionNumber(i)})
+	}
+	n.Send(new(n.request("", b)))
+	for range b.Offsets {
+		n.Turn()
+		expect(t, "responses after a few turns", len(n.Responses()), 0)
+	}
+	n.RunUntilIdle()
+	expect(t, "responses", len(n.Responses()), 1)
+	expect(t, "the last offset", b.Offsets[3].Offset, 8)
+}
+
 // A retry of an earlier commit never undoes a later one.
 func TestKafkaCommitsWithFaultyMessages(t *testing.T) {
 	for seed := range uint64(10) {

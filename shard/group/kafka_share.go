@@ -99,8 +99,9 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 	}
 	var settings mail.ShareSettings
 	if e := c.ByName[r.Group]; e != nil && e.Kind == Queue {
-		if settings = e.shareSettings; e.Member(string(member)) != nil {
-			response.Owner = e.Member(string(member)).Epoch
+		settings = e.shareSettings
+		if m := e.Member(string(member)); m != nil {
+			response.Owner = m.Epoch
 		}
 	}
 	response.Body = appendShareSettings(nil, settings)

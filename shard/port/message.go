@@ -194,7 +194,7 @@ func (s *Shard) RespondToRPC(to mail.Address, requestID uint64, response mail.Me
 }
 
 // SendMessage sends a message, or keeps a copy until there is room. A message to this shard is queued too,
-// so it is received later in the same turn rather than reentrantly.
+// so it is never received reentrantly.
 func (s *Shard) SendMessage(m *mail.Message) {
 	switch {
 	case m.To == s.Address():
@@ -221,10 +221,17 @@ func (s *Shard) HasPendingMessages() bool {
 	return s.messages.waiting.Len()+s.messages.loopback.Len() > 0
 }
 
-// ReceiveLoopback delivers the messages that this shard has sent to itself.
+// ReceiveLoopback delivers the messages that this shard has sent to itself, for one slice. It continues
+// while messagesWaitingMax are left, which bounds the queue.
 func (s *Shard) ReceiveLoopback(receive func(*mail.Message)) {
-	for s.messages.loopback.Len() > 0 {
-		m := s.messages.loopback.Pop()
-		receive(&m)
+	queue := &s.messages.loopback
+	if queue.Len() == 0 {
+		return
+	}
+	for slice := s.BeginSlice(ForegroundSlice); queue.Len() > 0; {
+		m := queue.Pop()
+		if receive(&m); queue.Len() < messagesWaitingMax && slice.Over() {
+			return
+		}
 	}
 }
