@@ -69,6 +69,10 @@ func (c *offsetsCall) index() *offsetIndex {
 // resolve handles an offset without its partition, if that is possible or necessary.
 func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
 	p := partitionOf(o)
+	if c.found != nil && !c.found[p.ID] && !c.background {
+		o.Offset, o.LastEpoch = -1, -1
+		return true
+	}
 	offline, deferred := c.shard.offline(p), c.index().deferred(p)
 	switch {
 	case c.background:
@@ -78,8 +82,6 @@ func (c *offsetsCall) resolve(o *mail.GroupOffset) bool {
 			o.Code = proto.CodePartitionUnavailable
 		}
 		return offline
-	case c.found != nil && !c.found[p.ID]:
-		o.Offset, o.LastEpoch = -1, -1
 	case !offline && deferred == nil:
 		return false
 	case !offline && c.epoch != 0 && c.transaction == nil: // the write replaces the deferred commit
