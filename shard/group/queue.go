@@ -21,7 +21,7 @@ func (g *Group) reassignQueue() {
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
 			for j := len(p.Workers) - 1; j >= 0; j-- {
-				if m := p.Workers[j]; m.hasTopic(i) {
+				if m := p.Workers[j]; m.subscription != nil && m.hasTopic(i) {
 					m.load++
 				} else {
 					p.Workers = slices.Delete(p.Workers, j, j+1)
@@ -82,7 +82,11 @@ func (s *queueAssignor) resize(p *Partition, readers []*Member) {
 	s.mark(p.Workers)
 	idle := s.idle[:0]
 	for _, m := range readers {
-		if m.marked != s.marks {
+		switch {
+		case m.marked == s.marks:
+		case want == len(readers): // there is nothing to choose
+			s.assign(p, m)
+		default:
 			idle = append(idle, m)
 		}
 	}
