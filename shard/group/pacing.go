@@ -87,3 +87,9 @@ func (p *pacer) Committed() {
 
 // Failed does nothing, because Coordinator.Stop fails the responses.
 func (p *pacer) Failed(*proto.Error) {}
+
+// Drained implements port.Drainer. A delayed record is appended only in the flush that follows its predecessor's commit.
+func (c *Coordinator) Drained() bool { return !c.flushScheduled }
+
+// LogAdvanced implements port.Drainer.
+func (c *Coordinator) LogAdvanced() {}
