@@ -242,8 +242,9 @@ func (q *queueGroup) Expire() {
 		q.writeSkips()
 	}
 	q.searching() // ends the search if it has timed out
+	late := lagging{queue: q}
 	for _, v := range q.levels {
-		e := v.window.Expire(m.Now, q.delayTime(), q.attemptsMax(), q.backoff)
+		e := v.window.Expire(m.Now, q.delayTime(), q.attemptsMax(), q.backoff, late.end)
 		if e.TimedOut+e.Unclaimed > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}

@@ -190,11 +190,9 @@ func (g *grant) push() {
 	g.clearFinalAttempts()
 	s, q, l, p := g.consumer, g.consumer.queue, g.consumer.subscription, g.consumer.queue.partition
 	m := q.shard()
-	timeout := s.timeout
-	if timeout == 0 {
-		timeout = int64(q.config().AckTimeout)
-	}
+	timeout := s.leaseTimeout()
 	deadline := m.Now + timeout
+	l.transit.pushed(p, g.leased.Ranges[0], g.batches.Bytes, timeout, m.Now)
 	for _, r := range g.leased.Ranges {
 		n := progress.QueueCounts{Delivered: uint64(g.level.window.Grant(g.span.Tag, r.BaseOffset,
 			r.NextOffset,

@@ -24,6 +24,7 @@ import (
 type leaseSubscription struct {
 	push.Subscription[*consumer]
 	isolation
+	transit  transit
 	departed []*consumer // ended consumers that may still hold leases
 	// parked holds the consumers that are parked until the subscription can accept deliveries
 	// again. Some may have ended.

@@ -46,6 +46,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 		m.Reject(r, err)
 		return
 	}
+	q.confirmPushes(b.Member, b.Ranges)
 	if b.Transaction != nil {
 		q.hold(r, b)
 		return
@@ -244,14 +245,7 @@ func (v *level) keepLost(r *proto.SettledRange) int64 {
 
 // deadline returns the deadline for renewed leases.
 func (s *consumer) deadline(r *proto.SettledRange) int64 {
-	timeout := int64(r.DelayMs) * int64(time.Millisecond)
-	if timeout == 0 {
-		timeout = s.timeout
-	}
-	if timeout == 0 {
-		timeout = int64(s.queue.config().AckTimeout)
-	}
-	return s.queue.shard().Now + timeout
+	return s.queue.shard().Now + cmp.Or(int64(r.DelayMs)*int64(time.Millisecond), s.leaseTimeout())
 }
 
 func (s *consumer) noteLeases(r *proto.SettledRange, deadline int64, records int) int64 {

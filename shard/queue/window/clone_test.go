@@ -12,7 +12,7 @@ func TestANewLeaderDoesNotCopyWaitingRecords(t *testing.T) {
 	allocations := testing.AllocsPerRun(1, func() {
 		w := committed.Clone()
 		w.Recover(0, 20, noRest)
-		w.Expire(0, 20, 0, noRest)
+		w.Expire(0, 20, 0, noRest, onTime)
 		if w.Apply(&Op{Kind: Settle, Base: 5, Next: 6}, 0); w.Delayed() != jobs-2 || w.Pending(5) {
 			t.Fatalf("the clone has %d delayed records, want %d", w.Delayed(), jobs-2)
 		}

@@ -36,7 +36,7 @@ func TestOnlyAShareConsumerGetsItsAttemptBack(t *testing.T) {
 	w := recoveredWindow(2)
 	w.AdoptJobs(MovedJobs{Range{0, 1}, MovedShared, 1, second}, 0, 0)
 	w.AdoptJobs(MovedJobs{Range{1, 2}, MovedLeased, 1, second}, 0, 0)
-	if e := w.Expire(second, 0, 1, noRest); !slices.Equal(e.Returned, []Range{{0, 1}}) ||
+	if e := w.Expire(second, 0, 1, noRest, onTime); !slices.Equal(e.Returned, []Range{{0, 1}}) ||
 		!slices.Equal(e.Abandoned, []Range{{1, 2}}) || e.TimedOut != 0 {
 		t.Errorf("got %+v, want job 0 returned and job 1 abandoned", e)
 	}
@@ -47,7 +47,7 @@ func TestALateHandoverDoesNotShortenAnExtension(t *testing.T) {
 		w := recoveredWindow(1)
 		w.Postpone(1, 0, 1, 0, second/2)
 		w.AdoptJobs(MovedJobs{Range{0, 1}, state, 1, 1}, 0, 0)
-		if w.Expire(second/2-1, 0, 0, noRest); w.Ready() != 0 {
+		if w.Expire(second/2-1, 0, 0, noRest, onTime); w.Ready() != 0 {
 			t.Errorf("state %d: the job is ready before its extension has ended", state)
 		}
 	}
@@ -57,7 +57,7 @@ func TestAMoveDoesNotShortenTheWaitForAFinalAttempt(t *testing.T) {
 	for _, state := range []MovedState{MovedWaiting, MovedLeased, MovedUnknown} {
 		w := recoveredWindow(1)
 		w.AdoptJobs(MovedJobs{Range{0, 1}, state, 1, 1}, 0, 1)
-		if early, due := w.Expire(second-1, 0, 1, noRest), w.Expire(second, 0, 1, noRest); len(early.Abandoned) != 0 ||
+		if early, due := w.Expire(second-1, 0, 1, noRest, onTime), w.Expire(second, 0, 1, noRest, onTime); len(early.Abandoned) != 0 ||
 			len(due.Abandoned) != 1 {
 			t.Errorf("state %d: got %+v and then %+v, want the job abandoned after a second", state, early, due)
 		}
@@ -86,7 +86,7 @@ func TestANewGateCountsAKeysJobsOnce(t *testing.T) {
 	}
 	for offset := range int64(3) {
 		now := (1 + offset) * second
-		w.Expire(now, 0, 0, noRest)
+		w.Expire(now, 0, 0, noRest, onTime)
 		if span, _ := w.Claim(&ClaimLimits{Records: 3, End: 3, WindowMax: 3, Now: now}, nil); span.Records != 1 || span.Base != offset {
 			t.Fatalf("claimed %+v, want only job %d", span, offset)
 		}
@@ -101,7 +101,7 @@ func TestKeysKeepTheirWaits(t *testing.T) {
 		for w.Unread() < 2 {
 			w.Admit(uint64(1+w.Unread()), now)
 		}
-		w.Expire(now, 0, 0, noRest)
+		w.Expire(now, 0, 0, noRest, onTime)
 		span, _ := w.Claim(&ClaimLimits{Records: 2, End: 2, WindowMax: 2, Now: now}, nil)
 		return span.Records
 	}

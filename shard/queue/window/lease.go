@@ -245,9 +245,12 @@ type Expired struct {
 	Returned  []Range // records whose latest attempt must not count
 }
 
+// LeaseEndFunc returns when a holder's lease ends, which may be after its deadline.
+type LeaseEndFunc func(holder uint32, deadline int64) int64
+
 // Expire ends the leases and delays that have run out. now is in monotonic nanoseconds and wall is
 // in milliseconds. Records with no attempts left are marked, and the caller must end them.
-func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc) (e Expired) {
+func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc, leaseEnd LeaseEndFunc) (e Expired) {
 	if w.gate != nil && now >= w.gate.due {
 		w.unthrottle(now)
 	}
@@ -259,7 +262,7 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 		b := w.block(i)
 		if now >= b.leaseDue || wall >= b.delayDue {
 			b.leaseDue, b.delayDue = never, never
-			w.expireBlock(i, &e, now, wall, attemptsMax, backoff)
+			w.expireBlock(i, &e, now, wall, attemptsMax, backoff, leaseEnd)
 		}
 		w.leaseDue, w.delayDue = min(w.leaseDue, b.leaseDue), min(w.delayDue, b.delayDue)
 	}
@@ -267,7 +270,8 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc
 }
 
 // expireBlock is Expire for the slots from i to the end of its block.
-func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax uint16, backoff BackoffFunc) {
+func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax uint16, backoff BackoffFunc,
+	leaseEnd LeaseEndFunc) {
 	for b, end := w.block(i), w.blockEnd(i); i < end; i++ {
 		if r := w.peek(i); r.state == Delayed && r.mark == free && r.at > wall && r.at-wall <= delayMax {
 			b.delayDue = min(b.delayDue, r.at)
@@ -286,6 +290,10 @@ func (w *Window) expireBlock(i slot, e *Expired, now, wall int64, attemptsMax ui
 		case r.isUnclaimed() && !w.exhausted(i, attemptsMax):
 			w.backOff(i, r, now, backoff(r.attempts))
 		case r.mark == leased && !r.isUnclaimed():
+			if until := leaseEnd(r.tag, r.at); until > now {
+				b.leaseDue = min(b.leaseDue, until)
+				continue
+			}
 			e.TimedOut++
 			if w.exhausted(i, attemptsMax) {
 				w.set(i, r, Available, closing, false)

@@ -453,7 +453,7 @@ func TestQueueModel(t *testing.T) {
 			},
 			"expire": func(t *rapid.T) {
 				r.now += rapid.Int64Range(0, 150).Draw(t, "time")
-				e := r.w.Expire(r.now, r.now, r.most, r.rest)
+				e := r.w.Expire(r.now, r.now, r.most, r.rest, onTime)
 				r.spent(e.Exhausted)
 				r.spent(e.Abandoned)
 				over := e.TimedOut

@@ -59,7 +59,7 @@ func TestManyWaitingRecords(t *testing.T) {
 	}
 	due, peak := map[int64]int64{}, 0
 	for now := int64(1); now <= 300 || len(due) > 0; now++ {
-		w.Expire(0, now, 0, noRest)
+		w.Expire(0, now, 0, noRest, onTime)
 		limits := ClaimLimits{Records: 100, End: min(now, 300) * 500, WindowMax: 100}
 		for w.Claimable(&limits) {
 			s := deliver(w, limits, 1)

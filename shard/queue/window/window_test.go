@@ -117,7 +117,7 @@ func TestEndlessDelay(t *testing.T) {
 	w.Apply(&Op{Kind: Retry, Base: 0, Next: 1, Attempts: 1, Time: 5000}, 0)
 	w.Apply(&Op{Kind: Retry, Base: 1, Next: 2, Attempts: 1, Time: 5000 + delayMax}, 0)
 	w.Recover(0, 1000, noRest)
-	if w.Expire(0, 1000, 0, noRest); w.Ready() != 1 {
+	if w.Expire(0, 1000, 0, noRest, onTime); w.Ready() != 1 {
 		t.Fatalf("%d are ready", w.Ready())
 	}
 	if _, delay := w.Due(); delay != 5000 {
@@ -268,3 +268,5 @@ func TestDeadLetteringAgainAfterAReset(t *testing.T) {
 }
 
 func noRest(uint16) int64 { return 0 }
+
+func onTime(_ uint32, deadline int64) int64 { return deadline }
