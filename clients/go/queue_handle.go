@@ -107,7 +107,7 @@ func (m *QueueMessage) handle(ctx context.Context,
 	err := m.process(ctx, handle)
 	if m.consumer.config.atMostOnce {
 		m.consumer.mu.Lock()
-		m.consumer.pace.handled(m, time.Since(m.begun))
+		m.consumer.pace.handled(m, time.Now())
 		m.consumer.mu.Unlock()
 		return
 	}

@@ -23,8 +23,9 @@ type leasing struct {
 	subscription
 	consumer *QueueConsumer
 	// The member ID that holds the leases, even if the consumer has since rejoined.
-	member string
-	open   int // credit that the broker has
+	member  string
+	open    int       // credit that the broker has
+	askedAt time.Time // when the LEASE in flight was sent
 	// Messages from the previous connection that must be resumed before credit is granted.
 	resuming int
 	retired  bool // leases no more; ends once the held messages are settled
@@ -151,6 +152,7 @@ func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) pr
 		m.Workers = uint32(l.consumer.pace.least)
 	}
 	l.open += credit
+	l.askedAt = time.Now()
 	for _, a := range add {
 		p := a.(*queuePart)
 		m.Add = append(m.Add, proto.LeasePartition{TopicID: p.id, Partition: p.number,
@@ -184,6 +186,10 @@ func (l *leasing) unfinished() bool {
 }
 
 func (l *leasing) response(payload []byte) (uint64, []proto.PartitionError, error) {
+	now := time.Now()
+	l.consumer.mu.Lock()
+	l.consumer.pace.responded(l.node, l.askedAt, now)
+	l.consumer.mu.Unlock()
 	var r proto.LeaseResponse
 	err := r.Decode(payload)
 	return r.Subscription, r.Errors, err
@@ -254,7 +260,7 @@ func (l *leasing) push(payload []byte) {
 	now := time.Now()
 	for _, m := range messages {
 		m.consumer, m.lease, m.extendAt, m.until = q, l, now.Add(timeout/2), now.Add(timeout)
-		m.AckTimeout, l.held[m] = timeout, struct{}{}
+		m.AckTimeout, m.arrived, l.held[m] = timeout, now, struct{}{}
 		if l.parts[tp] == nil || q.closed { // removed while this push was in flight
 			l.release(m)
 		} else {

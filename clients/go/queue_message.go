@@ -26,13 +26,14 @@ type QueueMessage struct {
 
 	consumer  *QueueConsumer
 	lease     *leasing
-	extendAt  time.Time    // when its lease is extended next
-	until     time.Time    // when its lease is over, unless it is extended
-	extended  bool         // an extension has been queued
-	abandoned bool         // its lease is no longer extended
-	handedOff bool         // its lease is only watched; extendAt is the time of the next check
-	token     uint64       // the fencing token; 0 until it has a receipt
-	adrift    bool         // its connection ended; see the consumer's adrift
+	extendAt  time.Time // when its lease is extended next
+	until     time.Time // when its lease is over, unless it is extended
+	extended  bool      // an extension has been queued
+	abandoned bool      // its lease is no longer extended
+	handedOff bool      // its lease is only watched; extendAt is the time of the next check
+	token     uint64    // the fencing token; 0 until it has a receipt
+	adrift    bool      // its connection ended; see the consumer's adrift
+	arrived   time.Time
 	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given
 	tx        *Tx          // the open transaction that acknowledges it, or nil
@@ -150,7 +151,7 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		m.lease.settle(proto.TopicPartition{TopicID: m.lease.topic(m), Partition: m.Partition}, s)
 	}
 	if m.settled { // after the outcome, so a released job is leased before newer ones
-		q.pace.handled(m, time.Since(m.begun))
+		q.pace.handled(m, time.Now())
 		m.lease.drop(m)
 	}
 	return s

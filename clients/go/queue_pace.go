@@ -3,78 +3,102 @@ package pulsemq
 import "time"
 
 const (
-	// paceAhead is the amount of work to prefetch, measured in processing time. It bounds how long
-	// a message waits here while another worker may be idle.
+	// paceAhead is how long a prefetched job may wait here while another worker may be idle.
 	paceAhead = 100 * time.Millisecond
 
-	// paceAfter is the number of messages leased one at a time before prefetching starts. A message
+	// paceAfter is the number of jobs that a worker near its broker finishes before it prefetches. A job
 	// that crashes the process then affects few others on each restart.
 	paceAfter = 32
+
+	// paceGrowth bounds the prefetch as a multiple of the jobs that it was measured from.
+	paceGrowth = 8
 
 	// paceMax and paceBytesMax limit the prefetch.
 	paceMax      = 8192
 	paceBytesMax = 32 << 20
 )
 
-// pace decides how many messages a broker leases to a queue consumer at a time: those in progress
-// plus, unless QueuePrefetch is set, as many as it can process in paceAhead. The consumer's lock
-// guards it.
+// pace decides how many jobs a broker leases to a worker at a time: those in progress plus, unless
+// QueuePrefetch is set, a prefetch. See "Prefetch" in docs/protocol/behaviour.md. The consumer's lock guards it.
 type pace struct {
 	fixed  int // QueuePrefetch; 0 when there is none
 	least  int // the number of messages processed concurrently
 	credit int
-	seen   int
-	// Messages processed during busy, which covers at most the last paceAhead of processing. The
-	// weight of older messages is halved repeatedly.
-	recent float64
-	busy   float64 // nanoseconds
-	bytes  float64 // moving average of the message size
+
+	fastest   map[uint32]time.Duration // each broker's shortest round trip
+	roundTrip time.Duration            // the longest of those
+
+	seen      int
+	recent    float64 // the jobs that were finished in busy
+	busy      time.Duration
+	busyUntil time.Time // earlier time has already been counted
+	bytes     float64   // moving average of the message size
 }
 
 func newPace(c *queueConfig) pace {
-	p := pace{fixed: c.prefetch, least: c.concurrency, credit: c.concurrency}
+	p := pace{fixed: c.prefetch, least: c.concurrency, credit: c.concurrency, fastest: map[uint32]time.Duration{}}
 	if p.fixed > 0 {
 		p.credit = p.fixed
 	}
 	return p
 }
 
-// handled records a message's processing time. Credit doubles with each round of fast messages, up
-// to the target. The estimate is based on total time, so one message that waited for a CPU among
-// thousands of fast ones makes no difference.
-func (p *pace) handled(m *QueueMessage, took time.Duration) {
-	const weight = 1.0 / 8
-	p.seen++
-	p.recent++
-	if p.busy += float64(took); p.busy > float64(paceAhead) {
-		p.recent, p.busy = p.recent/2, p.busy/2
-	}
-	p.bytes += (float64(len(m.Key)+len(m.Value)) - p.bytes) * weight
-	if p.fixed > 0 || p.seen <= paceAfter || m.Last {
-		// If the process crashed, prefetched messages on their final attempt would be
-		// dead-lettered.
-		return
-	}
-	if want := p.least + p.ahead(); p.credit < want {
-		p.credit++
-	} else {
-		p.credit = want
+// horizon returns the amount of work to prefetch.
+func (p *pace) horizon() time.Duration { return p.roundTrip + paceAhead }
+
+// responded records the round trip of a LEASE request. A late response shows that jobs are queuing for the
+// link, so more credit wouldn't help.
+func (p *pace) responded(node uint32, sent, now time.Time) {
+	took := now.Sub(sent)
+	if fastest, known := p.fastest[node]; !known || took < fastest {
+		p.fastest[node], p.roundTrip = took, 0
+		for _, each := range p.fastest {
+			p.roundTrip = max(p.roundTrip, each)
+		}
+	} else if p.seen > 0 && took > fastest+paceAhead {
+		p.addBusy(sent.Add(fastest), now, 1)
 	}
 }
 
-// ahead returns the number of messages processed in paceAhead.
+// handled records a finished job.
+func (p *pace) handled(m *QueueMessage, now time.Time) {
+	p.seen++
+	p.recent++
+	p.addBusy(m.arrived, now, p.least)
+	p.bytes += (float64(len(m.Key)+len(m.Value)) - p.bytes) / 8
+	// If the process crashed, prefetched jobs on their final attempt would be dead-lettered.
+	if p.fixed == 0 && !m.Last {
+		p.credit = p.least + p.ahead()
+	}
+}
+
+// addBusy counts one of n equal shares of the time since from, but no moment twice.
+func (p *pace) addBusy(from, now time.Time, n int) {
+	share := now.Sub(from) / time.Duration(n)
+	if from.Before(p.busyUntil) {
+		from = p.busyUntil
+	}
+	share = max(0, min(share, now.Sub(from)))
+	p.busy, p.busyUntil = p.busy+share, from.Add(share)
+	if horizon := p.horizon(); p.busy > horizon {
+		p.recent, p.busy = p.recent*float64(horizon)/float64(p.busy), horizon
+	}
+}
+
+// ahead returns the number of jobs to prefetch.
 func (p *pace) ahead() int {
-	if p.seen == 0 {
+	horizon := p.horizon()
+	jobs := p.recent * float64(horizon) / float64(max(p.busy, horizon/paceGrowth))
+	if jobs < float64(min(p.least, paceMax)) || p.seen <= paceAfter && time.Duration(p.seen-1)*p.roundTrip < paceAhead {
 		return 0
 	}
-	return int(min(float64(p.least)*float64(paceAhead)*p.recent/max(p.busy, 1), paceMax,
-		paceBytesMax/max(p.bytes, 1)))
+	return int(min(jobs, paceMax, paceBytesMax/max(p.bytes, 1)))
 }
 
 // calm resets the estimate when handlers have become slower.
 func (p *pace) calm() {
 	if p.fixed == 0 {
-		p.credit, p.recent, p.busy = p.least, 1, float64(paceAhead)
+		p.credit, p.recent = p.least, 0
 	}
 }
 
@@ -85,11 +109,12 @@ func (p *pace) atLeast(n int) {
 	}
 }
 
-// rest releases prefetched messages when all handlers have been busy for a while, since other
+// rest releases prefetched messages when jobs have become slow or all handlers have stalled, since other
 // workers may be idle. The broker's outstanding credit is not renewed, so the redeliveries that it
 // causes soon stop. The caller must hold the lock.
 func (q *QueueConsumer) rest(now time.Time) {
-	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() || now.Sub(q.polled) < paceAhead {
+	quick := q.pace.credit > q.pace.least && now.Sub(q.polled) < q.pace.horizon()
+	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() || quick {
 		return
 	}
 	for l := range q.all {

@@ -5,49 +5,98 @@ import (
 	"time"
 )
 
-// quick handles messages that take a microsecond each.
-func (p *pace) quick(messages int) {
-	for range messages {
-		p.handled(&QueueMessage{}, time.Microsecond)
-	}
+// pacedWorker drives a pace in simulated time.
+type pacedWorker struct {
+	pace
+	now time.Time
 }
 
-// A message that had to wait for a processor, among many quick ones, says nothing about the pace.
-func TestQueuePaceKeepsItsCredit(t *testing.T) {
-	config := queueConfigDefault()
-	p := newPace(&config)
-	if p.quick(paceAfter); p.credit != 1 {
-		t.Errorf("the first ones come one by one, not %d at a time", p.credit)
+func newPacedWorker(concurrency int, roundTrip time.Duration) *pacedWorker {
+	w := &pacedWorker{pace: newPace(&queueConfig{concurrency: concurrency}), now: time.Unix(1, 0)}
+	w.respond(roundTrip)
+	return w
+}
+
+func (w *pacedWorker) respond(after time.Duration) {
+	sent := w.now
+	w.now = sent.Add(after)
+	w.responded(1, sent, w.now)
+}
+
+// round waits a round trip for as many jobs as the credit allows, runs them, and returns their number.
+func (w *pacedWorker) round(each time.Duration) int {
+	w.respond(w.roundTrip)
+	jobs, arrived := w.credit, w.now
+	for i := range jobs {
+		w.now = arrived.Add(time.Duration(i/w.least+1) * each)
+		w.handled(&QueueMessage{arrived: arrived}, w.now)
 	}
-	p.quick(2 * paceMax)
-	if want := 1 + paceMax; p.credit != want {
-		t.Fatalf("credit for %d quick ones, want %d", p.credit, want)
-	}
-	for range 10 {
-		p.handled(&QueueMessage{}, 10*time.Millisecond)
-		if p.quick(2000); p.credit != 1+paceMax {
-			t.Fatalf("credit for %d after a slow one among thousands", p.credit)
+	return jobs
+}
+
+func TestDistantWorkerDrainsABurstInAFewRoundTrips(t *testing.T) {
+	w := newPacedWorker(1, 250*time.Millisecond)
+	for round, want := range []int{1, 1, 17, 153, 1377, 1 + paceMax} {
+		if got := w.round(time.Microsecond); got != want {
+			t.Fatalf("round trip %d brought %d jobs, want %d", round, got, want)
 		}
 	}
 }
 
-// When all of them are slow there is soon credit for no more than are handled in a tenth of a
-// second.
-func TestQueuePaceFollowsSlowMessages(t *testing.T) {
-	config := queueConfigDefault()
-	p := newPace(&config)
-	p.quick(200_000)
-	for range 50 {
-		p.handled(&QueueMessage{}, 20*time.Millisecond)
+func TestNearbyWorkerStartsWithoutAPrefetch(t *testing.T) {
+	w := newPacedWorker(1, time.Millisecond)
+	for range paceAfter + 1 {
+		if got := w.round(time.Microsecond); got != 1 {
+			t.Fatalf("leased %d jobs at a time, want 1", got)
+		}
 	}
-	if p.credit < 2 || p.credit > 8 {
-		t.Errorf("credit for %d that take 20 ms each, want 6 or so", p.credit)
+	if w.credit == 1 {
+		t.Error("expected a prefetch after the first jobs")
 	}
-	p.calm()
-	if p.credit != 1 {
-		t.Errorf("credit for %d after everybody was busy for long, want 1", p.credit)
+}
+
+func TestPrefetchFollowsTheJobTimeAndTheRoundTrip(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		concurrency     int
+		roundTrip, each time.Duration
+		want            int
+	}{
+		{1, ms, 20 * ms, 5}, {1, 250 * ms, 20 * ms, 17}, {1, 250 * ms, time.Second, 0}, {32, 250 * ms, time.Second, 0},
+	} {
+		w := newPacedWorker(c.concurrency, c.roundTrip)
+		for range 3 {
+			w.round(time.Microsecond)
+		}
+		for range 50 {
+			w.round(c.each)
+		}
+		if got := w.credit - c.concurrency; got != c.want {
+			t.Errorf("%+v: the prefetch is %d", c, got)
+		}
 	}
-	if p.quick(100); p.credit < 50 {
-		t.Errorf("credit for %d after 100 quick ones", p.credit)
+}
+
+// A job that had to wait for a CPU, among thousands of quick ones, changes nothing.
+func TestPrefetchSurvivesOneSlowJob(t *testing.T) {
+	w := newPacedWorker(1, time.Millisecond)
+	for range 40 {
+		w.round(time.Microsecond)
+	}
+	if w.handled(&QueueMessage{arrived: w.now}, w.now.Add(10*time.Millisecond)); w.credit != 1+paceMax {
+		t.Errorf("the credit is %d, want %d", w.credit, 1+paceMax)
+	}
+}
+
+func TestPrefetchShrinksOnASaturatedLinkAndInAStall(t *testing.T) {
+	w := newPacedWorker(1, 250*time.Millisecond)
+	for range 4 {
+		w.round(time.Microsecond)
+	}
+	if w.respond(10 * time.Second); w.ahead() != 6 {
+		t.Errorf("the prefetch is %d after 172 jobs took 10 s to arrive, want 6", w.ahead())
+	}
+	if w.calm(); w.credit != 1 || w.ahead() != 0 {
+		t.Errorf("the credit is %d and the prefetch %d after a stall, want 1 and 0", w.credit, w.ahead())
 	}
 }

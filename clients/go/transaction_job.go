@@ -57,7 +57,7 @@ func (m *QueueMessage) transactionEnded(err error) {
 		if tracer := q.client.config.tracer; tracer != nil {
 			tracer.Settle(q.group, &m.Record, proto.SettlementAck.String())(nil)
 		}
-		q.pace.handled(m, time.Since(m.begun))
+		q.pace.handled(m, time.Now())
 		m.lease.drop(m)
 	}
 	q.mu.Unlock()

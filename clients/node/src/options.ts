@@ -137,7 +137,7 @@ export interface QueueOptions extends Omit<MemberOptions, 'rebalanceTimeout'> {
   start?: Start;
   /** How many jobs the worker processes at a time. Default: 1. */
   concurrency?: number;
-  /** How many jobs each broker leases at a time. Default: `concurrency` plus 100 ms of work. */
+  /** How many jobs each broker leases at a time. By default, it adapts to the worker. */
   prefetch?: number;
   /** The lease duration. Default: the topic's queue.ack.timeout.ms. */
   ackTimeout?: number;

@@ -51,6 +51,7 @@ public sealed class QueueMessage
     public Settlement? Outcome { get; internal set; }
 
     internal Settler Settler { get; } = null!;
+    internal TimeSpan ArrivedAt { get; set; }
     internal TimeSpan Lease { get; set; }
     internal Deadline RenewAt { get; set; }
     internal Deadline HandleBy { get; set; }

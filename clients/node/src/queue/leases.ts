@@ -9,15 +9,10 @@ import type { QueueOptions } from '../options.js';
 import { Condition, ignore, limited, race } from '../waiting.js';
 import { Leasing } from './leasing.js';
 import type { QueueMessage } from './message.js';
+import { Pace } from './pace.js';
 import { LeasedPartition } from './partition.js';
 
-// As many messages are leased ahead as were handled in the last four ticks.
 const tickMs = 25;
-const aheadMax = 8192;
-const aheadBytesMax = 32 << 20;
-
-/** So many come one by one first: one that kills the process then takes few others along. */
-const firstAlone = 32;
 
 export class Leases {
   readonly ready = new Set<QueueMessage>(); // in order
@@ -29,9 +24,7 @@ export class Leases {
   private oldest = this.ready.values();
   private partitions: LeasedPartition[] = [];
   private readonly subscriptions = new Map<string, Leasing>();
-  private handled = 0;
-  private handledAtTicks: number[] = [];
-  private messageBytes = 1; // a moving average
+  private readonly pace: Pace;
   private granting = false;
   private closing = false;
   private ticker: NodeJS.Timeout | undefined;
@@ -39,7 +32,9 @@ export class Leases {
   constructor(
     readonly cluster: Cluster,
     readonly options: Filled<QueueOptions, 'start' | 'concurrency' | 'handleTimeout'>,
-  ) {}
+  ) {
+    this.pace = new Pace(options.concurrency);
+  }
 
   assign(given: Assignment, { group, memberId }: { group: string; memberId: string }): void {
     this.ticker ??= setInterval(() => {
@@ -62,7 +57,7 @@ export class Leases {
     const key = `${live.hello.nodeId} ${memberId}`;
     let found = this.subscriptions.get(key);
     if (!found || found.broken)
-      this.subscriptions.set(key, (found = new Leasing(live, key, group, memberId)));
+      this.subscriptions.set(key, (found = new Leasing(live, key, group, memberId, this.pace)));
     return found;
   }
 
@@ -76,18 +71,12 @@ export class Leases {
 
   forget(message: QueueMessage): void {
     if (this.ready.delete(message)) return;
-    this.handled++;
-    this.messageBytes += ((message.value?.length ?? 0) + 1 - this.messageBytes) / 8;
+    this.pace.finished(message.value?.length ?? 0, message.arrivedAt, performance.now());
     this.grantSoon();
   }
 
-  private ahead(): number {
-    const recent = this.handled - Math.max(this.handledAtTicks[0] ?? 0, firstAlone);
-    return Math.floor(Math.min(Math.max(recent, 0), aheadMax, aheadBytesMax / this.messageBytes));
-  }
-
   private wanted(): number {
-    return this.options.prefetch ?? this.options.concurrency + this.ahead();
+    return this.options.prefetch ?? this.options.concurrency + this.pace.prefetch();
   }
 
   /** Credit goes in portions: not while more than half of it still waits here. */
@@ -109,7 +98,7 @@ export class Leases {
         if (this.closing) continue; // close waits for the broker's response
         this.subscriptions.delete(key);
         void subscription.close({ release: true });
-      } else if (room < 0 && !this.ahead()) {
+      } else if (room < 0 && !this.pace.prefetch()) {
         for (const p of its) p.giveBack(); // it has become slow; others may be idle
       } else if (active.some((p) => p.attached) && active.every((p) => p.attached || !p.busy)) {
         subscription.grant(room);
@@ -120,9 +109,10 @@ export class Leases {
   private tick(): void {
     this.partitions = this.partitions.filter((p) => !p.stopped || p.busy);
     for (const p of this.partitions) p.tick(performance.now());
+    const [first] = this.ready;
+    if (first) this.pace.waiting(first.arrivedAt, performance.now());
     this.grant();
     this.oldest = this.ready.values(); // an idle iterator retains the set's old tables
-    this.handledAtTicks = [...this.handledAtTicks.slice(-3), this.handled];
     this.idle.notify();
   }
 

@@ -8,6 +8,7 @@ import type { LeaseRequest } from '../protocol/lease.js';
 import { type LeasedPush, readLeasedPush } from '../protocol/leased.js';
 import { calls } from '../protocol/tables.js';
 import { Malformed, type Reader } from '../wire.js';
+import type { Pace } from './pace.js';
 
 const blank = {
   subscription: 0n,
@@ -30,6 +31,7 @@ export class Leasing extends Subscription<LeaseRequest> {
     readonly key: string,
     group: string,
     memberId: string,
+    private readonly pace: Pace,
   ) {
     super(live, calls.lease, blank, { group, memberId });
   }
@@ -39,7 +41,13 @@ export class Leasing extends Subscription<LeaseRequest> {
     const creditRecords = room - this.credit;
     if (creditRecords <= 0) return;
     this.credit = room;
-    this.change({ creditRecords }).catch(() => (this.credit -= creditRecords));
+    const sent = performance.now();
+    this.change({ creditRecords }).then(
+      () => {
+        this.pace.responded(this.live.hello.nodeId, sent, performance.now());
+      },
+      () => (this.credit -= creditRecords),
+    );
   }
 
   protected receive(r: Reader): void {

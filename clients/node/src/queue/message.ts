@@ -33,6 +33,8 @@ export class QueueMessage {
   settled = false;
   /** Whether the lease was lost, in which case another worker may have the job. */
   lost = false;
+  /** @internal */
+  readonly arrivedAt = performance.now();
   /** @internal When the application was given it. */
   begun: number | undefined;
   /** @internal */
@@ -54,7 +56,7 @@ export class QueueMessage {
     this.value = record.value;
     this.attempt = lease.attempt;
     this.last = lease.last ?? false;
-    this.extendAt = performance.now() + leaseMs / 2;
+    this.extendAt = this.arrivedAt + leaseMs / 2;
   }
 
   /** Deserializes the value, as JSON by default. It throws UNDECODABLE on failure. */

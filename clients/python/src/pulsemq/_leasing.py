@@ -15,6 +15,7 @@ from pulsemq import _batch
 from pulsemq._backoff import Backoff
 from pulsemq._cluster import TOPIC_GONE, Place
 from pulsemq._connection import Connection
+from pulsemq._pace import Pace
 from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
 from pulsemq._protocol.leased import LeasedPush
 from pulsemq._protocol.settle import Settlement
@@ -168,7 +169,7 @@ class LeasedPartition:
         for job in run:
             held.pop(job, None)
             size += len(job.value or b"")
-        self._queue._count_handled(len(run), size)
+        self._queue._count_handled(len(run), size, run[0]._arrived_at)
         what = (run[0].attempt, Settlement.ACK, 0, "")
         self.settler.add(run[0]._row[OFFSET], what, done, len(run))
 
@@ -208,11 +209,13 @@ class LeasedPartition:
 class Leasing(Subscription[LeasedPartition]):
     """The subscription of one membership with one broker."""
 
-    def __init__(self, live: Connection, group: str, member: str) -> None:
+    def __init__(self, live: Connection, group: str, member: str, pace: Pace) -> None:
         super().__init__(live, LeaseRequest(0, group, member, [], [], 0, 0, False), LeaseResponse)
         self.key = (live.hello.node_id, member)
         self.partitions: dict[tuple[bytes, int], LeasedPartition] = {}
         self._credit = 0  # granted and not used yet
+        self._pace = pace
+        self._measure(self._opened)
 
     def request(self) -> LeaseRequest:
         return LeaseRequest(self.id, "", "", [], [], 0, 0, False)
@@ -227,7 +230,19 @@ class Leasing(Subscription[LeasedPartition]):
             def answered(answer: asyncio.Future[Any]) -> None:
                 self._credit -= more if answer.exception() else 0
 
-            self.change(request).add_done_callback(answered)
+            response = self.change(request)
+            response.add_done_callback(answered)
+            self._measure(response)
+
+    def _measure(self, response: asyncio.Future[Any]) -> None:
+        """Time a request that has just been sent."""
+        sent = monotonic()
+
+        def responded(_: object) -> None:
+            if not response.cancelled() and not response.exception():
+                self._pace.responded(self.key[0], sent, monotonic())
+
+        response.add_done_callback(responded)
 
     def receive(self, payload: bytes) -> None:
         push = LeasedPush.decode(payload)

@@ -150,7 +150,7 @@ class QueueOptions(MemberOptions, total=False):
     concurrency: int
     """How many jobs, or batches of jobs, the worker processes at a time. Default: 1."""
     prefetch: int
-    """How many jobs each broker leases at a time. Default: concurrency plus 100 ms of work.
+    """How many jobs each broker leases at a time. By default, it adapts to the worker.
 
     With batch calls, the default also covers the running batches and the next one.
     """

@@ -16,6 +16,7 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, ack_unsettled, give_back
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
+from pulsemq._pace import Pace
 from pulsemq._protocol.describe_queue_config import (
     DescribeQueueConfigRequest,
     DescribeQueueConfigResponse,
@@ -32,12 +33,7 @@ from pulsemq.queue_message import QueueMessage
 
 _Work = TypeVar("_Work", QueueMessage, list[QueueMessage])
 
-# As many messages are leased ahead as were handled in the last four ticks.
 _TICK = 0.025
-_AHEAD_MAX, _AHEAD_BYTES_MAX = 8192, 32 << 20
-
-# So many come one by one first: one that kills the process then takes few others along.
-_FIRST_ALONE = 32
 
 # A worker that always finds a job lets the event loop run after this many seconds.
 _TURN_MAX = 0.002
@@ -88,8 +84,7 @@ class QueueConsumer(Closing):
         self._errors: deque[Error] = deque()  # to be raised once each
         self._failure: Error | None = None  # to be raised from now on
         self._arrived, self._idle = Signal(), Signal()
-        self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
-        self._message_bytes = 1.0  # a moving average
+        self._pace = Pace(concurrency)
         self._batch_size = 1  # of the latest poll
         self._running: dict[object, list[QueueMessage]] = {}  # by a loop's task or thread ID
         self._closed_by_exception = False
@@ -353,7 +348,7 @@ class QueueConsumer(Closing):
     def _subscription(self, live: Connection, member: str) -> Leasing:
         found = self._subscriptions.get((live.hello.node_id, member))
         if not found or found.broken:
-            found = Leasing(live, self._group, member)
+            found = Leasing(live, self._group, member, self._pace)
             self._subscriptions[found.key] = found
         return found
 
@@ -361,13 +356,10 @@ class QueueConsumer(Closing):
         if message._begun is None:
             self._stale = True
         else:
-            self._count_handled(1, len(message.value or b""))
+            self._count_handled(1, len(message.value or b""), message._arrived_at)
 
-    def _count_handled(self, count: int, size: int) -> None:
-        self._handled += count
-        if self._handled > _FIRST_ALONE:
-            self._recent[-1] += count
-        self._message_bytes += (size + count - count * self._message_bytes) / (count + 7)
+    def _count_handled(self, count: int, size: int, arrived: float) -> None:
+        self._pace.finished(count, size, arrived, monotonic())
         self._grant_soon()
 
     def _grant_soon(self) -> None:
@@ -377,7 +369,7 @@ class QueueConsumer(Closing):
             asyncio.get_running_loop().call_soon(self._grant)
 
     def _wanted(self) -> int:
-        ahead = min(sum(self._recent), _AHEAD_MAX, int(_AHEAD_BYTES_MAX / self._message_bytes))
+        ahead = self._pace.prefetch()
         if self._batch_size > 1:  # the next batch fills while the handler runs
             ahead = max(ahead, self._batch_size)
         return self._prefetch or self._concurrency * self._batch_size + ahead
@@ -391,7 +383,7 @@ class QueueConsumer(Closing):
             if not its:
                 if not self._ending:  # _end closes it, and waits for the response
                     self._subscriptions.pop(key).close(release=True)
-            elif room < 0 and not any(self._recent):  # it has become slow; others may be idle
+            elif room < 0 and not self._pace.prefetch():  # it has become slow; others may be idle
                 give_back(m for p in its for m in p.held)
             elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
                 subscription.grant(room)
@@ -402,8 +394,9 @@ class QueueConsumer(Closing):
             self._partitions = [p for p in self._partitions if not p.stopped or p.busy]
             for p in self._partitions:
                 p.tick(monotonic())
+            if ready := self._ready:
+                self._pace.waiting(ready[0]._arrived_at, monotonic())
             self._grant()
-            self._recent.append(0)
             self._idle.notify()
 
     async def close(self, timeout: float = 30.0) -> None:

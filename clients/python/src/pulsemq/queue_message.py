@@ -45,6 +45,7 @@ class QueueMessage(LazyRecord):
     last: bool
     settled: bool
     _source: LeasedPartition
+    _arrived_at: float
     _begun: float | None  # when the application received it
     _lease_seconds: float
     _extend_at: float
@@ -62,12 +63,13 @@ class QueueMessage(LazyRecord):
         cls, source: LeasedPartition, rows: list[Row], lease: LeasedRange, seconds: float
     ) -> list[QueueMessage]:
         """Create a job for each record. An __init__ would be one more call for each job."""
-        jobs, extend_at = [], monotonic() + seconds / 2
+        now = monotonic()
+        jobs, extend_at = [], now + seconds / 2
         for row in rows:
             job = cls()
             job._row, job.key, job.value = row, row[KEY], row[VALUE]
             job.attempt, job.last, job.settled = lease.attempt, lease.last, False
-            job._source, job._begun = source, None
+            job._source, job._arrived_at, job._begun = source, now, None
             job._lease_seconds, job._extend_at = seconds, extend_at
             jobs.append(job)
         return jobs

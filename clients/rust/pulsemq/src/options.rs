@@ -205,7 +205,7 @@ options! {
         /// How many jobs the application processes at a time.
         concurrency: u32 = 1,
         /// The maximum number of unacknowledged jobs from each broker. If unset, the limit is
-        /// `concurrency` plus about 100 ms of work.
+        /// `concurrency` plus enough work for a round trip and 100 ms.
         prefetch: Option<u32> = None,
         /// The lease duration. If unset, the topic's `queue.ack.timeout.ms` applies.
         ack_timeout: Option<Duration> = None,

@@ -3,9 +3,7 @@ namespace PulseMQ.Leasing;
 /// <summary>The messages that are leased and not settled, and how many more are wanted.</summary>
 internal sealed class Inbox(Loop loop, QueueOptions options)
 {
-    // The first messages come without any ahead: nothing is known yet of how long one takes.
-    private const int WarmUpMessages = 32;
-    private const int AheadMax = 4096;
+    private const int PolledMax = 4096;
 
     private readonly Signal arrived = new(loop);
     private readonly LinkedList<QueueMessage> waiting = new();
@@ -13,12 +11,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     private readonly Dictionary<Partition, PartitionException> notices = [];
     private MqException? end;
     private long polled;
-    private long handled;
-    private long ahead;
-    private (long Handled, Deadline Until) measured;
 
     /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
     public Signal Changed { get; } = new(loop);
+
+    public Pace Pace { get; } = new(options.Concurrency);
 
     public Loop Loop => loop;
 
@@ -33,7 +30,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public long Demand =>
         options.Prefetch is { } fixedCount
             ? fixedCount - working.Count - waiting.Count
-            : Math.Max(options.Concurrency + ahead - working.Count, polled) - waiting.Count;
+            : Math.Max(options.Concurrency + Pace.Prefetch - working.Count, polled) - waiting.Count;
 
     /// <summary>Reserves a job for a transaction. Its lease is still renewed.</summary>
     public static void Reserve(QueueMessage message, Transaction transaction)
@@ -54,6 +51,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public void Add(QueueMessage message, TimeSpan lease)
     {
         (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
+        message.ArrivedAt = Deadline.Now;
         waiting.AddLast(message);
         arrived.Pulse();
     }
@@ -76,7 +74,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         cancel.ThrowIfCancellationRequested();
         List<QueueMessage> messages = [];
-        var wanted = Math.Min(max, AheadMax);
+        var wanted = Math.Min(max, PolledMax);
         lock (loop.Gate)
         {
             if (Take(messages, max))
@@ -191,7 +189,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     /// <summary>
     /// At half of a lease: extends it for a message that is worked on, and gives back one that
-    /// waits. As many are leased ahead as were handled in the last 100 ms.
+    /// waits. A worker that has become slow releases its prefetched jobs, as others may be idle.
     /// </summary>
     public void Tick()
     {
@@ -206,10 +204,13 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
             Extend(message, message.Lease);
         }
 
-        if (measured.Until.Passed)
+        if (waiting.First?.Value is { } oldest && options.Prefetch is null && polled == 0)
         {
-            ahead = handled < WarmUpMessages ? 0 : Math.Min(AheadMax, handled - measured.Handled);
-            measured = (handled, Deadline.After(TimeSpan.FromMilliseconds(100)));
+            Pace.Waiting(oldest.ArrivedAt, Deadline.Now);
+            if (Pace.IsWarm && Pace.Prefetch == 0 && Demand < 0)
+            {
+                Release(_ => true);
+            }
         }
     }
 
@@ -249,7 +250,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     private void Finish(QueueMessage message, Settlement outcome)
     {
-        handled += working.Remove(message) ? 1 : 0;
+        if (working.Remove(message))
+        {
+            Pace.Finished(message.Record.Value?.Length ?? 0, message.ArrivedAt, Deadline.Now);
+        }
+
         Changed.Pulse();
         message.Outcome ??= outcome;
     }

@@ -76,7 +76,9 @@ internal sealed class LeaseSubscription
             try
             {
                 credit += more;
+                var sent = Deadline.Now;
                 await Send(request with { CreditRecords = (uint)more });
+                inbox.Pace.Responded(leader.Hello.NodeId, sent, Deadline.Now);
             }
             catch (MqException e)
             {

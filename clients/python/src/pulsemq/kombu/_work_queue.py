@@ -181,7 +181,7 @@ class WorkSubscription(QueueConsumer):
     def _ahead(self) -> int:
         """Return how many jobs to lease beyond the prefetch count, to hide the round trip.
 
-        That is 50 ms of work. The base class returns those jobs when the worker slows down.
+        That is half of the usual prefetch. The base class releases it when the worker slows down.
         """
         return (super()._wanted() - self._concurrency) // 2
 

@@ -8,23 +8,18 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::leasing::Leasing;
+use super::pace::Pace;
 use super::settler::Settler;
 use crate::protocol::{LeaseRequest, LeasedPush, SettledRange, Settlement};
 use crate::records::Batch;
 use crate::waiting::{Task, millis};
 use crate::{Code, Error, QueueOptions, Record, Result};
 
-/// As many messages are leased ahead as were handled in the last four ticks.
 pub const TICK: Duration = Duration::from_millis(25);
-const AHEAD_MAX: usize = 8192;
-const AHEAD_BYTES_MAX: usize = 32 << 20;
 
 /// Without a subscription, only a rejected extension shows that a leader has moved. The new leader
 /// waits one second for it before it redelivers the job.
 const EXTEND_UNSUBSCRIBED: Duration = Duration::from_millis(200);
-
-/// So many come one by one first: one that kills the process then takes few others along.
-const FIRST_ALONE: u64 = 32;
 
 /// They sort in the order of their arrival.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +43,7 @@ pub struct Lease {
     pub attempt: u32,
     pub last: bool,
     pub length: Duration,
+    arrived: Instant,
     pub renewed: Instant,
     pub begun: Option<Instant>,
     pub in_handler: bool,
@@ -106,9 +102,7 @@ pub struct Leases {
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
-    handled: u64,
-    recent: [usize; 4],   // handled in each tick, the newest first
-    message_bytes: usize, // a moving average
+    pub pace: Pace,
 }
 
 impl Leases {
@@ -148,6 +142,7 @@ impl Leases {
                                 attempt,
                                 last,
                                 length,
+                                arrived: renewed,
                                 renewed,
                                 begun,
                                 in_handler: false,
@@ -161,27 +156,21 @@ impl Leases {
         }
     }
 
-    pub fn handled(&mut self, id: LeaseId, bytes: usize) {
-        self.partitions.entry(id.partition).and_modify(|p| _ = p.held.remove(&id));
-        self.handled += 1;
-        self.recent[0] += usize::from(self.handled > FIRST_ALONE);
-        self.message_bytes = (self.message_bytes * 7 + bytes) / 8;
-    }
-
-    fn ahead(&self) -> usize {
-        self.recent
-            .iter()
-            .sum::<usize>()
-            .min(AHEAD_MAX)
-            .min(AHEAD_BYTES_MAX / (self.message_bytes + 1))
+    pub fn handled(&mut self, options: &QueueOptions, id: LeaseId, bytes: usize) {
+        if let Some(p) = self.partitions.get_mut(&id.partition)
+            && let Some(lease) = p.held.remove(&id)
+        {
+            self.pace.finished(options.concurrency, bytes, lease.arrived, Instant::now());
+        }
     }
 
     pub fn wanted(&self, options: &QueueOptions) -> usize {
-        options.prefetch.map_or(options.concurrency as usize + self.ahead(), |fixed| fixed as usize)
+        let adaptive = options.concurrency as usize + self.pace.prefetch(options.concurrency);
+        options.prefetch.map_or(adaptive, |fixed| fixed as usize)
     }
 
     pub fn grant(&mut self, options: &QueueOptions) {
-        let (wanted, slow) = (self.wanted(options), self.ahead() == 0);
+        let (wanted, slow) = (self.wanted(options), self.pace.prefetch(options.concurrency) == 0);
         let mut by_node: BTreeMap<u32, Vec<&mut Partition>> = BTreeMap::new();
         for p in self.partitions.values_mut().filter(|p| p.task.is_some()) {
             if let Some(subscription) = &p.subscription {
@@ -226,9 +215,11 @@ impl Leases {
                 true
             });
         }
+        let oldest = self.ready.keys().next().copied();
+        if let Some(arrived) = oldest.and_then(|id| self.lease(id)).map(|lease| lease.arrived) {
+            self.pace.waiting(arrived, now);
+        }
         self.grant(options);
-        self.recent.rotate_right(1);
-        self.recent[0] = 0;
     }
 
     pub fn stop(&mut self, mut chosen: impl FnMut(&Partition) -> bool) {

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::consumer::Shared;
 use super::leases::Partition;
@@ -35,6 +36,7 @@ struct State {
 pub struct Leasing {
     pub live: Arc<Connection>,
     id: u64,
+    queue: Weak<Shared>,
     state: Watched<State>,
 }
 
@@ -52,8 +54,9 @@ impl Leasing {
         }
         let (group, member_id) = (queue.group.clone(), member_id.into());
         let opened = live.ask(&LeaseRequest { group, member_id, ..Default::default() });
-        let made = Arc::new(Self { live, id: opened.id, state: Watched::default() });
-        let (weak, queue) = (Arc::downgrade(&made), Arc::downgrade(queue));
+        let (queue, state) = (Arc::downgrade(queue), Watched::default());
+        let made = Arc::new(Self { live, id: opened.id, queue: queue.clone(), state });
+        let weak = Arc::downgrade(&made);
         all.insert(key, weak.clone());
         made.live.listen(made.id, move |push| {
             weak.upgrade().zip(queue.upgrade()).map_or(Ok(()), |(s, queue)| s.receive(&queue, push))
@@ -75,9 +78,13 @@ impl Leasing {
         state.credit = room;
         let (answer, this) =
             (self.live.ask(&LeaseRequest { credit_records, ..self.request() }), self.clone());
+        let sent = Instant::now();
         tokio::spawn(async move {
             if answer.await.is_err() {
                 this.state.update(|s| s.credit = s.credit.saturating_sub(credit_records));
+            } else if let Some(queue) = this.queue.upgrade() {
+                let node = this.live.hello().node_id;
+                queue.leases.lock().pace.responded(node, sent, Instant::now());
             }
         });
     }

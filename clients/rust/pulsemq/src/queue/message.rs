@@ -120,7 +120,11 @@ impl QueueMessage {
             return Settling(answer);
         }
         let mut leases = self.queue.leases.lock();
-        leases.handled(self.id, self.value.as_ref().map_or(0, |value| value.len()));
+        leases.handled(
+            &self.queue.options,
+            self.id,
+            self.value.as_ref().map_or(0, |value| value.len()),
+        );
         if leases.ready.len() <= leases.wanted(&self.queue.options) / 2 {
             self.queue.room.notify_one();
         }

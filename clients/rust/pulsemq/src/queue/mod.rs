@@ -8,6 +8,7 @@ mod handle;
 mod leases;
 mod leasing;
 mod message;
+mod pace;
 mod scopes;
 mod settler;
 mod transaction;

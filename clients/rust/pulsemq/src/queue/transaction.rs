@@ -104,7 +104,7 @@ impl ReservedJob {
             return;
         }
         let mut leases = self.queue.leases.lock();
-        leases.handled(self.id, self.bytes);
+        leases.handled(&self.queue.options, self.id, self.bytes);
         self.queue.room.notify_one();
         if let Err(e) = result {
             let reason = cut(&e.to_string(), REASON_BYTES_MAX).into();

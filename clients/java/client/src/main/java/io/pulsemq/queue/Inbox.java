@@ -23,11 +23,9 @@ import org.jspecify.annotations.Nullable;
 
 /** The messages that are leased and not settled, and how many more are wanted. */
 final class Inbox {
-  /** The first messages come without any ahead: nothing is known yet of how long one takes. */
-  private static final int WARM_UP_MESSAGES = 32;
+  private static final int POLLED_MAX = 4096;
 
-  private static final int AHEAD_MAX = 4096;
-
+  final Pace pace;
   private final QueueConsumer.Settings settings;
   private final Runnable demandChanged;
   private final Deque<QueueMessage> waiting = new ArrayDeque<>();
@@ -41,12 +39,9 @@ final class Inbox {
   /** What the polls that wait would take. */
   private long polled;
 
-  private long handled;
-  private long handledAtTick;
-  private long ahead;
-
   Inbox(QueueConsumer.Settings settings, Runnable demandChanged) {
     this.settings = settings;
+    pace = new Pace(settings.concurrency());
     this.demandChanged = demandChanged;
   }
 
@@ -57,7 +52,8 @@ final class Inbox {
       return settings.prefetch() - held;
     }
     return Math.max(
-        settings.concurrency() + ahead - held, Math.min(AHEAD_MAX, polled) - waiting.size());
+        settings.concurrency() + pace.prefetch() - held,
+        Math.min(POLLED_MAX, polled) - waiting.size());
   }
 
   void add(QueueMessage message) {
@@ -153,7 +149,8 @@ final class Inbox {
   private void settled(QueueMessage message, CompletableFuture<Void> outcome) {
     message.outcome = outcome;
     if (working.remove(message)) {
-      handled++;
+      byte[] value = message.record().value();
+      pace.finished(value == null ? 0 : value.length, message.arrivedAt, System.nanoTime());
     }
     demandChanged.run();
   }
@@ -240,10 +237,16 @@ final class Inbox {
     }
   }
 
-  /** Every 100 ms: as many messages are leased ahead as were handled since. */
-  void measure() {
-    ahead = handled < WARM_UP_MESSAGES ? 0 : Math.min(AHEAD_MAX, handled - handledAtTick);
-    handledAtTick = handled;
+  /** Releases the prefetched jobs if the worker has become slow, because others may be idle. */
+  void releaseSurplus() {
+    QueueMessage oldest = waiting.peek();
+    if (oldest == null || settings.prefetch() > 0 || polled > 0) {
+      return;
+    }
+    pace.waiting(oldest.arrivedAt, System.nanoTime());
+    if (pace.isWarm() && pace.prefetch() == 0 && demand() < 0) {
+      release(message -> true);
+    }
   }
 
   /**

@@ -23,6 +23,7 @@ final class LeaseSubscription {
   final Connection connection;
   final String memberId;
   private final QueueContext context;
+  private final Pace pace;
   private final CompletableFuture<LeaseResponse> made;
 
   /** The messages that the broker may still lease. */
@@ -35,11 +36,13 @@ final class LeaseSubscription {
 
   LeaseSubscription(
       QueueContext context,
+      Pace pace,
       Connection connection,
       String memberId,
       BiConsumer<LeaseSubscription, LeasedPush> leased,
       BiConsumer<LeaseSubscription, MqException> ended) {
     this.context = context;
+    this.pace = pace;
     this.connection = connection;
     this.memberId = memberId;
     Loop loop = context.loop();
@@ -85,11 +88,13 @@ final class LeaseSubscription {
     if (more > 0 && !granting) {
       credit += more;
       granting = true;
+      long sent = System.nanoTime();
       context
           .loop()
           .when(
               change(List.of(), List.of(), more),
               answer -> {
+                pace.responded(connection.hello().nodeId(), sent, System.nanoTime());
                 granting = false;
                 grant(demand);
               },

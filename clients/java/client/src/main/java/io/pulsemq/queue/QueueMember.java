@@ -90,12 +90,12 @@ final class QueueMember implements Membership.Listener {
   }
 
   void start() {
-    loop.every(Duration.ofMillis(100), inbox::measure);
     loop.every(Duration.ofMillis(200), this::extendUnsubscribed);
     loop.every(
         Duration.ofMillis(25),
         () -> {
           inbox.renew();
+          inbox.releaseSurplus();
           retire();
           reconcile();
         });
@@ -241,7 +241,8 @@ final class QueueMember implements Membership.Listener {
         return each;
       }
     }
-    var made = new LeaseSubscription(context, connection, memberId, this::leased, this::ended);
+    var made =
+        new LeaseSubscription(context, inbox.pace, connection, memberId, this::leased, this::ended);
     subscriptions.add(made);
     return made;
   }

@@ -30,6 +30,7 @@ public class QueueMessage {
 
   final Settler settler;
   final Inbox inbox;
+  final long arrivedAt = System.nanoTime();
   private final ConsumerRecord record;
   private final LeasedRange range;
 

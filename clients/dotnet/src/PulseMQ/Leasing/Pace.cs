@@ -1,0 +1,90 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>How many jobs a worker prefetches: "Prefetch" in docs/protocol/behaviour.md.</summary>
+internal sealed class Pace(int concurrency)
+{
+    // A worker near its broker finishes this many jobs first, so that a crash affects few others.
+    private const int WarmUpJobs = 32;
+
+    // The prefetch is at most this multiple of the jobs that it was measured from.
+    private const double Growth = 8;
+
+    private const int JobsMax = 8192;
+    private const int BytesMax = 32 << 20;
+
+    // How long a prefetched job may wait here while another worker may be idle.
+    private static readonly TimeSpan Wait = TimeSpan.FromMilliseconds(100);
+
+    private readonly Dictionary<uint, TimeSpan> fastest = []; // each broker's shortest round trip
+    private TimeSpan roundTrip; // the longest of those
+    private long total;
+    private TimeSpan finishedAt;
+    private double recent; // the jobs that were finished in the busy time
+    private TimeSpan busy;
+    private TimeSpan busyUntil; // earlier time has already been counted
+    private double jobBytes = 1; // a moving average
+
+    public bool IsWarm => total > WarmUpJobs || (total - 1) * roundTrip >= Wait;
+
+    public int Prefetch
+    {
+        get
+        {
+            var jobs = recent * Math.Min(Growth, Horizon / busy);
+            return !IsWarm || jobs < Math.Min(concurrency, JobsMax)
+                ? 0
+                : (int)Math.Min(Math.Min(jobs, JobsMax), BytesMax / jobBytes);
+        }
+    }
+
+    private TimeSpan Horizon => roundTrip + Wait;
+
+    /// <summary>
+    /// Records a LEASE request. A late response shows that jobs are queuing for the link.
+    /// </summary>
+    public void Responded(uint node, TimeSpan sent, TimeSpan now)
+    {
+        var known = fastest.GetValueOrDefault(node, TimeSpan.MaxValue);
+        if (now - sent < known)
+        {
+            fastest[node] = now - sent;
+            roundTrip = fastest.Values.Max();
+        }
+        else if (total > 0 && now - sent > known + Wait)
+        {
+            AddBusy(sent + known, now, 1);
+        }
+    }
+
+    public void Finished(int bytes, TimeSpan arrived, TimeSpan now)
+    {
+        total++;
+        finishedAt = now;
+        recent++;
+        jobBytes += (bytes + 1 - jobBytes) / 8;
+        AddBusy(arrived, now, concurrency);
+    }
+
+    /// <summary>Records the oldest job that has not started. A stall ends the prefetch.</summary>
+    public void Waiting(TimeSpan arrived, TimeSpan now)
+    {
+        if (now - arrived >= Horizon && now - finishedAt >= Horizon)
+        {
+            recent = 0;
+        }
+    }
+
+    /// <summary>Counts one share of the time since a moment, but no moment twice.</summary>
+    private void AddBusy(TimeSpan since, TimeSpan now, int shares)
+    {
+        var start = since > busyUntil ? since : busyUntil;
+        var end = start + ((now - since) / shares);
+        busyUntil = end < now ? end : now;
+        busy += busyUntil - start;
+        if (busy > Horizon)
+        {
+            recent *= Horizon / busy;
+            busy = Horizon;
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using PulseMQ.Leasing;
+
+namespace PulseMQ.Tests;
+
+/// <summary>The prefetch rule, in simulated time.</summary>
+internal static class PaceTests
+{
+    private static readonly TimeSpan Quick = TimeSpan.FromMicroseconds(1);
+    private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
+
+    public static void ADistantWorkerDrainsABurstInAFewRoundTrips() =>
+        Assert.Equal([1, 1, 17, 153, 1377, 8193], new Worker(1, 250 * Ms).Rounds(6, Quick));
+
+    public static void ANearbyWorkerStartsWithoutAPrefetch() =>
+        Assert.Equal([.. Enumerable.Repeat(1, 33), 265], new Worker(1, Ms).Rounds(34, Quick));
+
+    public static void ThePrefetchFollowsTheJobTimeAndTheRoundTrip()
+    {
+        (int, int, int, int)[] cases =
+            [(1, 1, 20, 5), (1, 250, 20, 17), (1, 250, 1000, 0), (32, 250, 1000, 0)];
+        foreach (var (concurrency, roundTrip, each, prefetch) in cases)
+        {
+            var worker = new Worker(concurrency, roundTrip * Ms);
+            worker.Rounds(3, Quick);
+            worker.Rounds(50, each * Ms);
+            Assert.Equal(prefetch, worker.Pace.Prefetch);
+        }
+    }
+
+    public static void ThePrefetchShrinksOnASaturatedLinkAndInAStall()
+    {
+        var worker = new Worker(1, 250 * Ms);
+        worker.Rounds(4, Quick);
+        worker.Respond(10_000 * Ms);
+        worker.Pace.Waiting(worker.Now, worker.Now + (300 * Ms));
+        Assert.Equal(6, worker.Pace.Prefetch);
+        worker.Pace.Waiting(worker.Now, worker.Now + (400 * Ms));
+        Assert.Equal(0, worker.Pace.Prefetch);
+    }
+
+    private sealed class Worker(int concurrency, TimeSpan roundTrip)
+    {
+        public Pace Pace { get; } = new(concurrency);
+
+        public TimeSpan Now { get; private set; }
+
+        public void Respond(TimeSpan after)
+        {
+            Pace.Responded(1, Now, Now + after);
+            Now += after;
+        }
+
+        /// <summary>Each round waits for the jobs that the credit allows, and runs them.</summary>
+        public List<int> Rounds(int count, TimeSpan each)
+        {
+            List<int> leased = [];
+            while (leased.Count < count)
+            {
+                leased.Add(concurrency + Pace.Prefetch);
+                Respond(roundTrip);
+                var arrived = Now;
+                for (var i = 0; i < leased[^1]; i++)
+                {
+                    Now = arrived + (((i / concurrency) + 1) * each);
+                    Pace.Finished(0, arrived, Now);
+                }
+            }
+
+            return leased;
+        }
+    }
+}

@@ -1,0 +1,103 @@
+package io.pulsemq.queue;
+
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.Map;
+
+/**
+ * How many jobs a worker prefetches: "Prefetch" in docs/protocol/behaviour.md. All times are values
+ * of {@link System#nanoTime}.
+ */
+final class Pace {
+  private static final int JOBS_MAX = 8192;
+  private static final int BYTES_MAX = 32 << 20;
+
+  /** How long a prefetched job may wait here while another worker may be idle. */
+  private static final long WAIT_NANOS = 100_000_000;
+
+  /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
+  private static final int WARM_UP_JOBS = 32;
+
+  /** The prefetch is at most this multiple of the jobs that it was measured from. */
+  private static final double GROWTH = 8;
+
+  private final int concurrency;
+
+  /** Each broker's shortest round trip. */
+  private final Map<Long, Long> fastest = new HashMap<>();
+
+  /** The longest of those. */
+  private long roundTrip;
+
+  private long total;
+  private long finishedAt = Long.MIN_VALUE;
+
+  /** The jobs that were finished in the busy time. */
+  private double recent;
+
+  private long busy;
+
+  /** Earlier time has already been counted. */
+  private long busyUntil = Long.MIN_VALUE;
+
+  /** A moving average. */
+  private double jobBytes = 1;
+
+  Pace(int concurrency) {
+    this.concurrency = concurrency;
+  }
+
+  /** Records a LEASE request. A late response shows that jobs are queuing for the link. */
+  void responded(long node, long sent, long now) {
+    long known = fastest.getOrDefault(node, Long.MAX_VALUE);
+    if (now - sent < known) {
+      fastest.put(node, now - sent);
+      roundTrip = Collections.max(fastest.values());
+    } else if (total > 0 && now - sent > known + WAIT_NANOS) {
+      addBusy(sent + known, now, 1);
+    }
+  }
+
+  void finished(int bytes, long arrived, long now) {
+    total++;
+    finishedAt = now;
+    recent++;
+    jobBytes += (bytes + 1 - jobBytes) / 8;
+    addBusy(arrived, now, concurrency);
+  }
+
+  /** Records the oldest job that has not started. A stall ends the prefetch. */
+  void waiting(long arrived, long now) {
+    if (now - Math.max(arrived, finishedAt) >= horizon()) {
+      recent = 0;
+    }
+  }
+
+  boolean isWarm() {
+    return total > WARM_UP_JOBS || (total - 1) * roundTrip >= WAIT_NANOS;
+  }
+
+  int prefetch() {
+    double jobs = recent * Math.min(GROWTH, (double) horizon() / busy);
+    if (!isWarm() || jobs < Math.min(concurrency, JOBS_MAX)) {
+      return 0;
+    }
+    return (int) Math.min(Math.min(jobs, JOBS_MAX), BYTES_MAX / jobBytes);
+  }
+
+  private long horizon() {
+    return roundTrip + WAIT_NANOS;
+  }
+
+  /** Counts one share of the time since a moment, but no moment twice. */
+  private void addBusy(long since, long now, int shares) {
+    long start = Math.max(since, busyUntil);
+    long share = Math.max(0, Math.min((now - since) / shares, now - start));
+    busyUntil = start + share;
+    busy += share;
+    if (busy > horizon()) {
+      recent *= (double) horizon() / busy;
+      busy = horizon();
+    }
+  }
+}

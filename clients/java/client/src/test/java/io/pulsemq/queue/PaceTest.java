@@ -1,0 +1,85 @@
+package io.pulsemq.queue;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** The prefetch rule, in simulated time. */
+class PaceTest {
+  private static final long QUICK = 1000;
+  private static final long MS = 1_000_000;
+
+  private static final class Worker {
+    final Pace pace;
+    final int concurrency;
+    final long roundTrip;
+    long now;
+
+    Worker(int concurrency, long roundTrip) {
+      this.concurrency = concurrency;
+      this.roundTrip = roundTrip;
+      pace = new Pace(concurrency);
+    }
+
+    void respond(long after) {
+      pace.responded(1, now, now + after);
+      now += after;
+    }
+
+    /** In each round, waits a round trip for the jobs that the credit allows, and runs them. */
+    List<Integer> rounds(int count, long each) {
+      List<Integer> leased = new ArrayList<>();
+      while (leased.size() < count) {
+        int jobs = concurrency + pace.prefetch();
+        respond(roundTrip);
+        long arrived = now;
+        for (int i = 0; i < jobs; i++) {
+          now = arrived + (i / concurrency + 1) * each;
+          pace.finished(0, arrived, now);
+        }
+        leased.add(jobs);
+      }
+      return leased;
+    }
+  }
+
+  @Test
+  void aDistantWorkerDrainsABurstInAFewRoundTrips() {
+    assertEquals(List.of(1, 1, 17, 153, 1377, 8193), new Worker(1, 250 * MS).rounds(6, QUICK));
+  }
+
+  @Test
+  void aNearbyWorkerStartsWithoutAPrefetch() {
+    var worker = new Worker(1, MS);
+    assertEquals(Collections.nCopies(33, 1), worker.rounds(33, QUICK));
+    assertEquals(List.of(265), worker.rounds(1, QUICK));
+  }
+
+  @Test
+  void thePrefetchFollowsTheJobTimeAndTheRoundTrip() {
+    assertEquals(5, prefetchAfterSlowingDown(new Worker(1, MS), 20 * MS));
+    assertEquals(17, prefetchAfterSlowingDown(new Worker(1, 250 * MS), 20 * MS));
+    assertEquals(0, prefetchAfterSlowingDown(new Worker(1, 250 * MS), 1000 * MS));
+    assertEquals(0, prefetchAfterSlowingDown(new Worker(32, 250 * MS), 1000 * MS));
+  }
+
+  @Test
+  void thePrefetchShrinksOnASaturatedLinkAndInAStall() {
+    var worker = new Worker(1, 250 * MS);
+    worker.rounds(4, QUICK);
+    worker.respond(10_000 * MS);
+    worker.pace.waiting(worker.now, worker.now + 300 * MS);
+    assertEquals(6, worker.pace.prefetch());
+    worker.pace.waiting(worker.now, worker.now + 400 * MS);
+    assertEquals(0, worker.pace.prefetch());
+  }
+
+  private static int prefetchAfterSlowingDown(Worker worker, long each) {
+    worker.rounds(3, QUICK);
+    worker.rounds(50, each);
+    return worker.pace.prefetch();
+  }
+}

@@ -1,0 +1,70 @@
+// The prefetch rule, in simulated time.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { Pace } from '../src/queue/pace.js';
+
+const quick = 0.001;
+
+class Worker {
+  readonly pace: Pace;
+  now = 0;
+
+  constructor(
+    private readonly concurrency: number,
+    private readonly roundTrip: number,
+  ) {
+    this.pace = new Pace(concurrency);
+  }
+
+  respond(after: number): void {
+    this.pace.responded(1, this.now, this.now + after);
+    this.now += after;
+  }
+
+  /** In each round, waits a round trip for the jobs that the credit allows, and runs them. */
+  rounds(count: number, each: number): number[] {
+    return Array.from({ length: count }, () => {
+      const jobs = this.concurrency + this.pace.prefetch();
+      this.respond(this.roundTrip);
+      const arrived = this.now;
+      for (let i = 0; i < jobs; i++) {
+        this.now = arrived + (Math.floor(i / this.concurrency) + 1) * each;
+        this.pace.finished(0, arrived, this.now);
+      }
+      return jobs;
+    });
+  }
+}
+
+test('a distant worker drains a burst in a few round trips', () => {
+  assert.deepEqual(new Worker(1, 250).rounds(6, quick), [1, 1, 17, 153, 1377, 8193]);
+});
+
+test('a nearby worker starts without a prefetch', () => {
+  assert.deepEqual(new Worker(1, 1).rounds(34, quick), [...Array<number>(33).fill(1), 265]);
+});
+
+test('the prefetch follows the job time and the round trip', () => {
+  for (const [concurrency, roundTrip, each, prefetch] of [
+    [1, 1, 20, 5],
+    [1, 250, 20, 17],
+    [1, 250, 1000, 0],
+    [32, 250, 1000, 0],
+  ] as const) {
+    const worker = new Worker(concurrency, roundTrip);
+    worker.rounds(3, quick);
+    worker.rounds(50, each);
+    assert.equal(worker.pace.prefetch(), prefetch);
+  }
+});
+
+test('the prefetch shrinks on a saturated link and in a stall', () => {
+  const worker = new Worker(1, 250);
+  worker.rounds(4, quick);
+  worker.respond(10_000);
+  worker.pace.waiting(worker.now, worker.now + 300);
+  assert.equal(worker.pace.prefetch(), 6);
+  worker.pace.waiting(worker.now, worker.now + 400);
+  assert.equal(worker.pace.prefetch(), 0);
+});

@@ -1,0 +1,69 @@
+"""How many jobs a worker prefetches: "Prefetch" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import math
+
+# How many seconds a prefetched job may wait here while another worker may be idle.
+_WAIT = 0.1
+
+# A worker near its broker finishes this many jobs first, so that a crash affects few others.
+_WARM_UP_JOBS = 32
+
+# The prefetch is at most this multiple of the jobs that it was measured from.
+_GROWTH = 8
+
+_JOBS_MAX, _BYTES_MAX = 8192, 32 << 20
+
+
+class Pace:
+    """Measures round trips and job times. All times are monotonic seconds."""
+
+    def __init__(self, concurrency: int) -> None:
+        self._concurrency = concurrency
+        self._fastest: dict[int, float] = {}  # each broker's shortest round trip
+        self._round_trip = 0.0  # the longest of those
+        self._finished, self._finished_at = 0, -math.inf
+        self._recent, self._busy = 0.0, 0.0  # jobs, and the time that they took
+        self._busy_until = -math.inf  # earlier time has already been counted
+        self._job_bytes = 1.0  # a moving average
+
+    def responded(self, node: int, sent: float, now: float) -> None:
+        """Record a LEASE request. A late response shows that jobs are queuing for the link."""
+        fastest = self._fastest.get(node, math.inf)
+        if now - sent < fastest:
+            self._fastest[node] = now - sent
+            self._round_trip = max(self._fastest.values())
+        elif self._finished and now - sent > fastest + _WAIT:
+            self._add_busy(sent + fastest, now, 1)
+
+    def finished(self, count: int, size: int, arrived: float, now: float) -> None:
+        """Record jobs that were processed together."""
+        self._finished += count
+        self._finished_at = now
+        self._recent += count
+        self._job_bytes += (size + count - count * self._job_bytes) / (count + 7)
+        self._add_busy(arrived, now, self._concurrency)
+
+    def waiting(self, arrived: float, now: float) -> None:
+        """Record the oldest job that has not started. A stall ends the prefetch."""
+        if now - max(arrived, self._finished_at) >= self._round_trip + _WAIT:
+            self._recent = 0.0
+
+    def prefetch(self) -> int:
+        if self._finished <= _WARM_UP_JOBS and (self._finished - 1) * self._round_trip < _WAIT:
+            return 0
+        horizon = self._round_trip + _WAIT
+        jobs = self._recent * (horizon / max(self._busy, horizon / _GROWTH))
+        if jobs < min(self._concurrency, _JOBS_MAX):
+            return 0
+        return int(min(jobs, _JOBS_MAX, _BYTES_MAX / self._job_bytes))
+
+    def _add_busy(self, since: float, now: float, shares: int) -> None:
+        """Count one share of the time since a moment, but no moment twice."""
+        start = max(since, self._busy_until)
+        self._busy_until = max(start, min(start + (now - since) / shares, now))
+        self._busy += self._busy_until - start
+        if self._busy > (horizon := self._round_trip + _WAIT):
+            self._recent *= horizon / self._busy
+            self._busy = horizon

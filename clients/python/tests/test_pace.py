@@ -1,0 +1,60 @@
+"""The prefetch rule, in simulated time."""
+
+import pytest
+
+from pulsemq._pace import Pace
+
+QUICK = 1e-6
+
+
+class Worker:
+    def __init__(self, concurrency: int, round_trip: float) -> None:
+        self.pace, self.now = Pace(concurrency), 0.0
+        self.concurrency, self.round_trip = concurrency, round_trip
+
+    def respond(self, after: float) -> None:
+        self.pace.responded(1, self.now, self.now + after)
+        self.now += after
+
+    def rounds(self, count: int, each: float) -> list[int]:
+        """In each round, wait a round trip for the jobs that the credit allows, and run them."""
+        leased = []
+        for _ in range(count):
+            leased.append(self.concurrency + self.pace.prefetch())
+            self.respond(self.round_trip)
+            arrived = self.now
+            for i in range(leased[-1]):
+                self.now = arrived + (i // self.concurrency + 1) * each
+                self.pace.finished(1, 0, arrived, self.now)
+        return leased
+
+
+def test_distant_worker_drains_a_burst_in_a_few_round_trips() -> None:
+    assert Worker(1, 0.25).rounds(6, QUICK) == [1, 1, 17, 153, 1377, 8193]
+
+
+def test_nearby_worker_starts_without_a_prefetch() -> None:
+    assert Worker(1, 0.001).rounds(34, QUICK) == [1] * 33 + [265]
+
+
+@pytest.mark.parametrize(
+    ("concurrency", "round_trip", "each", "prefetch"),
+    [(1, 0.001, 0.02, 5), (1, 0.25, 0.02, 17), (1, 0.25, 1, 0), (32, 0.25, 1, 0)],
+)
+def test_prefetch_follows_the_job_time_and_the_round_trip(
+    concurrency: int, round_trip: float, each: float, prefetch: int
+) -> None:
+    worker = Worker(concurrency, round_trip)
+    worker.rounds(3, QUICK)
+    worker.rounds(50, each)
+    assert worker.pace.prefetch() == prefetch
+
+
+def test_prefetch_shrinks_on_a_saturated_link_and_in_a_stall() -> None:
+    worker = Worker(1, 0.25)
+    worker.rounds(4, QUICK)
+    worker.respond(10)
+    worker.pace.waiting(worker.now, worker.now + 0.3)
+    assert worker.pace.prefetch() == 6
+    worker.pace.waiting(worker.now, worker.now + 0.4)
+    assert worker.pace.prefetch() == 0

@@ -1,0 +1,164 @@
+//! How many jobs a worker prefetches: "Prefetch" in `docs/protocol/behaviour.md`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// How long a prefetched job may wait here while another worker may be idle.
+const WAIT: Duration = Duration::from_millis(100);
+
+/// A worker near its broker finishes this many jobs first, so that a crash affects few others.
+const WARM_UP_JOBS: u32 = 32;
+
+/// The prefetch is at most this multiple of the jobs that it was measured from.
+const GROWTH: f64 = 8.0;
+
+const JOBS_MAX: usize = 8192;
+const BYTES_MAX: usize = 32 << 20;
+
+/// Measures round trips and job times.
+#[derive(Default)]
+pub struct Pace {
+    fastest: BTreeMap<u32, Duration>, // each broker's shortest round trip
+    round_trip: Duration,             // the longest of those
+    total: u32,
+    finished_at: Option<Instant>,
+    recent: f64, // the jobs that were finished in `busy`
+    busy: Duration,
+    busy_until: Option<Instant>, // earlier time has already been counted
+    job_bytes: usize,            // a moving average
+}
+
+impl Pace {
+    /// Records a LEASE request. A late response shows that jobs are queuing for the link.
+    pub fn responded(&mut self, node: u32, sent: Instant, now: Instant) {
+        let fastest = self.fastest.get(&node).copied().unwrap_or(Duration::MAX);
+        if now - sent < fastest {
+            self.fastest.insert(node, now - sent);
+            self.round_trip = self.fastest.values().copied().max().unwrap_or_default();
+        } else if self.total > 0 && now - sent > fastest + WAIT {
+            self.add_busy(sent + fastest, now, 1);
+        }
+    }
+
+    pub fn finished(&mut self, concurrency: u32, bytes: usize, arrived: Instant, now: Instant) {
+        self.total = self.total.saturating_add(1);
+        self.finished_at = Some(now);
+        self.recent += 1.0;
+        self.job_bytes = (self.job_bytes * 7 + bytes) / 8;
+        self.add_busy(arrived, now, concurrency.max(1));
+    }
+
+    /// Records the oldest job that has not started. A stall ends the prefetch.
+    pub fn waiting(&mut self, arrived: Instant, now: Instant) {
+        if now - self.finished_at.map_or(arrived, |at| at.max(arrived)) >= self.horizon() {
+            self.recent = 0.0;
+        }
+    }
+
+    pub fn prefetch(&self, concurrency: u32) -> usize {
+        if self.total <= WARM_UP_JOBS && self.round_trip * self.total.saturating_sub(1) < WAIT {
+            return 0;
+        }
+        let scale = self.horizon().div_duration_f64(self.busy).min(GROWTH);
+        let jobs = (self.recent * scale) as usize;
+        if jobs < JOBS_MAX.min(concurrency as usize) {
+            return 0;
+        }
+        jobs.min(JOBS_MAX).min(BYTES_MAX / (self.job_bytes + 1))
+    }
+
+    fn horizon(&self) -> Duration {
+        self.round_trip + WAIT
+    }
+
+    /// Counts one share of the time since a moment, but no moment twice.
+    fn add_busy(&mut self, since: Instant, now: Instant, shares: u32) {
+        let start = self.busy_until.map_or(since, |until| until.max(since));
+        let share = ((now - since) / shares).min(now - start);
+        self.busy_until = Some(start + share);
+        self.busy += share;
+        if self.busy > self.horizon() {
+            self.recent *= self.horizon().div_duration_f64(self.busy);
+            self.busy = self.horizon();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const QUICK: Duration = Duration::from_micros(1);
+    const MS: Duration = Duration::from_millis(1);
+
+    struct Worker {
+        pace: Pace,
+        now: Instant,
+        concurrency: u32,
+        round_trip: Duration,
+    }
+
+    impl Worker {
+        fn new(concurrency: u32, round_trip: Duration) -> Self {
+            Self { pace: Pace::default(), now: Instant::now(), concurrency, round_trip }
+        }
+
+        fn respond(&mut self, after: Duration) {
+            self.pace.responded(1, self.now, self.now + after);
+            self.now += after;
+        }
+
+        /// In each round, waits a round trip for the jobs that the credit allows, and runs them.
+        fn rounds(&mut self, count: usize, each: Duration) -> Vec<u32> {
+            let mut leased = Vec::new();
+            for _ in 0..count {
+                let jobs = self.concurrency + self.pace.prefetch(self.concurrency) as u32;
+                self.respond(self.round_trip);
+                let arrived = self.now;
+                for i in 0..jobs {
+                    self.now = arrived + each * (i / self.concurrency + 1);
+                    self.pace.finished(self.concurrency, 0, arrived, self.now);
+                }
+                leased.push(jobs);
+            }
+            leased
+        }
+    }
+
+    #[test]
+    fn distant_worker_drains_a_burst_in_a_few_round_trips() {
+        assert_eq!(Worker::new(1, 250 * MS).rounds(6, QUICK), [1, 1, 17, 153, 1377, 8193]);
+    }
+
+    #[test]
+    fn nearby_worker_starts_without_a_prefetch() {
+        let mut worker = Worker::new(1, MS);
+        assert_eq!(worker.rounds(33, QUICK), [1; 33]);
+        assert_eq!(worker.rounds(1, QUICK), [265]);
+    }
+
+    #[test]
+    fn prefetch_follows_the_job_time_and_the_round_trip() {
+        for (concurrency, round_trip, each, prefetch) in
+            [(1, 1, 20, 5), (1, 250, 20, 17), (1, 250, 1000, 0), (32, 250, 1000, 0)]
+        {
+            let mut worker = Worker::new(concurrency, MS * round_trip);
+            worker.rounds(3, QUICK);
+            worker.rounds(50, MS * each);
+            assert_eq!(worker.pace.prefetch(concurrency), prefetch);
+        }
+    }
+
+    #[test]
+    fn prefetch_shrinks_on_a_saturated_link_and_in_a_stall() {
+        let mut worker = Worker::new(1, 250 * MS);
+        worker.rounds(4, QUICK);
+        worker.respond(10_000 * MS);
+        worker.pace.waiting(worker.now, worker.now + 300 * MS);
+        assert_eq!(worker.pace.prefetch(1), 6);
+        worker.pace.waiting(worker.now, worker.now + 400 * MS);
+        assert_eq!(worker.pace.prefetch(1), 0);
+    }
+}
