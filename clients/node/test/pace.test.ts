@@ -37,15 +37,15 @@ class Worker {
   }
 }
 
-test('a distant worker drains a burst in a few round trips', () => {
+void test('a distant worker drains a burst in a few round trips', () => {
   assert.deepEqual(new Worker(1, 250).rounds(6, quick), [1, 1, 17, 153, 1377, 8193]);
 });
 
-test('a nearby worker starts without a prefetch', () => {
+void test('a nearby worker starts without a prefetch', () => {
   assert.deepEqual(new Worker(1, 1).rounds(34, quick), [...Array<number>(33).fill(1), 265]);
 });
 
-test('the prefetch follows the job time and the round trip', () => {
+void test('the prefetch follows the job time and the round trip', () => {
   for (const [concurrency, roundTrip, each, prefetch] of [
     [1, 1, 20, 5],
     [1, 250, 20, 17],
@@ -59,7 +59,7 @@ test('the prefetch follows the job time and the round trip', () => {
   }
 });
 
-test('the prefetch shrinks on a saturated link and in a stall', () => {
+void test('the prefetch shrinks on a saturated link and in a stall', () => {
   const worker = new Worker(1, 250);
   worker.rounds(4, quick);
   worker.respond(10_000);
