@@ -72,6 +72,10 @@ func (c *Conn) Open() bool { return c.state == connOpen }
 // IdleTime returns the nanoseconds since data last arrived.
 func (c *Conn) IdleTime() int64 { return c.reactor.uptime - c.lastReadAt }
 
+// QuietTime is like IdleTime, but also restarts when the client reads output that was waiting. A client
+// can't respond to a PING that is behind a long download.
+func (c *Conn) QuietTime() int64 { return c.reactor.uptime - max(c.lastReadAt, c.out.stuckSince) }
+
 // ReadBuffer returns the buffer to read into before calling Receive, so that the rest of a large
 // batch goes straight into its slab. It returns nil if any buffer will do.
 func (c *Conn) ReadBuffer() []byte { return c.readBuffer }

@@ -45,6 +45,25 @@ func TestNewConnectionMayBeIdle(t *testing.T) {
 	}
 }
 
+func TestSlowDownloadIsNotIdle(t *testing.T) {
+	b := newBenchSending(t, 8<<20, 0, nil)
+	b.view.topics = append(b.view.topics, testTopic(3, "wide", 64, 5000))
+	b.socket.stuck = true
+	b.receive(request(1, &kmsg.MetadataRequest{Version: 4}))
+	b.run()
+	if b.socket.buffered <= 1000 || b.session.exchanges.Len() > 0 {
+		t.Fatalf("%d bytes are buffered, want the whole response", b.socket.buffered)
+	}
+	for range 1000 {
+		b.clock.now += idleTimeout / 600
+		b.socket.buffered--
+		b.reactor.Tick()
+	}
+	if b.session.ended {
+		t.Error("the connection was closed while the client was reading")
+	}
+}
+
 func TestMissingTopicIsLoggedOnce(t *testing.T) {
 	b, out := newBench(t), new(bytes.Buffer)
 	b.reactor.settings.AutoCreate, b.reactor.log = false, slog.New(slog.NewTextHandler(out, nil))

@@ -80,7 +80,7 @@ func (s *session) Tick() {
 		// holds memory too.
 		s.end("a request arrived too slowly", nil)
 		return
-	case idle >= idleTimeout && s.exchanges.Len() == 0:
+	case s.conn.QuietTime() >= idleTimeout && s.exchanges.Len() == 0:
 		s.end("", nil)
 		return
 	}

@@ -12,6 +12,7 @@ import (
 // Receive handles incoming bytes, which need not align with frames.
 func (s *session) Receive(b []byte) {
 	s.pinged, s.listed = false, 0
+	s.reportProgress()
 	for len(b) > 0 && s.state != stateEnded {
 		switch s.in.phase {
 		case phaseHeader:

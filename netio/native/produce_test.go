@@ -145,6 +145,7 @@ func TestDisplacedBatchIsRejectedOnce(t *testing.T) {
 	b.receive(s, request[600:900])
 	b.receive(s, request[900:])
 	b.run()
+	b.wantProgressReport(c)
 	wantError(t, frames(t, c.sent), 5, proto.CodeOverloaded)
 	got := decode(t, b.ask(s, c, 6, produce(0, small)), &proto.ProduceResponse{})
 	if got.BaseOffset != 0 {

@@ -362,6 +362,7 @@ func TestClientTricklesBytesInsideAFrame(t *testing.T) {
 			t.Fatal("a request was dripped to its end")
 		}
 		b.receive(s, frame[at:at+1])
+		b.wantProgressReport(c)
 		at++
 	}
 	if b.arenas[0].out.Load() != 0 {

@@ -46,6 +46,7 @@ type session struct {
 	// predatesArchives is the same for EXPORT_JOBS.
 	predatesArchives bool
 	opened           int64 // Reactor.Uptime
+	reported         int64 // Reactor.Uptime of the last progress report, or of a read that began a frame
 
 	in       parser
 	inFlight pendingTable

@@ -48,7 +48,7 @@ func (s *session) tickHandshake() {
 func (s *session) tickOpen() {
 	r := s.reactor
 	settings := &r.settings
-	idle := s.conn.IdleTime()
+	idle, quiet := s.conn.IdleTime(), s.conn.QuietTime()
 	switch {
 	case s.in.midFrame() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
@@ -60,13 +60,27 @@ func (s *session) tickOpen() {
 		s.end(0,
 			proto.CodeConnectionIdle.Errorf("a request of %d bytes did not arrive completely within %v: send at least %d bytes per second",
 				s.in.frameBytes(), time.Duration(s.frameTimeout()), frameBytesPerSecondMin))
-	case idle >= settings.IdleTimeout:
+	case quiet >= settings.IdleTimeout:
 		s.end(0, proto.CodeConnectionIdle.Errorf("nothing was received for %v",
 			time.Duration(idle)))
 	case idle >= settings.Keepalive && !s.pinged && !s.in.midFrame():
 		s.pinged = true
 		r.encode.ping = proto.PingRequest{Opaque: uint64(r.Now())}
 		s.push(s.nextServerID(), &r.encode.ping)
+	}
+}
+
+// progressInterval is well below the silence after which a client suspects the broker.
+const progressInterval = int64(250 * time.Millisecond)
+
+// reportProgress repeats the window while requests arrive slowly. The client can't see that its upload
+// is moving once the bytes are in socket buffers, and its PINGs are stuck behind them.
+func (s *session) reportProgress() {
+	if now := s.reactor.Uptime(); !s.in.midFrame() {
+		s.reported = now
+	} else if now-s.reported >= progressInterval && s.state == stateOpen {
+		s.reported = now
+		s.pushWindow()
 	}
 }
 
