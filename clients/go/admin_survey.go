@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -134,7 +135,7 @@ func (s *survey[T]) dropUnusedTopics(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, partialWait(ctx))
 	defer cancel()
 	for ids := range slices.Chunk(unchecked, surveyItemsMax) {
-		live, err := s.admin.client.coordinator(ctx, s.group)
+		live, err := s.admin.client.coordinator(ctx, s.group, cluster.RoleProduce)
 		var response *proto.DescribeGroupResponse
 		if err == nil {
 			response, err = conn.Call[proto.DescribeGroupResponse](ctx, live,

@@ -97,7 +97,7 @@ func (o GroupOffset) Lag() int64 {
 func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
 	return retried(ctx, c, func() (*R, error) {
-		live, err := c.coordinator(ctx, group)
+		live, err := c.coordinator(ctx, group, coordinatorRole(request))
 		if err != nil {
 			return nil, err
 		}
@@ -109,8 +109,17 @@ func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client,
 	}, groupsTopic)
 }
 
+// coordinatorRole selects the connection for a request to a group's coordinator.
+func coordinatorRole(request proto.Message) cluster.Role {
+	switch request.Command() {
+	case proto.CommandJoinGroup, proto.CommandHeartbeat, proto.CommandLeaveGroup:
+		return cluster.RoleMember
+	}
+	return cluster.RoleProduce
+}
+
 // coordinator connects to a group's coordinator, or to any broker if no groups exist yet.
-func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, error) {
+func (c *Client) coordinator(ctx context.Context, group string, role cluster.Role) (*conn.Conn, error) {
 	t, err := c.cluster.Topic(ctx, groupsTopic)
 	switch {
 	case errors.Is(err, ErrUnknownTopic):
@@ -123,7 +132,7 @@ func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, err
 		return nil, ErrPartitionUnavailable.Errorf("group %q currently has no coordinator",
 			group)
 	}
-	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
+	return c.cluster.Leader(ctx, role, leader)
 }
 
 // ListGroups iterates over the cluster's groups, fetching them page by page. If a request fails,

@@ -122,7 +122,7 @@ func (c *Cluster) poll(suspect uint32) bool {
 
 // hurryLocked ends the reconnect backoff of a broker that has just become a leader, and so is up again.
 func (c *Cluster) hurryLocked(node uint32) {
-	for _, role := range []Role{RoleProduce, RoleConsume} {
+	for _, role := range []Role{RoleProduce, RoleConsume, RoleMember} {
 		if l := c.links[linkKey{role: role, node: node}]; l != nil {
 			go l.hurry() // a link takes its own lock before the cluster's
 		}

@@ -15,6 +15,7 @@ type Role uint8
 const (
 	RoleProduce Role = iota // producing, metadata, administration
 	RoleConsume
+	RoleMember // joining a group, heartbeats and leaving
 )
 
 // Link manages the connection to one broker in one role, including attempts to connect.
