@@ -69,8 +69,8 @@ func ClientDialTimeout(d time.Duration) ClientOption {
 }
 
 // ClientRequestTimeout sets how long a broker may take to respond, in addition to any wait that the
-// request itself allows. The client closes a connection that misses this deadline. The default is
-// 30 seconds.
+// request itself allows. The timeout restarts while a slow upload or download is making progress. The
+// client closes a connection that misses this deadline. The default is 30 seconds.
 func ClientRequestTimeout(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.requestTimeout = d }
 }

@@ -91,7 +91,7 @@ refusals:
       - {action: fail, doc: 'Report the error to the caller. Unless the outcome was stored, the lease expires and the record is redelivered.'}
 defaults:
   - {name: connect timeout, value: 5s, doc: 'For one connection attempt, including all addresses of a host name and HELLO.'}
-  - {name: request timeout, value: 30s, doc: 'A request that lets the broker wait, such as a long poll, gets that time in addition. On timeout the connection is closed.'}
+  - {name: request timeout, value: 30s, doc: 'A request that lets the broker wait, such as a long poll, gets that time in addition. The timeout restarts while a [slow transfer](#slow-transfers) is making progress. On timeout the connection is closed.'}
   - {name: keepalive, value: 3s, doc: 'Idle time before the client sends a PING. After three such intervals of silence, the client closes the connection. If the delivery or session timeout is too short for three attempts, the client shortens the interval, down to 1 s.'}
   - {name: reconnect backoff, value: 50ms to 2s, doc: 'Between attempts to reach one broker.'}
   - {name: retry backoff, value: 20ms to 1s, doc: 'Between attempts for one partition.'}

@@ -20,11 +20,12 @@ func (f *fault) pending() bool { return f.hits < max(f.times, 1) }
 // An effect hurts a frame and says whether it is still forwarded.
 type effect func(*link, *frame, *fault) bool
 
-var requestFaults = map[string]effect{"drop-before": drop, "refuse": reject}
+var requestFaults = map[string]effect{"drop-before": drop, "refuse": reject, "trickle": trickle}
 
 var responseFaults = map[string]effect{
-	"drop-after":   drop,
-	"refuse-after": reject,
+	"drop-after":     drop,
+	"refuse-after":   reject,
+	"trickle-answer": trickle,
 	"hold": func(l *link, f *frame, _ *fault) bool {
 		l.held = append(l.held, f.bytes()...)
 		return false
@@ -117,6 +118,11 @@ func (l *link) hurt(f *frame, effects map[string]effect) bool {
 func drop(l *link, _ *frame, _ *fault) bool {
 	l.cut()
 	return false
+}
+
+func trickle(_ *link, f *frame, ordered *fault) bool {
+	f.transit = ordered.order.Duration("for")
+	return true
 }
 
 func reject(l *link, f *frame, ordered *fault) bool {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"net"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -11,11 +12,13 @@ import (
 const (
 	headerBytes   = 14
 	frameBytesMax = 64 << 20
+	tricklePieces = 100
 )
 
 type frame struct {
 	proto.FrameHeader
 	payload []byte
+	transit time.Duration // how long forwarding it takes
 }
 
 func (f *frame) bytes() []byte {
@@ -76,10 +79,29 @@ func (l *link) pump(direction Direction, from, to net.Conn, pass func(*frame) bo
 		if !forward {
 			continue
 		}
-		if _, err := to.Write(f.bytes()); err != nil {
+		if err := l.forward(to, f); err != nil {
 			l.writeFailed()
 		}
 	}
+}
+
+// forward writes a frame. If it has a transit time, its pieces are spread evenly over that time.
+func (l *link) forward(to net.Conn, f *frame) error {
+	rest := f.bytes()
+	for pieces := tricklePieces; f.transit > 0 && pieces > 1; pieces-- {
+		n, err := to.Write(rest[:len(rest)/pieces])
+		if err != nil {
+			return err
+		}
+		rest = rest[n:]
+		select {
+		case <-time.After(f.transit / tricklePieces):
+		case <-l.closed:
+			return net.ErrClosed
+		}
+	}
+	_, err := to.Write(rest)
+	return err
 }
 
 func readFrame(r io.Reader) (*frame, error) {
@@ -91,7 +113,7 @@ func readFrame(r io.Reader) (*frame, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &frame{header, make([]byte, header.PayloadBytes())}
+	f := &frame{FrameHeader: header, payload: make([]byte, header.PayloadBytes())}
 	_, err = io.ReadFull(r, f.payload)
 	return f, err
 }

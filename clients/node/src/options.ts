@@ -40,7 +40,10 @@ export interface ConnectOptions extends Abortable {
   timeout?: number;
   /** The limit for one connection attempt, including TLS and authentication. Default: 5 s. */
   connectTimeout?: number;
-  /** How long to wait for a response before closing the connection. Default: 30 s. */
+  /**
+   * How long to wait for a response before closing the connection. The timeout restarts while a
+   * slow upload or download is making progress. Default: 30 s.
+   */
   requestTimeout?: number;
   /** How long a connection may be silent before the client pings the broker. Default: 3 s. */
   keepalive?: number;

@@ -16,7 +16,10 @@ public sealed record ClientOptions
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Gets how long to wait for a response. The default is 30 seconds.</summary>
+    /// <summary>
+    /// Gets how long to wait for a response. The timeout restarts while a slow upload or download is
+    /// making progress. The default is 30 seconds.
+    /// </summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>

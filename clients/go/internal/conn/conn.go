@@ -26,6 +26,12 @@ type Conn struct {
 	alive   atomic.Bool // there was activity since the watchdog's last tick
 	stalled atomic.Bool
 
+	// The watchdog clears these two at each tick.
+	downloading atomic.Bool // bytes of a frame have arrived, and the rest has not
+	uploading   atomic.Bool // a CREDIT has arrived, which is how the broker reports a slow upload
+
+	traffic atomic.Int64 // payload bytes of all received frames and completed requests
+
 	mu      sync.Mutex
 	waiting []*Request          // in order, not yet in the window
 	pending map[uint64]*Request // in flight, or being written

@@ -13,9 +13,26 @@ import (
 // readBufferBytes is the size of the read buffer. Payloads that fit are passed on in place.
 const readBufferBytes = 64 << 10
 
+// progressReader records the arrival of each piece of a frame, so that a slow link is not
+// mistaken for a dead one.
+type progressReader struct {
+	conn      *Conn
+	inPayload bool // of a response or push
+}
+
+func (r *progressReader) Read(b []byte) (int, error) {
+	n, err := r.conn.net.Read(b)
+	r.conn.downloading.Store(true)
+	if r.inPayload {
+		r.conn.alive.Store(true)
+	}
+	return n, err
+}
+
 // read reads frames until the connection ends, and returns the reason.
 func (c *Conn) read() error {
-	in := bufio.NewReaderSize(c.net, readBufferBytes)
+	source := &progressReader{conn: c}
+	in := bufio.NewReaderSize(source, readBufferBytes)
 	lengthMax := max(c.Hello.Limits.FrameBytesMax, frameBytesMin)
 	for {
 		head, err := in.Peek(proto.FrameHeaderBytes)
@@ -30,9 +47,13 @@ func (c *Conn) read() error {
 			c.alive.Store(true) // broker-initiated frames don't prove that it hears us
 		}
 		in.Discard(proto.FrameHeaderBytes)
+		source.inPayload = h.Answer
 		if err := c.readFrame(in, h); err != nil {
 			return err
 		}
+		source.inPayload = false
+		c.downloading.Store(false)
+		c.traffic.Add(int64(h.PayloadBytes()))
 	}
 }
 
@@ -57,7 +78,7 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 		} else {
 			payload = make([]byte, n)
 		}
-		err = readFull(c, in, payload)
+		_, err = io.ReadFull(in, payload)
 	}
 	if err != nil {
 		return c.disconnected(err)
@@ -79,23 +100,6 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 		in.Discard(n)
 	}
 	return err
-}
-
-// readFull reads a large payload. It records activity after each chunk, so that a slow link is not
-// mistaken for a dead one.
-func readFull(c *Conn, in *bufio.Reader, payload []byte) error {
-	for len(payload) > 0 {
-		n, err := in.Read(payload)
-		payload = payload[n:]
-		if err != nil {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return err
-		}
-		c.alive.Store(true)
-	}
-	return nil
 }
 
 // onResponse passes a response to its request.
@@ -150,6 +154,7 @@ func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error
 		delete(c.pushes, h.RequestID)
 	}
 	c.window.release(r.payloadBytes)
+	c.traffic.Add(int64(r.payloadBytes))
 	if len(c.waiting) > 0 {
 		c.wakeWriter()
 	}
@@ -178,6 +183,8 @@ func (c *Conn) asked(h proto.FrameHeader, payload []byte) error {
 		if err := credit.Decode(payload); err != nil {
 			return c.disconnected(err)
 		}
+		c.alive.Store(true)
+		c.uploading.Store(true)
 		c.mu.Lock()
 		c.window.bytesMax, c.window.requestsMax = credit.WindowBytes, credit.WindowRequests
 		c.wakeWriter()

@@ -44,6 +44,7 @@ type Request struct {
 	id           uint64
 	payloadBytes int
 	deadline     time.Time // set when it is written
+	trafficStart int64     // Conn.traffic at that time
 	abandoned    bool
 }
 

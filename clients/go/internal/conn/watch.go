@@ -23,6 +23,10 @@ const (
 	// keepaliveMin is the shortest keepalive derived from a deadline. Packet loss must not look
 	// like a dead broker: three times this interval gives TCP five attempts.
 	keepaliveMin = time.Second
+
+	// aheadBytesMax is how much traffic a request may wait behind. Without a limit, a request that the
+	// broker has lost would never time out on a busy connection.
+	aheadBytesMax = 64 << 20
 )
 
 // Patience holds the keepalive interval. All connections of a client share it.
@@ -102,11 +106,16 @@ func (c *Conn) watch() {
 	}
 }
 
-// late returns the command and elapsed time of a request that has timed out, if any.
+// late returns the command and elapsed time of a request that has timed out, if any. A transfer that is
+// making progress restarts the timeouts, because any request may be waiting behind it.
 func (c *Conn) late(now time.Time) (command proto.Command, taken time.Duration) {
+	downloading, uploading := c.downloading.Swap(false), c.uploading.Swap(false)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.pending {
+		if (downloading || uploading) && c.traffic.Load()-r.trafficStart < aheadBytesMax {
+			r.deadline = now.Add(c.options.RequestTimeout + r.Wait)
+		}
 		if now.After(r.deadline) {
 			return r.Message.Command(), now.Sub(r.deadline) + c.options.RequestTimeout + r.Wait
 		}

@@ -129,6 +129,7 @@ func (c *Conn) register(r *Request) {
 	r.id = c.nextID
 	c.nextID++
 	r.deadline = time.Now().Add(c.options.RequestTimeout + r.Wait)
+	r.trafficStart = c.traffic.Load()
 	c.pending[r.id] = r
 	if r.Push != nil {
 		c.pushes[r.id] = r.Push

@@ -18,6 +18,9 @@ const magic = 0x504d5131;
 const headerBytes = 14;
 const answerBit = 0x80;
 const frameBytesMax = 64 << 20; // no broker sends more in one frame
+// How much traffic a request may wait behind. Without a limit, a request that the broker has lost
+// would never time out on a busy connection.
+const aheadBytesMax = 64 << 20;
 
 const endsConnection = new Set<Code>([
   'FRAME_TOO_LARGE',
@@ -44,7 +47,9 @@ interface Pending {
   call: Call<never, unknown>;
   id: bigint;
   frame: Uint8Array;
-  msLeft: number;
+  timeout: number;
+  waited: number; // since it was sent, or since a transfer last made progress
+  trafficStart: number; // the connection's traffic when it was sent
   chunks: Uint8Array[]; // of an answer in several frames
   resolve(answer: unknown): void;
   reject(error: PulseError): void;
@@ -69,6 +74,8 @@ export class Connection {
   private input: Buffer[] = [];
   private missing = headerBytes; // bytes that input lacks of a header or frame
   private silence = 0;
+  private uploading = false; // a CREDIT has arrived: that is how a broker reports a slow upload
+  private traffic = 0; // bytes of all received frames and completed requests
   private readonly watcher: NodeJS.Timeout;
 
   constructor(
@@ -118,8 +125,18 @@ export class Connection {
           `the request is ${frame.length} bytes; the limit is ${this.requestBytesMax}`,
         );
       }
-      const msLeft = this.times.requestTimeout + wait;
-      this.backlog.add({ call, id, frame, msLeft, chunks: [], resolve, reject });
+      const timeout = this.times.requestTimeout + wait;
+      this.backlog.add({
+        call,
+        id,
+        frame,
+        timeout,
+        waited: 0,
+        trafficStart: 0,
+        chunks: [],
+        resolve,
+        reject,
+      });
       this.flush();
     });
     return optional(answer);
@@ -137,6 +154,7 @@ export class Connection {
       if (this.pending.size && (full || this.pending.size >= this.window.windowRequests)) return;
       this.backlog.delete(next);
       this.pending.set(next.id, next);
+      next.trafficStart = this.traffic;
       this.unansweredBytes += next.frame.length;
       this.socket.write(next.frame);
     }
@@ -156,6 +174,7 @@ export class Connection {
         if ((this.missing = size - rest.length) > 0) break;
         const payload = new Reader(rest.subarray(headerBytes, size));
         this.receive(rest.readUInt8(5), rest.readBigUInt64BE(6), payload);
+        this.traffic += size;
         rest = rest.subarray(size);
       }
     } catch (e) {
@@ -173,6 +192,7 @@ export class Connection {
         break;
       case commands.CREDIT.number:
         this.window = readCreditPush(r);
+        this.uploading = true;
         break;
       case commands.DELIVER.number | answerBit:
       case commands.LEASED.number | answerBit:
@@ -208,18 +228,23 @@ export class Connection {
   private finish(pending: Pending): Pending {
     this.pending.delete(pending.id);
     this.unansweredBytes -= pending.frame.length;
+    this.traffic += pending.frame.length;
     return pending;
   }
 
   /** Time is counted in steps: an event loop that was blocked is not the broker's fault. */
   private watch(): void {
     const { keepalive } = this.times;
+    // A slow transfer restarts the timeouts, because any request may be waiting behind it.
+    const progress = this.uploading || (this.input.length > 0 && this.silence === 0);
+    this.uploading = false;
     if (this.silence >= 3 * keepalive) this.disconnect('no data received');
     if (this.silence >= keepalive) this.tell(calls.ping, { opaque: 0n });
     this.silence += keepalive / 4;
     for (const pending of this.pending.values()) {
-      if (pending.msLeft < 0) this.disconnect('a request timed out');
-      pending.msLeft -= keepalive / 4;
+      if (progress && this.traffic - pending.trafficStart < aheadBytesMax) pending.waited = 0;
+      if (pending.waited > pending.timeout) this.disconnect('a request timed out');
+      pending.waited += keepalive / 4;
     }
   }
 

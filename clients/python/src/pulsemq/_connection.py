@@ -26,6 +26,9 @@ _HEADER = Struct(">IBBQ")
 _LENGTH_MIN = 10
 _ANSWER = 0x80
 _FRAME_BYTES_MAX = 64 << 20  # no broker sends more in one frame
+# How much traffic a request may wait behind. Without a limit, a request that the broker has lost
+# would never time out on a busy connection.
+_AHEAD_BYTES_MAX = 64 << 20
 
 _ENDS_CONNECTION = {
     Code.FRAME_TOO_LARGE,
@@ -45,7 +48,9 @@ class _Call:
     answer: asyncio.Future[Any]
     kind: type[Message]
     size: int  # of the payload
-    seconds_left: float
+    timeout: float
+    waited: float = 0  # seconds since it was sent, or since a transfer last made progress
+    traffic_start: int = 0  # the connection's traffic when it was sent
     chunks: list[Data] = field(default_factory=list)  # of an answer in several frames
 
 
@@ -65,6 +70,8 @@ class Connection(asyncio.Protocol):
         self._input: list[bytes] = []  # the pieces of an incomplete frame
         self._missing = 0  # bytes, until that frame is complete
         self._silence = 0.0
+        self._uploading = False  # a CREDIT has arrived: that is how a broker reports a slow upload
+        self._traffic = 0  # payload bytes of all received frames and completed requests
         self.silent_ticks = 0  # counted by _failover
         self.last_id = 0
         self.failure: Error | None = None
@@ -116,6 +123,7 @@ class Connection(asyncio.Protocol):
                 return  # a request alone may be larger than the window
             self._backlog.popleft()
             self._calls[request_id] = call
+            call.traffic_start = self._traffic
             self._unanswered_bytes += call.size
             self._transport.write(frame)
 
@@ -145,11 +153,13 @@ class Connection(asyncio.Protocol):
         self._flush()
 
     def _receive(self, command: int, request_id: int, payload: Data) -> None:
+        self._traffic += len(payload)
         if command == Command.PING:
             pong = PingResponse(PingRequest.decode(payload).opaque)
             self._transport.write(_frame(request_id, pong))
         elif command == Command.CREDIT:
             self._resize(CreditPush.decode(payload))
+            self._uploading = True
         elif command in (Command.DELIVER | _ANSWER, Command.LEASED | _ANSWER):
             if listener := self.listeners.get(request_id):
                 listener(bytes(payload))
@@ -182,20 +192,30 @@ class Connection(asyncio.Protocol):
     def _finish(self, request_id: int) -> asyncio.Future[Any]:
         call = self._calls.pop(request_id)
         self._unanswered_bytes -= call.size
+        self._traffic += call.size
         return call.answer
 
+    def _note_progress(self) -> None:
+        """Restart the timeouts during a slow transfer, because any request may be behind it."""
+        if self._uploading or (self._input and not self._silence):
+            for call in self._calls.values():
+                if self._traffic - call.traffic_start < _AHEAD_BYTES_MAX:
+                    call.waited = 0
+        self._uploading = False
+
     def _watch(self) -> None:
+        self._note_progress()
         # Time is counted in steps: an event loop that was blocked is not the broker's fault.
         step = self._keepalive / 4
         if self._silence >= 3 * self._keepalive:
             self.end(Disconnected(f"no data received from {self._peer}"))
-        elif any(call.seconds_left < 0 for call in self._calls.values()):
+        elif any(call.waited > call.timeout for call in self._calls.values()):
             self.end(Disconnected(f"{self._peer} did not respond in time"))
         elif self._silence >= self._keepalive:
             self.tell(PingRequest(0))
         self._silence += step
         for call in self._calls.values():
-            call.seconds_left -= step
+            call.waited += step
         if not self.failure:
             self._loop.call_later(step, self._watch)
 

@@ -29,7 +29,8 @@ class ConnectOptions(TypedDict, total=False):
     connect_timeout: float
     """The limit for one connection attempt, including TLS and authentication. Default: 5."""
     request_timeout: float
-    """How long to wait for a response before closing the connection. Default: 30."""
+    """How long to wait for a response before closing the connection. The timeout restarts while a
+    slow upload or download is making progress. Default: 30."""
     keepalive: float
     """How long a connection may be silent before the client pings the broker. Default: 3."""
     metadata_age: float

@@ -104,7 +104,8 @@ options! {
         timeout: Duration = Duration::from_secs(10),
         /// The timeout for one connection attempt, including TLS and authentication.
         connect_timeout: Duration = Duration::from_secs(5),
-        /// How long to wait for a response before closing the connection.
+        /// How long to wait for a response before closing the connection. The timeout restarts
+        /// while a slow upload or download is making progress.
         request_timeout: Duration = Duration::from_secs(30),
         /// How long a connection can be idle before the client pings the broker. The connection is
         /// closed after three such intervals without a response.

@@ -8,6 +8,10 @@ internal sealed class Connection
     private const int BufferBytes = 64 << 10;
     private const int KeepalivesMax = 3;
 
+    // How much traffic a request may wait behind. Without a limit, a request that the broker has
+    // lost would never time out on a busy connection.
+    private const long AheadBytesMax = 64 << 20;
+
     // Refusals that are about the connection, whichever request they answer.
     private static readonly Code[] Fatal =
     [
@@ -34,6 +38,9 @@ internal sealed class Connection
     private ulong ids;
     private long heard = Environment.TickCount64;
     private int silentTicks;
+    private bool downloading; // bytes of a frame have arrived, and the rest has not
+    private bool uploading; // a CREDIT has arrived: that is how a broker reports a slow upload
+    private long traffic; // payload bytes of all received frames and completed requests
     private Task ping = Task.CompletedTask;
 
     public Connection(Loop loop, Address address, Stream stream, TimeSpan requestTimeout)
@@ -70,8 +77,8 @@ internal sealed class Connection
 
         var result = new TaskCompletionSource<T>();
         var frame = Frame.Of(T.Command, ++ids, request);
-        var deadline = Deadline.After(requestTimeout + TimeSpan.FromMilliseconds(waitMs));
-        pending[frame.Id] = new(Take, result.SetException, deadline);
+        var timeout = requestTimeout + TimeSpan.FromMilliseconds(waitMs);
+        pending[frame.Id] = new(Take, result.SetException, timeout, traffic);
         if (frame.Is<HelloRequest>() || frame.Is<AuthRequest>() || frame.Is<PingRequest>())
         {
             outgoing.Writer.TryWrite(frame);
@@ -106,7 +113,7 @@ internal sealed class Connection
         where T : IMessage<T>
         {
         var id = ids + 1;
-        subscriptions[id] = new(pushed, end, Deadline.Never);
+        subscriptions[id] = new(pushed, end, Timeout.InfiniteTimeSpan, traffic);
         try
         {
             await Call<T>(request);
@@ -131,6 +138,7 @@ internal sealed class Connection
     /// <summary>Pings a silent broker; ends if it stays silent or owes an answer.</summary>
     public void Supervise(TimeSpan keepalive)
     {
+        NoteProgress();
         var silence = TimeSpan.FromMilliseconds(Environment.TickCount64 - Volatile.Read(ref heard));
         if (ping.IsCompleted && silence > keepalive)
         {
@@ -160,6 +168,23 @@ internal sealed class Connection
         }
     }
 
+    /// <summary>A slow transfer restarts the timeouts: any request may be behind it.</summary>
+    private void NoteProgress()
+    {
+        if (Interlocked.Exchange(ref downloading, false) || uploading)
+        {
+            foreach (var request in pending.Values)
+            {
+                if (traffic - request.TrafficStart < AheadBytesMax)
+                {
+                    request.Deadline = Deadline.After(request.Timeout);
+                }
+            }
+        }
+
+        uploading = false;
+    }
+
     private void FillWindow()
     {
         while (behindWindow.TryPeek(out var next) && (inWindow.Count == 0 || Fits(next)))
@@ -179,6 +204,7 @@ internal sealed class Connection
         pending.Remove(id);
         inWindow.Remove(id, out var bytes);
         inWindowBytes -= bytes;
+        traffic += bytes;
         FillWindow();
     }
 
@@ -218,10 +244,12 @@ internal sealed class Connection
         {
             Volatile.Write(ref heard, Environment.TickCount64);
             Volatile.Write(ref silentTicks, 0);
+            Volatile.Write(ref downloading, true);
         };
         while (IsOpen)
         {
             var frame = await Frame.Read(buffered, alive);
+            Volatile.Write(ref downloading, false);
             lock (loop.Gate)
             {
                 Dispatch(frame);
@@ -231,6 +259,7 @@ internal sealed class Connection
 
     private void Dispatch(Frame frame)
     {
+        traffic += frame.Payload.Length;
         if (frame.Is<PingRequest>())
         {
             outgoing.Writer.TryWrite(frame with { Command = frame.Command | Frame.AnswerBit });
@@ -239,6 +268,7 @@ internal sealed class Connection
         {
             var credit = frame.As<CreditPush>();
             window = (credit.WindowBytes, credit.WindowRequests);
+            uploading = true;
             FillWindow();
         }
         else if (frame.Command == Frame.Error)
@@ -259,5 +289,9 @@ internal sealed class Connection
         }
     }
 
-    private sealed record Receiver(Action<Frame> Take, Action<MqException> Fail, Deadline Deadline);
+    private sealed record Receiver(
+        Action<Frame> Take, Action<MqException> Fail, TimeSpan Timeout, long TrafficStart)
+    {
+        public Deadline Deadline { get; set; } = Deadline.After(Timeout);
+    }
 }

@@ -24,6 +24,10 @@ pub(super) const ERROR: u8 = 0x7f;
 const FRAME_BYTES_MAX: usize = 64 << 20; // no broker sends more in one frame
 const READ_BYTES: usize = 4096;
 
+/// How much traffic a request may wait behind. Without a limit, a request that the broker has lost
+/// would never time out on a busy connection.
+const AHEAD_BYTES_MAX: u64 = 64 << 20;
+
 const ENDS_CONNECTION: [Code; 7] = [
     Code::FRAME_TOO_LARGE,
     Code::HANDSHAKE_REQUIRED,
@@ -41,7 +45,9 @@ struct Call {
     answer: oneshot::Sender<Result<Vec<Bytes>>>,
     frames: Vec<Bytes>,
     size: u64,
-    time_left: Duration,
+    timeout: Duration,
+    waited: Duration,   // since it was sent, or since a transfer last made progress
+    traffic_start: u64, // the connection's traffic when it was sent
 }
 
 #[derive(Default)]
@@ -54,6 +60,9 @@ struct State {
     window: CreditPush,
     unanswered_bytes: u64,
     silence: Duration,
+    downloading: bool, // bytes of a frame have arrived, and the rest has not
+    uploading: bool,   // a CREDIT has arrived: that is how a broker reports a slow upload
+    traffic: u64,      // bytes of all received frames and completed requests
     stopping: bool,
     failure: Option<Error>,
 }
@@ -191,8 +200,9 @@ impl Connection {
             let text = format!("{size} bytes exceeds the broker's limit of {most}");
             _ = answer.send(Err(ErrorKind::Refused(code).because(text)));
         } else {
-            let time_left = self.request_timeout.saturating_add(wait);
-            state.backlog.push_back((id, frame, Call { answer, frames: vec![], size, time_left }));
+            let (timeout, waited) = (self.request_timeout.saturating_add(wait), Duration::ZERO);
+            let call = Call { answer, frames: vec![], size, timeout, waited, traffic_start: 0 };
+            state.backlog.push_back((id, frame, call));
             self.admit(&mut state);
         }
         Answer { id, frames, kind: PhantomData }
@@ -224,7 +234,7 @@ impl Connection {
     }
 
     fn admit(&self, s: &mut State) {
-        while let Some((id, frame, call)) = s.backlog.pop_front() {
+        while let Some((id, frame, mut call)) = s.backlog.pop_front() {
             let full = s.unanswered_bytes + call.size > s.window.window_bytes
                 || s.calls.len() >= s.window.window_requests as usize;
             // A request alone may be larger than the window.
@@ -233,6 +243,7 @@ impl Connection {
                 break;
             }
             s.unanswered_bytes += call.size;
+            call.traffic_start = s.traffic;
             s.calls.insert(id, call);
             s.outgoing.push(frame);
         }
@@ -274,18 +285,23 @@ impl Connection {
             if reader.read_buf(&mut input).await.map_err(disconnected)? == 0 {
                 return Err(disconnected("the broker disconnected"));
             }
-            self.state.lock().silence = Duration::ZERO;
+            let mut state = self.state.lock();
+            (state.silence, state.downloading) = (Duration::ZERO, true);
             self.silent_ticks.store(0, Ordering::Relaxed);
         }
     }
 
     fn receive(&self, command: u8, id: u64, payload: Bytes) -> Result<()> {
         let mut state = self.state.lock();
+        state.downloading = false;
+        state.traffic += payload.len() as u64;
         match (command & !ANSWER, command & ANSWER != 0) {
             (PingRequest::COMMAND, false) => {
                 state.outgoing.push(encode(id, &decode::<PingResponse>(payload)?))
             }
-            (CreditPush::COMMAND, false) => state.window = decode(payload)?,
+            (CreditPush::COMMAND, false) => {
+                (state.window, state.uploading) = (decode(payload)?, true)
+            }
             (DeliverPush::COMMAND | LeasedPush::COMMAND, true) => {
                 let listener = state.listeners.get(&id).cloned();
                 drop(state);
@@ -315,11 +331,17 @@ impl Connection {
             if state.silence > keepalive * 3 {
                 return "the broker did not respond to a ping";
             }
+            // A slow transfer restarts the timeouts, because any request may be waiting behind it.
+            let (progress, traffic) = (state.downloading || state.uploading, state.traffic);
+            (state.downloading, state.uploading) = (false, false);
             for call in state.calls.values_mut() {
-                if call.time_left.is_zero() {
+                if progress && traffic - call.traffic_start < AHEAD_BYTES_MAX {
+                    call.waited = Duration::ZERO;
+                }
+                if call.waited >= call.timeout {
                     return "a request timed out";
                 }
-                call.time_left = call.time_left.saturating_sub(step);
+                call.waited = call.waited.saturating_add(step);
             }
             if state.silence > keepalive {
                 drop(state);
@@ -370,6 +392,7 @@ impl State {
     fn finish(&mut self, id: u64, refusal: Option<Error>) {
         if let Some(call) = self.calls.remove(&id) {
             self.unanswered_bytes -= call.size;
+            self.traffic += call.size;
             _ = call.answer.send(refusal.map_or(Ok(call.frames), Err));
         }
     }

@@ -198,7 +198,10 @@ public class MqClient implements AutoCloseable {
       return this;
     }
 
-    /** Sets how long to wait for a response. The default is 30 seconds. */
+    /**
+     * Sets how long to wait for a response. The timeout restarts while a slow upload or download is
+     * making progress. The default is 30 seconds.
+     */
     public Builder requestTimeout(Duration timeout) {
       requestTimeout = Require.positive("requestTimeout", timeout);
       return this;

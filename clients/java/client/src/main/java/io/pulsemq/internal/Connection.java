@@ -32,6 +32,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -46,6 +47,13 @@ import org.jspecify.annotations.Nullable;
 public final class Connection {
   private static final int BUFFER_BYTES = 64 << 10;
   private static final int KEEPALIVES_MAX = 3;
+
+  /**
+   * How much traffic a request may wait behind. Without a limit, a request that the broker has lost
+   * would never time out on a busy connection.
+   */
+  private static final long AHEAD_BYTES_MAX = 64 << 20;
+
   private static final Set<Command> OUTSIDE_WINDOW =
       EnumSet.of(Command.HELLO, Command.AUTH, Command.PING);
 
@@ -78,11 +86,33 @@ public final class Connection {
   private volatile long heardNanos = System.nanoTime();
   private volatile boolean pinging;
 
+  /** Bytes of a frame have arrived, and the rest has not. */
+  private final AtomicBoolean downloading = new AtomicBoolean();
+
+  /** A CREDIT has arrived, which is how the broker reports a slow upload. */
+  private final AtomicBoolean uploading = new AtomicBoolean();
+
+  /** The payload bytes of all received frames and completed requests. */
+  private final AtomicLong traffic = new AtomicLong();
+
   /**
    * An unanswered request. {@code last} sees each frame of the answer and says whether it ends it.
    */
-  private record Pending<T>(
-      Call<T> call, Predicate<T> last, Deadline deadline, CompletableFuture<T> result) {}
+  private final class Pending<T> {
+    final Call<T> call;
+    final Predicate<T> last;
+    final CompletableFuture<T> result = new CompletableFuture<>();
+    final long trafficStart = traffic.get();
+    final Duration timeout;
+    Deadline deadline;
+
+    Pending(Call<T> call, Predicate<T> last) {
+      this.call = call;
+      this.last = last;
+      timeout = requestTimeout.plusMillis(call.waitMillis());
+      deadline = Deadline.after(timeout);
+    }
+  }
 
   private record Subscriber(Consumer<Frame> pushes, Consumer<MqException> end) {}
 
@@ -154,12 +184,9 @@ public final class Connection {
   }
 
   private <T> CompletableFuture<T> call(long id, Call<T> call, Predicate<T> last) {
-    var result = new CompletableFuture<T>();
+    var request = new Pending<>(call, last);
     var frame = new Frame(call.command().number, id, call.payload());
-    pending.put(
-        id,
-        new Pending<>(
-            call, last, Deadline.after(requestTimeout.plusMillis(call.waitMillis())), result));
+    pending.put(id, request);
     if (!isOpen()) {
       failPending();
     } else if (OUTSIDE_WINDOW.contains(call.command())) {
@@ -167,7 +194,7 @@ public final class Connection {
     } else {
       outbox.addRequest(frame);
     }
-    return result;
+    return request.result;
   }
 
   /** Pings a silent broker, and ends the connection when it stays silent or owes an answer. */
@@ -181,7 +208,12 @@ public final class Connection {
     } else if (silence > KEEPALIVES_MAX * keepalive.toNanos()) {
       close(new SocketTimeoutException("the broker did not respond to a ping"));
     }
+    // A slow transfer restarts the timeouts, because any request may be waiting behind it.
+    boolean progress = downloading.getAndSet(false) | uploading.getAndSet(false);
     for (Pending<?> request : pending.values()) {
+      if (progress && traffic.get() - request.trafficStart < AHEAD_BYTES_MAX) {
+        request.deadline = Deadline.after(request.timeout);
+      }
       if (request.deadline.passed()) {
         close(new SocketTimeoutException("the " + request.call.command() + " request timed out"));
       }
@@ -235,6 +267,7 @@ public final class Connection {
               int count = super.read(into, offset, length);
               heardNanos = System.nanoTime();
               silentTicks.set(0);
+              downloading.set(true);
               return count;
             }
           };
@@ -248,12 +281,15 @@ public final class Connection {
   }
 
   private void dispatch(Frame frame) {
+    downloading.set(false);
+    traffic.addAndGet(frame.payload().remaining());
     Pending<?> request = pending.get(frame.id());
     if (frame.command() == Command.PING.number) {
       outbox.addControl(new Frame(frame.command() | Frame.ANSWER_BIT, frame.id(), frame.payload()));
     } else if (frame.command() == Command.CREDIT.number) {
       CreditPush credit = frame.decode(CreditPush::read);
       outbox.window(credit.windowBytes(), credit.windowRequests());
+      uploading.set(true);
     } else if (frame.answers(Command.LEASED) || frame.answers(Command.DELIVER)) {
       Subscriber subscriber = subscriptions.get(frame.id());
       if (subscriber != null) {
@@ -292,6 +328,6 @@ public final class Connection {
 
   private void finish(long id) {
     pending.remove(id);
-    outbox.answered(id);
+    traffic.addAndGet(outbox.answered(id));
   }
 }

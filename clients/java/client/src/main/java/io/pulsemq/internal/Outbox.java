@@ -4,6 +4,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** The frames that a connection has yet to write, held back by the broker's window. */
@@ -36,14 +37,14 @@ final class Outbox {
     notifyAll();
   }
 
-  synchronized void answered(long id) {
-    Integer bytes = unanswered.remove(id);
-    if (bytes != null) {
-      unansweredBytes -= bytes;
-    }
+  /** Frees a request's share of the window, and returns its size. */
+  synchronized int answered(long id) {
+    int bytes = Objects.requireNonNullElse(unanswered.remove(id), 0);
+    unansweredBytes -= bytes;
     if (!requests.isEmpty()) {
       notifyAll();
     }
+    return bytes;
   }
 
   /** Whether {@link #take} would return at once. */
