@@ -19,7 +19,7 @@ const (
 	blockedPollInterval = int64(1e6)
 	blockedPollShiftMax = 5
 
-	// tickSlice is the time that a turn spends on the deadlines of connections, in nanoseconds.
+	// tickSlice is the time that a turn spends on the deadlines of connections, and on each TimeSlice, in nanoseconds.
 	tickSlice         = int64(250e3)
 	ticksPerTimeCheck = 32
 )

@@ -25,8 +25,8 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 	if len((*s.exchanges.Front()).body) > requestBytesMax {
 		remaining = min(remaining, s.reactor.settings.ConfigsBytesMax)
 	}
-	for i, requested := range resources {
-		r := &results[i]
+	describe := func(i int) {
+		r, requested := &results[i], resources[i]
 		r.ResourceType, r.ResourceName = requested.ResourceType, requested.ResourceName
 		show := func(configs []describedConfig, e *proto.Error) {
 			r.ErrorCode, r.ErrorMessage = errorOf(e)
@@ -35,15 +35,15 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		}
 		if remaining < 0 {
 			show(nil, errTooManyConfigs)
-			continue
+			return
 		}
 		if requested.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
 			show(s.configsOf(requested.ResourceType, requested.ResourceName))
-			continue
+			return
 		}
 		if e := s.checkOldMirror(requested.ConfigNames); e != nil {
 			show(nil, e)
-			continue
+			return
 		}
 		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
 		p.shareGroup(access.DescribeConfigs, group, func(_ *mail.Response, e *proto.Error) {
@@ -54,7 +54,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 			}
 		})
 	}
-	p.respond(&kmsg.DescribeConfigsResponse{Resources: results})
+	s.inSlices(len(resources), describe, func() { p.respond(&kmsg.DescribeConfigsResponse{Resources: results}) })
 }
 
 // queueConfigs returns a queue group's own settings, which pulsectl mirror copies. They can't be changed

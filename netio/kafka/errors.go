@@ -56,6 +56,8 @@ const (
 	codeUnknownProducerID         code = 59
 	codeNonEmptyGroup             code = 68
 	codeGroupIDNotFound           code = 69
+	codeFetchSessionNotFound      code = 70
+	codeInvalidFetchSessionEpoch  code = 71
 	codeFencedLeaderEpoch         code = 74
 	codeUnknownLeaderEpoch        code = 75
 	codeUnsupportedCompression    code = 76
@@ -67,6 +69,7 @@ const (
 	codeUnacceptableCredential    code = 93
 	codeUnknownTopicID            code = 100
 	codeTransactionalIDNotFound   code = 105
+	codeFetchSessionTopicID       code = 106
 	codeMismatchedEndpointType    code = 114
 	codeTransactionAbortable      code = 120
 	codeInvalidRecordState        code = 121

@@ -16,6 +16,10 @@ const (
 	fetchPartsKeep = 8
 	// headBytesKeep is the capacity of fetch.heads that is kept for each partition.
 	headBytesKeep = 256
+
+	// watchesPerRound is the number of unknown parts at which a wide Fetch has them watched before it
+	// looks at more. It keeps the turns of the reactor and the shards short.
+	watchesPerRound = 512
 )
 
 // fetch is the Fetch request being served. It responds when its partitions together have the
@@ -30,14 +34,31 @@ const (
 // therefore limited to the bytes that the shards lend to one connection. No records are held
 // during the wait.
 //
-// Invariants: unknown counts the parts in partUnknown, and available is the sum over all parts.
+// An incremental Fetch has parts only for the partitions that may have changed, and gains more while it
+// waits (fetch_session.go).
+//
+// Invariants: unknown counts the routed parts in partUnknown, which are all in parts[asked:routed], and
+// available is the sum over all parts.
 type fetch struct {
 	session *session
 	header  header
 	number  uint32 // of the exchange
 	serial  uint64 // counts the connection's fetches
 
-	uncommitted bool // the isolation level is read_uncommitted
+	fetchTerms
+	sessionID   int32 // 0 if the Fetch has no session, or has lost it
+	incremental bool
+	code        code // an error of the session
+	alone       bool // the client reads only one partition
+
+	stage      fetchStage
+	slice      netio.TimeSlice
+	in         fetchDecoder
+	topic      topicRef // that addPart uses
+	authorized authorizedTopic
+
+	// The numbers of parts that have passed each step.
+	charged, routed, asked, settled, written int
 
 	topics []fetchTopic
 	parts  []fetchPart
@@ -49,7 +70,6 @@ type fetch struct {
 
 	bytesRead int
 	bytesMax  int
-	bytesMin  int
 	// The largest first batch that this Fetch and the previous one have read.
 	largest, largestBefore int
 
@@ -63,14 +83,26 @@ type fetch struct {
 
 	throttleMs uint32
 
-	heads   []byte // the encoded response without its records
-	splices []splice
+	heads         []byte // the encoded response without its records
+	splices       []splice
+	hints         hintWriter
+	omittedTopics int
 }
 
+type fetchStage uint8
+
+const (
+	fetchDecoding fetchStage = iota
+	fetchWaiting
+	// fetchResponding means that the parts no longer change.
+	fetchResponding
+)
+
+// fetchTopic is a run of parts that have the same topic.
 type fetchTopic struct {
-	name  string
-	id    core.TopicID
-	parts int
+	topicRef
+	parts int // that the response has yet to list
+	begun bool
 }
 
 type partState uint8
@@ -86,11 +118,12 @@ const (
 
 type fetchPart struct {
 	partition *core.TopicPartition
+	fetchPosition
 	number    int32
-	epoch     int32 // leader epoch according to the client
-	offset    core.Offset
-	bytesMax  int
 	state     partState
+	omitted   bool  // from an incremental response
+	topic     int32 // index in fetch.topics
+	slot      int32 // index in fetchSession.partitions, or 0
 	watch     int32 // index in watches.all
 	available int32 // bytes that count toward the minimum
 
@@ -124,22 +157,59 @@ var _ call = (*fetch)(nil)
 func (f *fetch) begin(x *exchange) {
 	s := f.session
 	s.watches.expire()
-	if !f.parse(x) {
-		s.end("malformed request", nil)
-		return
-	}
-	s.reactor.PutBuffer(x.body) // it can be far larger than the request, and the wait can be long
-	x.body = nil
+	f.decodeHead(x)
 	s.call = f // from here on, dropping the watches leaves the parts alone
-	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {
-		return
-	}
-	s.watches.charge()
 	if !s.consuming {
 		s.consuming = true
 		s.reactor.Stats.Consumers++
 	}
 	f.resume()
+}
+
+// charge reserves memory for new parts, and for their watches and session entries. It returns false if the
+// connection is closed.
+func (f *fetch) charge() bool {
+	s := f.session
+	if added := len(f.parts) - f.charged; added > 0 {
+		f.charged = len(f.parts)
+		if s.holdFor(*s.exchanges.Front(), entryBytes*added); s.ended {
+			return false
+		}
+		s.watches.charge()
+	}
+	s.chargeFetchSession()
+	return true
+}
+
+// prepare takes the session's pending partitions, and finds a replica and a watch for each new part. It
+// returns false if the Fetch must wait for a turn or for the shards, or if the connection is closed.
+func (f *fetch) prepare(serving bool) bool {
+	s := f.session
+	for f.routed < len(f.parts) || f.hasPending() {
+		if f.routed == len(f.parts) {
+			f.takePending()
+		}
+		if f.routed < len(f.parts) {
+			p := &f.parts[f.routed]
+			if f.routed++; p.state == partUnknown {
+				f.route(p)
+			}
+			if p.state == partUnknown && !f.useWatch(p) {
+				f.unknown++
+			}
+		}
+		if f.unknown >= watchesPerRound && serving && f.wait > 0 && !s.watches.polling {
+			if f.charge() {
+				f.askShards(false)
+			}
+			return false
+		}
+		if s.conn.Yield(&f.slice) {
+			f.charge()
+			return false
+		}
+	}
+	return f.charge()
 }
 
 // fail ends a part with an error. Overload and timeouts are reported as an empty result, because
@@ -160,14 +230,19 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	p.code, p.hint = codeOf(e), fetchHint(p, e)
 }
 
-// resume asks the shards, responds, or keeps waiting.
+// resume continues to decode the request, asks the shards, responds, or keeps waiting.
 func (f *fetch) resume() {
 	r := f.session.reactor
-	if r.Phase() != netio.Serving {
-		f.finish() // the awaited records may never arrive
+	serving := r.Phase() == netio.Serving
+	f.slice = netio.TimeSlice{}
+	switch {
+	case f.stage == fetchResponding:
+		f.finish()
 		return
-	}
-	if f.inFlight > 0 {
+	case f.stage == fetchDecoding && !f.decode(), serving && f.inFlight > 0, !f.prepare(serving):
+		return
+	case !serving:
+		f.finish() // the awaited records may never arrive
 		return
 	}
 	polling := f.session.watches.polling
@@ -191,7 +266,7 @@ func (f *fetch) resume() {
 }
 
 // single reports whether the Fetch reads just one partition.
-func (f *fetch) single() bool { return len(f.parts) == 1 && f.parts[0].preferred == 0 }
+func (f *fetch) single() bool { return f.alone && len(f.parts) == 1 && f.parts[0].preferred == 0 }
 
 // readSingle lets the shard of the only partition wait for records and read them.
 func (f *fetch) readSingle() {
@@ -226,19 +301,19 @@ func (f *fetch) setTimer() {
 
 // handleResponse handles a shard's response.
 func (f *fetch) handleResponse(shard core.ShardID, part int, a *mail.Response) {
-	switch p := &f.parts[part]; {
+	switch {
 	case a.Kind == mail.ResponseTimer:
 		f.due = true
 	case a.Kind == mail.ResponseFetchSet:
 		f.storeSet(shard)
 	case a.Err != nil:
 		f.inFlight--
-		f.fail(p, a.Err)
+		f.fail(&f.parts[part], a.Err)
 	default:
 		core.Assert(!a.More, "a FETCH must get each partition's data in a single response")
 		f.inFlight--
-		p.bounds = responseBounds(a)
-		f.storeBatches(p, shard, a.Batches)
+		f.parts[part].bounds = responseBounds(a)
+		f.storeBatches(&f.parts[part], shard, a.Batches)
 	}
 	f.resume()
 }
@@ -257,6 +332,7 @@ func (f *fetch) storeBatches(p *fetchPart, shard core.ShardID, batches *mail.Bat
 // connection's watches account for their memory.
 func (f *fetch) shrink() {
 	clear(f.topics) // the names of unknown topics can be long
+	f.topic, f.authorized, f.hints = topicRef{}, authorizedTopic{}, hintWriter{}
 
 	// A slice that has grown by appending can have a little more than twice the capacity that it needs.
 	keep := max(fetchPartsKeep, 3*len(f.session.watches.all))

@@ -54,30 +54,26 @@ func (r *redirects) expire(now int64) {
 	r.sweepAt = now + redirectCooldown/4
 }
 
-// parseRack reads the client's rack, which follows the topics in the request. It returns nil if
-// follower fetching is off. It also returns nil while the cluster may have nodes on release 0.2,
-// because their followers do not serve Kafka clients.
-func (f *fetch) parseRack(r *reader) []byte {
-	version, flexible, reactor := f.header.version, f.header.flexible, f.session.reactor
-	if version < 11 || !reactor.settings.FollowerFetching || reactor.View().Level() < core.LevelSafeguards {
-		return nil
+// decodeRack reads the client's rack, which follows the topics in the request. It ignores a rack that no
+// node is in, and any rack if follower fetching is off. It also ignores it while the cluster may have nodes
+// on release 0.2, because their followers do not serve Kafka clients.
+func (f *fetch) decodeRack() {
+	r := f.session.reactor
+	if f.header.version < 11 || !r.settings.FollowerFetching || r.View().Level() < core.LevelSafeguards {
+		return
 	}
-	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- { // forgotten topics
-		if version >= 13 {
-			r.take(len(core.TopicID{}))
-		} else {
-			r.text(flexible, fieldsBytesMax)
+	rack, brokers := f.in.text(f.header.flexible, fieldsBytesMax), r.View().Brokers()
+	for i := range brokers {
+		if brokers[i].Rack == string(rack) {
+			f.rack = brokers[i].Rack
 		}
-		r.take(4 * max(r.length(flexible, 4), 0))
-		r.tags(flexible)
 	}
-	return r.text(flexible, fieldsBytesMax)
 }
 
 // route decides which replica serves a part: this node as the leader or as a follower, a follower in
 // the client's rack, or the leader on another node.
-func (f *fetch) route(p *fetchPart, rack []byte) {
-	r := f.session.reactor
+func (f *fetch) route(p *fetchPart) {
+	r, rack := f.session.reactor, f.rack
 	own := r.settings.NodeID
 	switch epoch := expectedEpoch(p.partition, p.epoch); {
 	case p.partition.Leader == own:
@@ -95,9 +91,9 @@ func (f *fetch) route(p *fetchPart, rack []byte) {
 	}
 }
 
-func (r *reactor) inRack(node core.NodeID, rack []byte) bool {
+func (r *reactor) inRack(node core.NodeID, rack string) bool {
 	b := r.brokerOf(node)
-	return b != nil && b.Rack == string(rack)
+	return b != nil && b.Rack == rack
 }
 
 func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
@@ -112,7 +108,7 @@ func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
 
 // followerIn returns a follower in the rack that is not known to lag, or 0. A follower serves reads
 // only while it is in contact with every other replica.
-func (s *session) followerIn(rack []byte, p *core.TopicPartition) (found core.NodeID) {
+func (s *session) followerIn(rack string, p *core.TopicPartition) (found core.NodeID) {
 	r := s.reactor
 	for _, node := range p.Voters {
 		switch {

@@ -2,48 +2,91 @@ package kafka
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// parse reads the request. Fetch sessions are not offered, so their fields are skipped.
-func (f *fetch) parse(x *exchange) bool {
+// fetchTopicIDVersion is the first version of Fetch that identifies topics by ID.
+const fetchTopicIDVersion = 13
+
+// fetchDecoder is the position in a request, which may be decoded over several turns.
+type fetchDecoder struct {
+	reader
+	topicsLeft, partitionsLeft int
+	forgetting                 bool // it has reached the forgotten topics
+}
+
+// decodeHead reads the fields before the topics, and resets the Fetch.
+func (f *fetch) decodeHead(x *exchange) {
 	s := f.session
-	settings := &s.reactor.settings
 	r := reader{b: x.body}
-	version, flexible := x.version, x.flexible
-	if version < 15 {
+	if x.version < 15 {
 		r.i32() // replica
 	}
 	wait, bytesMin, bytesMax := int64(r.i32())*1e6, r.i32(), r.i32()
-	isolation := r.i8()
-	if version >= 7 {
-		r.i64() // session and its epoch
+	isolation, id, epoch := r.i8(), int32(0), int32(epochNoSession)
+	if x.version >= 7 {
+		id, epoch = r.i32(), r.i32()
 	}
+	topics := r.length(x.flexible, 4)
 	*f = fetch{session: s, header: x.header, number: x.number, serial: f.serial + 1,
+		in:     fetchDecoder{reader: r, topicsLeft: topics},
 		topics: f.topics[:0], parts: f.parts[:0], sets: f.sets, heads: f.heads[:0],
-		splices: f.splices[:0], largestBefore: f.largest, uncommitted: isolation == readUncommitted,
-		wait:     min(max(wait, 0), settings.FetchWaitMax),
+		splices: f.splices[:0], largestBefore: f.largest,
+		fetchTerms: fetchTerms{metadata: s.reactor.View().Epoch(), permissions: s.conn.Permissions(),
+			uncommitted: isolation == readUncommitted},
+		wait:     min(max(wait, 0), s.reactor.settings.FetchWaitMax),
 		bytesMax: s.responseBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
 	if f.bytesMin == 0 {
 		f.wait = 0
 	}
-	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		f.parseTopic(&r, version, flexible)
-	}
-	rest := r // accept a truncated tail, for backward compatibility
-	rack := f.parseRack(&rest)
-	for i := range f.parts {
-		p := &f.parts[i]
-		if p.state == partUnknown {
-			f.route(p, rack)
+	f.deadline = s.reactor.Uptime() + f.wait
+	f.openSession(id, epoch)
+}
+
+// decode reads the topics and what follows them. It returns false if it has yielded or closed the
+// connection.
+func (f *fetch) decode() bool {
+	s, in := f.session, &f.in
+	for !in.short && !in.bad {
+		if in.partitionsLeft > 0 {
+			f.decodePartition()
+		} else if in.topicsLeft > 0 {
+			f.decodeTopic()
+		} else if !in.forgetting && f.header.version >= 7 {
+			in.forgetting, in.topicsLeft = true, in.length(f.header.flexible, 4)
+		} else {
+			f.decodeRack()
+			break
 		}
-		if p.state == partUnknown && !f.useWatch(p) {
-			f.unknown++
+		if s.conn.Yield(&f.slice) {
+			f.charge()
+			return false
 		}
 	}
-	f.deadline, f.due = s.reactor.Uptime()+f.wait, f.due || len(f.parts) == 0
-	return !r.short && !r.bad
+	// A full Fetch may have a truncated tail, for backward compatibility.
+	if (in.short || in.bad) && (!in.forgetting || f.incremental) {
+		s.end("malformed request", nil)
+		return false
+	}
+	x := *s.exchanges.Front()
+	s.reactor.PutBuffer(x.body) // it can be far larger than the request, and the wait can be long
+	x.body, f.in, f.stage = nil, fetchDecoder{}, fetchWaiting
+
+	c, size := &s.fetchSession, len(f.parts)
+	if f.sessionID != 0 {
+		if size = len(c.index); size == 0 {
+			s.closeFetchSession()
+		} else if c.terms != f.fetchTerms || size == 1 || f.wait == 0 || s.reactor.Phase() != netio.Serving {
+			c.terms = f.fetchTerms
+			if f.incremental {
+				c.wakeAll()
+			}
+		}
+	}
+	f.alone, f.due = size == 1, f.due || size == 0
+	return f.charge()
 }
 
 // responseBytes returns the maximum size of the records in a response.
@@ -55,50 +98,89 @@ func (s *session) responseBytes(requested int32) int {
 	return limit
 }
 
-func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
-	s := f.session
-	var t fetchTopic
-	var topic authorizedTopic
-	if version >= 13 {
-		copy(t.id[:], r.take(len(t.id)))
-		topic = s.topicByID(t.id, proto.RightConsume)
+func (f *fetch) decodeTopic() {
+	s, in, flexible := f.session, &f.in, f.header.flexible
+	authorize := !f.incremental && !in.forgetting
+	if f.topic = (topicRef{}); f.header.version >= fetchTopicIDVersion {
+		if copy(f.topic.id[:], in.take(len(f.topic.id))); authorize {
+			f.authorized = s.topicByID(f.topic.id, proto.RightConsume)
+		}
 	} else {
-		t.name, topic.Topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
-		topic = s.authorize(t.name, topic.Topic, proto.RightConsume)
+		var topic *core.Topic
+		if f.topic.name, topic = s.reactor.topic(in.text(flexible, fieldsBytesMax)); authorize {
+			f.authorized = s.authorize(f.topic.name, topic, proto.RightConsume)
+		}
 	}
-	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		p := fetchPart{number: r.i32(), epoch: -1, bounds: unknownBounds}
-		if version >= 9 {
-			p.epoch = r.i32()
-		}
-		p.offset = core.Offset(r.i64())
-		if version >= 12 {
-			r.i32() // epoch of the last record
-		}
-		if version >= 5 {
-			r.i64() // log start offset of a replica
-		}
-		p.bytesMax = min(max(int(r.i32()), 1), core.ResponseChunkBytesMax)
-		r.tags(flexible)
-		var e *proto.Error
-		if p.partition, e = s.partition(topic, p.number); p.partition != nil && p.offset >= 0 {
-			e = nil // another node may lead it: see route
-		} else if e == nil {
-			e = errNegativeOffset
-		}
-		if e != nil {
-			f.fail(&p, e)
-		} else if earlier := s.watches.attach(&p); earlier != nil {
-			*earlier = p // as in Kafka, the last entry for a partition counts
-			continue
-		}
-		f.parts = append(f.parts, p)
-		t.parts++
+	in.topicsLeft--
+	if in.partitionsLeft = in.length(flexible, 4); in.partitionsLeft <= 0 {
+		in.tags(flexible)
 	}
-	r.tags(flexible)
-	if t.parts > 0 {
-		f.topics = append(f.topics, t)
+}
+
+func (f *fetch) decodePartition() {
+	c, in := &f.session.fetchSession, &f.in
+	switch number := in.i32(); {
+	case in.forgetting:
+		if f.incremental && f.sessionID != 0 {
+			c.forget(partitionKey{f.topic, number})
+		}
+	case f.sessionID != 0:
+		position := in.position(f.header)
+		if slot := c.put(partitionKey{f.topic, number}, position); !f.incremental {
+			c.take(slot, f.serial)
+			f.addPart(number, position, slot)
+		}
+	case f.incremental: // its session is gone
+		in.position(f.header)
+	default:
+		f.addPart(number, in.position(f.header), 0)
 	}
+	if in.partitionsLeft--; in.partitionsLeft == 0 {
+		in.tags(f.header.flexible)
+	}
+}
+
+// position reads the fields that follow a partition's number.
+func (in *fetchDecoder) position(h header) fetchPosition {
+	p := fetchPosition{epoch: -1}
+	if h.version >= 9 {
+		p.epoch = in.i32()
+	}
+	p.offset = core.Offset(in.i64())
+	if h.version >= 12 {
+		in.i32() // epoch of the last record
+	}
+	if h.version >= 5 {
+		in.i64() // log start offset of a replica
+	}
+	p.bytesMax = min(max(int(in.i32()), 1), core.ResponseChunkBytesMax)
+	in.tags(h.flexible)
+	return p
+}
+
+// addPart adds a partition of f.topic to the Fetch.
+func (f *fetch) addPart(number int32, position fetchPosition, slot int32) {
+	s := f.session
+	p := fetchPart{number: number, fetchPosition: position, slot: slot, bounds: unknownBounds}
+	var e *proto.Error
+	if p.partition, e = s.partition(f.authorized, number); p.partition != nil && p.offset >= 0 {
+		e = nil // another node may lead it: see route
+	} else if e == nil {
+		e = errNegativeOffset
+	}
+	if e != nil {
+		f.fail(&p, e)
+	} else if earlier := s.watches.attach(&p); earlier != nil {
+		p.topic = earlier.topic
+		*earlier = p // as in Kafka, the last entry for a partition counts
+		return
+	}
+	if n := len(f.topics); n == 0 || f.topics[n-1].topicRef != f.topic {
+		f.topics = append(f.topics, fetchTopic{topicRef: f.topic})
+	}
+	p.topic = int32(len(f.topics) - 1)
+	f.topics[p.topic].parts++
+	f.parts = append(f.parts, p)
 }
 
 var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,

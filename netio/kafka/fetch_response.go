@@ -9,36 +9,32 @@ import (
 // splice is the position in a response at which one partition's records are inserted.
 type splice struct{ at, part int }
 
-// finish sends the response. If a read is still in flight, its batches are handed back to the shard
-// when they arrive.
+// finish builds and sends the response, which can take several turns. If a read is still in flight, it
+// takes only one, and the read's batches are handed back to the shard when they arrive.
 func (f *fetch) finish() {
 	s := f.session
-	f.trim()
-	w := writer{b: f.heads[:0], flexible: f.header.flexible}
-	w.begin(f.header)
-	w.i32(int32(f.throttleMs))
-	if f.header.version >= 7 {
-		w.i16(int16(codeNone))
-		w.i32(0) // no fetch session: the client lists all partitions each time
+	if f.stage != fetchResponding {
+		f.stage = fetchResponding
+		f.trim()
 	}
-	w.length(len(f.topics))
-	parts, hints := 0, hintWriter{session: s, enabled: f.header.version >= fetchHintVersion}
-	for i := range f.topics {
-		t := &f.topics[i]
-		if f.header.version >= 13 {
-			w.b = append(w.b, t.id[:]...)
-		} else {
-			w.text(t.name)
+	for f.sessionID != 0 && f.settled < len(f.parts) {
+		f.settle(&f.parts[f.settled])
+		if f.settled++; f.inFlight == 0 && s.conn.Yield(&f.slice) {
+			return
 		}
-		w.length(t.parts)
-		for range t.parts {
-			f.writePart(&w, parts)
-			hints.partitionTags(&w, 1, f.parts[parts].hint)
-			parts++
-		}
-		w.tags()
 	}
-	hints.responseTags(&w)
+	w := writer{b: f.heads, flexible: f.header.flexible}
+	if len(w.b) == 0 {
+		f.writeHead(&w)
+	}
+	for f.written < len(f.parts) {
+		f.writePart(&w, f.written)
+		if f.written++; f.inFlight == 0 && s.conn.Yield(&f.slice) {
+			f.heads = w.b
+			return
+		}
+	}
+	f.hints.responseTags(&w)
 	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.bytesRead))
 	f.heads = w.b
 	from := 0
@@ -47,6 +43,9 @@ func (f *fetch) finish() {
 		s.conn.SendRecords(append(s.conn.Head(), w.b[from:c.at]...),
 			netio.Records{Shard: p.shard, Batches: p.batches})
 		p.batches, from = nil, c.at
+		if f.sessionID != 0 { // the partitions that got no room come first next time
+			s.fetchSession.move(p.slot, pendingList)
+		}
 	}
 	if from < len(w.b) {
 		s.conn.SendRecords(append(s.conn.Head(), w.b[from:]...), netio.Records{})
@@ -76,8 +75,32 @@ func (f *fetch) trim() {
 	}
 }
 
+func (f *fetch) writeHead(w *writer) {
+	w.begin(f.header)
+	w.i32(int32(f.throttleMs))
+	if f.header.version >= 7 {
+		w.i16(int16(f.code))
+		w.i32(f.sessionID)
+	}
+	w.length(len(f.topics) - f.omittedTopics)
+	f.hints = hintWriter{session: f.session, enabled: f.header.version >= fetchHintVersion}
+}
+
+// writePart writes a part, and the start or end of its topic if it is the first or last one.
 func (f *fetch) writePart(w *writer, part int) {
 	p, version := &f.parts[part], f.header.version
+	if p.omitted {
+		return
+	}
+	t := &f.topics[p.topic]
+	if !t.begun {
+		if t.begun = true; version >= fetchTopicIDVersion {
+			w.b = append(w.b, t.id[:]...)
+		} else {
+			w.text(t.name)
+		}
+		w.length(t.parts)
+	}
 	w.i32(p.number)
 	w.i16(int16(p.code))
 	w.i64(int64(p.bounds.highWatermark))
@@ -96,5 +119,9 @@ func (f *fetch) writePart(w *writer, part int) {
 	} else {
 		w.length(p.batches.Bytes)
 		f.splices = append(f.splices, splice{len(w.b), part})
+	}
+	f.hints.partitionTags(w, 1, p.hint)
+	if t.parts--; t.parts == 0 {
+		w.tags()
 	}
 }

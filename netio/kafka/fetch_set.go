@@ -26,8 +26,11 @@ func (f *fetch) askShards(read bool) {
 		f.sets[i] = mail.FetchSet{Parts: f.sets[i].Parts[:0], BatchBytes: f.batchBytes(), Holding: f.bytesRead > 0}
 	}
 	wanted := func(p *fetchPart) bool { return p.state == partUnknown || read && p.available > 0 }
-	count := 0
-	for i := range f.parts {
+	from, count := f.asked, 0
+	if read && f.available > 0 {
+		from = 0
+	}
+	for i := from; i < f.routed; i++ {
 		if wanted(&f.parts[i]) {
 			count++
 		}
@@ -36,7 +39,7 @@ func (f *fetch) askShards(read bool) {
 	var rooms [core.ShardsMax]int
 	room, shards := f.bytesMax-f.bytesRead, 0
 	share := max(room/count, f.batchBytes(), readBytesMin)
-	for i := range f.parts {
+	for i := from; i < f.routed; i++ {
 		p := &f.parts[i]
 		if !wanted(p) {
 			continue
@@ -59,8 +62,8 @@ func (f *fetch) askShards(read bool) {
 		p.state = partAsked
 		f.setAvailable(p, 0)
 	}
-	f.unknown, f.inFlight = 0, count+shards
-	f.skipped, f.lastRead = false, f.lastRead || f.due
+	f.asked, f.unknown, f.inFlight = f.routed, 0, count+shards
+	f.skipped, f.lastRead = false, f.lastRead || read && f.due
 	for shard := range f.sets {
 		if len(f.sets[shard].Parts) == 0 {
 			continue

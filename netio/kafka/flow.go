@@ -73,7 +73,7 @@ func (r *reactor) shedWatches(bytes int) bool {
 		return false
 	}
 	for each := range r.Sessions() {
-		if s, ok := each.(*session); ok && s.watches.memory.Large() {
+		if s, ok := each.(*session); ok && (s.watches.memory.Large() || s.fetchSession.memory.Large()) {
 			if s.watches.startPolling(); r.canHold(bytes) {
 				return true
 			}

@@ -102,11 +102,24 @@ func itemsCost(v reflect.Value) (bytes int) {
 		case reflect.String:
 			return v.Len() * itemBytes
 		case reflect.Struct:
-			for i := range v.Len() {
-				bytes += itemBytes + itemsCost(v.Index(i))
-			}
+			return structsCost(v)
 		default:
 			return v.Len() * numberBytes
+		}
+	}
+	return bytes
+}
+
+// structsCost is itemsCost for a slice of structs. It skips the fields that can't have items.
+func structsCost(v reflect.Value) int {
+	count := v.Len()
+	bytes := count * itemBytes
+	for field := 0; count > 0 && field < v.Type().Elem().NumField(); field++ {
+		switch v.Index(0).Field(field).Kind() {
+		case reflect.Pointer, reflect.Map, reflect.Struct, reflect.Slice:
+			for i := range count {
+				bytes += itemsCost(v.Index(i).Field(field))
+			}
 		}
 	}
 	return bytes

@@ -46,6 +46,8 @@ type reactor struct {
 	memoryWaits  map[*netio.Principal]*list.List // of *memoryWait; no list is empty
 	reservations int                             // exchanges that have a large reservation
 
+	fetchSessionID int32 // the last one that was given out
+
 	missing              missingTopics
 	nextOldFormatWarning int64 // Reactor.Uptime
 

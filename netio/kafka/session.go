@@ -48,13 +48,14 @@ type session struct {
 	transaction *mail.Transaction // of the last transactional Produce request, without a producer
 	challenges  challenges
 
-	call      call
-	sasl      sasl
-	fetch     fetch
-	watches   watches
-	redirects redirects
-	share     *shareSession // nil if none is open
-	shares    uint64        // number of share sessions opened
+	call         call
+	sasl         sasl
+	fetch        fetch
+	watches      watches
+	fetchSession fetchSession
+	redirects    redirects
+	share        *shareSession // nil if none is open
+	shares       uint64        // number of share sessions opened
 }
 
 // call is a request in progress that is waiting, usually for shards.
@@ -89,6 +90,7 @@ func (s *session) drop() {
 		s.call = nil
 	}
 	s.watches = watches{session: s}
+	s.closeFetchSession()
 	s.share.close()
 	s.firstBatches = firstBatches{}
 	s.reactor.Memory.Subscriptions.Release(&s.kept)

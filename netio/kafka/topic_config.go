@@ -79,7 +79,15 @@ func topicKey(name string) string {
 	return name
 }
 
-func knownToKafka(name string) bool { return slices.Contains(core.KafkaSettingNames, name) }
+var kafkaKeys = func() map[string]bool {
+	keys := make(map[string]bool)
+	for _, name := range core.KafkaSettingNames {
+		keys[name] = true
+	}
+	return keys
+}()
+
+func knownToKafka(name string) bool { return kafkaKeys[name] }
 
 func invalidSetting(name, value, problem string) *proto.Error {
 	return proto.CodeInvalidConfig.Errorf("%s=%s: %s", name, core.Quote(value), problem)

@@ -50,6 +50,7 @@ type watch struct {
 
 	fetch uint64 // serial of the last Fetch that listed the partition
 	part  int32  // its index in that Fetch
+	slot  int32  // fetchPart.slot of that part
 
 	id                    uint64 // 0 if the shard is not known to watch the partition
 	epoch                 core.LeaderEpoch
@@ -70,7 +71,7 @@ func (w *watches) attach(p *fetchPart) (earlier *fetchPart) {
 	if entry.fetch == f.serial {
 		return &f.parts[entry.part]
 	}
-	entry.fetch, entry.part = f.serial, int32(len(f.parts))
+	entry.fetch, entry.part, entry.slot = f.serial, int32(len(f.parts)), p.slot
 	return nil
 }
 
@@ -92,16 +93,23 @@ func (w *watches) find(id core.PartitionID) int32 {
 	return i
 }
 
-// charge reserves memory for new entries. If there is none, the connection polls instead.
+// charge reserves memory for new entries. If there is none, the connection gives up its fetch session, and
+// if that doesn't help, it polls instead.
 func (w *watches) charge() {
 	s, more := w.session, watchBytes*len(w.all)-w.memory.Bytes()
-	if more > 0 && !s.ended && !s.conn.Reserve(&s.reactor.Memory.KafkaWatches, &w.memory, more) {
+	switch {
+	case more <= 0 || s.conn.Reserve(&s.reactor.Memory.KafkaWatches, &w.memory, more):
+	case s.fetchSession.id != 0:
+		s.closeFetchSession()
+		w.charge()
+	default:
 		w.startPolling()
 	}
 }
 
-// startPolling drops the watches to free their memory. A Fetch may be in progress.
+// startPolling drops the watches and the fetch session to free their memory. A Fetch may be in progress.
 func (w *watches) startPolling() {
+	w.session.closeFetchSession()
 	w.drop()
 	w.polling, w.created = true, w.session.reactor.Uptime()
 }
@@ -132,7 +140,7 @@ func (w *watches) start(p *fetchPart, result *mail.FetchPart) {
 	entry.uncommitted, entry.bounds = w.session.fetch.uncommitted, partBounds(result)
 }
 
-// signal handles a shard's report of available bytes.
+// signal handles a shard's report of available bytes or new bounds.
 func (w *watches) signal(a *mail.Response) {
 	i, known := w.index[a.Partition]
 	if !known || w.all[i].id != a.ID {
@@ -143,10 +151,13 @@ func (w *watches) signal(a *mail.Response) {
 		entry.bounds = responseBounds(a)
 	}
 	f := &s.fetch
-	if s.call == call(f) && entry.fetch == f.serial && f.parts[entry.part].state == partWatched {
-		f.update(&f.parts[entry.part], entry)
-		s.conn.AwaitTurn() // collect the turn's other signals before reading
+	if s.fetchSession.wake(entry.slot); s.call != call(f) || f.stage != fetchWaiting {
+		return
 	}
+	if entry.fetch == f.serial && f.parts[entry.part].state == partWatched {
+		f.update(&f.parts[entry.part], entry)
+	}
+	s.conn.AwaitTurn() // collect the turn's other signals before reading
 }
 
 // expire drops the watches, or stops polling, if the lifetime is over and no Fetch is in progress.
@@ -163,6 +174,7 @@ func (w *watches) drop() {
 	s, f := w.session, &w.session.fetch
 	s.reactor.Memory.KafkaWatches.Release(&w.memory)
 	*w = watches{session: s, lastID: w.lastID, shards: w.shards}
+	s.fetchSession.wakeAll()
 	switch {
 	case s.call != call(f):
 		w.unwatch()
@@ -191,6 +203,7 @@ func (f *fetch) poll() {
 	if f.lastRead || f.session.reactor.Uptime() < f.pollAt {
 		return
 	}
+	f.asked = 0
 	for i := range f.parts {
 		if p := &f.parts[i]; p.state == partWatched {
 			p.state = partUnknown
@@ -203,19 +216,27 @@ func (f *fetch) poll() {
 // the part's limit would only throttle a client that is catching up.
 func (f *fetch) readyBytes(p *fetchPart) uint32 { return uint32(max(min(f.bytesMin, p.bytesMax), 1)) }
 
-// useWatch reports whether a watch covers a part, and if so copies its state. A Fetch that doesn't
-// wait uses no watches, because it would miss records whose signal is still on its way.
-func (f *fetch) useWatch(p *fetchPart) bool {
-	if f.session.watches.polling {
-		return false
+// coveringWatch returns the watch that covers a part, or nil. A Fetch that doesn't wait uses no watches,
+// because it would miss records whose signal is still on its way.
+func (f *fetch) coveringWatch(p *fetchPart) *watch {
+	if f.session.watches.polling || f.alone || p.preferred != 0 || f.wait == 0 {
+		return nil
 	}
 	w := &f.session.watches.all[p.watch]
 	if w.id == 0 || w.offset != p.offset || w.epoch != p.leaderEpoch() || w.uncommitted != f.uncommitted ||
-		w.readyBytes != f.readyBytes(p) || len(f.parts) == 1 || p.preferred != 0 || f.wait == 0 {
-		return false
+		w.readyBytes != f.readyBytes(p) {
+		return nil
 	}
-	f.update(p, w)
-	return true
+	return w
+}
+
+// useWatch reports whether a watch covers a part, and if so copies its state.
+func (f *fetch) useWatch(p *fetchPart) bool {
+	w := f.coveringWatch(p)
+	if w != nil {
+		f.update(p, w)
+	}
+	return w != nil
 }
 
 // update copies a watch's state to its part.

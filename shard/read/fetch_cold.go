@@ -67,7 +67,6 @@ func (f *fetch) downloadExpired() {
 
 // Downloaded tells the reactor to read the watched partition again.
 func (t *watch) Downloaded() {
-	stable, blocked := t.source.Watermarks()
 	t.available = t.readyBytes
-	t.signal(stable, blocked, t.source.Replica.LogStartOffset())
+	t.signal(t.source.bounds())
 }

@@ -37,6 +37,15 @@ type watch struct {
 	counted               core.Offset // the records before this offset are included in available
 	available, readyBytes int
 	download              port.DownloadWait // no bytes are available while it waits
+	reported              bounds
+}
+
+// bounds are the offsets that a Kafka fetch reports for a partition.
+type bounds struct{ stable, blocked, start core.Offset }
+
+func (p *Partition) bounds() bounds {
+	stable, blocked := p.Watermarks()
+	return bounds{stable, blocked, p.Replica.LogStartOffset()}
 }
 
 // watcher returns the watcher of a request's connection, creating it if necessary.
@@ -113,9 +122,8 @@ func (w *watcher) watch(source setSource, part *mail.FetchPart, uncommitted bool
 		t.source, t.index = p, len(p.watches)
 		p.watches = append(p.watches, t)
 	}
-	part.Available = uint32(t.available)
-	part.HighWatermark, part.Blocked = p.Watermarks()
-	part.LogStartOffset = p.Replica.LogStartOffset()
+	part.Available, t.reported = uint32(t.available), p.bounds()
+	part.HighWatermark, part.Blocked, part.LogStartOffset = t.reported.stable, t.reported.blocked, t.reported.start
 }
 
 // count adds the bytes that have become visible, and reports whether there were any.
@@ -135,11 +143,12 @@ func (t *watch) count(p *Partition) bool {
 }
 
 // signal reports the available bytes, and ends the watch if they are enough.
-func (t *watch) signal(stable, blocked, logStartOffset core.Offset) {
+func (t *watch) signal(b bounds) {
 	w := t.watcher
+	t.reported = b
 	w.shard.Response = mail.Response{Kind: mail.ResponseWatch, Conn: w.conn, ID: t.id,
-		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: stable, Blocked: blocked,
-		LogStartOffset: logStartOffset}
+		Partition: t.source.ID, SizeBytes: int64(t.available), HighWatermark: b.stable, Blocked: b.blocked,
+		LogStartOffset: b.start}
 	w.shard.Send(w.reactor)
 	if t.available >= t.readyBytes {
 		t.stop()
@@ -160,12 +169,12 @@ func (t *watch) stop() {
 	p.watches, t.source = p.watches[:last], nil
 }
 
-// signalWatches reports new records to the partition's watches.
+// signalWatches reports new records and bounds to the partition's watches. New bounds alone are not
+// reported while a ring is full, because nothing else limits those signals.
 func (p *Partition) signalWatches() {
 	for i := len(p.watches) - 1; i >= 0; i-- {
-		if t := p.watches[i]; t.count(p) {
-			stable, blocked := p.Watermarks()
-			t.signal(stable, blocked, p.Replica.LogStartOffset())
+		if t, b := p.watches[i], p.bounds(); t.count(p) || t.reported != b && !p.Shard.HasPendingResponses() {
+			t.signal(b)
 		}
 	}
 }
@@ -175,6 +184,6 @@ func (p *Partition) endWatches() {
 	for len(p.watches) > 0 {
 		t := p.watches[len(p.watches)-1]
 		t.available = t.readyBytes
-		t.signal(-1, 0, -1)
+		t.signal(bounds{-1, 0, -1})
 	}
 }

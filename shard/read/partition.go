@@ -52,12 +52,12 @@ func (m *Shard) NewPartition(p *port.Partition) *Partition { return &Partition{P
 // Wake resumes the readers that may have enough data. With transactions, the stable offset can advance
 // without the high watermark.
 func (p *Partition) Wake() {
+	p.signalWatches()
 	visible := p.HighWatermark()
 	if visible <= p.visible && p.Transactions == nil {
 		return
 	}
 	p.visible = max(p.visible, visible)
-	p.signalWatches()
 	kept := p.waiters[:0]
 	for _, f := range p.waiters {
 		if p.AppendedBytes < f.wakeBytes || f.readEnd() <= f.wakeAbove {

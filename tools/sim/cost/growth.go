@@ -131,7 +131,8 @@ func (r *results) checkGrowth(k kind, d dimension) error {
 	for p, phase := range phases {
 		small, large, name := used[0][p], used[1][p], k.name+"/"+d.name+"/"+phase
 		growth := int64(linearMax)
-		if phase == "steady" && k.role != observer {
+		listsAll := k.name == sessionlessKind && (d.name == "partitions" || d.name == "topics")
+		if phase == "steady" && k.role != observer && !listsAll {
 			growth = constantMax
 		}
 		r.check(name+"/work", large.steps, growth*small.steps, "steps, up from %d, most at %s", small.steps, large.hot)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -90,23 +91,36 @@ func kafkaTransactions(a *actor) script {
 	}}
 }
 
-// kafkaReader returns a step that fetches from all partitions, and commits in the first one.
-func (a *actor) kafkaReader(member string, generation int32) func() {
+// kafkaReader returns a step that fetches from all partitions, and commits in the first one. It opens a fetch
+// session if the epoch is 0, as the Java client and franz-go do. With -1, each fetch lists all partitions.
+func (a *actor) kafkaReader(member string, generation, epoch int32) func() {
 	a.fetchCommitted()
 	offsets := a.kafkaStartOffsets()
+	position := func(i int, n int32) kmsg.FetchRequestTopicPartition {
+		return kmsg.FetchRequestTopicPartition{Partition: n, CurrentLeaderEpoch: -1, FetchOffset: offsets[i][n], PartitionMaxBytes: 1 << 20}
+	}
+	names, session := a.topicNames(), int32(0)
+	var listed []kmsg.FetchRequestTopic
 	return func() {
-		i, before := -1, a.received
+		for i := 0; session == 0 && i < len(names); i++ {
+			listed = append(listed, kmsg.FetchRequestTopic{Topic: names[i],
+				Partitions: eachNumber(a.topics[i], func(n int32) kmsg.FetchRequestTopicPartition { return position(i, n) })})
+		}
+		before := a.received
 		r := ask[*kmsg.FetchResponse](a, &kmsg.FetchRequest{Version: 11, ReplicaID: -1, MaxWaitMillis: pollMillis, MinBytes: 1,
-			MaxBytes: 50 << 20, SessionEpoch: -1, Topics: each(a.topics, func(t topic) kmsg.FetchRequestTopic {
-				i++
-				return kmsg.FetchRequestTopic{Topic: t.name, Partitions: eachNumber(t, func(n int32) kmsg.FetchRequestTopicPartition {
-					return kmsg.FetchRequestTopicPartition{Partition: n, CurrentLeaderEpoch: -1, FetchOffset: offsets[i][n], PartitionMaxBytes: 1 << 20}
-				})}
-			})})
-		for i, t := range r.Topics {
+			MaxBytes: 50 << 20, SessionID: session, SessionEpoch: epoch, Topics: listed})
+		a.require(r.ErrorCode == 0 && (r.SessionID == 0) == (epoch < 0), r)
+		if session, listed = r.SessionID, nil; session != 0 {
+			epoch++
+		}
+		for _, t := range r.Topics {
+			i := slices.Index(names, t.Topic)
 			for _, p := range t.Partitions {
 				a.require(p.ErrorCode == 0, p)
 				offsets[i][p.Partition] = a.take(p.RecordBatches, offsets[i][p.Partition])
+				if session != 0 && len(p.RecordBatches) > 0 {
+					listed = append(listed, kmsg.FetchRequestTopic{Topic: t.Topic, Partitions: []kmsg.FetchRequestTopicPartition{position(i, p.Partition)}})
+				}
 			}
 		}
 		if a.received > before {
@@ -122,7 +136,7 @@ func kafkaConsumer(a *actor) script {
 	r := ask[*kmsg.ConsumerGroupHeartbeatResponse](a, &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: a.group, MemberID: a.name,
 		RebalanceTimeoutMillis: sessionMillis, SubscribedTopicNames: a.topicNames(), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}})
 	a.require(r.ErrorCode == 0, r)
-	return script{step: a.kafkaReader(a.name, r.MemberEpoch), stop: func() {
+	return script{step: a.kafkaReader(a.name, r.MemberEpoch, 0), stop: func() {
 		ask[*kmsg.ConsumerGroupHeartbeatResponse](a, &kmsg.ConsumerGroupHeartbeatRequest{Version: 1, Group: a.group, MemberID: a.name,
 			MemberEpoch: -1, RebalanceTimeoutMillis: -1})
 	}}
@@ -144,9 +158,16 @@ func classicConsumer(a *actor) script {
 		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: r.MemberID, MemberAssignment: assignment.AppendTo(nil)}}})
 	beat := ask[*kmsg.HeartbeatResponse](a, &kmsg.HeartbeatRequest{Version: 2, Group: a.group, Generation: r.Generation, MemberID: r.MemberID})
 	a.require(beat.ErrorCode == 0, beat)
-	return script{step: a.kafkaReader(r.MemberID, r.Generation), stop: func() {
+	return script{step: a.kafkaReader(r.MemberID, r.Generation, 0), stop: func() {
 		ask[*kmsg.LeaveGroupResponse](a, &kmsg.LeaveGroupRequest{Version: 2, Group: a.group, MemberID: r.MemberID})
 	}}
+}
+
+// sessionlessConsumer lists all its partitions in each fetch, as librdkafka does. It has no group members.
+func sessionlessConsumer(a *actor) script {
+	a.group = a.name
+	a.kafkaMetadata()
+	return script{step: a.kafkaReader("", -1, -1)}
 }
 
 func shareConsumer(a *actor) script {
