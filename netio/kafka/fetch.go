@@ -20,6 +20,9 @@ const (
 	// watchesPerRound is the number of unknown parts at which a wide Fetch has them watched before it
 	// looks at more. It keeps the turns of the reactor and the shards short.
 	watchesPerRound = 512
+
+	// itemsPerTimeCheck is how many partitions are handled between two readings of the clock.
+	itemsPerTimeCheck = 32
 )
 
 // fetch is the Fetch request being served. It responds when its partitions together have the
@@ -53,6 +56,7 @@ type fetch struct {
 
 	stage      fetchStage
 	slice      netio.TimeSlice
+	items      uint // handled so far, in any stage
 	in         fetchDecoder
 	topic      topicRef // that addPart uses
 	authorized authorizedTopic
@@ -166,6 +170,12 @@ func (f *fetch) begin(x *exchange) {
 	f.resume()
 }
 
+// yields counts an item of work, and reports whether the Fetch must continue in the next turn.
+func (f *fetch) yields() bool {
+	f.items++
+	return f.items%itemsPerTimeCheck == 0 && f.session.conn.Yield(&f.slice)
+}
+
 // charge reserves memory for new parts, and for their watches and session entries. It returns false if the
 // connection is closed.
 func (f *fetch) charge() bool {
@@ -204,7 +214,7 @@ func (f *fetch) prepare(serving bool) bool {
 			}
 			return false
 		}
-		if s.conn.Yield(&f.slice) {
+		if f.yields() {
 			f.charge()
 			return false
 		}

@@ -60,7 +60,7 @@ func (f *fetch) decode() bool {
 			f.decodeRack()
 			break
 		}
-		if s.conn.Yield(&f.slice) {
+		if f.yields() {
 			f.charge()
 			return false
 		}

@@ -19,7 +19,7 @@ func (f *fetch) finish() {
 	}
 	for f.sessionID != 0 && f.settled < len(f.parts) {
 		f.settle(&f.parts[f.settled])
-		if f.settled++; f.inFlight == 0 && s.conn.Yield(&f.slice) {
+		if f.settled++; f.inFlight == 0 && f.yields() {
 			return
 		}
 	}
@@ -29,7 +29,7 @@ func (f *fetch) finish() {
 	}
 	for f.written < len(f.parts) {
 		f.writePart(&w, f.written)
-		if f.written++; f.inFlight == 0 && s.conn.Yield(&f.slice) {
+		if f.written++; f.inFlight == 0 && f.yields() {
 			f.heads = w.b
 			return
 		}

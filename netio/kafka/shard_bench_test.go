@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,6 +25,26 @@ type shardBench struct {
 
 	requests map[mail.RequestKind]int // that the shards have received
 	parts    int                      // in their fetch sets
+
+	second       *testSocket // another connection that gets its responses, or nil
+	kicked, slow bool
+	kicks        int
+}
+
+// Kick asks for another turn of the reactor.
+func (b *shardBench) Kick() { b.kicked, b.kicks = true, b.kicks+1 }
+
+// reactorClock is the node's clock. If the bench is slow, each reading ends a time slice.
+type reactorClock struct {
+	core.Clock
+	bench *shardBench
+}
+
+func (c reactorClock) Monotonic() int64 {
+	if c.bench.slow {
+		c.bench.node.Clock.Advance(250 * time.Microsecond)
+	}
+	return c.Clock.Monotonic()
 }
 
 func newShardBench(t *testing.T, shards, partitions int, change ...func(*port.Options)) *shardBench {
@@ -33,9 +54,9 @@ func newShardBench(t *testing.T, shards, partitions int, change ...func(*port.Op
 	b.views.Publish(b.node.View)
 	for range shards {
 		b.links = append(b.links, &mail.Link{Requests: ring.NewSPSC[mail.Request](4096),
-			Responses: ring.NewSPSC[mail.Response](4096), Shard: noKicks{}, Reactor: noKicks{}})
+			Responses: ring.NewSPSC[mail.Response](4096), Shard: noKicks{}, Reactor: b})
 	}
-	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.node.Clock, Views: b.views,
+	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: reactorClock{b.node.Clock, b}, Views: b.views,
 		Links: b.links, Settings: netio.Settings{NodeID: 1, SendBufferMax: 8 << 20,
 			UnauthenticatedMax: 16, SlowReaderTimeout: 30e9}}), b.reactor.settings, nil)
 	b.open()
@@ -66,7 +87,8 @@ func (b *shardBench) run() {
 		b.node.RunUntilIdle()
 		for i, out := range b.node.Outs {
 			for _, a := range out.Responses {
-				if a.Conn != b.socket.conn.Ref() || a.Kind == mail.ResponseProduce {
+				ours := a.Conn == b.socket.conn.Ref() || b.second != nil && a.Conn == b.second.conn.Ref()
+				if !ours || a.Kind == mail.ResponseProduce {
 					b.reactor.Return(core.ShardID(i), a.Batches)
 				} else if !b.links[i].Responses.Push(a) {
 					b.t.Fatal("the ring of answers is full")
@@ -75,7 +97,9 @@ func (b *shardBench) run() {
 			}
 			out.Responses = out.Responses[:0]
 		}
+		b.kicked = false
 		b.reactor.Turn()
+		moved = moved || b.kicked || slices.ContainsFunc(b.links, func(l *mail.Link) bool { return l.Requests.Len() > 0 })
 	}
 }
 

@@ -22,11 +22,11 @@ func (s *session) inSlices(count int, each func(i int), then func()) {
 
 func (l *slicedLoop) resume() {
 	var slice netio.TimeSlice
-	for ; l.next < l.count; l.next++ {
-		if l.session.conn.Yield(&slice) {
+	for l.next < l.count {
+		l.each(l.next)
+		if l.next++; l.next < l.count && l.session.conn.Yield(&slice) {
 			return
 		}
-		l.each(l.next)
 	}
 	l.session.call = nil
 	l.then()
