@@ -208,8 +208,8 @@ func TestFetchSessionYieldsItsMemory(t *testing.T) {
 	const partitions = 1000
 	b := newShardBench(t, 2, partitions)
 	budget := &b.reactor.Memory.KafkaWatches.Max
-	// A client may use three quarters of the budget. The first size has room only for the watches.
-	for _, *budget = range []int{partitions * (watchBytes + sessionPartitionBytes/2) * 4 / 3, partitions * watchBytes / 2} {
+	// One reservation may use three quarters of the budget. The first size has room only for the watches.
+	for _, *budget = range []int{partitions*watchBytes*4/3 + 1000, partitions * watchBytes / 2} {
 		b.open()
 		b.produce(10, 0)
 		r := b.await(inSession(fetchFrom(12, 500, make([]int64, partitions)...), 0, 0))

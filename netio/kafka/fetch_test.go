@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -288,13 +289,7 @@ func TestFetchFromDisk(t *testing.T) {
 	for _, closes := range []bool{false, true} {
 		b := newShardBench(t, 1, 100)
 		b.produce(1000, rand.New(rand.NewPCG(1, 2)).Perm(100)...)
-		b.node.Stop()
-		b.node.Restart(b.node.Disks[0].Dir.FS)
-		for range 100 { // recovery leaves the newest frames in memory
-			b.node.Machines[0].Store.ReclaimSlab(1).Release() // evicts the cache
-			b.run()
-		}
-		b.views.Publish(b.node.View)
+		b.restartWithoutCache(100)
 		b.node.Held = true
 		b.fetch(fetchAtLeast(1<<20, make([]int64, 100)...))
 		if b.expectWaiting(); b.node.Machines[0].Store.Stats().ReadsDisk == 0 {
@@ -509,6 +504,47 @@ func TestFetchOutOfMemory(t *testing.T) {
 	b.expectBatches(1, 1, 0, 0)
 	b.fetch(fetchFrom(12, 500, 1, 1, 0, 0))
 	b.expectBatches(0, 0, 1, 1)
+}
+
+// A read pins a whole slab, which is large if the partition has been busy. That must not limit a response
+// to a few partitions.
+func TestFetchOfManyPartitionsWithALittleData(t *testing.T) {
+	const partitions = 128
+	c, _ := core.ParseConfig(nil, core.Machine{CPUs: 2, MemoryBytes: core.GiB})
+	c.Memory.Limit = 256 * core.MiB
+	b := newShardBench(t, 1, partitions, func(o *port.Options) { o.MemoryBytes = core.PlanMemory(&c).Hold })
+	b.reactor.settings.FetchBytesMax = 8 << 20
+	all := rand.New(rand.NewPCG(1, 2)).Perm(partitions)
+	for range 4 {
+		b.produce(1900, slices.Repeat(all, 20)...)
+	}
+	b.produce(500, all...)
+	m := fetchFrom(12, 500, slices.Repeat([]int64{80}, partitions)...)
+	for _, source := range []string{"memory", "disk"} {
+		b.fetch(m)
+		if counts := batchCounts(b.response()); slices.Contains(counts, 0) {
+			t.Errorf("from %s, the partitions have %v batches, want one each", source, counts)
+		}
+		if reads := b.node.Machines[0].Store.Stats().ReadsDisk; (reads == partitions) != (source == "disk") {
+			t.Errorf("from %s, %d reads went to the disk", source, reads)
+		}
+		b.socket.Close()
+		b.run()
+		b.restartWithoutCache(partitions)
+		b.open()
+	}
+}
+
+// restartWithoutCache restarts a node of one shard, and evicts the frames that recovery leaves in memory.
+func (b *shardBench) restartWithoutCache(slabs int) {
+	memoryBytes := b.node.Machines[0].Options.MemoryBytes
+	b.node.Stop()
+	b.node.Restart(b.node.Disks[0].Dir.FS, func(o *port.Options) { o.MemoryBytes = memoryBytes })
+	for range slabs {
+		b.node.Machines[0].Store.ReclaimSlab(1).Release()
+		b.run()
+	}
+	b.views.Publish(b.node.View)
 }
 
 // If only one partition has a backlog, only that one is read, and it gets its whole byte limit.

@@ -296,6 +296,9 @@ func (f *fetch) respond(r *segment.Read) {
 	p := f.partition
 	m := p.Shard
 	p.CountRead(r)
+	if f.set != nil {
+		f.set.compact(r)
+	}
 	pinned := port.Pinned(r.Slabs, r.Bytes)
 	m.AdjustMemory(f.client, pinned, f.reservedBytes)
 	f.reservedBytes = pinned

@@ -1,9 +1,12 @@
 package read
 
 import (
+	"math"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -78,10 +81,11 @@ func (s *fetchSet) ReadNow() {
 }
 
 // awaitsReads reports whether the next part must wait for active reads. Their results decide how
-// much room it has.
+// much room and memory it has.
 func (s *fetchSet) awaitsReads() bool {
-	return s.active >= setReadsMax ||
-		s.active > 0 && s.room < max(int(s.parts[s.next].BytesMax), s.batchBytes)
+	w, limit := s.watcher, int(s.parts[s.next].BytesMax)
+	return s.active >= setReadsMax || s.active > 0 &&
+		(s.room < max(limit, s.batchBytes) || !w.shard.HasReadMemoryFor(w.client, int64(limit)))
 }
 
 // start routes the next part to its partition, which calls accept unless it rejects the part.
@@ -112,6 +116,24 @@ func (s *fetchSet) accept(p *Partition) {
 	f := p.newFetch(&s.routed, s.watcher.client)
 	f.set, f.part = s, s.next
 	f.run()
+}
+
+// compact copies a small result out of its large slabs once half of the connection's memory is in use. Otherwise,
+// a few records from each of a few dozen partitions would use up the rest.
+func (s *fetchSet) compact(r *segment.Read) {
+	m, client := s.watcher.shard, s.watcher.client
+	if port.Pinned(r.Slabs, r.Bytes) < 4*int64(core.SlabClassBytes(r.Bytes)) ||
+		m.HasReadMemoryFor(client, m.ReadSize(client, math.MaxInt64)) {
+		return
+	}
+	if slab := m.Ports.Slabs.Get(r.Bytes); slab != nil {
+		batches := slab.Bytes[:0]
+		for _, slice := range r.Slices {
+			batches = append(batches, slice...)
+		}
+		r.Replace(batches)
+		r.Slabs = append(r.Slabs, slab)
+	}
 }
 
 // store records the result of a part's read. batches is nil if it found no records.
