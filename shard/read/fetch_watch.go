@@ -170,10 +170,11 @@ func (t *watch) stop() {
 }
 
 // signalWatches reports new records and bounds to the partition's watches. New bounds alone are not
-// reported while a ring is full, because nothing else limits those signals.
+// reported while a ring is full, because nothing else limits those signals. A download ends with a signal anyway.
 func (p *Partition) signalWatches() {
 	for i := len(p.watches) - 1; i >= 0; i-- {
-		if t, b := p.watches[i], p.bounds(); t.count(p) || t.reported != b && !p.Shard.HasPendingResponses() {
+		t, b := p.watches[i], p.bounds()
+		if t.count(p) || t.reported != b && !t.download.Waiting() && !p.Shard.HasPendingResponses() {
 			t.signal(b)
 		}
 	}
