@@ -133,7 +133,7 @@ func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns Kafk
 		m.Topics[0].Partitions, listed = append(m.Topics[0].Partitions, wanted), append(listed, r)
 	}
 	consumers[0].busy = true
-	conn.Request(m, RequestTime, func(m kmsg.Response) {
+	done := func(m kmsg.Response) {
 		consumers[0].busy = false
 		var behind *Consumer
 		for i, r := range listed {
@@ -159,5 +159,10 @@ func (c *Cluster) fetchKafka(chosen *Consumer, consumers []*Consumer, conns Kafk
 		if behind != nil && (chosen.History.Topic.Tiered || c.Healed) {
 			c.fetchKafka(behind, consumers, conns, bytesMin)
 		}
-	})
+	}
+	if m.MaxWaitMillis%8 > 0 { // a few fetches bypass the connection's session
+		conn.fetchInSession(m, done)
+	} else {
+		conn.Request(m, RequestTime, done)
+	}
 }

@@ -17,6 +17,7 @@ type KafkaConn struct {
 	in      []byte
 	Pending []kafkaCall
 	sent    int32
+	session fetchSession
 
 	Ready, Gone func() // if set, called when it has opened and when it is lost
 }
