@@ -60,6 +60,7 @@ type fetch struct {
 	in         fetchDecoder
 	topic      topicRef // that addPart uses
 	authorized authorizedTopic
+	topicAdded bool // it is the last of topics
 
 	// The numbers of parts that have passed each step.
 	charged, routed, asked, settled, written int

@@ -111,7 +111,7 @@ func (f *fetch) decodeTopic() {
 			f.authorized = s.authorize(f.topic.name, topic, proto.RightConsume)
 		}
 	}
-	in.topicsLeft--
+	in.topicsLeft, f.topicAdded = in.topicsLeft-1, false
 	if in.partitionsLeft = in.length(flexible, 4); in.partitionsLeft <= 0 {
 		in.tags(flexible)
 	}
@@ -125,15 +125,15 @@ func (f *fetch) decodePartition() {
 			c.forget(partitionKey{f.topic, number})
 		}
 	case f.sessionID != 0:
-		position := in.position(f.header)
+		position := in.position(&f.header)
 		if slot := c.put(partitionKey{f.topic, number}, position); !f.incremental {
 			c.take(slot, f.serial)
 			f.addPart(number, position, slot)
 		}
 	case f.incremental: // its session is gone
-		in.position(f.header)
+		in.position(&f.header)
 	default:
-		f.addPart(number, in.position(f.header), 0)
+		f.addPart(number, in.position(&f.header), 0)
 	}
 	if in.partitionsLeft--; in.partitionsLeft == 0 {
 		in.tags(f.header.flexible)
@@ -141,7 +141,7 @@ func (f *fetch) decodePartition() {
 }
 
 // position reads the fields that follow a partition's number.
-func (in *fetchDecoder) position(h header) fetchPosition {
+func (in *fetchDecoder) position(h *header) fetchPosition {
 	p := fetchPosition{epoch: -1}
 	if h.version >= 9 {
 		p.epoch = in.i32()
@@ -175,8 +175,8 @@ func (f *fetch) addPart(number int32, position fetchPosition, slot int32) {
 		*earlier = p // as in Kafka, the last entry for a partition counts
 		return
 	}
-	if n := len(f.topics); n == 0 || f.topics[n-1].topicRef != f.topic {
-		f.topics = append(f.topics, fetchTopic{topicRef: f.topic})
+	if !f.topicAdded {
+		f.topics, f.topicAdded = append(f.topics, fetchTopic{topicRef: f.topic}), true
 	}
 	p.topic = int32(len(f.topics) - 1)
 	f.topics[p.topic].parts++

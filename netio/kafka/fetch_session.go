@@ -212,11 +212,11 @@ func (f *fetch) takePending() {
 	}
 	m := &c.partitions[i]
 	switch ref := m.key.topic; {
-	case len(f.parts) > 0 && ref == f.topic: // it was authorized for the previous part
+	case f.topicAdded && ref == f.topic: // it was authorized for the previous part
 	case c.byID:
-		f.topic, f.authorized = ref, s.topicByID(ref.id, proto.RightConsume)
+		f.topic, f.authorized, f.topicAdded = ref, s.topicByID(ref.id, proto.RightConsume), false
 	default:
-		f.topic, f.authorized = ref, s.topic(ref.name, proto.RightConsume)
+		f.topic, f.authorized, f.topicAdded = ref, s.topic(ref.name, proto.RightConsume), false
 	}
 	f.addPart(m.key.number, m.fetchPosition, i)
 }
