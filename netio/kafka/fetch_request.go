@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"encoding/binary"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -142,18 +144,25 @@ func (f *fetch) decodePartition() {
 
 // position reads the fields that follow a partition's number.
 func (in *fetchDecoder) position(h *header) fetchPosition {
-	p := fetchPosition{epoch: -1}
-	if h.version >= 9 {
-		p.epoch = in.i32()
-	}
-	p.offset = core.Offset(in.i64())
-	if h.version >= 12 {
-		in.i32() // epoch of the last record
-	}
+	size := 8 + 4 // the offset, and at the end the byte limit
 	if h.version >= 5 {
-		in.i64() // log start offset of a replica
+		size += 8 // log start offset of a replica
 	}
-	p.bytesMax = min(max(int(in.i32()), 1), core.ResponseChunkBytesMax)
+	if h.version >= 9 {
+		size += 4 // leader epoch, at the start
+	}
+	if h.version >= 12 {
+		size += 4 // epoch of the last record
+	}
+	p, b := fetchPosition{epoch: -1}, in.take(size)
+	if b == nil {
+		return p
+	}
+	if h.version >= 9 {
+		p.epoch, b = int32(binary.BigEndian.Uint32(b)), b[4:]
+	}
+	p.offset = core.Offset(binary.BigEndian.Uint64(b))
+	p.bytesMax = min(max(int(int32(binary.BigEndian.Uint32(b[len(b)-4:]))), 1), core.ResponseChunkBytesMax)
 	in.tags(h.flexible)
 	return p
 }

@@ -101,13 +101,14 @@ func (f *fetch) writePart(w *writer, part int) {
 		}
 		w.length(t.parts)
 	}
-	w.i32(p.number)
-	w.i16(int16(p.code))
-	w.i64(int64(p.bounds.highWatermark))
-	w.i64(int64(p.bounds.stable))
+	b := binary.BigEndian.AppendUint32(w.b, uint32(p.number)) // a local slice is faster than w's methods
+	b = binary.BigEndian.AppendUint16(b, uint16(p.code))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.bounds.highWatermark))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.bounds.stable))
 	if version >= 5 {
-		w.i64(int64(p.bounds.start))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.bounds.start))
 	}
+	w.b = b
 	w.length(0) // no aborted transactions, because the shard has removed their records
 	if p.redirected {
 		w.i32(int32(p.preferred))
