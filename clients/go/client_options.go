@@ -17,6 +17,7 @@ type clientConfig struct {
 	name           string
 	version        string
 	lazy           bool
+	ownHeartbeats  bool // group members have their own connection
 	security       clientSecurity
 	tracer         Tracer                // nil for none
 	onConnection   func(ConnectionEvent) // nil for none
@@ -61,6 +62,11 @@ func ClientVersion(version string) ClientOption {
 
 // ClientLazy makes [Connect] return immediately. The client connects on its first request.
 func ClientLazy() ClientOption { return func(c *clientConfig) { c.lazy = true } }
+
+// ClientHeartbeatConnection opens a third connection to each group coordinator, for heartbeats. By default they
+// share the producers' connection, where an upload that outlasts the session timeout removes a member from its
+// group. Use it on slow links.
+func ClientHeartbeatConnection() ClientOption { return func(c *clientConfig) { c.ownHeartbeats = true } }
 
 // ClientDialTimeout limits one connection attempt, including every address of the host and the
 // handshake. The default is 5 seconds.

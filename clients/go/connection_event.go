@@ -44,8 +44,8 @@ type ConnectionEvent struct {
 }
 
 // ClientOnConnection calls f when a connection is established or ends, and when a connection
-// attempt fails. Use it for metrics, health checks or progress messages. The client has up to three
-// connections per broker: one each for producers, consumers and group heartbeats.
+// attempt fails. Use it for metrics, health checks or progress messages. The client has up to two
+// connections per broker: one for producers and one for consumers. [ClientHeartbeatConnection] adds a third.
 //
 // Calls to f run in order and never overlap, and f must not call Close. Every [ConnectionMade] gets
 // a matching [ConnectionEnded] before [Client.Close] returns, unless f blocks. The client waits for

@@ -13,9 +13,9 @@
 //
 // # Connections
 //
-// The client opens up to three connections per broker: one for producers and Admin, one for
-// consumers, and one for group heartbeats. This keeps large transfers and long polls from delaying
-// acknowledgments and heartbeats. Requests are pipelined, up to a window that the broker grants.
+// The client opens up to two connections per broker: one for producers and Admin, and one for
+// consumers. This keeps large fetches and long polls from delaying acknowledgments. Requests are
+// pipelined, up to a window that the broker grants. On a slow link, [ClientHeartbeatConnection] adds a third.
 //
 // The client closes a connection that is silent for three [ClientKeepalive] intervals or exceeds
 // [ClientRequestTimeout]. It then reconnects and resends the requests that are safe to retry. Each

@@ -97,7 +97,7 @@ func (o GroupOffset) Lag() int64 {
 func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
 	return retried(ctx, c, func() (*R, error) {
-		live, err := c.coordinator(ctx, group, coordinatorRole(request))
+		live, err := c.coordinator(ctx, group, c.coordinatorRole(request))
 		if err != nil {
 			return nil, err
 		}
@@ -110,10 +110,12 @@ func askCoordinator[R any, P responseMessage[R]](ctx context.Context, c *Client,
 }
 
 // coordinatorRole selects the connection for a request to a group's coordinator.
-func coordinatorRole(request proto.Message) cluster.Role {
+func (c *Client) coordinatorRole(request proto.Message) cluster.Role {
 	switch request.Command() {
 	case proto.CommandJoinGroup, proto.CommandHeartbeat, proto.CommandLeaveGroup:
-		return cluster.RoleMember
+		if c.config.ownHeartbeats {
+			return cluster.RoleMember
+		}
 	}
 	return cluster.RoleProduce
 }

@@ -22,6 +22,8 @@ func connect(ctx context.Context, _ *pulsemq.Client, f line.Fields) (object, err
 		"cert":            pulsemq.ClientCertificate(f["cert"], f["cert_key"]),
 		"user":            pulsemq.ClientUser(f["user"], f["secret"]),
 		"token":           pulsemq.ClientToken(token),
+
+		"heartbeat_connection": pulsemq.ClientHeartbeatConnection(),
 	})...)
 	return client{c}, err
 }

@@ -7,5 +7,5 @@
 // A broker has one connection per role. Producers and Admin share one, because their requests and
 // responses are small. Consumers have another: a large fetch response would delay the
 // acknowledgments after it, and long polls would occupy the window that producers need. Group members
-// have a third, so that a slow upload or download cannot delay their heartbeats.
+// can have a third, so that a slow upload or download cannot delay their heartbeats.
 package cluster
