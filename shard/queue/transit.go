@@ -105,9 +105,9 @@ func (q *queueGroup) confirmPushes(member string, outcomes []proto.SettledRange)
 func (s *consumer) leaseTimeout() int64 { return cmp.Or(s.timeout, int64(s.queue.config().AckTimeout)) }
 
 // transitGrace returns how long the consumer's leases outlast their deadlines now. Those of HTTP workers,
-// which have fencing tokens, always end on time.
+// which have fencing tokens, always end on time. So do those of share consumers, as in Kafka.
 func (s *consumer) transitGrace() int64 {
-	if s.tokens.byOffset != nil {
+	if s.share || s.tokens.byOffset != nil {
 		return 0
 	}
 	t, now := &s.subscription.transit, s.queue.shard().Now
