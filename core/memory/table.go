@@ -130,7 +130,7 @@ var table = [Uses]row{
 		rules: rules{essential: 8 * kib, perClient: true, overdrawTo: 4 * mib},
 	},
 	KafkaWatches: {
-		name:     "Partitions that Kafka consumers wait on, 768 bytes each",
+		name:     "Partitions that Kafka consumers wait on, about 1 KiB each",
 		whenFull: "The broker polls them every 100 ms.",
 		scope:    perReactor, limitShare: 3, atLeast: 96 * mib,
 		rules: rules{leave: 2, anyone: 1, principal: 1, essential: 8 * kib, perClient: true},

@@ -133,6 +133,9 @@ func (s *session) chargeFetchSession() {
 	}
 }
 
+// oversized reports whether most of the session's memory is for partitions that it has forgotten.
+func (c *fetchSession) oversized() bool { return len(c.partitions) > 4*(len(c.index)+fetchPartsKeep) }
+
 // put adds or updates a partition, makes it pending, and returns its index.
 func (c *fetchSession) put(key partitionKey, position fetchPosition) int32 {
 	i, known := c.index[key]

@@ -57,11 +57,23 @@ func (s *session) responseCost(m kmsg.Request) int {
 	if listsState(m) {
 		return s.reactor.ListingBytes()
 	}
-	metadata, ok := m.(*kmsg.MetadataRequest)
-	if !ok {
+	bytes := 0
+	switch m := m.(type) {
+	case *kmsg.MetadataRequest:
+		bytes = s.metadataCost(m)
+	case *kmsg.DescribeConfigsRequest:
+		bytes = createdTopicBytes * len(m.Resources)
+	default:
 		return 0
 	}
-	bytes := 0
+	// A reactor builds one small response at a time, and clients need it even if memory is short.
+	if s.reactor.Memory.Requests.Transient(bytes) {
+		return 0
+	}
+	return min(bytes, s.reactor.Memory.Requests.EstimateMax())
+}
+
+func (s *session) metadataCost(metadata *kmsg.MetadataRequest) (bytes int) {
 	count := func(t *core.Topic) {
 		if t != nil {
 			bytes += numberBytes * (1 + len(t.Partitions))
@@ -77,11 +89,7 @@ func (s *session) responseCost(m kmsg.Request) int {
 			count(s.reactor.View().TopicByName(*t.Topic))
 		}
 	}
-	// A reactor builds one such response at a time, and clients need a small one even if memory is short.
-	if s.reactor.Memory.Requests.Transient(bytes) {
-		return 0
-	}
-	return min(bytes, s.reactor.Memory.Requests.EstimateMax())
+	return bytes
 }
 
 func itemsCost(v reflect.Value) (bytes int) {

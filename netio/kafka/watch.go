@@ -165,6 +165,9 @@ func (w *watches) expire() {
 	s := w.session
 	if (w.index != nil || w.polling) && s.reactor.Uptime()-w.created >= watchLifetime &&
 		s.call != call(&s.fetch) {
+		if s.fetchSession.oversized() {
+			s.closeFetchSession() // the client opens a new one
+		}
 		w.drop()
 	}
 }
