@@ -128,8 +128,7 @@ const (
 	// StateFrameBytesMax limits the size of the group cursors in a partition's state file.
 	StateFrameBytesMax = 8 << 20
 
-	// QueuesPerPartitionMax limits the queue groups of a partition, because their usage is summed
-	// whenever one of them leases records.
+	// QueuesPerPartitionMax limits the queue groups of a partition, because each append visits all of them.
 	QueuesPerPartitionMax = 1_000
 
 	// QueueBytesMax limits the size of the queue group windows in a partition's state file.
