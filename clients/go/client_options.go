@@ -66,7 +66,9 @@ func ClientLazy() ClientOption { return func(c *clientConfig) { c.lazy = true } 
 // ClientHeartbeatConnection opens a third connection to each group coordinator, for heartbeats. By default they
 // share the producers' connection, where an upload that outlasts the session timeout removes a member from its
 // group. Use it on slow links.
-func ClientHeartbeatConnection() ClientOption { return func(c *clientConfig) { c.ownHeartbeats = true } }
+func ClientHeartbeatConnection() ClientOption {
+	return func(c *clientConfig) { c.ownHeartbeats = true }
+}
 
 // ClientDialTimeout limits one connection attempt, including every address of the host and the
 // handshake. The default is 5 seconds.
