@@ -192,7 +192,7 @@ func (q *QueueConsumer) extend() {
 		if q.timeout > 0 {
 			every = min(max(q.timeout/8, 10*time.Millisecond), time.Second)
 		}
-		if q.pace.fixed == 0 && q.pace.credit > q.pace.least {
+		if q.prefetching() {
 			every = min(every, paceAhead/2)
 		}
 		if q.extendUnsubscribed(time.Now()) {

@@ -1,6 +1,9 @@
 package pulsemq
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// paceAhead is how long a prefetched job may wait here while another worker may be idle.
@@ -10,7 +13,7 @@ const (
 	// that crashes the process then affects few others on each restart.
 	paceAfter = 32
 
-	// paceGrowth bounds the prefetch as a multiple of the jobs that it was measured from.
+	// paceGrowth bounds the prefetch as a multiple of the recent jobs before the latest one.
 	paceGrowth = 8
 
 	// paceMax and paceBytesMax limit the prefetch.
@@ -28,11 +31,12 @@ type pace struct {
 	fastest   map[uint32]time.Duration // each broker's shortest round trip
 	roundTrip time.Duration            // the longest of those
 
-	seen      int
-	recent    float64 // the jobs that were finished in busy
-	busy      time.Duration
-	busyUntil time.Time // earlier time has already been counted
-	bytes     float64   // moving average of the message size
+	seen       int
+	finishedAt time.Time
+	recent     float64 // the jobs that were finished in busy
+	busy       time.Duration
+	busyUntil  time.Time // earlier time has already been counted
+	bytes      float64   // moving average of the message size
 }
 
 func newPace(c *queueConfig) pace {
@@ -62,8 +66,10 @@ func (p *pace) responded(node uint32, sent, now time.Time) {
 
 // handled records a finished job.
 func (p *pace) handled(m *QueueMessage, now time.Time) {
-	p.seen++
-	p.recent++
+	// Both counts fade with time, and are gone after two horizons without a job.
+	keep := max(0, 1-float64(now.Sub(p.finishedAt))/float64(2*p.horizon()))
+	p.recent, p.busy = p.recent*keep+1, time.Duration(float64(p.busy)*keep)
+	p.seen, p.finishedAt = p.seen+1, now
 	p.addBusy(m.arrived, now, p.least)
 	p.bytes += (float64(len(m.Key)+len(m.Value)) - p.bytes) / 8
 	// If the process crashed, prefetched jobs on their final attempt would be dead-lettered.
@@ -87,19 +93,24 @@ func (p *pace) addBusy(from, now time.Time, n int) {
 
 // ahead returns the number of jobs to prefetch.
 func (p *pace) ahead() int {
-	horizon := p.horizon()
-	jobs := p.recent * float64(horizon) / float64(max(p.busy, horizon/paceGrowth))
+	jobs := min(p.recent*float64(p.horizon())/float64(max(p.busy, 1)), paceGrowth*(p.recent-1))
 	if jobs < float64(min(p.least, paceMax)) || p.seen <= paceAfter && time.Duration(p.seen-1)*p.roundTrip < paceAhead {
 		return 0
 	}
 	return int(min(jobs, paceMax, paceBytesMax/max(p.bytes, 1)))
 }
 
-// calm resets the estimate when handlers have become slower.
-func (p *pace) calm() {
-	if p.fixed == 0 {
+// waiting records the oldest job that has not started. A stall ends the prefetch.
+func (p *pace) waiting(arrived, now time.Time) {
+	if min(now.Sub(arrived), now.Sub(p.finishedAt)) >= p.horizon() {
 		p.credit, p.recent = p.least, 0
 	}
+}
+
+// hoarding reports whether to release the excess, the jobs that are held beyond the credit. The oldest
+// waiting job came at arrived.
+func (p *pace) hoarding(excess int, arrived, now time.Time) bool {
+	return excess > p.credit-p.least && now.Sub(arrived) >= p.horizon()
 }
 
 // atLeast lets the application hold at least n messages at a time.
@@ -109,18 +120,37 @@ func (p *pace) atLeast(n int) {
 	}
 }
 
-// rest releases prefetched messages when jobs have become slow or all handlers have stalled, since other
+// rest releases the newest messages when jobs have become slow or all handlers have stalled, since other
 // workers may be idle. The broker's outstanding credit is not renewed, so the redeliveries that it
 // causes soon stop. The caller must hold the lock.
 func (q *QueueConsumer) rest(now time.Time) {
-	quick := q.pace.credit > q.pace.least && now.Sub(q.polled) < q.pace.horizon()
-	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() || quick {
+	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() {
 		return
 	}
+	oldest := slices.IndexFunc(q.ready, func(m *QueueMessage) bool { return !m.settled && m.lost == nil })
+	if oldest < 0 {
+		return
+	}
+	arrived := q.ready[oldest].arrived
+	q.pace.waiting(arrived, now)
 	for l := range q.all {
-		if len(l.held) > q.pace.least {
-			q.pace.calm()
-			l.giveBack(func(*QueueMessage) bool { return true })
+		if !q.pace.hoarding(len(l.held)-q.pace.credit, arrived, now) {
+			continue
+		}
+		for _, m := range slices.Backward(q.ready) {
+			if _, held := l.held[m]; held && len(l.held) > q.pace.credit {
+				l.release(m)
+			}
 		}
 	}
+}
+
+// prefetching reports whether the worker may get more jobs than it can start. A broker's credit can
+// outlast the prefetch that it was granted for. The caller must hold the lock.
+func (q *QueueConsumer) prefetching() bool {
+	most := q.pace.credit
+	for l := range q.all {
+		most = max(most, l.open+len(l.held))
+	}
+	return q.pace.fixed == 0 && most > q.pace.least
 }

@@ -3,6 +3,8 @@ package pulsemq
 import (
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // pacedWorker drives a pace in simulated time.
@@ -36,7 +38,7 @@ func (w *pacedWorker) round(each time.Duration) int {
 
 func TestDistantWorkerDrainsABurstInAFewRoundTrips(t *testing.T) {
 	w := newPacedWorker(1, 250*time.Millisecond)
-	for round, want := range []int{1, 1, 17, 153, 1377, 1 + paceMax} {
+	for round, want := range []int{1, 1, 6, 49, 421, 3635, 1 + paceMax} {
 		if got := w.round(time.Microsecond); got != want {
 			t.Fatalf("round trip %d brought %d jobs, want %d", round, got, want)
 		}
@@ -77,6 +79,48 @@ func TestPrefetchFollowsTheJobTimeAndTheRoundTrip(t *testing.T) {
 	}
 }
 
+// Each job takes 10 s to cross a slow link, and no time to run.
+func TestJobsThatArriveFarApartEarnNoPrefetch(t *testing.T) {
+	for _, roundTrip := range []time.Duration{time.Millisecond, 250 * time.Millisecond} {
+		w := newPacedWorker(1, roundTrip)
+		for range 40 {
+			w.now = w.now.Add(10 * time.Second)
+			if got := w.round(100 * time.Microsecond); got != 1 {
+				t.Fatalf("leased %d jobs at a time with a round trip of %v, want 1", got, roundTrip)
+			}
+		}
+	}
+}
+
+func TestWorkerReleasesASlowBurstThatUsedOldCredit(t *testing.T) {
+	w := newPacedWorker(1, time.Millisecond)
+	for range 36 {
+		w.round(100 * time.Microsecond)
+	}
+	arrived := w.now.Add(time.Minute)
+	q := &QueueConsumer{pace: w.pace, polled: arrived}
+	l := idleLeasing(q, proto.TopicPartition{})
+	q.all = map[*leasing]struct{}{l: {}}
+	for offset := range int64(1000) {
+		m := &QueueMessage{Record: Record{Offset: offset}, arrived: arrived}
+		q.ready, l.held[m] = append(q.ready, m), struct{}{}
+	}
+	for i, want := range []int{999, 998, 3} {
+		m, now := q.first(), arrived.Add(time.Duration(i+1)*50*time.Millisecond)
+		l.drop(m)
+		q.pace.handled(m, now)
+		if q.rest(now); len(l.held) != want {
+			t.Fatalf("the worker holds %d jobs after %v, want %d", len(l.held), now.Sub(arrived), want)
+		}
+	}
+	if m := q.first(); m.Offset != 3 {
+		t.Errorf("the next job has offset %d, want 3", m.Offset)
+	}
+	if q.pace.hoarding(2, arrived, arrived.Add(time.Second)) {
+		t.Error("an excess no larger than the prefetch would be released")
+	}
+}
+
 // A job that had to wait for a CPU, among thousands of quick ones, changes nothing.
 func TestPrefetchSurvivesOneSlowJob(t *testing.T) {
 	w := newPacedWorker(1, time.Millisecond)
@@ -90,13 +134,13 @@ func TestPrefetchSurvivesOneSlowJob(t *testing.T) {
 
 func TestPrefetchShrinksOnASaturatedLinkAndInAStall(t *testing.T) {
 	w := newPacedWorker(1, 250*time.Millisecond)
-	for range 4 {
+	for range 5 {
 		w.round(time.Microsecond)
 	}
-	if w.respond(10 * time.Second); w.ahead() != 6 {
-		t.Errorf("the prefetch is %d after 172 jobs took 10 s to arrive, want 6", w.ahead())
+	if w.respond(10 * time.Second); w.ahead() != 16 {
+		t.Errorf("the prefetch is %d after about 460 jobs took 10 s to arrive, want 16", w.ahead())
 	}
-	if w.calm(); w.credit != 1 || w.ahead() != 0 {
+	if w.waiting(w.now, w.now.Add(400*time.Millisecond)); w.credit != 1 || w.ahead() != 0 {
 		t.Errorf("the credit is %d and the prefetch %d after a stall, want 1 and 0", w.credit, w.ahead())
 	}
 }

@@ -38,11 +38,11 @@ class Worker {
 }
 
 void test('a distant worker drains a burst in a few round trips', () => {
-  assert.deepEqual(new Worker(1, 250).rounds(6, quick), [1, 1, 17, 153, 1377, 8193]);
+  assert.deepEqual(new Worker(1, 250).rounds(6, quick), [1, 1, 6, 49, 421, 3635]);
 });
 
 void test('a nearby worker starts without a prefetch', () => {
-  assert.deepEqual(new Worker(1, 1).rounds(34, quick), [...Array<number>(33).fill(1), 265]);
+  assert.deepEqual(new Worker(1, 1).rounds(34, quick), [...Array<number>(33).fill(1), 237]);
 });
 
 void test('the prefetch follows the job time and the round trip', () => {
@@ -59,12 +59,35 @@ void test('the prefetch follows the job time and the round trip', () => {
   }
 });
 
+void test('jobs that arrive far apart earn no prefetch', () => {
+  for (const roundTrip of [1, 250]) {
+    const worker = new Worker(1, roundTrip);
+    for (let job = 0; job < 40; job++) {
+      worker.now += 10_000; // a large job crosses a slow link
+      assert.deepEqual(worker.rounds(1, 0.1), [1]);
+    }
+  }
+});
+
+void test('a worker releases a slow burst that used old credit', () => {
+  const worker = new Worker(1, 1);
+  worker.rounds(36, 0.1);
+  const arrived = worker.now + 60_000;
+  for (const job of [1, 2, 3]) {
+    const now = arrived + job * 50;
+    worker.pace.finished(0, arrived, now);
+    assert.equal(worker.pace.hoarding(1000, arrived, now), job === 3);
+  }
+  assert.equal(worker.pace.prefetch(), 2);
+  assert.equal(worker.pace.hoarding(2, arrived, arrived + 150), false);
+});
+
 void test('the prefetch shrinks on a saturated link and in a stall', () => {
   const worker = new Worker(1, 250);
-  worker.rounds(4, quick);
+  worker.rounds(5, quick);
   worker.respond(10_000);
   worker.pace.waiting(worker.now, worker.now + 300);
-  assert.equal(worker.pace.prefetch(), 6);
+  assert.equal(worker.pace.prefetch(), 16);
   worker.pace.waiting(worker.now, worker.now + 400);
   assert.equal(worker.pace.prefetch(), 0);
 });

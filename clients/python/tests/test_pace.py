@@ -30,11 +30,11 @@ class Worker:
 
 
 def test_distant_worker_drains_a_burst_in_a_few_round_trips() -> None:
-    assert Worker(1, 0.25).rounds(6, QUICK) == [1, 1, 17, 153, 1377, 8193]
+    assert Worker(1, 0.25).rounds(6, QUICK) == [1, 1, 6, 49, 421, 3635]
 
 
 def test_nearby_worker_starts_without_a_prefetch() -> None:
-    assert Worker(1, 0.001).rounds(34, QUICK) == [1] * 33 + [265]
+    assert Worker(1, 0.001).rounds(34, QUICK) == [1] * 33 + [237]
 
 
 @pytest.mark.parametrize(
@@ -50,11 +50,31 @@ def test_prefetch_follows_the_job_time_and_the_round_trip(
     assert worker.pace.prefetch() == prefetch
 
 
+@pytest.mark.parametrize("round_trip", [0.001, 0.25])
+def test_jobs_that_arrive_far_apart_earn_no_prefetch(round_trip: float) -> None:
+    worker = Worker(1, round_trip)
+    for _ in range(40):
+        worker.now += 10  # a large job crosses a slow link
+        assert worker.rounds(1, 0.0001) == [1]
+
+
+def test_worker_releases_a_slow_burst_that_used_old_credit() -> None:
+    worker = Worker(1, 0.001)
+    worker.rounds(36, 0.0001)
+    pace, arrived = worker.pace, worker.now + 60
+    for job in range(1, 4):
+        now = arrived + job * 0.05
+        pace.finished(1, 0, arrived, now)
+        assert pace.hoarding(1000, arrived, now) == (job == 3)
+    assert pace.prefetch() == 2
+    assert not pace.hoarding(2, arrived, now)
+
+
 def test_prefetch_shrinks_on_a_saturated_link_and_in_a_stall() -> None:
     worker = Worker(1, 0.25)
-    worker.rounds(4, QUICK)
+    worker.rounds(5, QUICK)
     worker.respond(10)
     worker.pace.waiting(worker.now, worker.now + 0.3)
-    assert worker.pace.prefetch() == 6
+    assert worker.pace.prefetch() == 16
     worker.pace.waiting(worker.now, worker.now + 0.4)
     assert worker.pace.prefetch() == 0

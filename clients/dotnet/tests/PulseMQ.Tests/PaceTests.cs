@@ -9,10 +9,10 @@ internal static class PaceTests
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);
 
     public static void ADistantWorkerDrainsABurstInAFewRoundTrips() =>
-        Assert.Equal([1, 1, 17, 153, 1377, 8193], new Worker(1, 250 * Ms).Rounds(6, Quick));
+        Assert.Equal([1, 1, 6, 49, 421, 3635], new Worker(1, 250 * Ms).Rounds(6, Quick));
 
     public static void ANearbyWorkerStartsWithoutAPrefetch() =>
-        Assert.Equal([.. Enumerable.Repeat(1, 33), 265], new Worker(1, Ms).Rounds(34, Quick));
+        Assert.Equal([.. Enumerable.Repeat(1, 33), 237], new Worker(1, Ms).Rounds(34, Quick));
 
     public static void ThePrefetchFollowsTheJobTimeAndTheRoundTrip()
     {
@@ -30,19 +30,48 @@ internal static class PaceTests
     public static void ThePrefetchShrinksOnASaturatedLinkAndInAStall()
     {
         var worker = new Worker(1, 250 * Ms);
-        worker.Rounds(4, Quick);
+        worker.Rounds(5, Quick);
         worker.Respond(10_000 * Ms);
         worker.Pace.Waiting(worker.Now, worker.Now + (300 * Ms));
-        Assert.Equal(6, worker.Pace.Prefetch);
+        Assert.Equal(16, worker.Pace.Prefetch);
         worker.Pace.Waiting(worker.Now, worker.Now + (400 * Ms));
         Assert.Equal(0, worker.Pace.Prefetch);
+    }
+
+    public static void JobsThatArriveFarApartEarnNoPrefetch()
+    {
+        foreach (var roundTrip in new[] { Ms, 250 * Ms })
+        {
+            var worker = new Worker(1, roundTrip);
+            for (var job = 0; job < 40; job++)
+            {
+                worker.Now += 10_000 * Ms; // a large job crosses a slow link
+                Assert.Equal([1], worker.Rounds(1, Ms / 10));
+            }
+        }
+    }
+
+    public static void AWorkerReleasesASlowBurstThatUsedOldCredit()
+    {
+        var worker = new Worker(1, Ms);
+        worker.Rounds(36, Ms / 10);
+        var arrived = worker.Now + (60_000 * Ms);
+        for (var job = 1; job <= 3; job++)
+        {
+            var now = arrived + (job * 50 * Ms);
+            worker.Pace.Finished(0, arrived, now);
+            Assert.Equal(job == 3, worker.Pace.IsHoarding(1000, arrived, now));
+        }
+
+        Assert.Equal(2, worker.Pace.Prefetch);
+        Assert.Equal(false, worker.Pace.IsHoarding(2, arrived, arrived + (150 * Ms)));
     }
 
     private sealed class Worker(int concurrency, TimeSpan roundTrip)
     {
         public Pace Pace { get; } = new(concurrency);
 
-        public TimeSpan Now { get; private set; }
+        public TimeSpan Now { get; set; }
 
         public void Respond(TimeSpan after)
         {

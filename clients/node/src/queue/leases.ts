@@ -6,6 +6,7 @@ import { type Assignment, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { QueueOptions } from '../options.js';
+import { Settlement } from '../protocol/settle.js';
 import { Condition, ignore, limited, race } from '../waiting.js';
 import { Leasing } from './leasing.js';
 import type { QueueMessage } from './message.js';
@@ -98,12 +99,20 @@ export class Leases {
         if (this.closing) continue; // close waits for the broker's response
         this.subscriptions.delete(key);
         void subscription.close({ release: true });
-      } else if (room < 0 && !this.pace.prefetch()) {
-        for (const p of its) p.giveBack(); // it has become slow; others may be idle
+      } else if (room < 0 && this.hoarding(-room)) {
+        // It has become slow, and others may be idle.
+        const held = new Set(its.flatMap((p) => [...p.held]));
+        const newest = [...this.ready].filter((m) => held.has(m)).slice(room);
+        for (const message of newest) message.settle(Settlement.release, ignore);
       } else if (active.some((p) => p.attached) && active.every((p) => p.attached || !p.busy)) {
         subscription.grant(room);
       }
     }
+  }
+
+  private hoarding(excess: number): boolean {
+    const [first] = this.ready;
+    return !!first && this.pace.hoarding(excess, first.arrivedAt, performance.now());
   }
 
   private tick(): void {

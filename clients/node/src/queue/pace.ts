@@ -6,7 +6,7 @@ const waitMs = 100;
 /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
 const warmUpJobs = 32;
 
-/** The prefetch is at most this multiple of the jobs that it was measured from. */
+/** The prefetch is at most this multiple of the recent jobs before the latest one. */
 const growth = 8;
 
 const jobsMax = 8192;
@@ -37,9 +37,12 @@ export class Pace {
   }
 
   finished(bytes: number, arrived: number, now: number): void {
+    // Both counts fade with time, and are gone after two horizons without a job.
+    const keep = Math.max(0, 1 - (now - this.finishedAt) / (2 * this.horizon));
+    this.recent = this.recent * keep + 1;
+    this.busy *= keep;
     this.total++;
     this.finishedAt = now;
-    this.recent++;
     this.jobBytes += (bytes + 1 - this.jobBytes) / 8;
     this.addBusy(arrived, now, this.concurrency);
   }
@@ -49,9 +52,15 @@ export class Pace {
     if (now - Math.max(arrived, this.finishedAt) >= this.horizon) this.recent = 0;
   }
 
+  /** Returns whether to release the excess jobs, given when the oldest waiting job arrived. */
+  hoarding(excess: number, arrived: number, now: number): boolean {
+    return excess > this.prefetch() && now - arrived >= this.horizon;
+  }
+
   prefetch(): number {
     if (this.total <= warmUpJobs && (this.total - 1) * this.roundTrip < waitMs) return 0;
-    const jobs = this.recent * (this.horizon / Math.max(this.busy, this.horizon / growth));
+    const perHorizon = (this.recent * this.horizon) / Math.max(this.busy, 1e-6);
+    const jobs = Math.min(perHorizon, growth * (this.recent - 1));
     if (jobs < Math.min(this.concurrency, jobsMax)) return 0;
     return Math.floor(Math.min(jobs, jobsMax, bytesMax / this.jobBytes));
   }

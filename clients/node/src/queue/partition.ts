@@ -135,7 +135,7 @@ export class LeasedPartition {
   }
 
   /** Releases what the application has not been given. */
-  giveBack(): void {
+  private giveBack(): void {
     for (const message of this.held) if (!message.begun) message.settle(Settlement.release, ignore);
   }
 

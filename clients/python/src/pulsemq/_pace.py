@@ -10,7 +10,7 @@ _WAIT = 0.1
 # A worker near its broker finishes this many jobs first, so that a crash affects few others.
 _WARM_UP_JOBS = 32
 
-# The prefetch is at most this multiple of the jobs that it was measured from.
+# The prefetch is at most this multiple of the recent jobs before the latest one.
 _GROWTH = 8
 
 _JOBS_MAX, _BYTES_MAX = 8192, 32 << 20
@@ -39,9 +39,12 @@ class Pace:
 
     def finished(self, count: int, size: int, arrived: float, now: float) -> None:
         """Record jobs that were processed together."""
+        # Both counts fade with time, and are gone after two horizons without a job.
+        keep = max(0.0, 1 - (now - self._finished_at) / (2 * (self._round_trip + _WAIT)))
+        self._recent = self._recent * keep + count
+        self._busy *= keep
         self._finished += count
         self._finished_at = now
-        self._recent += count
         self._job_bytes += (size + count - count * self._job_bytes) / (count + 7)
         self._add_busy(arrived, now, self._concurrency)
 
@@ -50,11 +53,15 @@ class Pace:
         if now - max(arrived, self._finished_at) >= self._round_trip + _WAIT:
             self._recent = 0.0
 
+    def hoarding(self, excess: int, arrived: float, now: float) -> bool:
+        """Return whether to release the excess jobs, given when the oldest waiting job arrived."""
+        return excess > self.prefetch() and now - arrived >= self._round_trip + _WAIT
+
     def prefetch(self) -> int:
         if self._finished <= _WARM_UP_JOBS and (self._finished - 1) * self._round_trip < _WAIT:
             return 0
         horizon = self._round_trip + _WAIT
-        jobs = self._recent * (horizon / max(self._busy, horizon / _GROWTH))
+        jobs = min(self._recent * horizon / max(self._busy, 1e-9), _GROWTH * (self._recent - 1))
         if jobs < min(self._concurrency, _JOBS_MAX):
             return 0
         return int(min(jobs, _JOBS_MAX, _BYTES_MAX / self._job_bytes))

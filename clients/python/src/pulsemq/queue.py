@@ -383,10 +383,15 @@ class QueueConsumer(Closing):
             if not its:
                 if not self._ending:  # _end closes it, and waits for the response
                     self._subscriptions.pop(key).close(release=True)
-            elif room < 0 and not self._pace.prefetch():  # it has become slow; others may be idle
-                give_back(m for p in its for m in p.held)
+            elif room < 0 and self._hoarding(-room):  # it has become slow; others may be idle
+                held = {m for p in its for m in p.held}
+                give_back([m for m in self._ready if m in held][room:])
             elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
                 subscription.grant(room)
+
+    def _hoarding(self, excess: int) -> bool:
+        ready = self._ready
+        return bool(ready) and self._pace.hoarding(excess, ready[0]._arrived_at, monotonic())
 
     async def _tick(self) -> None:
         while True:

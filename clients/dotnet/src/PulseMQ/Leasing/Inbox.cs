@@ -189,7 +189,7 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
 
     /// <summary>
     /// At half of a lease: extends it for a message that is worked on, and gives back one that
-    /// waits. A worker that has become slow releases its prefetched jobs, as others may be idle.
+    /// waits. A worker that has become slow releases its newest jobs, as others may be idle.
     /// </summary>
     public void Tick()
     {
@@ -207,9 +207,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         if (waiting.First?.Value is { } oldest && options.Prefetch is null && polled == 0)
         {
             Pace.Waiting(oldest.ArrivedAt, Deadline.Now);
-            if (Pace.IsWarm && Pace.Prefetch == 0 && Demand < 0)
+            if (Pace.IsWarm && Pace.IsHoarding(-Demand, oldest.ArrivedAt, Deadline.Now))
             {
-                Release(_ => true);
+                Release(waiting.TakeLast((int)-Demand).ToHashSet().Contains);
             }
         }
     }

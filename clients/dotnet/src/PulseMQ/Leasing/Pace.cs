@@ -6,7 +6,7 @@ internal sealed class Pace(int concurrency)
     // A worker near its broker finishes this many jobs first, so that a crash affects few others.
     private const int WarmUpJobs = 32;
 
-    // The prefetch is at most this multiple of the jobs that it was measured from.
+    // The prefetch is at most this multiple of the recent jobs before the latest one.
     private const double Growth = 8;
 
     private const int JobsMax = 8192;
@@ -30,7 +30,8 @@ internal sealed class Pace(int concurrency)
     {
         get
         {
-            var jobs = recent * Math.Min(Growth, Horizon / busy);
+            var jobs = Math.Min(
+                recent * Horizon.Ticks / Math.Max(busy.Ticks, 1), Growth * (recent - 1));
             return !IsWarm || jobs < Math.Min(concurrency, JobsMax)
                 ? 0
                 : (int)Math.Min(Math.Min(jobs, JobsMax), BytesMax / jobBytes);
@@ -58,9 +59,12 @@ internal sealed class Pace(int concurrency)
 
     public void Finished(int bytes, TimeSpan arrived, TimeSpan now)
     {
+        // Both counts fade with time, and are gone after two horizons without a job.
+        var keep = Math.Max(0, 1 - ((now - finishedAt) / (2 * Horizon)));
+        recent = (recent * keep) + 1;
+        busy *= keep;
         total++;
         finishedAt = now;
-        recent++;
         jobBytes += (bytes + 1 - jobBytes) / 8;
         AddBusy(arrived, now, concurrency);
     }
@@ -73,6 +77,12 @@ internal sealed class Pace(int concurrency)
             recent = 0;
         }
     }
+
+    /// <summary>
+    /// Returns whether to release the excess jobs, given when the oldest waiting job arrived.
+    /// </summary>
+    public bool IsHoarding(long excess, TimeSpan arrived, TimeSpan now) =>
+        excess > Prefetch && now - arrived >= Horizon;
 
     /// <summary>Counts one share of the time since a moment, but no moment twice.</summary>
     private void AddBusy(TimeSpan since, TimeSpan now, int shares)

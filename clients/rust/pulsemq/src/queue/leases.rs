@@ -84,9 +84,9 @@ impl Partition {
     }
 
     /// Releases what is chosen of that which the application has not been given.
-    fn give_back(&mut self, ready: &mut Ready, chosen: impl Fn(&Lease) -> bool) {
+    fn give_back(&mut self, ready: &mut Ready, chosen: impl Fn(&LeaseId, &Lease) -> bool) {
         self.held.retain(|id, lease| {
-            let released = chosen(lease) && ready.remove(id).is_some();
+            let released = chosen(id, lease) && ready.remove(id).is_some();
             if released {
                 self.settler.add(range(lease.offset, lease.attempt, Settlement::RELEASE));
             }
@@ -169,8 +169,15 @@ impl Leases {
         options.prefetch.map_or(adaptive, |fixed| fixed as usize)
     }
 
+    /// Returns when the oldest job that has not started arrived.
+    fn oldest_arrival(&mut self) -> Option<Instant> {
+        let id = *self.ready.keys().next()?;
+        Some(self.lease(id)?.arrived)
+    }
+
     pub fn grant(&mut self, options: &QueueOptions) {
-        let (wanted, slow) = (self.wanted(options), self.pace.prefetch(options.concurrency) == 0);
+        let wanted = self.wanted(options);
+        let waited = self.oldest_arrival().map_or(Duration::ZERO, |at| at.elapsed());
         let mut by_node: BTreeMap<u32, Vec<&mut Partition>> = BTreeMap::new();
         for p in self.partitions.values_mut().filter(|p| p.task.is_some()) {
             if let Some(subscription) = &p.subscription {
@@ -179,9 +186,14 @@ impl Leases {
         }
         for its in by_node.into_values() {
             let held: usize = its.iter().map(|p| p.held.len()).sum();
-            if held > wanted && slow {
-                // Others may be idle.
-                its.into_iter().for_each(|p| p.give_back(&mut self.ready, |_| true));
+            if held > wanted && self.pace.hoarding(options.concurrency, held - wanted, waited) {
+                // It has become slow, and others may be idle.
+                let mut waiting: Vec<LeaseId> = self.ready.keys().copied().collect();
+                waiting.retain(|id| its.iter().any(|p| p.held.contains_key(id)));
+                let newest = &waiting[waiting.len().saturating_sub(held - wanted)..];
+                for p in its {
+                    p.give_back(&mut self.ready, |id, _| newest.binary_search(id).is_ok());
+                }
             } else if its.iter().all(|p| p.attached || !p.busy())
                 && let Some(subscription) =
                     its.iter().find(|p| p.attached).and_then(|p| p.subscription.as_ref())
@@ -199,7 +211,7 @@ impl Leases {
         let due = |lease: &Lease| now - lease.renewed > lease.length / 2;
         self.partitions.retain(|_, p| p.task.is_some() || p.busy());
         for p in self.partitions.values_mut() {
-            p.give_back(&mut self.ready, due);
+            p.give_back(&mut self.ready, |_, lease| due(lease));
             let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
             p.held.retain(|id, lease| {
                 if lease.found_lost()
@@ -215,8 +227,7 @@ impl Leases {
                 true
             });
         }
-        let oldest = self.ready.keys().next().copied();
-        if let Some(arrived) = oldest.and_then(|id| self.lease(id)).map(|lease| lease.arrived) {
+        if let Some(arrived) = self.oldest_arrival() {
             self.pace.waiting(arrived, now);
         }
         self.grant(options);
@@ -230,7 +241,7 @@ impl Leases {
                 let request = LeaseRequest { remove: p.settler.place.as_list(), ..s.request() };
                 p.settler.state.lock().after = Some(s.live.ask(&request));
             }
-            p.give_back(&mut self.ready, |_| true);
+            p.give_back(&mut self.ready, |_, _| true);
         }
     }
 }

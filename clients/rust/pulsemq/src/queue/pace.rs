@@ -11,7 +11,7 @@ const WAIT: Duration = Duration::from_millis(100);
 /// A worker near its broker finishes this many jobs first, so that a crash affects few others.
 const WARM_UP_JOBS: u32 = 32;
 
-/// The prefetch is at most this multiple of the jobs that it was measured from.
+/// The prefetch is at most this multiple of the recent jobs before the latest one.
 const GROWTH: f64 = 8.0;
 
 const JOBS_MAX: usize = 8192;
@@ -43,9 +43,13 @@ impl Pace {
     }
 
     pub fn finished(&mut self, concurrency: u32, bytes: usize, arrived: Instant, now: Instant) {
+        // Both counts fade with time, and are gone after two horizons without a job.
+        let gap = now - self.finished_at.unwrap_or(now);
+        let keep = (1.0 - gap.div_duration_f64(2 * self.horizon())).max(0.0);
+        self.recent = self.recent * keep + 1.0;
+        self.busy = self.busy.mul_f64(keep);
         self.total = self.total.saturating_add(1);
         self.finished_at = Some(now);
-        self.recent += 1.0;
         self.job_bytes = (self.job_bytes * 7 + bytes) / 8;
         self.add_busy(arrived, now, concurrency.max(1));
     }
@@ -57,12 +61,17 @@ impl Pace {
         }
     }
 
+    /// Returns whether to release the excess jobs, given how long the oldest job has waited.
+    pub fn hoarding(&self, concurrency: u32, excess: usize, waited: Duration) -> bool {
+        excess > self.prefetch(concurrency) && waited >= self.horizon()
+    }
+
     pub fn prefetch(&self, concurrency: u32) -> usize {
         if self.total <= WARM_UP_JOBS && self.round_trip * self.total.saturating_sub(1) < WAIT {
             return 0;
         }
-        let scale = self.horizon().div_duration_f64(self.busy).min(GROWTH);
-        let jobs = (self.recent * scale) as usize;
+        let scale = self.horizon().div_duration_f64(self.busy.max(Duration::from_nanos(1)));
+        let jobs = (self.recent * scale).min(GROWTH * (self.recent - 1.0)) as usize;
         if jobs < JOBS_MAX.min(concurrency as usize) {
             return 0;
         }
@@ -129,14 +138,14 @@ mod tests {
 
     #[test]
     fn distant_worker_drains_a_burst_in_a_few_round_trips() {
-        assert_eq!(Worker::new(1, 250 * MS).rounds(6, QUICK), [1, 1, 17, 153, 1377, 8193]);
+        assert_eq!(Worker::new(1, 250 * MS).rounds(6, QUICK), [1, 1, 6, 49, 421, 3635]);
     }
 
     #[test]
     fn nearby_worker_starts_without_a_prefetch() {
         let mut worker = Worker::new(1, MS);
         assert_eq!(worker.rounds(33, QUICK), [1; 33]);
-        assert_eq!(worker.rounds(1, QUICK), [265]);
+        assert_eq!(worker.rounds(1, QUICK), [237]);
     }
 
     #[test]
@@ -152,12 +161,37 @@ mod tests {
     }
 
     #[test]
+    fn jobs_that_arrive_far_apart_earn_no_prefetch() {
+        for round_trip in [MS, 250 * MS] {
+            let mut worker = Worker::new(1, round_trip);
+            for _ in 0..40 {
+                worker.now += 10_000 * MS; // a large job crosses a slow link
+                assert_eq!(worker.rounds(1, MS / 10), [1]);
+            }
+        }
+    }
+
+    #[test]
+    fn worker_releases_a_slow_burst_that_used_old_credit() {
+        let mut worker = Worker::new(1, MS);
+        worker.rounds(36, MS / 10);
+        let arrived = worker.now + 60_000 * MS;
+        for job in 1..=3 {
+            let waited = job * 50 * MS;
+            worker.pace.finished(1, 0, arrived, arrived + waited);
+            assert_eq!(worker.pace.hoarding(1, 1000, waited), job == 3);
+        }
+        assert_eq!(worker.pace.prefetch(1), 2);
+        assert!(!worker.pace.hoarding(1, 2, 150 * MS));
+    }
+
+    #[test]
     fn prefetch_shrinks_on_a_saturated_link_and_in_a_stall() {
         let mut worker = Worker::new(1, 250 * MS);
-        worker.rounds(4, QUICK);
+        worker.rounds(5, QUICK);
         worker.respond(10_000 * MS);
         worker.pace.waiting(worker.now, worker.now + 300 * MS);
-        assert_eq!(worker.pace.prefetch(1), 6);
+        assert_eq!(worker.pace.prefetch(1), 16);
         worker.pace.waiting(worker.now, worker.now + 400 * MS);
         assert_eq!(worker.pace.prefetch(1), 0);
     }

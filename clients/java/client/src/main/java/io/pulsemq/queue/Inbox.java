@@ -237,15 +237,17 @@ final class Inbox {
     }
   }
 
-  /** Releases the prefetched jobs if the worker has become slow, because others may be idle. */
+  /** Releases the newest jobs if the worker has become slow, because others may be idle. */
   void releaseSurplus() {
     QueueMessage oldest = waiting.peek();
     if (oldest == null || settings.prefetch() > 0 || polled > 0) {
       return;
     }
-    pace.waiting(oldest.arrivedAt, System.nanoTime());
-    if (pace.isWarm() && pace.prefetch() == 0 && demand() < 0) {
-      release(message -> true);
+    long now = System.nanoTime();
+    pace.waiting(oldest.arrivedAt, now);
+    if (pace.isWarm() && pace.isHoarding(-demand(), oldest.arrivedAt, now)) {
+      long keep = Math.max(0, waiting.size() + demand());
+      release(Set.copyOf(waiting.stream().skip(keep).toList())::contains);
     }
   }
 

@@ -18,7 +18,7 @@ final class Pace {
   /** A worker near its broker finishes this many jobs first, so that a crash affects few others. */
   private static final int WARM_UP_JOBS = 32;
 
-  /** The prefetch is at most this multiple of the jobs that it was measured from. */
+  /** The prefetch is at most this multiple of the recent jobs before the latest one. */
   private static final double GROWTH = 8;
 
   private final int concurrency;
@@ -59,9 +59,12 @@ final class Pace {
   }
 
   void finished(int bytes, long arrived, long now) {
+    // Both counts fade with time, and are gone after two horizons without a job.
+    double keep = total == 0 ? 0 : Math.max(0, 1 - (now - finishedAt) / (2.0 * horizon()));
+    recent = recent * keep + 1;
+    busy = (long) (busy * keep);
     total++;
     finishedAt = now;
-    recent++;
     jobBytes += (bytes + 1 - jobBytes) / 8;
     addBusy(arrived, now, concurrency);
   }
@@ -73,12 +76,17 @@ final class Pace {
     }
   }
 
+  /** Returns whether to release the excess jobs, given when the oldest waiting job arrived. */
+  boolean isHoarding(long excess, long arrived, long now) {
+    return excess > prefetch() && now - arrived >= horizon();
+  }
+
   boolean isWarm() {
     return total > WARM_UP_JOBS || (total - 1) * roundTrip >= WAIT_NANOS;
   }
 
   int prefetch() {
-    double jobs = recent * Math.min(GROWTH, (double) horizon() / busy);
+    double jobs = Math.min(recent * horizon() / Math.max(busy, 1), GROWTH * (recent - 1));
     if (!isWarm() || jobs < Math.min(concurrency, JOBS_MAX)) {
       return 0;
     }

@@ -1,6 +1,7 @@
 package io.pulsemq.queue;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import java.util.ArrayList;
 import java.util.Collections;
@@ -48,14 +49,14 @@ class PaceTest {
 
   @Test
   void aDistantWorkerDrainsABurstInAFewRoundTrips() {
-    assertEquals(List.of(1, 1, 17, 153, 1377, 8193), new Worker(1, 250 * MS).rounds(6, QUICK));
+    assertEquals(List.of(1, 1, 6, 49, 421, 3635), new Worker(1, 250 * MS).rounds(6, QUICK));
   }
 
   @Test
   void aNearbyWorkerStartsWithoutAPrefetch() {
     var worker = new Worker(1, MS);
     assertEquals(Collections.nCopies(33, 1), worker.rounds(33, QUICK));
-    assertEquals(List.of(265), worker.rounds(1, QUICK));
+    assertEquals(List.of(237), worker.rounds(1, QUICK));
   }
 
   @Test
@@ -69,12 +70,37 @@ class PaceTest {
   @Test
   void thePrefetchShrinksOnASaturatedLinkAndInAStall() {
     var worker = new Worker(1, 250 * MS);
-    worker.rounds(4, QUICK);
+    worker.rounds(5, QUICK);
     worker.respond(10_000 * MS);
     worker.pace.waiting(worker.now, worker.now + 300 * MS);
-    assertEquals(6, worker.pace.prefetch());
+    assertEquals(16, worker.pace.prefetch());
     worker.pace.waiting(worker.now, worker.now + 400 * MS);
     assertEquals(0, worker.pace.prefetch());
+  }
+
+  @Test
+  void jobsThatArriveFarApartEarnNoPrefetch() {
+    for (long roundTrip : List.of(MS, 250 * MS)) {
+      var worker = new Worker(1, roundTrip);
+      for (int job = 0; job < 40; job++) {
+        worker.now += 10_000 * MS; // A large job crosses a slow link.
+        assertEquals(List.of(1), worker.rounds(1, MS / 10));
+      }
+    }
+  }
+
+  @Test
+  void aWorkerReleasesASlowBurstThatUsedOldCredit() {
+    var worker = new Worker(1, MS);
+    worker.rounds(36, MS / 10);
+    long arrived = worker.now + 60_000 * MS;
+    for (int job = 1; job <= 3; job++) {
+      long now = arrived + job * 50 * MS;
+      worker.pace.finished(0, arrived, now);
+      assertEquals(job == 3, worker.pace.isHoarding(1000, arrived, now));
+    }
+    assertEquals(2, worker.pace.prefetch());
+    assertFalse(worker.pace.isHoarding(2, arrived, arrived + 150 * MS));
   }
 
   private static int prefetchAfterSlowingDown(Worker worker, long each) {
