@@ -98,7 +98,7 @@ func TestWorkerReleasesASlowBurstThatUsedOldCredit(t *testing.T) {
 		w.round(100 * time.Microsecond)
 	}
 	arrived := w.now.Add(time.Minute)
-	q := &QueueConsumer{pace: w.pace, polled: arrived}
+	q := &QueueConsumer{pace: w.pace}
 	l := idleLeasing(q, proto.TopicPartition{})
 	q.all = map[*leasing]struct{}{l: {}}
 	for offset := range int64(1000) {
@@ -109,6 +109,7 @@ func TestWorkerReleasesASlowBurstThatUsedOldCredit(t *testing.T) {
 		m, now := q.first(), arrived.Add(time.Duration(i+1)*50*time.Millisecond)
 		l.drop(m)
 		q.pace.handled(m, now)
+		q.polled = now
 		if q.rest(now); len(l.held) != want {
 			t.Fatalf("the worker holds %d jobs after %v, want %d", len(l.held), now.Sub(arrived), want)
 		}
