@@ -9,6 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
+type stoppedClock struct{}
+
+func (stoppedClock) Now() int64       { return 0 }
+func (stoppedClock) Monotonic() int64 { return 0 }
+
 func TestFanoutFinishesOnceAndLeavesNothingPending(t *testing.T) {
 	const timeout = 100 * time.Millisecond
 	for _, c := range []struct {
@@ -25,6 +30,7 @@ func TestFanoutFinishesOnceAndLeavesNothingPending(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := new(Shard)
+			s.Ports.Clock = stoppedClock{}
 			s.Wheel.Init(0)
 			s.messages.init(0)
 			var events []string
