@@ -60,6 +60,7 @@ func (c *Conn) tick() {
 		}
 		if c.TrimDue() {
 			c.trimmedAt = c.reactor.uptime
+			c.trackDelivery()
 			c.out.records.Trim()
 			c.throttle.acks.Trim()
 		}

@@ -23,6 +23,7 @@ type testSocket struct {
 	buffered int
 	stuck    bool // takes nothing
 	forgets  bool // keeps nothing of what was sent
+	inKernel int
 	closed   bool
 	conn     *Conn
 }
@@ -44,8 +45,9 @@ func (s *testSocket) Writev(ps [][]byte) error {
 	return nil
 }
 
-func (s *testSocket) Buffered() int  { return s.buffered }
-func (s *testSocket) Remote() string { return "test" }
+func (s *testSocket) Buffered() int    { return s.buffered }
+func (s *testSocket) Undelivered() int { return s.inKernel }
+func (s *testSocket) Remote() string   { return "test" }
 func (s *testSocket) Close() {
 	s.closed = true
 	s.conn.OnClose()

@@ -63,6 +63,8 @@ type output struct {
 	written    int64
 	accepted   int64
 	stuckSince int64
+
+	undelivered int // bytes in the kernel at the last call of trackDelivery
 }
 
 // headBytes returns the size of the queued frames without their record batches. If the protocol
@@ -219,6 +221,18 @@ func (c *Conn) trackWriteProgress() {
 	if accepted := c.out.written - int64(buffered); accepted > c.out.accepted || buffered == 0 {
 		c.out.accepted = accepted
 		c.out.stuckSince = c.reactor.uptime
+	}
+}
+
+// trackDelivery also counts it as progress if the kernel's buffer has shrunk. The kernel accepts more only once a
+// third of that buffer is free, which can take a slow reader minutes.
+func (c *Conn) trackDelivery() {
+	before := c.out.undelivered
+	c.out.undelivered = 0
+	if s, ok := c.socket.(interface{ Undelivered() int }); ok && c.blocked {
+		if c.out.undelivered = s.Undelivered(); c.out.undelivered >= 0 && c.out.undelivered < before {
+			c.out.stuckSince = c.reactor.uptime
+		}
 	}
 }
 

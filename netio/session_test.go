@@ -97,6 +97,27 @@ func TestCongestedSessionResumesIfOneWriteSendsEverything(t *testing.T) {
 	}
 }
 
+func TestClientThatDrainsTheKernelsBufferIsNotDisconnected(t *testing.T) {
+	r, clock, _ := testReactor(1)
+	s := &testSocket{stuck: true, inKernel: 4 << 20}
+	s.conn = r.Open(s, echo("a"), Address{})
+	s.conn.Receive(make([]byte, 500))
+	r.Flush()
+	wait := func(seconds, bytesPerSecond int) {
+		for range seconds {
+			clock.now += 1e9
+			s.inKernel -= bytesPerSecond
+			r.Tick()
+		}
+	}
+	if wait(60, 20<<10); !s.conn.Open() {
+		t.Fatal("a client that reads was disconnected")
+	}
+	if wait(31, 0); s.conn.Open() {
+		t.Error("a client that has stopped reading is still connected")
+	}
+}
+
 // A client is not treated as slow for the time that the broker process was suspended. That is true
 // even if a socket event is handled before the tick that detects the suspension.
 func TestBrokerPausesDoNotDisconnectSlowClients(t *testing.T) {

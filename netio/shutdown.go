@@ -37,7 +37,7 @@ func (r *Reactor) Drained() bool {
 // next write then fails. Otherwise that write would succeed and get no response, and the client, which can't
 // know whether the request arrived, would back off before it reconnects.
 func (c *Conn) ResetOnClose() {
-	if s := c.rawSocket; s != nil && !s.closed && c.out.empty() && s.Buffered() == 0 && allDelivered(s.events.Fd()) {
+	if s := c.rawSocket; s != nil && !s.closed && c.out.empty() && s.Buffered() == 0 && s.Undelivered() == 0 {
 		_ = s.events.SetLinger(0)
 	}
 }

@@ -103,6 +103,14 @@ func (s *socket) Buffered() int {
 	return s.events.OutboundBuffered()
 }
 
+// Undelivered returns the number of bytes that the kernel has accepted but not delivered, or -1.
+func (s *socket) Undelivered() int {
+	if s.closed {
+		return -1
+	}
+	return undelivered(s.events.Fd())
+}
+
 // Remote is the client's address.
 func (s *socket) Remote() string { return s.remote }
 
