@@ -31,6 +31,8 @@ export class Consumer extends Reading {
       await consumer.close();
       throw e;
     }
+    // Fetch only now, or the offset lookups would time out behind slow fetch responses.
+    for (const p of consumer.partitions.values()) consumer.fetcher.start(p);
     // What fails here is told by the partitions that are read.
     consumer.growing = setInterval(
       () => void addAll().catch(ignore),
@@ -47,7 +49,7 @@ export class Consumer extends Reading {
       await this.locate(p);
       if (this.closed || this.partitions.has(keyOf(p.place))) continue;
       this.partitions.set(keyOf(p.place), p);
-      this.fetcher.start(p);
+      if (this.growing) this.fetcher.start(p);
     }
   }
 

@@ -44,6 +44,9 @@ class Consumer(Reading):
     async def _start(self) -> None:
         for name in self._topics:
             await retry(partial(self._add, name), self._cluster.settings.request_timeout)
+        # Fetch only now, or the offset lookups would time out behind slow fetch responses.
+        for p in self._partitions.values():
+            self._fetcher.start(p)
         self._begun, self._growing = True, spawn(self._grow())
 
     def _select(self, places: list[Place]) -> list[Place]:
@@ -61,7 +64,8 @@ class Consumer(Reading):
             await self._locate(p)
             if not self._closed:
                 self._partitions[name, place.number] = p
-                self._fetcher.start(p)
+                if self._begun:
+                    self._fetcher.start(p)
 
     async def _grow(self) -> None:
         while not self._closed:

@@ -37,13 +37,21 @@ impl Consumer {
         let (ending, growing) = (reader.clone(), reader.clone());
         let task = cluster.spawn(async move {
             let options = growing.0.cluster.options();
-            let add = |start| add(&growing, &topics, start, one_partition);
-            _ = begun.send(retry(options.request_timeout, || add(start)).await);
+            let add = |start, fetch| add(&growing, &topics, start, one_partition, fetch);
+            let added = retry(options.request_timeout, || add(start, false)).await;
+            if added.is_ok() {
+                // Fetch only now, or the offset lookups would time out behind slow fetch responses.
+                let mut state = growing.0.state.lock();
+                for id in state.select(|_| true) {
+                    growing.start(&mut state, id);
+                }
+            }
+            _ = begun.send(added);
             loop {
                 tokio::time::sleep(options.metadata_age).await;
                 // All records of a partition that a topic has gained are new. What fails here is
                 // told by the partitions that are read.
-                _ = add(Start::Earliest).await;
+                _ = add(Start::Earliest, true).await;
             }
         });
         let lifetime = Lifetime::new(cluster, |_, _| async move {
@@ -62,7 +70,13 @@ impl Consumer {
     }
 }
 
-async fn add(reader: &Reader, topics: &[String], start: Start, one_partition: bool) -> Result<()> {
+async fn add(
+    reader: &Reader,
+    topics: &[String],
+    start: Start,
+    one_partition: bool,
+    fetch: bool,
+) -> Result<()> {
     let cluster = &reader.0.cluster;
     for name in topics {
         cluster.doubt(name);
@@ -76,7 +90,9 @@ async fn add(reader: &Reader, topics: &[String], start: Start, one_partition: bo
                 let mut state = reader.0.state.lock();
                 let (id, p) = state.add(place, -1);
                 p.move_to(at(offset), start == Start::Earliest);
-                reader.start(&mut state, id);
+                if fetch {
+                    reader.start(&mut state, id);
+                }
             }
         }
     }
