@@ -14,6 +14,9 @@ const (
 
 	// A class with more than 1/dominantShare of the blocks gets no reserve block, because eviction frees its slabs.
 	dominantShare = 4
+
+	// oversizeMax is how many times too large a slab may be. With more, small slabs could starve the large classes.
+	oversizeMax = 4
 )
 
 // KeepReserve makes Get leave some blocks for GetReserved, and for slabs that are larger than a block.
@@ -22,8 +25,8 @@ func (l *Local) KeepReserve() {
 	l.space.withheld = max(0, min(blocks/reserveShare, reserveBlocksMax, blocks-ordinaryBlocksMin))
 }
 
-// GetReserved is the last resort after Get has failed. It returns a slab from its class's reserve block, or nil.
-// That block may exceed the arena's Limit, but counts toward it.
+// GetReserved is the last resort after Get has failed. It returns a slab from its class's reserve block, a free slab
+// of a slightly larger class, or nil. The reserve block may exceed the arena's Limit, but counts toward it.
 func (l *Local) GetReserved(n int) *core.Slab {
 	if n > core.SlabClassBytesMax {
 		return nil
@@ -35,6 +38,11 @@ func (l *Local) GetReserved(n int) *core.Slab {
 	}
 	if number := s.reserved[class]; number != blockNone && !s.blocks[number].full() {
 		return s.issue(&s.blocks[number])
+	}
+	for larger := class + 1; larger < classCount && classBytes[larger] <= oversizeMax*classBytes[class]; larger++ {
+		if s.partial[larger] != blockNone {
+			return s.get(classBytes[larger])
+		}
 	}
 	return nil
 }

@@ -52,3 +52,27 @@ func TestStarvedSizesShareALimitedReserve(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// An arena of the minimum size has no reserve, and eight sizes can tie up all of its blocks.
+func TestStarvedSizeTakesASlightlyLargerSlab(t *testing.T) {
+	l, err := NewLocal(ordinaryBlocksMin * blockBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.KeepReserve()
+	slabs := []*core.Slab{l.Get(32 << 10)}
+	for slab := l.Get(blockBytes); slab != nil; slab = l.Get(blockBytes) {
+		slabs = append(slabs, slab)
+	}
+	if l.Get(8<<10) != nil || l.GetReserved(4<<10) != nil {
+		t.Error("want no slab from Get, and none that is eight times too large")
+	}
+	slab := l.GetReserved(8 << 10)
+	if slab == nil || len(slab.Bytes) != 32<<10 {
+		t.Fatal("want a slab of 32 KiB")
+	}
+	releaseAll(append(slabs, slab))
+	if err := l.Close(); err != nil {
+		t.Error(err)
+	}
+}
