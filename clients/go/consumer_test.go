@@ -145,6 +145,27 @@ func TestConsumerStartsAtTheRequestedPosition(t *testing.T) {
 	})
 }
 
+func TestOffsetLookupDoesNotWaitBehindAFetch(t *testing.T) {
+	c := fake(t, 1)
+	c.Create("t", 1)
+	c.SetFault(func(request proto.Message) (f fakebroker.Fault) {
+		if _, ok := request.(*proto.FetchRequest); ok {
+			f.Delay = time.Hour // also blocks later requests on the connection
+		}
+		return f
+	})
+	// No timeout may replace the blocked connection.
+	client := connect(t, c, ClientKeepalive(time.Hour), ClientRequestTimeout(time.Hour))
+	first := consumer(t, client, ConsumerMode(ConsumerPull))
+	if err := first.AssignTopic(within(t), "t", StartEarliest()); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the first consumer fetches", func() bool { return c.Requests(proto.CommandFetch) > 0 })
+	if err := consumer(t, client).AssignTopic(within(t), "t", StartLatest()); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestConsumeUnderFaults cuts connections and moves leaders while many partitions are read, and
 // wants every record once and in order.
 func TestConsumeUnderFaults(t *testing.T) {

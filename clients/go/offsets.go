@@ -16,12 +16,12 @@ import (
 // applies to the whole topic or request.
 func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	partitions ...uint32) ([]PartitionOffset, error) {
-	return listOffsets(ctx, a.client, cluster.RoleProduce, topic, spec, partitions)
+	return listOffsets(ctx, a.client, topic, spec, partitions)
 }
 
 // listOffsets sends one request per leader for all of its partitions, and retries partitions that
 // have moved.
-func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic string,
+func listOffsets(ctx context.Context, client *Client, topic string,
 	spec OffsetSpec, partitions []uint32) ([]PartitionOffset, error) {
 	c := client.cluster
 	t, err := c.Refresh(ctx, topic)
@@ -42,7 +42,7 @@ func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic s
 		results[i].Partition, ask[i] = p, i
 	}
 	for r := (failover{client: client}); ; {
-		listOffsetsOnce(ctx, c, role, t, spec, results, ask)
+		listOffsetsOnce(ctx, c, t, spec, results, ask)
 		ask = slices.DeleteFunc(ask, func(i int) bool {
 			number, err := int(results[i].Partition), results[i].Err
 			return !staleMetadata(err) && (!leaderless(err) ||
@@ -58,7 +58,7 @@ func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic s
 }
 
 // listOffsetsOnce fills in the results at the indexes in ask, querying all leaders concurrently.
-func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role, t *cluster.Topic,
+func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 	spec OffsetSpec, results []PartitionOffset, ask []int) {
 	byLeader := map[uint32][]int{}
 	for _, i := range ask {
@@ -86,7 +86,7 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			response, err := listOffsetsOf(ctx, c, role, leader, request)
+			response, err := listOffsetsOf(ctx, c, leader, request)
 			for n, i := range positions {
 				if err != nil {
 					results[i].Err = err
@@ -111,9 +111,10 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 	leaders.Wait()
 }
 
-func listOffsetsOf(ctx context.Context, c *cluster.Cluster, role cluster.Role, leader uint32,
+func listOffsetsOf(ctx context.Context, c *cluster.Cluster, leader uint32,
 	request *proto.ListOffsetsRequest) (*proto.ListOffsetsResponse, error) {
-	live, err := c.Leader(ctx, role, leader)
+	// On the consume connection, the lookup would wait behind slow fetch responses.
+	live, err := c.Leader(ctx, cluster.RoleProduce, leader)
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ export class Consumer extends Reading {
       await consumer.close();
       throw e;
     }
-    // Fetch only now, or the offset lookups would time out behind slow fetch responses.
+    // Fetch only now, so that the offset lookups don't share a slow link with downloads.
     for (const p of consumer.partitions.values()) consumer.fetcher.start(p);
     // What fails here is told by the partitions that are read.
     consumer.growing = setInterval(

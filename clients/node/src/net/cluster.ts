@@ -388,7 +388,8 @@ export class Cluster {
     const wanted = types.isDate(at)
       ? { ...end, kind: OffsetKind.timestamp, timestampMs: BigInt(at.getTime()) }
       : { ...end, kind: OffsetKind[at] };
-    return this.withLeader('consume', place, async (live) => {
+    // On the consume connection, the lookup would wait behind slow fetch responses.
+    return this.withLeader('produce', place, async (live) => {
       const { items } = await live.ask(calls.listOffsets, { items: [end, wanted] });
       const { offset } = PulseError.check(items[1]);
       return offset < 0 ? PulseError.check(items[0]).offset : offset;

@@ -360,7 +360,8 @@ class Cluster:
             ListOffsetsItem(place.topic_id, place.number, -1, OffsetKind.LATEST, 0),
             ListOffsetsItem(place.topic_id, place.number, -1, kind, time),
         ]
-        async with self.leader("consume", place) as live:
+        # On the consume connection, the lookup would wait behind slow fetch responses.
+        async with self.leader("produce", place) as live:
             end, found = (await live.ask(ListOffsetsRequest(items), ListOffsetsResponse)).items
             Refused.check(end.error)
             Refused.check(found.error)

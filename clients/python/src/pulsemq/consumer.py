@@ -44,7 +44,7 @@ class Consumer(Reading):
     async def _start(self) -> None:
         for name in self._topics:
             await retry(partial(self._add, name), self._cluster.settings.request_timeout)
-        # Fetch only now, or the offset lookups would time out behind slow fetch responses.
+        # Fetch only now, so that the offset lookups don't share a slow link with downloads.
         for p in self._partitions.values():
             self._fetcher.start(p)
         self._begun, self._growing = True, spawn(self._grow())

@@ -40,7 +40,7 @@ impl Consumer {
             let add = |start, fetch| add(&growing, &topics, start, one_partition, fetch);
             let added = retry(options.request_timeout, || add(start, false)).await;
             if added.is_ok() {
-                // Fetch only now, or the offset lookups would time out behind slow fetch responses.
+                // Fetch only now, so that the lookups don't share a slow link with downloads.
                 let mut state = growing.0.state.lock();
                 for id in state.select(|_| true) {
                     growing.start(&mut state, id);

@@ -436,7 +436,8 @@ impl Cluster {
             items: vec![item(OffsetKind::LATEST, 0), wanted],
             ..Default::default()
         };
-        self.with_leader(Role::Consume, place, |live| async move {
+        // On the consume connection, the lookup would wait behind slow fetch responses.
+        self.with_leader(Role::Produce, place, |live| async move {
             let [end, found] = exactly(live.ask(&request).await?.items)?;
             check(&end.error).and(check(&found.error))?;
             Ok(if found.offset < 0 { end.offset } else { found.offset })
