@@ -42,13 +42,6 @@ func (r *reader) i32() int32 {
 	return 0
 }
 
-func (r *reader) i64() int64 {
-	if b := r.take(8); b != nil {
-		return int64(binary.BigEndian.Uint64(b))
-	}
-	return 0
-}
-
 func (r *reader) uvarint() int {
 	v, n := binary.Uvarint(r.b[r.at:])
 	switch {
