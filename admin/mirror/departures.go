@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -32,6 +33,7 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 		}
 	}
 	usedErr := m.noteUsedGroups(ctx)
+	remaining := sync.OnceValues(func() (map[string]bool, error) { return m.sourceGroupNames(ctx) })
 	return inParallel(parallelGroupsMax, c.groups, func(g *sourceGroup) error {
 		seen := m.seen[g.name]
 		left := seen.update(g)
@@ -39,6 +41,10 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 			return nil
 		} else if usedErr != nil {
 			return fmt.Errorf("group %s: cannot check whether it is in use at the destination: %w", core.Quote(g.name), usedErr)
+		}
+		// A group that was deleted after it was listed has no offsets either, and deletions are not copied.
+		if names, err := remaining(); !names[g.name] {
+			return err
 		}
 		for topic, offsets := range left {
 			switch err := m.leaveTopic(ctx, c, g, topic, offsets, confirm); {
@@ -54,6 +60,18 @@ func (m *Mirror) copyDepartures(ctx context.Context, c *checkpoint, confirm conf
 		}
 		return nil
 	})
+}
+
+// sourceGroupNames lists the source's groups. After an error, some may be missing.
+func (m *Mirror) sourceGroupNames(ctx context.Context) (map[string]bool, error) {
+	ctx, cancel := m.request(ctx)
+	defer cancel()
+	groups, err := m.source.groups(ctx, m.options.Groups)
+	names := map[string]bool{}
+	for _, g := range groups {
+		names[g.name] = true
+	}
+	return names, err
 }
 
 // noteUsedGroups remembers which of the source's groups have members at the destination. On a quiet topic, their

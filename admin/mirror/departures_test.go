@@ -1,6 +1,10 @@
 package mirror
 
-import "testing"
+import (
+	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
 
 func TestGroupsLeaveATopicAtTheStandbyToo(t *testing.T) {
 	source, destination := startFixture(t), startFixture(t)
@@ -52,5 +56,26 @@ func TestAGroupThatHasMovedKeepsItsOffsetsWhileItIsDisconnected(t *testing.T) {
 	m.awaitCheckpoint()
 	if got, _ := destination.committed("moved", "quiet"); got != 1 {
 		t.Errorf("got offset %d, want 1", got)
+	}
+}
+
+func TestAGroupThatIsDeletedDuringACheckpointKeepsItsOffsets(t *testing.T) {
+	source, destination := startFixture(t), startFixture(t)
+	source.create("orders", 1)
+	source.produce("orders", 0, "a")
+	source.commit("deleted", "orders", 1)
+	source.commit("left", "orders", 1)
+	m := runMirror(source, destination, Options{})
+	m.awaitCheckpoint()
+	m.stop()
+	must(t, source.admin.DeleteGroup(source.ctx, "deleted"))
+	must(t, source.admin.DeleteGroupOffsets(source.ctx, "left", "orders"))
+	listed := &checkpoint{groups: []*sourceGroup{{name: "deleted"}, {name: "left"}},
+		watermarks: map[partitionKey]int64{{"orders", 0}: 1}}
+	must(t, m.copyDepartures(source.ctx, listed, func(string) ([]pulsemq.PartitionDescription, error) { return nil, nil }))
+	for group, want := range map[string]int64{"deleted": 1, "left": -1} {
+		if got, _ := destination.committed(group, "orders"); got != want {
+			t.Errorf("group %s is at offset %d, want %d", group, got, want)
+		}
 	}
 }
