@@ -277,6 +277,7 @@ async def schedule(scheduler: pulsemq.Scheduler, verb: str, f: Fields) -> Fields
 
 
 async def connect(f: Fields) -> Client:
+    f.pop("heartbeat_connection", None)  # this SDK always has one
     if "ca" in f:
         f["tls"] = ssl.create_default_context(cafile=f.pop("ca"))
     if "cert" in f:
