@@ -33,6 +33,7 @@ type control struct {
 	ranAt             int64 // the time of the last turn
 
 	lastHeard    map[core.NodeID]int64         // when each node was last heard from
+	startedAt    map[core.NodeID]int64         // when each running node's last startup was applied
 	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
 	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
 	downtimes    downtimes
@@ -62,6 +63,7 @@ func parseNodeIDs(b []byte) []core.NodeID {
 // handleNodeExit marks a node as down immediately, without waiting for a timeout.
 func (rn *raftNode) handleNodeExit(node core.NodeID) {
 	delete(rn.lastHeard, node)
+	delete(rn.startedAt, node)
 	rn.exited[node], rn.stepDue = true, true
 	rn.shard.Ports.SetExited(node, rn.shard.Now)
 	if rn.group != nil {

@@ -14,10 +14,22 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 	}
 	f := rn.shard.NewFanout(nil)
 	for _, b := range rn.shard.Ports.Members.Load().Brokers() {
-		if at, heard := rn.lastHeard[b.ID]; heard && rn.shard.Now-at < int64(peerTimeout) && rn.shard.CanSendRPC() {
+		if rn.mayHaveClients(b.ID) && rn.shard.CanSendRPC() {
 			f.Send(&mail.Message{Kind: mail.MessageAwaitMetadata, Epoch: epoch,
 				To: rn.shard.AddressAt(b.ID, core.MetadataPartition)})
 		}
 	}
 	f.Await(peerTimeout, func(bool) { rn.complete(c) })
+}
+
+// mayHaveClients reports whether another node may be serving. Right after either node has started, clients
+// can arrive before the first heartbeat does.
+func (rn *raftNode) mayHaveClients(node core.NodeID) bool {
+	recent := func(times map[core.NodeID]int64, node core.NodeID) bool {
+		at, known := times[node]
+		return known && rn.shard.Now-at < int64(peerTimeout)
+	}
+	self := rn.shard.Options.Rules.Node
+	return node != self && (recent(rn.lastHeard, node) || recent(rn.startedAt, node) ||
+		recent(rn.startedAt, self) && !rn.exited[node])
 }

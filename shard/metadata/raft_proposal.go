@@ -173,6 +173,9 @@ func (rn *raftNode) Apply(index core.Index, b []byte) any {
 	c := &change{service: s, command: command, outcome: outcome, rejection: rejection, index: index,
 		responded: true}
 	if rejection == nil {
+		if start, ok := command.(*cluster.NodeStart); ok {
+			rn.startedAt[start.Node] = rn.shard.Now
+		}
 		c.state = s.cloneState()
 		if outcome.Defaults || !registered && Registered(c.state, &rn.shard.Options) {
 			c.outcome.Partitions = PartitionIDs(c.state)

@@ -29,6 +29,7 @@ func (rn *raftNode) open() error {
 		}
 		return nil
 	}
+	rn.startedAt = make(map[core.NodeID]int64)
 	rn.proposed, rn.lastHeard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
 	rn.peersHeardBy, rn.exited = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
 	rn.startCount++
