@@ -76,6 +76,9 @@ const (
 	// PartitionsPerTopicMax limits the partitions of a topic.
 	PartitionsPerTopicMax = 10_000
 
+	// SubscriptionsPerConnectionMax limits a connection's subscriptions. Each consumer or worker has one.
+	SubscriptionsPerConnectionMax = 4096
+
 	// PartitionsPerNodeMax limits the partitions on a node.
 	PartitionsPerNodeMax = 200_000
 

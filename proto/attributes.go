@@ -13,8 +13,6 @@ const (
 )
 
 const (
-	// FeatureAttributes is the HELLO feature of a broker that supports attributes.
-	FeatureAttributes = "attributes"
 
 	// IDBytesMax is the maximum length of a message ID.
 	IDBytesMax = 255

@@ -115,7 +115,8 @@ type HelloResponse struct {
 	BrokerVersion string
 	// Every supported command with its version range.
 	Commands []CommandRange
-	// Capabilities beyond the command list. "attributes" means support for message attributes. Ignore unknown names.
+	// Capabilities beyond the command list. "attributes" means support for message attributes, and
+	// "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown names.
 	Features []string
 	// The broker's request limits.
 	Limits Limits

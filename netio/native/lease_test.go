@@ -165,11 +165,11 @@ func TestLeaseErrors(t *testing.T) {
 	for id := uint64(100); len(s.subscriptions) < subscriptionsMax; id++ {
 		decode(t, b.ask(s, c, id, &ok), &proto.LeaseResponse{})
 	}
-	if e := wantError(t, b.ask(s, c, 999, &ok), 999,
+	if e := wantError(t, b.ask(s, c, 9999, &ok), 9999,
 		proto.CodeTooManySubscriptions); e.Limit != subscriptionsMax {
 		t.Fatalf("limit %d", e.Limit)
 	}
-	wantError(t, b.ask(s, c, 999, &proto.SubscribeRequest{}), 999, proto.CodeTooManySubscriptions)
+	wantError(t, b.ask(s, c, 9999, &proto.SubscribeRequest{}), 9999, proto.CodeTooManySubscriptions)
 }
 
 // Credit moves to the shard that has records, and the total is never exceeded.

@@ -71,9 +71,10 @@ type session struct {
 	// is not one of the client's errors.
 	leaves int
 
-	subscriptions []*subscription // in creation order
-	lastKey       uint64          // last subscription.key assigned
-	delayed       core.ElasticQueue[delayedFetch]
+	subscriptions     []*subscription // in creation order
+	subscriptionsByID map[subscriptionID]*subscription
+	lastKey           uint64 // last subscription.key assigned
+	delayed           core.ElasticQueue[delayedFetch]
 	// rejected is the set of long polls that were rejected at shutdown before their shard responded.
 	rejected map[uint64]struct{}
 

@@ -123,7 +123,7 @@ func TestSubscribeErrors(t *testing.T) {
 	for id := uint64(100); id < 99+subscriptionsMax; id++ {
 		decode(t, b.ask(s, c, id, &proto.SubscribeRequest{}), &proto.SubscribeResponse{})
 	}
-	if e := wantError(t, b.ask(s, c, 999, &proto.SubscribeRequest{}), 999,
+	if e := wantError(t, b.ask(s, c, 9999, &proto.SubscribeRequest{}), 9999,
 		proto.CodeTooManySubscriptions); e.Limit != subscriptionsMax {
 		t.Fatalf("limit %d", e.Limit)
 	}

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -11,12 +12,12 @@ import (
 
 const (
 	// subscriptionsMax bounds the subscriptions of a connection.
-	subscriptionsMax = 64
+	subscriptionsMax = core.SubscriptionsPerConnectionMax
 	// subscriptionBytes is what a subscription reserves. The shards count the memory of its partitions.
 	subscriptionBytes = 1 << 10
 
 	// subscriptionPartitionsMax bounds the partitions of a subscription.
-	subscriptionPartitionsMax = core.PartitionsPerTopicMax
+	subscriptionPartitionsMax = core.PartitionsPerNodeMax
 )
 
 // subscription is a set of partitions whose records are pushed to the client, up to its credit.
@@ -71,14 +72,22 @@ type subscribedPartition struct {
 	waiting bool // not yet confirmed by the shard; pushes until then are stale
 }
 
+// subscriptionID is how a client names a subscription.
+type subscriptionID struct {
+	leases bool
+	id     uint64
+}
+
 // subscription finds a subscription by its client-visible ID.
 func (s *session) subscription(leases bool, id uint64) *subscription {
-	for _, sub := range s.subscriptions {
-		if sub.id == id && sub.leases == leases {
-			return sub
-		}
-	}
-	return nil
+	return s.subscriptionsByID[subscriptionID{leases, id}]
+}
+
+// subscriptionIndex finds a subscription by its key. Keys rise in creation order.
+func (s *session) subscriptionIndex(key uint64) (int, bool) {
+	return slices.BinarySearchFunc(s.subscriptions, key, func(sub *subscription, key uint64) int {
+		return cmp.Compare(sub.key, key)
+	})
 }
 
 func unknownSubscription(id uint64) *proto.Error {
@@ -145,7 +154,12 @@ func (sub *subscription) close() {
 	}
 	sub.credit.drop()
 	s := sub.session
-	s.subscriptions = slices.DeleteFunc(s.subscriptions, func(other *subscription) bool { return other == sub })
+	i, _ := s.subscriptionIndex(sub.key)
+	s.subscriptions = slices.Delete(s.subscriptions, i, i+1)
+	delete(s.subscriptionsByID, subscriptionID{sub.leases, sub.id})
+	if len(s.subscriptions) < cap(s.subscriptions)/4 { // no budget counts the unused space
+		s.subscriptions, s.subscriptionsByID = append([]*subscription(nil), s.subscriptions...), core.CompactMap(s.subscriptionsByID)
+	}
 	s.reactor.Memory.Subscriptions.Shrink(&s.subscribed, subscriptionBytes)
 	s.reactor.Stats.Subscriptions--
 }
@@ -157,16 +171,12 @@ func (s *session) canPush() bool {
 
 // respondToSubscription handles a shard's response for a subscription.
 func (s *session) respondToSubscription(shard core.ShardID, a *mail.Response) {
-	var sub *subscription
-	for _, other := range s.subscriptions {
-		if other.key == a.ID {
-			sub = other
-		}
-	}
-	if sub == nil { // closed
+	i, open := s.subscriptionIndex(a.ID)
+	if !open {
 		s.reactor.Return(shard, a.Batches)
 		return
 	}
+	sub := s.subscriptions[i]
 	at := sub.partitions[a.Partition]
 	if a.Kind == mail.ResponseSubscribe || a.Kind == mail.ResponseLease {
 		s.reactor.Return(shard, a.Batches)

@@ -63,9 +63,6 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	case c.close && added+removed > 0:
 		return invalid("close cannot be combined with partitions to add (%d) or remove (%d): both lists must be empty",
 			added, removed)
-	case added > subscriptionPartitionsMax || removed > subscriptionPartitionsMax:
-		return tooManySubscriptions("the request adds or removes more partitions than a subscription can have",
-			subscriptionPartitionsMax)
 	case c.subscription != 0:
 		if c.sub = s.subscription(leases, c.subscription); c.sub == nil {
 			return unknownSubscription(c.subscription)
@@ -90,6 +87,10 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	}
 	c.sub.credit = newCredit(c.sub)
 	s.subscriptions = append(s.subscriptions, c.sub)
+	if s.subscriptionsByID == nil {
+		s.subscriptionsByID = make(map[subscriptionID]*subscription)
+	}
+	s.subscriptionsByID[subscriptionID{leases, c.id}] = c.sub
 	s.reactor.Stats.Subscriptions++
 	return nil
 }

@@ -1,8 +1,10 @@
 package port
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -17,7 +19,7 @@ type Connection struct {
 	key           connectionKey
 	fetches       *FetchLink // the newest pending fetch
 	fetchCount    int
-	subscriptions []Subscription // in the order of their creation
+	subscriptions []Subscription // sorted by ID; their reactor or coordinator bounds their number
 
 	reservedBytes int64 // memory of the responses that are being read or sent
 	// Readers that are waiting for the connection's memory quota. The queue is empty while
@@ -128,45 +130,38 @@ func (c *Connection) RemoveFetch(link *FetchLink) {
 	c.fetchCount--
 }
 
-// subscriptionsMax limits a connection's subscriptions of one kind on a shard.
-const subscriptionsMax = 256
+// firstWithID returns the index of the first subscription with an ID, or the place for one. Only
+// subscriptions of different kinds share an ID.
+func (c *Connection) firstWithID(id uint64) int {
+	i, _ := slices.BinarySearchFunc(c.subscriptions, id, func(s Subscription, id uint64) int {
+		return cmp.Compare(s.ID(), id)
+	})
+	return i
+}
 
 // FindSubscription finds a subscription of type S by ID. If there is none and begin is not nil, it
 // creates one.
-func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) (S, *proto.Error) {
-	n := 0
-	for _, other := range c.subscriptions {
-		if s, ok := other.(S); ok {
-			if s.ID() == id {
-				return s, nil
-			}
-			n++
+func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) (s S) {
+	i := c.firstWithID(id)
+	for ; i < len(c.subscriptions) && c.subscriptions[i].ID() == id; i++ {
+		if found, ok := c.subscriptions[i].(S); ok {
+			return found
 		}
 	}
-	var none S
-	if begin == nil {
-		return none, nil
+	if begin != nil {
+		s = begin()
+		c.subscriptions = slices.Insert(c.subscriptions, i, Subscription(s))
 	}
-	if n >= subscriptionsMax { // c is not empty, so it needs no ReleaseConnection
-		err := proto.CodeTooManySubscriptions.Errorf(
-			"the connection has reached its limit of %d subscriptions of this kind on one shard",
-			n)
-		err.Limit = subscriptionsMax
-		return none, err
-	}
-	s := begin()
-	c.subscriptions = append(c.subscriptions, s)
-	return s, nil
+	return s
 }
 
 // RemoveSubscription removes a subscription from the connection.
 func (c *Connection) RemoveSubscription(s Subscription) {
-	for i, other := range c.subscriptions {
-		if other == s {
-			copy(c.subscriptions[i:], c.subscriptions[i+1:])
-			c.subscriptions[len(c.subscriptions)-1] = nil
-			c.subscriptions = c.subscriptions[:len(c.subscriptions)-1]
-			return
-		}
+	first := c.firstWithID(s.ID())
+	if i := slices.Index(c.subscriptions[first:], s); i >= 0 {
+		c.subscriptions = slices.Delete(c.subscriptions, first+i, first+i+1)
+	}
+	if len(c.subscriptions) < cap(c.subscriptions)/4 { // no budget counts the unused space
+		c.subscriptions = append([]Subscription(nil), c.subscriptions...)
 	}
 }

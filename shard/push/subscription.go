@@ -43,7 +43,7 @@ func (s *Subscription[S]) Init(shard *port.Shard, client *port.Connection, r *ma
 // Lookup returns the subscription of type K that a request names, or nil.
 func Lookup[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
 	if client := shard.FindConnection(r); client != nil {
-		known, _ = port.FindSubscription[K](client, r.ID, nil)
+		known = port.FindSubscription[K](client, r.ID, nil)
 	}
 	return known
 }

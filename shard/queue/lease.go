@@ -62,7 +62,7 @@ type consumer struct {
 func (s *consumer) PartitionID() core.PartitionID { return s.queue.partition.ID }
 
 // leaseSubscription returns the lease subscription that a request names, creating it if needed.
-func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.Error) {
+func (m *Shard) leaseSubscription(r *mail.Request) *leaseSubscription {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *leaseSubscription {
 		l := &leaseSubscription{}
@@ -93,9 +93,7 @@ func (p *Partition) Lease(r *mail.Request) {
 	}
 	var l *leaseSubscription
 	if err == nil {
-		l, err = m.leaseSubscription(r)
-	}
-	if err == nil {
+		l = m.leaseSubscription(r)
 		if s := l.consumerOf(p); s != nil && s.started {
 			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is already in the subscription",
 				p.Number, p.Topic.Name)

@@ -51,7 +51,7 @@ func (p *Partition) bounds() bounds {
 // watcher returns the watcher of a request's connection, creating it if necessary.
 func (m *Shard) watcher(r *mail.Request) *watcher {
 	client := m.Connection(r)
-	w, _ := port.FindSubscription(client, 0, func() *watcher {
+	w := port.FindSubscription(client, 0, func() *watcher {
 		w := &watcher{shard: m, client: client, conn: r.Conn, reactor: r.Reactor,
 			watches: make(map[core.PartitionID]*watch)}
 		w.set.watcher = w

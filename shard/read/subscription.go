@@ -41,7 +41,7 @@ type subscribedPartition struct {
 func (h *subscribedPartition) PartitionID() core.PartitionID { return h.partition.ID }
 
 // subscription finds or creates the subscription that a request names.
-func (m *Shard) subscription(r *mail.Request) (*subscription, *proto.Error) {
+func (m *Shard) subscription(r *mail.Request) *subscription {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *subscription {
 		s := &subscription{shard: m}
@@ -59,10 +59,7 @@ func (p *Partition) Subscribe(r *mail.Request) *proto.Error {
 	if err := push.Reserve(p.Shard); err != nil {
 		return err
 	}
-	s, err := p.shard.subscription(r)
-	if err != nil {
-		return err
-	}
+	s := p.shard.subscription(r)
 	p.NewResponse(mail.ResponseSubscribe, r.Conn, r.ID, r.Received).Offset = r.Offset
 	p.Shard.Send(r.Reactor)
 	if old := s.Find(p.ID, p.subscribers); old != nil {
@@ -91,11 +88,7 @@ func (m *Shard) Unsubscribe(r *mail.Request, p *Partition) {
 // Credit lets a subscription push more. The reactor holds the client's credit and lends it to
 // shards in portions. Credit lent to this shard stays here until it is used.
 func (m *Shard) Credit(r *mail.Request) {
-	s, err := m.subscription(r)
-	if err != nil {
-		m.Reject(r, err)
-		return
-	}
+	s := m.subscription(r)
 	s.Credit += int64(r.Bytes)
 	s.Resume()
 }

@@ -55,7 +55,7 @@ func (c *Coordinator) keepConnection(id *identity) {
 		return
 	}
 	connection := id.session.connection
-	s, _ := port.FindSubscription(connection, uint64(c.partition.ID), func() *formerSession {
+	s := port.FindSubscription(connection, uint64(c.partition.ID), func() *formerSession {
 		s := &formerSession{shard: m, connection: connection, partition: c.partition.ID}
 		s.element = m.former.PushBack(s)
 		return s

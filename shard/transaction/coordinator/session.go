@@ -33,8 +33,7 @@ func (c *Coordinator) joinSession(id *identity, r *mail.Request) {
 		return
 	}
 	c.leaveSession(id)
-	// The limit on subscriptions is far above the number of coordinators.
-	s, _ := port.FindSubscription(connection, uint64(c.partition.ID), func() *session {
+	s := port.FindSubscription(connection, uint64(c.partition.ID), func() *session {
 		return &session{coordinator: c, connection: connection}
 	})
 	previous := s.ids.Back()

@@ -66,8 +66,8 @@ export interface HelloResponse {
   /** Every supported command with its version range. */
   commands: CommandRange[];
   /**
-   * Capabilities beyond the command list. "attributes" means support for message attributes.
-   * Ignore unknown names.
+   * Capabilities beyond the command list. "attributes" means support for message attributes, and
+   * "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown names.
    */
   features: string[];
   /** The broker's request limits. */

@@ -30,8 +30,9 @@ public sealed record HelloResponse : IMessage<HelloResponse>
     public required IReadOnlyList<CommandRange> Commands { get; init; }
 
     /// <summary>
-    /// Capabilities beyond the command list. "attributes" means support for message attributes.
-    /// Ignore unknown names.
+    /// Capabilities beyond the command list. "attributes" means support for message attributes,
+    /// and "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown
+    /// names.
     /// </summary>
     public required IReadOnlyList<string> Features { get; init; }
 

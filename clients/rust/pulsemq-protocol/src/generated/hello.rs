@@ -74,8 +74,9 @@ pub struct HelloResponse {
     pub broker_version: String,
     /// Every supported command with its version range.
     pub commands: Vec<CommandRange>,
-    /// Capabilities beyond the command list. "attributes" means support for message attributes.
-    /// Ignore unknown names.
+    /// Capabilities beyond the command list. "attributes" means support for message attributes,
+    /// and "many-subscriptions" that every consumer may wait in a subscription. Ignore unknown
+    /// names.
     pub features: Vec<String>,
     /// The broker's request limits.
     pub limits: Limits,
