@@ -325,7 +325,7 @@ func (k *Consumer) pause(topic string, number uint32, paused bool) error {
 	p.paused = paused
 	if paused {
 		k.pausedAhead = true
-		if s := p.subscription; s != nil {
+		if s := p.subscription; s != nil && k.config.mode == ConsumerPush {
 			k.dropPausedOf(s.request.(*delivering))
 		}
 		k.feed()

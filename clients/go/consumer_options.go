@@ -13,12 +13,12 @@ type ConsumerOption func(*consumerConfig)
 type ConsumerModeKind uint8
 
 const (
-	// ConsumerPull long-polls each partition. The consumer controls what it reads next, and pausing
-	// a partition is free. This is the default.
+	// ConsumerPull fetches each partition's backlog, and waits for new messages on all partitions at
+	// once. Idle partitions cost nothing, and a busy one can't fill the buffer. This is the default.
 	ConsumerPull ConsumerModeKind = iota
 
 	// ConsumerPush subscribes once per broker, and the broker sends messages while the consumer has
-	// buffer space. Idle partitions cost nothing, and new messages arrive without a request.
+	// buffer space. It also pushes backlogs, so one busy partition can fill the whole buffer.
 	ConsumerPush
 )
 
@@ -84,7 +84,7 @@ func ConsumerFetchBytes(n int) ConsumerOption {
 }
 
 // ConsumerFetchBytesMin makes the broker delay a fetch response until n bytes are available. The
-// default is 1.
+// default is 1. With a larger value, the consumer long-polls each partition, which is slow on wide topics.
 func ConsumerFetchBytesMin(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchBytesMin = n }
 }
@@ -96,13 +96,13 @@ func ConsumerFetchRecords(n int) ConsumerOption {
 }
 
 // ConsumerFetchWait sets how long the broker waits for messages before it returns an empty fetch
-// response. The default is 500 ms.
+// response. It applies with [ConsumerFetchBytesMin], and to brokers before 0.7. The default is 500 ms.
 func ConsumerFetchWait(d time.Duration) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchWait = d }
 }
 
 // ConsumerFetchConcurrency sets how many partitions are fetched at once in pull mode. Additional
-// partitions take turns. The default is 64.
+// partitions with a backlog take turns. The default is 64.
 func ConsumerFetchConcurrency(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchConcurrency = n }
 }

@@ -57,6 +57,8 @@ type part struct {
 	fed        bool  // just removed from hungry; it has the turn
 
 	fetching bool
+	caughtUp bool // the last fetch left nothing to read, so the next step may subscribe
+	waiting  bool // it has subscribed since its last fetch
 
 	follower    uint32    // follower to read from; 0 for the leader
 	leaderUntil time.Time // read from the leader until then, after a follower failed
@@ -96,6 +98,7 @@ func (p *part) discard() {
 	}
 	p.items = nil
 	p.unsubscribe()
+	p.caughtUp = false
 	p.fetching = false // the response is dropped and releases its bytes on arrival
 }
 
@@ -112,7 +115,9 @@ func (p *part) free(i *item) {
 	}
 	i.bytes = 0
 	k.feed()
-	k.scheduler.look(p)
+	if p.subscription == nil {
+		k.scheduler.look(p)
+	}
 }
 
 // feed gives the turn to the first partition waiting for buffer space, if there is space. Only one
@@ -196,7 +201,8 @@ func (p *part) step(now time.Time) time.Time {
 		}
 		return time.Time{}
 	}
-	if k.config.mode == ConsumerPush {
+	if k.config.mode == ConsumerPush || p.caughtUp && k.waitsInSubscription(live) {
+		p.waiting, p.caughtUp = p.caughtUp, false // whatever ends the subscription, a fetch comes next
 		k.subscribe(p, live, leader)
 	} else {
 		p.fetch(live, leader)
@@ -298,6 +304,7 @@ func (p *part) report(e *PartitionError) {
 // onRejected handles a failed request for the partition.
 func (p *part) onRejected(err error) {
 	k := p.consumer
+	p.caughtUp = false
 	if p.leaveFollower() {
 		k.scheduler.look(p)
 		return
@@ -328,7 +335,7 @@ func (p *part) onRejected(err error) {
 		p.report(e)
 	case code == ErrUnknownTopic || code == ErrInvalidPartition:
 		p.checkTopic()
-	case code.Retriable():
+	case code.Retriable(), code == ErrTooManySubscriptions && p.waiting:
 		k.tryAgain(p, err, rejection)
 	default:
 		p.report(&PartitionError{Err: err, Base: p.next, Next: p.next, Stopped: true})

@@ -59,6 +59,7 @@ func (p *part) dropAhead() {
 	next, epoch := p.items[first].begin(p)
 	p.unsubscribe()
 	p.inquiry++
+	p.caughtUp = false
 	p.next, p.nextEpoch = next, epoch
 	dropped := p.items[first:]
 	p.items = p.items[:first:first]

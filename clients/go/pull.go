@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -9,7 +10,7 @@ import (
 )
 
 const (
-	// fetchWaitShared is how long a FETCH may wait at the broker while other partitions wait for
+	// fetchWaitShared is how long a long poll may wait at the broker while other partitions wait for
 	// their turn.
 	fetchWaitShared = 10 * time.Millisecond
 
@@ -22,6 +23,41 @@ const (
 	// is sent. After a larger one, the consumer is probably behind, and prefetching matters more.
 	fetchBytesSmall = 16 << 10
 )
+
+// waitsInSubscription reports whether partitions that have caught up wait in a subscription. Otherwise
+// they long-poll. Older brokers allow a connection so few subscriptions that workers could be left without one.
+func (k *Consumer) waitsInSubscription(live *conn.Conn) bool {
+	return k.config.fetchBytesMin <= 1 && !k.config.stopAtEnd &&
+		slices.Contains(live.Hello.Features, proto.FeatureManySubscriptions)
+}
+
+// fetchWait returns how long a fetch that reserves the given bytes may wait at the broker.
+func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
+	k := p.consumer
+	switch {
+	case p.end >= 0 || k.waitsInSubscription(live):
+		return 0
+	case len(k.hungry) == 0 && len(k.parts) <= k.config.fetchConcurrency &&
+		int64(len(k.parts))*reserve <= int64(k.config.bufferBytes):
+		return k.config.fetchWait
+	case p.highWatermark < 0:
+		return 0 // the partition may be empty, and thousands of others may be waiting for their first fetch
+	}
+	return min(k.config.fetchWait, fetchWaitShared)
+}
+
+// pushed handles a push in pull mode. If the partition has no room for it, the partition leaves its
+// subscription, and fetches the records when it has. A busy or paused partition therefore can't fill the buffer.
+func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
+	k := p.consumer
+	if !p.paused && p.bytes < int64(k.config.fetchBytes) && k.fits(int64(len(m.Batches))) {
+		p.received(m.Batches, m.HighWatermark, payload, nil)
+		return
+	}
+	p.highWatermark = m.HighWatermark
+	p.unsubscribe()
+	k.scheduler.look(p)
+}
 
 // fetch requests records, or queues the partition if there is no buffer space. The caller must hold
 // the consumer's lock.
@@ -40,21 +76,9 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		k.feed()
 		return
 	}
-	wait := config.fetchWait
-	if len(k.hungry) > 0 || len(k.parts) > config.fetchConcurrency ||
-		int64(len(k.parts))*reserve > int64(config.bufferBytes) {
-		wait = min(wait, fetchWaitShared)
-		if p.highWatermark < 0 {
-			// The partition may be empty, and thousands of others may be waiting for their first
-			// fetch.
-			wait = 0
-		}
-	}
-	if p.end >= 0 {
-		wait = 0 // reading to a fixed end never waits
-	}
+	wait := p.fetchWait(live, reserve)
 	inquiry := p.inquiry
-	p.fetching = true
+	p.fetching, p.waiting = true, false
 	k.fetches++
 	k.bytes += reserve
 	first, over := true, false // used only by the connection's reader
@@ -128,8 +152,12 @@ func (p *part) reserve() int64 {
 
 // roomFor reports whether another fetch that reserves the given bytes is allowed.
 func (k *Consumer) roomFor(bytes int64) bool {
-	return k.fetches < k.config.fetchConcurrency &&
-		(k.bytes == 0 || k.bytes+bytes <= int64(k.config.bufferBytes))
+	return k.fetches < k.config.fetchConcurrency && k.fits(bytes)
+}
+
+// fits reports whether the buffer has room for the given bytes.
+func (k *Consumer) fits(bytes int64) bool {
+	return k.bytes == 0 || k.bytes+bytes <= int64(k.config.bufferBytes)
 }
 
 // fetched handles one frame of a fetch response, decoded from payload. Only an empty first frame means
@@ -137,8 +165,10 @@ func (k *Consumer) roomFor(bytes int64) bool {
 func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 	if len(r.Batches) > 0 {
 		p.received(r.Batches, r.HighWatermark, payload, nil)
+		p.caughtUp = p.next >= r.HighWatermark
 		return
 	}
+	p.caughtUp = first || p.next >= r.HighWatermark
 	p.failures = 0
 	p.highWatermark = r.HighWatermark
 	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {

@@ -10,7 +10,8 @@ import (
 // counted in bytes.
 //
 // Invariant: the broker's remaining credit + the bytes received but not yet returned to the
-// application + owed == credit. The last push may overdraw the credit by one batch.
+// application + owed == credit. The last push may overdraw the credit by one batch. In pull mode,
+// credit only limits the bytes in transit, so it is owed as soon as a push arrives.
 type delivering struct {
 	subscription
 	consumer *Consumer
@@ -23,6 +24,9 @@ func (k *Consumer) subscribe(p *part, live *conn.Conn, leader cluster.Partition)
 	k.subscriptionAt(leader.Leader, live, func(s subscription) *subscription {
 		d := &delivering{subscription: s, consumer: k, credit: k.creditShare()}
 		d.request = d
+		if k.reuse != nil && k.config.mode == ConsumerPull {
+			d.buffer = k.reuse.buffer
+		}
 		return &d.subscription
 	}).put(p)
 }
@@ -108,6 +112,11 @@ func (d *delivering) push(payload []byte) {
 	if m.Error != nil && m.Error.Failed() {
 		p.highWatermark = max(p.highWatermark, m.HighWatermark)
 		d.reject(asked{p, p.serial}, m.Error)
+		return
+	}
+	if k.config.mode == ConsumerPull {
+		d.owe(int64(len(m.Batches)))
+		p.pushed(&m, payload)
 		return
 	}
 	p.received(m.Batches, m.HighWatermark, nil, d)

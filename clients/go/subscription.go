@@ -20,7 +20,8 @@ type subscription struct {
 	request    pushRequest
 	node       uint32
 	conn       *conn.Conn
-	id         uint64 // 0 until the broker has created it
+	id         uint64                 // 0 until the broker has created it
+	buffer     func(bytes int) []byte // allocates pushes; may be nil
 	asking     bool
 	ended      bool
 	// Closed when the broker responds to the close request; nil until that is sent.
@@ -139,7 +140,7 @@ func (s *subscription) change() {
 	s.add, s.remove = nil, nil
 	request := &conn.Request{Message: m, Keep: true}
 	if s.id == 0 {
-		request.Push = s.request.push
+		request.Push, request.Buffer = s.request.push, s.buffer
 	}
 	request.Done = func(payload []byte, err error) bool {
 		s.onResponse(payload, err, added)

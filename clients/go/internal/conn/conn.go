@@ -35,7 +35,7 @@ type Conn struct {
 	mu      sync.Mutex
 	waiting []*Request          // in order, not yet in the window
 	pending map[uint64]*Request // in flight, or being written
-	pushes  map[uint64]func(payload []byte)
+	pushes  map[uint64]pushHandler
 	window  window
 	control []byte // frames outside the window, which go first
 	writing bool   // the writer is writing
@@ -57,7 +57,7 @@ func newConn(nc net.Conn, address string, hello *proto.HelloResponse, o *Options
 		options:  o,
 		versions: hello.Commands,
 		pending:  map[uint64]*Request{},
-		pushes:   map[uint64]func([]byte){},
+		pushes:   map[uint64]pushHandler{},
 		window:   window{bytesMax: hello.WindowBytes, requestsMax: hello.WindowRequests},
 		nextID:   2, // HELLO had 1
 		wake:     make(chan struct{}, 1),

@@ -62,9 +62,14 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 	n := h.PayloadBytes()
 	push := h.Answer && (h.Command == proto.CommandDeliver || h.Command == proto.CommandLeased)
 	var request *Request
-	if h.Answer && !push && h.RequestID != 0 {
+	var handler pushHandler
+	if h.Answer && h.RequestID != 0 {
 		c.mu.Lock()
-		request = c.pending[h.RequestID]
+		if push {
+			handler = c.pushes[h.RequestID]
+		} else if request = c.pending[h.RequestID]; request != nil {
+			handler.buffer = request.Buffer
+		}
 		c.mu.Unlock()
 	}
 	var payload []byte
@@ -73,8 +78,8 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 	if lent {
 		payload, err = in.Peek(n)
 	} else {
-		if request != nil && request.Buffer != nil {
-			payload = request.Buffer(n)
+		if handler.buffer != nil {
+			payload = handler.buffer(n)
 		} else {
 			payload = make([]byte, n)
 		}
@@ -85,11 +90,8 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 	}
 	switch {
 	case push:
-		c.mu.Lock()
-		receive := c.pushes[h.RequestID]
-		c.mu.Unlock()
-		if receive != nil {
-			receive(payload)
+		if handler.receive != nil {
+			handler.receive(payload)
 		}
 	case h.Answer:
 		err = c.onResponse(h, request, payload)

@@ -25,8 +25,8 @@ type Request struct {
 	// Keep gives Done ownership of the payload. Otherwise it is valid only during the call.
 	Keep bool
 
-	// Buffer allocates the response payload if Keep is set. If it is nil, a new slice is used. It
-	// runs on the reader goroutine.
+	// Buffer allocates the payloads of pushes, and of the response if Keep is set. If it is nil, a new
+	// slice is used. It runs on the reader goroutine.
 	Buffer func(bytes int) []byte
 
 	// Wait extends the connection's request timeout, for example for a long poll.
@@ -46,6 +46,12 @@ type Request struct {
 	deadline     time.Time // set when it is written
 	trafficStart int64     // Conn.traffic at that time
 	abandoned    bool
+}
+
+// pushHandler holds the Push and Buffer of the request that created a subscription.
+type pushHandler struct {
+	receive func(payload []byte)
+	buffer  func(bytes int) []byte
 }
 
 // ID is the request's id on the wire. It is known when Done or Push is called.

@@ -132,6 +132,6 @@ func (c *Conn) register(r *Request) {
 	r.trafficStart = c.traffic.Load()
 	c.pending[r.id] = r
 	if r.Push != nil {
-		c.pushes[r.id] = r.Push
+		c.pushes[r.id] = pushHandler{r.Push, r.Buffer}
 	}
 }

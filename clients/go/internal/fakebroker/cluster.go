@@ -38,6 +38,7 @@ type Cluster struct {
 	WindowBytes    uint64
 	WindowRequests uint32
 	Commands       []proto.CommandRange
+	Features       []string
 
 	// Durability is the durability that produce responses report.
 	Durability proto.Durability
@@ -80,6 +81,7 @@ func New(nodes int) *Cluster {
 			FetchBytesMax: 8 << 20, FetchRecordsMax: 1 << 20, FetchWaitMsMax: 30000,
 			ProducerBatchesInFlightMax: 5, SubscriptionsMax: 16, SubscriptionPartitionsMax: 1 << 16,
 		},
+		Features:       []string{proto.FeatureManySubscriptions},
 		WindowBytes:    32 << 20,
 		WindowRequests: 1024,
 		Durability:     proto.DurabilitySync,

@@ -158,7 +158,7 @@ func (s *session) credit(bytes uint64, requests uint32) {
 func (s *session) hello() *proto.HelloResponse {
 	c := s.cluster
 	return &proto.HelloResponse{Magic: proto.Magic, ClusterID: c.id, NodeID: s.node.ID,
-		BrokerVersion: "fake",
-		Commands:      c.Commands, Limits: c.Limits, KeepaliveMs: c.KeepaliveMs,
+		BrokerVersion: "fake", Features: c.Features,
+		Commands: c.Commands, Limits: c.Limits, KeepaliveMs: c.KeepaliveMs,
 		WindowBytes: c.WindowBytes, WindowRequests: c.WindowRequests}
 }
