@@ -281,6 +281,7 @@ PEERS_RUN = cd "$(ROOT)" && go build -C bench/peers -o ../../bin/peers . && bin/
 bench: build ## Run the benchmarks: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results, or ROWS=sdks
 ifeq ($(ROWS),sdks)
 	@$(call PEERS_RUN,sdks) $(if $(ONLY),-only "$(ONLY)")
+	@$(call PEERS_RUN,wide) -build=false $(if $(ONLY),-only "$(ONLY)")
 else
 	@cd "$(ROOT)" && bin/pulsebench table --check --dir "$(DIR)" --runs $(RUNS) --out "$(OUT)" $(if $(ROWS),--rows $(ROWS))
 endif

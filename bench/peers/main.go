@@ -55,6 +55,7 @@ var suites = []suite{
 	{"simulated", "Large hosts (simulated, not measured on this machine)", declareSimulated},
 	{"transactions", "Time for one small transaction", declareTransactions},
 	{"sdks", "The SDKs and Kafka's clients", declareSDKs},
+	{"wide", "The SDKs and Kafka's clients on wide topics", declareWide},
 	{"rabbitmq", "Queues and RabbitMQ's quorum queues", declareQueues},
 	{"celery", "Celery on PulseMQ and on RabbitMQ's quorum queues", declareCelery},
 }

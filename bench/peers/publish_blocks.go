@@ -29,6 +29,7 @@ var blocks = []struct {
 	{performance, "kafka", "peers", kafkaBlock},
 	{performance, "nats", "peers", natsBlock},
 	{performance, "languages", "sdks", languagesBlock},
+	{performance, "wide", "wide", wideBlock},
 	{performance, "rabbitmq", "rabbitmq", rabbitMQBlock},
 	{performance, "drivers", "drivers", driversBlock},
 	{performance, "restart", "restart", restartBlock},

@@ -126,6 +126,9 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 	var c report.Comparison
 	for _, l := range languages {
 		for _, client := range l.clients {
+			for _, w := range wideWorkloads {
+				c.Row(w.row(l)).Record(client.name, "", 6)
+			}
 			for _, phase := range phases {
 				if client.native() || phase != "work" {
 					c.Row(l.name+", "+phase).Record(client.name, "", 7)
@@ -140,13 +143,14 @@ func TestReportsArePublishedSeparately(t *testing.T) {
 		}
 	}
 	root := copyDocuments(t)
-	for _, name := range []string{"sdks.json", "rabbitmq.json"} {
+	for _, name := range []string{"sdks.json", "wide.json", "rabbitmq.json"} {
 		dir := t.TempDir()
 		wantIn(t, fmt.Sprint(publish(root, dir)), "has no results")
 		check(t, report.WriteFile(filepath.Join(dir, name), c.WriteJSON))
 		check(t, publish(root, dir))
 	}
 	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 7 | 7 | 7 |", "| 7 | 7 |  |", "| 3 | "+queueDrain+" | 8 | 9 |")
+	wantIn(t, read(t, root, performance), "| C# | PulseMQ | 6 | 6 | 6 | 6 |", "batch calls | 6 | 6 |  |  |")
 	if read(t, root, readme) != read(t, "../..", readme) {
 		t.Errorf("the headline figures of %s were changed without their reports", readme)
 	}

@@ -78,9 +78,15 @@ var languages = []language{
 	}},
 }
 
-// declareSDKs is the suite that compares each SDK's public API with a Kafka client in the same
-// language. If a language fails, the others are still measured.
+// declareSDKs is the suite that measures each client on one partition.
 func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
+	return declareLanguages(flags, language.measure)
+}
+
+// declareLanguages declares a suite that compares each SDK's public API with a Kafka client in the same
+// language. If a language fails, the others are still measured.
+func declareLanguages(flags *flag.FlagSet,
+	measure func(language, context.Context, *fixture, client, int64) error) func(context.Context, *fixture) error {
 	only := flags.String("only", "go,python,node,rust,java,dotnet", "`languages` to measure")
 	scale := flags.Float64("scale", 1, "multiplier for the number of records")
 	build := flags.Bool("build", true, "build the programs; false reuses the previous build")
@@ -100,7 +106,7 @@ func declareSDKs(flags *flag.FlagSet) func(context.Context, *fixture) error {
 			}
 			for turn := 0; turn < f.runs*len(l.clients) && err == nil; turn++ {
 				err = f.nested(func(f *fixture) error {
-					return l.measure(ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 10_000))
+					return measure(l, ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 10_000))
 				})
 			}
 			for _, ours := range l.clients {
@@ -159,12 +165,8 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	if n, err := fmt.Sscanf(out, "produce %g\nconsume %g\nwork %g", &produce, &consume, &work); n < 2 {
 		return fmt.Errorf("%s printed %q: %w", c.name, out, err)
 	}
-	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
-	if err != nil {
-		return err
-	}
-	if ends[0].Offset != count {
-		return fmt.Errorf("%s stored %d records, expected %d", c.name, ends[0].Offset, count)
+	if err := checkStored(ctx, witness, topic, count); err != nil {
+		return fmt.Errorf("%s: %w", c.name, err)
 	}
 	f.record(l.name+", produce", c.name, report.UnitRecords, float64(count)/produce)
 	f.record(l.name+", consume", c.name, report.UnitRecords, float64(count)/consume)
@@ -180,4 +182,17 @@ func (l language) measure(ctx context.Context, f *fixture, c client, count int64
 	}
 	f.record(l.name+", work", c.name, report.UnitRecords, float64(count/4)/work)
 	return nil
+}
+
+// checkStored returns an error unless a topic has the given number of records.
+func checkStored(ctx context.Context, witness *pulsemq.Client, topic string, want int64) error {
+	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
+	var stored int64
+	for _, end := range ends {
+		stored += end.Offset
+	}
+	if err == nil && stored != want {
+		return fmt.Errorf("the broker stored %d records, expected %d", stored, want)
+	}
+	return err
 }
