@@ -16,6 +16,7 @@ import (
 
 var modes = map[string]ConsumerOption{
 	"pull": ConsumerMode(ConsumerPull), "push": ConsumerMode(ConsumerPush),
+	"long polls":              ConsumerFetchBytesMin(2),
 	"pull, memory used again": func(c *consumerConfig) { c.mode, c.reuse = ConsumerPull, true },
 	"push, memory used again": func(c *consumerConfig) { c.mode, c.reuse = ConsumerPush, true },
 }

@@ -59,6 +59,7 @@ type part struct {
 	fetching bool
 	caughtUp bool // the last fetch left nothing to read, so the next step may subscribe
 	waiting  bool // it has subscribed since its last fetch
+	refused  bool // its last SUBSCRIBE has not succeeded, so an empty fetch doesn't reset the backoff
 
 	follower    uint32    // follower to read from; 0 for the leader
 	leaderUntil time.Time // read from the leader until then, after a follower failed
@@ -202,7 +203,8 @@ func (p *part) step(now time.Time) time.Time {
 		return time.Time{}
 	}
 	if k.config.mode == ConsumerPush || p.caughtUp && k.waitsInSubscription(live) {
-		p.waiting, p.caughtUp = p.caughtUp, false // whatever ends the subscription, a fetch comes next
+		p.waiting, p.refused = p.caughtUp, true
+		p.caughtUp = false // whatever ends the subscription, a fetch comes next
 		k.subscribe(p, live, leader)
 	} else {
 		p.fetch(live, leader)

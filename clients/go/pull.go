@@ -50,7 +50,11 @@ func (p *part) fetchWait(live *conn.Conn, reserve int64) time.Duration {
 // subscription, and fetches the records when it has. A busy or paused partition therefore can't fill the buffer.
 func (p *part) pushed(m *proto.DeliverPush, payload []byte) {
 	k := p.consumer
-	if !p.paused && p.bytes < int64(k.config.fetchBytes) && k.fits(int64(len(m.Batches))) {
+	needed := int64(len(m.Batches))
+	if len(k.hungry) > 0 {
+		needed += k.hungry[0].reserve() // pushes must not starve a fetch that waits for room
+	}
+	if !p.paused && p.bytes < int64(k.config.fetchBytes) && k.fits(needed) {
 		p.received(m.Batches, m.HighWatermark, payload, nil)
 		return
 	}
@@ -141,10 +145,13 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 	}
 }
 
-// reserve returns the buffer space that a fetch for the partition reserves.
+// reserve returns the buffer space that a fetch for the partition reserves. On a wide topic, only a
+// known backlog gets the full size, or reservations would leave no room for pushes.
 func (p *part) reserve() int64 {
-	bytes := int64(p.consumer.config.fetchBytes)
-	if p.next == p.highWatermark {
+	k := p.consumer
+	bytes := int64(k.config.fetchBytes)
+	wide := int64(len(k.parts))*bytes >= int64(k.config.bufferBytes)
+	if p.next == p.highWatermark || wide && p.end < 0 && (p.waiting || p.highWatermark < 0) {
 		bytes = min(bytes, fetchBytesIdle)
 	}
 	return bytes
@@ -169,7 +176,9 @@ func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 		return
 	}
 	p.caughtUp = first || p.next >= r.HighWatermark
-	p.failures = 0
+	if !p.refused {
+		p.failures = 0
+	}
 	p.highWatermark = r.HighWatermark
 	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {
 		// No records remain before the end, because compaction removed them.

@@ -87,7 +87,11 @@ func (d *delivering) response(payload []byte) (uint64, []proto.PartitionError, e
 	return r.Subscription, r.Errors, err
 }
 
-func (d *delivering) added(readPartition, error) {}
+func (d *delivering) added(r readPartition, rejection error) {
+	if p := r.(*part); p.waiting && rejection == nil {
+		p.refused, p.failures = false, 0
+	}
+}
 
 func (d *delivering) idle() { d.owe(0) }
 
