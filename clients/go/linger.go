@@ -9,6 +9,21 @@ import (
 // partitions start to linger.
 const lingerSlots = 4
 
+// The default linger grows with the number of partitions that have requests in flight. Otherwise, keys
+// that are spread over a wide topic would make tiny batches, and the broker pays for each batch.
+const (
+	lingerPerPartition = 125 * time.Microsecond
+	lingerDefaultMax   = 25 * time.Millisecond
+)
+
+// linger returns how long a batch may wait for more messages. Only a queue's step may call it.
+func (p *Producer) linger() time.Duration {
+	if p.config.lingerSet {
+		return p.config.linger
+	}
+	return max(p.config.linger, min(time.Duration(p.gate.busy)*lingerPerPartition, lingerDefaultMax))
+}
+
 // lingerGate decides which open batches of idle partitions skip their linger. A partition takes a
 // slot while it has a request in flight, and a free slot goes to the oldest waiting batch. Batches
 // that are due bypass the gate, so busy can exceed lingerSlots.

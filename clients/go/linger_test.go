@@ -202,3 +202,29 @@ func TestLingerSlotIsPassedOnByAPartitionWithoutALeader(t *testing.T) {
 		l.expect(ackTime, 5)
 	})
 }
+
+func TestDefaultLingerGrowsWithThePartitionsInFlight(t *testing.T) {
+	defaultLinger := func(c *producerConfig) { *c = producerConfigDefault() }
+	for _, c := range []struct {
+		option ProducerOption
+		busy   uint32
+		want   time.Duration
+	}{
+		{defaultLinger, 4, time.Millisecond},
+		{defaultLinger, 80, 10 * time.Millisecond},
+		{ProducerLinger(time.Millisecond), 80, time.Millisecond},
+	} {
+		runLingerTest(t, func(l *lingerTest) {
+			for n := range c.busy {
+				l.faults[n] = noResponse
+			}
+			for n := range c.busy {
+				l.send(n)
+			}
+			l.advance(2 * lingerDefaultMax)
+			l.send(100)
+			l.expect(c.want - 2*time.Microsecond)
+			l.expect(time.Microsecond, 100)
+		}, c.option)
+	}
+}

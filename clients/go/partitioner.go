@@ -39,6 +39,16 @@ func PartitionAtRandom(m *Message, partitions uint32) uint32 {
 	return rand.Uint32N(partitions)
 }
 
+// partitionOf calls the partitioner, and returns the message to send. The application's partitioner gets a
+// copy, because passing m to an unknown function would move every caller's message to the heap.
+func (p *Producer) partitionOf(m *Message, partitions uint32) (uint32, *Message) {
+	if p.config.partitioner == nil {
+		return PartitionByKey(m, partitions), m
+	}
+	copied := *m
+	return p.config.partitioner(&copied, partitions), &copied
+}
+
 // partitionByID returns the partition for a message with an ID. All clients and the broker's
 // scheduler make the same choice.
 func partitionByID(m *Message, partitions uint32) uint32 {

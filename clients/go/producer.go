@@ -32,8 +32,7 @@ type Producer struct {
 	deliverer *deliverer
 	unwatch   func()
 
-	ownPartitioner bool        // the application supplied a partitioner
-	warnedIgnored  atomic.Bool // a dropped attribute header has been logged
+	warnedIgnored atomic.Bool // a dropped attribute header has been logged
 
 	ctx        context.Context // ends when nothing is sent any more
 	cancel     context.CancelFunc
@@ -62,10 +61,6 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	ownPartitioner := config.partitioner != nil
-	if !ownPartitioner {
-		config.partitioner = PartitionByKey
-	}
 	p := &Producer{
 		client:    c,
 		config:    config,
@@ -76,7 +71,6 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 		closing:   make(chan struct{}),
 		ended:     make(chan struct{}),
 	}
-	p.ownPartitioner = ownPartitioner
 	p.links = newLinks(c.cluster, cluster.RoleProduce, p.connected)
 	p.topics.Store(&map[string]*producerTopic{})
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -190,12 +184,12 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 	if err != nil {
 		return err
 	}
-	number, err := p.choose(ctx, t, m, size)
+	number, m, err := p.choose(ctx, t, m, size)
 	if err != nil {
 		return err
 	}
 	if kind == batchScheduled {
-		if m.Partition.set || p.ownPartitioner {
+		if m.Partition.set || p.config.partitioner != nil {
 			size, list = size+deliverPartitionBytes, append(list, deliverPartition(number))
 		}
 		if t, err = p.lookupScheduleTopic(ctx, t); err != nil {
@@ -239,29 +233,29 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 // look schedules a queue to run.
 func (p *Producer) look(q *queue) { p.scheduler.look(q) }
 
-// choose returns the partition for a message.
+// choose returns the partition for a message, and the message as the partitioner left it.
 func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, size int) (uint32,
-	error) {
+	*Message, error) {
 	partitions := t.partitions()
 	number, set := m.Partition.Number()
 	if !set {
 		if m.ID != "" {
 			partitions = p.recentPartitions(ctx, t)
 		}
-		if number = p.config.partitioner(m, partitions); number == StickyPartition {
+		if number, m = p.partitionOf(m, partitions); number == StickyPartition {
 			if m.ID != "" { // duplicates must go to the same partition
-				return partitionByID(m, partitions), nil
+				return partitionByID(m, partitions), m, nil
 			}
-			return t.stick(size), nil
+			return t.stick(size), m, nil
 		}
 	}
 	if number >= partitions {
 		partitions = p.grown(ctx, t) // it may have been added since
 	}
 	if number >= partitions {
-		return 0, partitionError(t.name, number, int(partitions))
+		return 0, m, partitionError(t.name, number, int(partitions))
 	}
-	return number, nil
+	return number, m, nil
 }
 
 // recentPartitions returns an up-to-date partition count for messages with IDs. An idle producer

@@ -18,6 +18,7 @@ const producerInFlightMax = 5
 // producerConfig holds the producer options. Every field has a value, and no value means
 // "unlimited".
 type producerConfig struct {
+	lingerSet       bool
 	linger          time.Duration
 	batchBytes      int
 	batchRecords    int
@@ -54,9 +55,10 @@ func producerConfigDefault() producerConfig {
 
 // ProducerLinger sets how long a batch may wait for more messages. A batch waits only while its own
 // partition, or at least four others, have requests in flight, so a lone message is sent immediately.
-// The default is 1 ms, and 0 disables lingering.
+// The default is 1 ms for every eight partitions with requests in flight, from 1 ms to 25 ms. 0 disables
+// lingering.
 func ProducerLinger(d time.Duration) ProducerOption {
-	return func(c *producerConfig) { c.linger = d }
+	return func(c *producerConfig) { c.linger, c.lingerSet = d, true }
 }
 
 // ProducerBatchBytes sets the maximum batch size before compression. A larger message is sent in

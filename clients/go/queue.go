@@ -201,7 +201,7 @@ func (q *queue) next(now time.Time) time.Time {
 	}
 	if b := q.open; b != nil {
 		earlier(b.deadline)
-		if due := b.opened.Add(q.producer.config.linger); len(q.ready) == 0 && now.Before(due) {
+		if due := b.opened.Add(q.producer.linger()); len(q.ready) == 0 && now.Before(due) {
 			earlier(due)
 		}
 		if old := q.tooOld(b); now.Before(old) {
@@ -319,7 +319,7 @@ func (q *queue) candidate(now time.Time) *batch {
 	if b == nil {
 		return nil
 	}
-	due := b.flush || !now.Before(b.opened.Add(q.producer.config.linger))
+	due := b.flush || !now.Before(b.opened.Add(q.producer.linger()))
 	if !due && (len(q.inFlight) > 0 || !q.producer.gate.admit(q)) {
 		return nil
 	}

@@ -30,8 +30,8 @@ type Tracer interface {
 func ClientTracer(t Tracer) ClientOption { return func(c *clientConfig) { c.tracer = t } }
 
 func (p *Producer) sendTraced(ctx context.Context, m *Message, to receiver) error {
-	headers, end := p.client.config.tracer.Send(ctx, m)
-	traced := *m
+	traced := *m // a copy, so that m can stay on the caller's stack
+	headers, end := p.client.config.tracer.Send(ctx, &traced)
 	traced.Headers = headers
 	err := p.enqueue(ctx, &traced, receiver{callback: to.callback, waits: to.waits, done: func(r Result, err error) {
 		if end(r, err); to.done != nil {
