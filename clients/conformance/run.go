@@ -115,7 +115,7 @@ func (r *run) step(s step) error {
 // object finds or makes one. Names that begin with ref are the Go client's, whatever is tested.
 func (r *run) object(name string) *object {
 	if r.objects[name] == nil {
-		r.objects[name] = &object{name: name + r.id, adapter: r.tested}
+		r.objects[name] = &object{name: name + "_" + r.id, adapter: r.tested}
 		if strings.HasPrefix(name, "ref") {
 			r.objects[name].adapter = &r.witness
 		}

@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,7 +42,24 @@ func parseScenarios(area, text string) (all []scenario) {
 		lines := strings.Split(block, "\n")
 		name, title, _ := strings.Cut(lines[0], ": ")
 		steps := slices.DeleteFunc(lines[1:], func(l string) bool { return l == "" || l[0] == '#' })
-		all = append(all, scenario{area + "/" + name, title, steps})
+		all = append(all, scenario{area + "/" + name, title, expandObjects(steps)})
+	}
+	return all
+}
+
+var objectRange = regexp.MustCompile(`^([a-z]+)(\d+\.\.\d+)( .*)$`)
+
+// expandObjects writes out the steps for a range of objects: k1..3 is k1, k2 and k3.
+func expandObjects(steps []string) (all []string) {
+	for _, text := range steps {
+		match := objectRange.FindStringSubmatch(text)
+		if match == nil {
+			all = append(all, text)
+			continue
+		}
+		for _, number := range expand(match[2:3]) {
+			all = append(all, match[1]+number+match[3])
+		}
 	}
 	return all
 }

@@ -12,8 +12,8 @@ import (
 const meanwhileMark = " meanwhile "
 
 // observingVerbs change nothing, so any successful response may come before the wanted one.
-var observingVerbs = []string{"assignment", "describe_group", "describe_queue", "group_offsets", "log", "offsets",
-	"scheduled", "seen", "transactions"}
+var observingVerbs = []string{"assignment", "describe_group", "describe_queue", "group_offsets", "groups", "idle",
+	"log", "offsets", "scheduled", "seen", "transactions"}
 
 // checkRepeatable rejects an until step that would repeat a write or accept any error.
 func (s step) checkRepeatable() error {

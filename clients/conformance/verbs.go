@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"strconv"
 	"time"
 
@@ -39,7 +40,7 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 		return nil, nil
 	case "outcome":
 		return o.finish()
-	case "fault", "cut", "down", "silent", "http", "heal", "move", "ping", "seen":
+	case "fault", "cut", "down", "silent", "http", "heal", "release", "move", "ping", "seen", "idle":
 		return r.doProxy(o, verb, f)
 	case "submit":
 		f = submission(f)
@@ -157,6 +158,13 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 		return nil, o.proxy.Heal()
 	case "seen":
 		return o.proxy.Seen(f["command"])
+	case "idle":
+		began, before := time.Now(), o.proxy.Requests()
+		time.Sleep(f.Duration("for"))
+		rate := float64(o.proxy.Requests()-before) / time.Since(began).Seconds()
+		return line.Fields{"rate": strconv.Itoa(int(math.Ceil(rate)))}, nil
+	case "release":
+		o.proxy.Release()
 	case "cut":
 		o.proxy.Cut()
 	case "ping":

@@ -26,6 +26,7 @@ func newProducer(_ context.Context, c *pulsemq.Client, f line.Fields) (object, e
 		"batch_records":    pulsemq.ProducerBatchRecords(f.Int("batch_records")),
 		"buffer_bytes":     pulsemq.ProducerBufferBytes(f.Int("buffer_bytes")),
 		"delivery_timeout": pulsemq.ProducerDeliveryTimeout(f.Duration("delivery_timeout")),
+		"linger":           pulsemq.ProducerLinger(f.Duration("linger")),
 		"full":             pulsemq.ProducerBufferBlock(false),
 	})...)
 	return &producer{Producer: p}, err

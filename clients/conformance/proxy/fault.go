@@ -1,7 +1,11 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/proto"
@@ -11,16 +15,55 @@ import (
 type fault struct {
 	order        line.Fields
 	command      proto.Command
+	codes        []proto.Code
 	every, times int // it hits every n-th frame, so many times; 0 times is until Heal
 	frames, hits int
 }
 
 func (f *fault) pending() bool { return f.hits < max(f.times, 1) }
 
+// trigger counts a frame, and reports whether the fault hits it.
+func (f *fault) trigger() bool {
+	if f.frames++; f.frames%f.every != 0 {
+		return false
+	}
+	f.hits++
+	return true
+}
+
+// rejection returns the error for the latest hit. Several codes take turns.
+func (f *fault) rejection() *proto.Error {
+	order := f.order
+	rejection := &proto.Error{Code: f.codes[(f.hits-1)%len(f.codes)], Text: "injected by the scenario",
+		WaitMs: uint32(order.Int("wait"))}
+	if order.Has("end") {
+		rejection.Truncation = &proto.Truncation{Epoch: -1, EndOffset: int64(order.Int("end"))}
+	}
+	if order.Has("latest") {
+		rejection.Offsets = &proto.OffsetRange{Earliest: int64(order.Int("earliest")), Latest: int64(order.Int("latest"))}
+	}
+	return rejection
+}
+
 // An effect hurts a frame and says whether it is still forwarded.
 type effect func(*link, *frame, *fault) bool
 
-var requestFaults = map[string]effect{"drop-before": drop, "refuse": reject, "trickle": trickle}
+var requestFaults = map[string]effect{
+	"drop-before": drop,
+	"refuse":      reject,
+	"trickle":     trickle,
+	"ignore":      func(*link, *frame, *fault) bool { return false },
+	"refuse-partitions": func(l *link, f *frame, ordered *fault) bool {
+		if !l.rejectPartitions(f, ordered.rejection()) {
+			ordered.hits-- // the request only grants credit or removes partitions
+		}
+		return true
+	},
+	"refuse-connection": func(l *link, f *frame, ordered *fault) bool {
+		l.client.Write(proto.AppendFrame(nil, 0, ordered.rejection()))
+		return drop(l, f, ordered)
+	},
+}
 
 var responseFaults = map[string]effect{
 	"drop-after":     drop,
@@ -46,19 +89,27 @@ var responseFaults = map[string]effect{
 	},
 	"compact": compact,
 	"short-token": func(_ *link, f *frame, _ *fault) bool {
-		var auth proto.AuthResponse
-		if auth.Decode(f.payload) == nil {
-			auth.LifetimeMs = 1000
-			f.payload = auth.AppendTo(nil)
-		}
+		rewrite(f, func(m *proto.AuthResponse) { m.LifetimeMs = 1000 })
 		return true
 	},
 	"no-features": func(_ *link, f *frame, _ *fault) bool {
-		var hello proto.HelloResponse
-		if hello.Decode(f.payload) == nil {
-			hello.Features = nil
-			f.payload = hello.AppendTo(nil)
-		}
+		rewrite(f, func(m *proto.HelloResponse) { m.Features = nil })
+		return true
+	},
+	"no-transactions": func(_ *link, f *frame, _ *fault) bool {
+		rewrite(f, func(m *proto.HelloResponse) {
+			m.Commands = slices.DeleteFunc(m.Commands, func(c proto.CommandRange) bool {
+				return proto.Command(c.Command) == proto.CommandInitTransaction
+			})
+		})
+		return true
+	},
+	"small-frames": func(_ *link, f *frame, _ *fault) bool {
+		rewrite(f, func(m *proto.HelloResponse) { m.Limits.FrameBytesMax = 64 << 10 })
+		return true
+	},
+	"other-cluster": func(_ *link, f *frame, _ *fault) bool {
+		rewrite(f, func(m *proto.HelloResponse) { m.ClusterID = "another-cluster" })
 		return true
 	},
 }
@@ -72,13 +123,24 @@ func (p *Proxy) Fault(order line.Fields) error {
 	if requestFaults[order["do"]] == nil && responseFaults[order["do"]] == nil {
 		return fmt.Errorf("unknown fault %q; see the README", order["do"])
 	}
-	f := &fault{order: order, command: command, every: max(order.Int("every"), 1), times: 1}
+	f := &fault{order: order, command: command, every: max(order.Int("every"), 1)}
+	for _, name := range strings.Split(cmp.Or(order["code"], "INTERNAL"), ",") {
+		code, err := codeNamed(name)
+		if err != nil {
+			return err
+		}
+		f.codes = append(f.codes, code)
+	}
+	f.times = len(f.codes)
 	if order.Has("times") {
 		f.times = order.Int("times")
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.faults = append(p.faults, f)
+	for l := range p.links {
+		l.checkSubscribed()
+	}
 	return nil
 }
 
@@ -91,28 +153,45 @@ func commandNamed(name string) (proto.Command, error) {
 	return 0, fmt.Errorf("unknown protocol command %q", name)
 }
 
-// hurt applies the first fault of the frame's command that is not used up.
+// codeNamed accepts an error code's name or number.
+func codeNamed(name string) (proto.Code, error) {
+	for _, c := range proto.Codes() {
+		if c.Name == name {
+			return c.Code, nil
+		}
+	}
+	number, err := strconv.ParseUint(name, 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("unknown error code %q", name)
+	}
+	return proto.Code(number), nil
+}
+
+// nextFault returns the first fault of a command that is not used up, or nil.
+func (p *Proxy) nextFault(command proto.Command) *fault {
+	for _, f := range p.faults {
+		if f.command == command && (f.times == 0 || f.hits < f.times) {
+			return f
+		}
+	}
+	return nil
+}
+
+// hurt applies the next fault of the frame's command. A DELIVER counts as a FETCH response.
 func (l *link) hurt(f *frame, effects map[string]effect) bool {
-	var fetched proto.FetchResponse
-	if f.Answer && f.Command == proto.CommandFetch && fetched.Decode(f.payload) == nil &&
-		len(fetched.Batches) == 0 {
-		return true // how many long polls run out is a matter of chance
+	command := f.Command
+	switch {
+	case f.Answer && command == proto.CommandFetch && len(decode[proto.FetchResponse](f).Batches) == 0:
+		return true // the number of empty responses is a matter of chance
+	case command == proto.CommandDeliver && len(decode[proto.DeliverPush](f).Batches) > 0:
+		command = proto.CommandFetch
 	}
-	for _, ordered := range l.faults {
-		if ordered.command != f.Command || ordered.times > 0 && ordered.hits == ordered.times {
-			continue
-		}
-		do := effects[ordered.order["do"]]
-		if do == nil {
-			break
-		}
-		if ordered.frames++; ordered.frames%ordered.every != 0 {
-			break
-		}
-		ordered.hits++
-		return do(l, f, ordered)
+	ordered := l.nextFault(command)
+	if ordered == nil {
+		return true
 	}
-	return true
+	do := effects[ordered.order["do"]]
+	return do == nil || !ordered.trigger() || do(l, f, ordered)
 }
 
 func drop(l *link, _ *frame, _ *fault) bool {
@@ -126,34 +205,28 @@ func trickle(_ *link, f *frame, ordered *fault) bool {
 }
 
 func reject(l *link, f *frame, ordered *fault) bool {
-	order := ordered.order
-	rejection := &proto.Error{Code: proto.Code(order.Int("code")), Text: "injected by the scenario",
-		WaitMs: uint32(order.Int("wait"))}
-	for _, c := range proto.Codes() {
-		if c.Name == order["code"] {
-			rejection.Code = c.Code
-		}
-	}
-	if order.Has("end") {
-		rejection.Truncation = &proto.Truncation{Epoch: -1, EndOffset: int64(order.Int("end"))}
-	}
-	l.reject(f, rejection)
+	l.reject(f, ordered.rejection())
 	return false
 }
 
-// compact takes the records with odd offsets out of a FETCH's answer.
+// compact removes the records with odd offsets from a FETCH response or a DELIVER.
 func compact(_ *link, f *frame, _ *fault) bool {
-	var m proto.FetchResponse
-	err := m.Decode(f.payload)
-	rest := m.Batches
-	m.Batches = nil
-	for err == nil && len(rest) > 0 {
+	if f.Command == proto.CommandDeliver {
+		rewrite(f, func(m *proto.DeliverPush) { m.Batches = evenRecords(m.Batches) })
+	} else {
+		rewrite(f, func(m *proto.FetchResponse) { m.Batches = evenRecords(m.Batches) })
+	}
+	return true
+}
+
+func evenRecords(batches []byte) (kept []byte) {
+	var err error
+	for err == nil && len(batches) > 0 {
 		var batch proto.Batch
-		if batch, rest, err = proto.NextBatch(rest); err == nil {
-			m.Batches, _, err = new(proto.BatchFilter).Append(m.Batches, batch, frameBytesMax,
+		if batch, batches, err = proto.NextBatch(batches); err == nil {
+			kept, _, err = new(proto.BatchFilter).Append(kept, batch, frameBytesMax,
 				func(r *proto.Record) bool { return r.Offset%2 == 0 })
 		}
 	}
-	f.payload = m.AppendTo(nil)
-	return true
+	return kept
 }

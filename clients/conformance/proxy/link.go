@@ -25,6 +25,29 @@ func (f *frame) bytes() []byte {
 	return append(proto.AppendFrameHeader(nil, f.FrameHeader, len(f.payload)), f.payload...)
 }
 
+// message is a pointer to a request, response or push.
+type message[M any] interface {
+	*M
+	Decode([]byte) error
+	AppendTo([]byte) []byte
+}
+
+// decode returns a frame's message, which is empty if the frame is malformed.
+func decode[M any, P message[M]](f *frame) P {
+	if m := P(new(M)); m.Decode(f.payload) == nil {
+		return m
+	}
+	return new(M)
+}
+
+// rewrite changes a frame's message, unless the frame is malformed.
+func rewrite[M any, P message[M]](f *frame, change func(P)) {
+	if m := P(new(M)); m.Decode(f.payload) == nil {
+		change(m)
+		f.payload = m.AppendTo(nil)
+	}
+}
+
 // link is a connection of the client, with its own to the broker. The proxy's lock guards it.
 type link struct {
 	*Proxy
@@ -34,6 +57,9 @@ type link struct {
 	ended          bool
 	closed         chan struct{} // closed when ended is set
 	stalled        [2]bool       // by Direction
+	pinged         time.Time     // when the client last sent a PING
+	subscriptions  subscriptions
+	rejections     map[uint64]*proto.Error // by request ID; see rejectPartitions
 }
 
 func (p *Proxy) serve(client net.Conn, node uint32) {
@@ -42,7 +68,8 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 	if err != nil {
 		return
 	}
-	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{})}
+	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{}),
+		subscriptions: subscriptions{current: map[subscribedKey]*subscribed{}}, rejections: map[uint64]*proto.Error{}}
 	p.mu.Lock()
 	p.links[l] = true
 	if p.state == "down" {
@@ -82,6 +109,7 @@ func (l *link) pump(direction Direction, from, to net.Conn, pass func(*frame) bo
 		if err := l.forward(to, f); err != nil {
 			l.writeFailed()
 		}
+		l.confirm(f)
 	}
 }
 
@@ -130,39 +158,20 @@ func (l *link) request(f *frame) bool {
 		}
 		return false
 	}
-	seen := l.seen[f.Command]
-	seen.requests++
-	var produce proto.ProduceRequest
-	if f.Command == proto.CommandProduce && produce.Decode(f.payload) == nil {
-		if batch, err := proto.ParseBatch(produce.Batch); err == nil {
-			seen.codec = batch.Codec()
-		}
+	l.countRequest(f)
+	if !l.lead(f) || !l.hurt(f, requestFaults) {
+		return false
 	}
-	seen.guarded = hasMetadataEpoch(f)
-	l.seen[f.Command] = seen
-	return l.lead(f) && l.hurt(f, requestFaults)
-}
-
-// hasMetadataEpoch reports whether a request is a change that the broker would reject if it were delayed.
-func hasMetadataEpoch(f *frame) bool {
-	switch f.Command {
-	case proto.CommandAlterTopic:
-		var r proto.AlterTopicRequest
-		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
-	case proto.CommandDeleteTopic:
-		var r proto.DeleteTopicRequest
-		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
-	case proto.CommandAlterQueue:
-		var r proto.AlterQueueRequest
-		return r.Decode(f.payload) == nil && r.MetadataEpoch > 0
-	}
-	return false
+	l.subscriptions.subscribe(f)
+	return true
 }
 
 func (l *link) respond(f *frame) bool {
-	seen := l.seen[f.Command]
-	seen.responseBytes += len(f.payload)
-	l.seen[f.Command] = seen
+	if !l.deliver(f) {
+		return false
+	}
+	l.countResponse(f)
+	l.replaceErrors(f)
 	l.advertise(f)
 	return l.hurt(f, responseFaults)
 }

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
-	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -28,20 +26,17 @@ type Proxy struct {
 	seen   map[proto.Command]traffic
 	pongs  int
 
+	requested int64           // the sum of max_bytes in all fetches
+	released  int64           // jobs that a SETTLE released
+	names     map[string]bool // of the transactions that the client ended
+
 	delay      time.Duration
 	blackholed []*link // no longer in links, but still open on both sides
 }
 
-// traffic is what has passed of one command.
-type traffic struct {
-	requests, responseBytes int
-	codec                   proto.Codec // of the last batch that was produced
-	guarded                 bool        // the last request had a metadata epoch
-}
-
 // Start listens on loopback.
 func Start(broker func() string) (*Proxy, error) {
-	p := &Proxy{broker: broker, links: map[*link]bool{}, seen: map[proto.Command]traffic{}}
+	p := &Proxy{broker: broker, links: map[*link]bool{}, seen: map[proto.Command]traffic{}, names: map[string]bool{}}
 	for i := range p.nodes {
 		var err error
 		if p.nodes[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -108,11 +103,24 @@ func (p *Proxy) Heal() (err error) {
 		if p.state == "silent" { // frames are missing, which TCP does not do
 			l.cut()
 		}
-		l.client.Write(l.held)
-		l.held = nil
+		l.release()
 	}
 	p.state, p.faults = "", nil
 	return err
+}
+
+// Release forwards the responses that were held, and leaves the faults in place.
+func (p *Proxy) Release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.release()
+	}
+}
+
+func (l *link) release() {
+	l.client.Write(l.held)
+	l.held = nil
 }
 
 // pingID has the top bit, as the ids of a broker have.
@@ -125,16 +133,6 @@ func (p *Proxy) Ping() {
 	for l := range p.links {
 		l.client.Write(proto.AppendFrame(nil, pingID, &proto.PingRequest{Opaque: pingID}))
 	}
-}
-
-// Seen tells what has passed of a command.
-func (p *Proxy) Seen(name string) (line.Fields, error) {
-	command, err := commandNamed(name)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t := p.seen[command]
-	return line.Fields{"requests": strconv.Itoa(t.requests), "bytes": strconv.Itoa(t.responseBytes),
-		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs), "guarded": strconv.FormatBool(t.guarded)}, err
 }
 
 // Close closes the listeners and every connection.

@@ -1,0 +1,75 @@
+package proxy
+
+import "github.com/pulsemq/pulsemq/proto"
+
+// missingPartition is added to a partition number to make the broker reject that partition.
+const missingPartition = 1 << 24
+
+// rejectPartitions makes every partition in a request fail, while the request itself succeeds. It asks the
+// broker for partitions that don't exist, and replaceErrors then corrects the response. It returns false
+// if the request has no partitions to reject.
+func (l *link) rejectPartitions(f *frame, rejection *proto.Error) (found bool) {
+	hide := func(partition *uint32) { *partition, found = *partition+missingPartition, true }
+	switch f.Command {
+	case proto.CommandSubscribe:
+		rewrite(f, func(m *proto.SubscribeRequest) {
+			for i := range m.Add {
+				hide(&m.Add[i].Partition)
+			}
+		})
+	case proto.CommandLease:
+		rewrite(f, func(m *proto.LeaseRequest) {
+			for i := range m.Add {
+				hide(&m.Add[i].Partition)
+			}
+		})
+	case proto.CommandFetchOffsets:
+		rewrite(f, func(m *proto.FetchOffsetsRequest) {
+			for i := range m.Items {
+				hide(&m.Items[i].Partition)
+			}
+		})
+	case proto.CommandCommitOffset:
+		rewrite(f, func(m *proto.CommitOffsetRequest) {
+			for i := range m.Items {
+				hide(&m.Items[i].Partition)
+			}
+		})
+	}
+	if found {
+		l.rejections[f.RequestID] = rejection
+	}
+	return found
+}
+
+// replaceErrors puts the injected error into the response to a request that rejectPartitions changed.
+func (l *link) replaceErrors(f *frame) {
+	rejection := l.rejections[f.RequestID]
+	if rejection == nil {
+		return
+	}
+	delete(l.rejections, f.RequestID)
+	replace := func(list []proto.PartitionError) {
+		for i := range list {
+			list[i].Partition, list[i].Error = list[i].Partition%missingPartition, *rejection
+		}
+	}
+	switch f.Command {
+	case proto.CommandSubscribe:
+		rewrite(f, func(m *proto.SubscribeResponse) { replace(m.Errors) })
+	case proto.CommandLease:
+		rewrite(f, func(m *proto.LeaseResponse) { replace(m.Errors) })
+	case proto.CommandFetchOffsets:
+		rewrite(f, func(m *proto.FetchOffsetsResponse) {
+			for i, item := range m.Items {
+				m.Items[i].Partition, m.Items[i].Error = item.Partition%missingPartition, *rejection
+			}
+		})
+	case proto.CommandCommitOffset:
+		rewrite(f, func(m *proto.CommitOffsetResponse) {
+			for i := range m.Items {
+				m.Items[i].Error = *rejection
+			}
+		})
+	}
+}
