@@ -92,7 +92,7 @@ refusals:
 defaults:
   - {name: connect timeout, value: 5s, doc: 'For one connection attempt, including all addresses of a host name and HELLO.'}
   - {name: request timeout, value: 30s, doc: 'A request that lets the broker wait, such as a long poll, gets that time in addition. The timeout restarts while a [slow transfer](#slow-transfers) is making progress. On timeout the connection is closed.'}
-  - {name: keepalive, value: 3s, doc: 'Idle time before the client sends a PING. After three such intervals of silence, the client closes the connection. If the delivery or session timeout is too short for three attempts, the client shortens the interval, down to 1 s.'}
+  - {name: keepalive, value: 3s, doc: 'Idle time before the client sends a PING. After three such intervals of silence, the client closes the connection. If the delivery or session timeout is too short for three attempts, the client shortens the interval, down to 1 s. It does not shorten an interval that the application has set.'}
   - {name: reconnect backoff, value: 50ms to 2s, doc: 'Between attempts to reach one broker.'}
   - {name: retry backoff, value: 20ms to 1s, doc: 'Between attempts for one partition.'}
   - {name: group backoff, value: 50ms to 2s, doc: 'Between attempts to reach a coordinator or lease from a partition.'}
@@ -107,7 +107,7 @@ defaults:
   - {name: producer messages, value: '1048576', doc: 'Pending records. At this limit or with a full buffer, a send blocks. The application can choose to get an error instead.'}
   - {name: delivery timeout, value: 30s, doc: 'From the send call to the record''s result.'}
   - {name: fetch bytes, value: 1MiB, doc: '`max_bytes` of FETCH.'}
-  - {name: fetch wait, value: 500ms, doc: '`max_wait_ms` of FETCH, with a `min_bytes` of 1. Shorter if partitions are waiting for a turn.'}
+  - {name: fetch wait, value: 500ms, doc: '`max_wait_ms` of a [long poll](#waiting-for-records), with a `min_bytes` of 1. Shorter if partitions are waiting for a turn.'}
   - {name: fetches, value: '64', doc: 'Concurrent FETCH requests.'}
   - {name: consumer buffer, value: 32MiB, doc: 'Prefetched and requested bytes across all partitions.'}
   - {name: reset, value: stop, doc: 'Policy for OFFSET_OUT_OF_RANGE. A group member continues at the earliest record.'}
