@@ -184,9 +184,8 @@ func (c *Conn) fail(err error) {
 	}
 }
 
-// disconnected wraps the error that ended the connection. An error code in it comes from local
-// decoding, so it is included as text only. Otherwise callers could mistake it for the broker's
-// response and give up on a retriable request.
+// disconnected wraps the error that ended the connection. An error code in it is included as text only.
+// Otherwise callers could mistake it for the broker's response and give up on a retriable request.
 func (c *Conn) disconnected(err error) error {
 	if _, coded := proto.CodeOf(err); coded {
 		return fmt.Errorf("%w: %s: %v", ErrDisconnected, c.Address, err)

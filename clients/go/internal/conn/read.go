@@ -117,6 +117,11 @@ func (c *Conn) onResponse(h proto.FrameHeader, r *Request, payload []byte) error
 			if others := c.options.Failover; others != nil && e.Code == proto.CodeShuttingDown {
 				others.Suspect(c.Hello.NodeID) // the next request then finds the new leaders in the cache
 			}
+			switch e.Code {
+			case proto.CodeFrameTooLarge, proto.CodeHandshakeRequired, proto.CodeWindowExceeded:
+				// These codes aren't retriable, but the requests in flight can succeed on a new connection.
+				return c.disconnected(e)
+			}
 			return c.dismissed(e)
 		}
 	}
