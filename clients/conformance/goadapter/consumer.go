@@ -110,6 +110,9 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 	count := func(n *atomic.Int64) func([]pulsemq.GroupPartition) {
 		return func(partitions []pulsemq.GroupPartition) {
 			n.Add(int64(len(partitions)))
+			if n == &g.assigned {
+				time.Sleep(f.Duration("assign_delay"))
+			}
 			if f["callbacks"] == "throw" {
 				panic("refused")
 			}
