@@ -68,6 +68,10 @@ func (b *BatchBuilder) Append(r *Record) error {
 		b.plain = append(b.plain[:0], make([]byte, BatchHeaderBytes)...)
 		b.baseTimestamp, b.maxTimestamp = r.Timestamp, r.Timestamp
 	}
+	if needed := len(b.plain) + binary.MaxVarintLen32 + length; needed > cap(b.plain) && needed <= doublingBytesMax {
+		// append grows a large slice by only a quarter, which would copy each record five times.
+		b.plain = append(make([]byte, 0, max(needed, 2*len(b.plain))), b.plain...)
+	}
 	p := appendVarint(b.plain, int64(length))
 	p = append(p, 0) // attributes
 	p = appendVarint(p, r.Timestamp-b.baseTimestamp)
@@ -121,6 +125,9 @@ func (b *BatchBuilder) Build() (Batch, error) {
 	be.PutUint32(out[batchCRCAt:], CRC(out[batchAttributesAt:]))
 	return Batch(out), nil
 }
+
+// doublingBytesMax is the size up to which a builder doubles its buffer. Beyond it, memory matters more than copies.
+const doublingBytesMax = 128 << 10
 
 func zigzag(v int64) uint64 { return uint64(v)<<1 ^ uint64(v>>63) }
 
