@@ -10,18 +10,21 @@ import (
 const lingerSlots = 4
 
 // The default linger grows with the number of partitions that have requests in flight. Otherwise, keys
-// that are spread over a wide topic would make tiny batches, and the broker pays for each batch.
+// that are spread over a wide topic would make tiny batches, and the broker pays for each batch. It also
+// takes many pending messages, because senders that wait for each result would gain nothing.
 const (
 	lingerPerPartition = 125 * time.Microsecond
+	lingerPerMessage   = 4 * time.Microsecond
 	lingerDefaultMax   = 25 * time.Millisecond
 )
 
 // linger returns how long a batch may wait for more messages. Only a queue's step may call it.
 func (p *Producer) linger() time.Duration {
-	if p.config.lingerSet {
+	grown := time.Duration(p.gate.busy) * lingerPerPartition
+	if p.config.lingerSet || grown <= p.config.linger {
 		return p.config.linger
 	}
-	return max(p.config.linger, min(time.Duration(p.gate.busy)*lingerPerPartition, lingerDefaultMax))
+	return max(p.config.linger, min(grown, time.Duration(p.outstanding())*lingerPerMessage, lingerDefaultMax))
 }
 
 // lingerGate decides which open batches of idle partitions skip their linger. A partition takes a

@@ -208,18 +208,20 @@ func TestDefaultLingerGrowsWithThePartitionsInFlight(t *testing.T) {
 	for _, c := range []struct {
 		option ProducerOption
 		busy   uint32
+		each   int // messages per partition
 		want   time.Duration
 	}{
-		{defaultLinger, 4, time.Millisecond},
-		{defaultLinger, 80, 10 * time.Millisecond},
-		{ProducerLinger(time.Millisecond), 80, time.Millisecond},
+		{defaultLinger, 4, 1000, time.Millisecond},
+		{defaultLinger, 80, 1, time.Millisecond},
+		{defaultLinger, 80, 50, 10 * time.Millisecond},
+		{ProducerLinger(time.Millisecond), 80, 50, time.Millisecond},
 	} {
 		runLingerTest(t, func(l *lingerTest) {
 			for n := range c.busy {
 				l.faults[n] = noResponse
 			}
 			for n := range c.busy {
-				l.send(n)
+				l.send(slices.Repeat([]uint32{n}, c.each)...)
 			}
 			l.advance(2 * lingerDefaultMax)
 			l.send(100)

@@ -55,8 +55,8 @@ func producerConfigDefault() producerConfig {
 
 // ProducerLinger sets how long a batch may wait for more messages. A batch waits only while its own
 // partition, or at least four others, have requests in flight, so a lone message is sent immediately.
-// The default is 1 ms for every eight partitions with requests in flight, from 1 ms to 25 ms. 0 disables
-// lingering.
+// The default is 1 ms, and grows to 25 ms while thousands of messages are pending on many partitions.
+// 0 disables lingering.
 func ProducerLinger(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.linger, c.lingerSet = d, true }
 }
