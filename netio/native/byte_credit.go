@@ -70,6 +70,9 @@ func (c *byteCredit) lendTo(shard core.ShardID) {
 		return
 	}
 	piece := min(c.bytes, lendBytesMax)
+	if rate := c.sub.session.conn.FetchQuota(); rate != 0 {
+		piece = int64(min(uint64(piece), rate)) // like a fetch, at most a second's quota
+	}
 	if c.lent[shard] > piece/2 {
 		return
 	}
