@@ -78,7 +78,7 @@ func ConsumerMode(mode ConsumerModeKind) ConsumerOption {
 }
 
 // ConsumerFetchBytes limits the bytes requested in one fetch. A batch that exceeds the limit is
-// still delivered. The default is 1 MiB.
+// still delivered. A partition prefetches nothing more while it has this much. The default is 1 MiB.
 func ConsumerFetchBytes(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchBytes = n }
 }
@@ -90,7 +90,7 @@ func ConsumerFetchBytesMin(n int) ConsumerOption {
 }
 
 // ConsumerFetchRecords limits the messages requested in one fetch. Batches are always delivered
-// whole. The default is 1,048,576.
+// whole. To limit what Poll returns, use [ConsumerPollRecords]. The default is 1,048,576.
 func ConsumerFetchRecords(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchRecords = n }
 }

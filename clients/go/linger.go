@@ -42,7 +42,8 @@ type lingerGate struct {
 type lingerState struct {
 	*queue
 	taskState
-	busy bool
+	busy     bool
+	duration time.Duration // fixed for a step, so that a batch that is not due gets a timer
 }
 
 // beginStep takes q out of the line. It returns there only if it is waiting for a slot again, so

@@ -116,7 +116,7 @@ func (p *part) free(i *item) {
 	}
 	i.bytes = 0
 	k.feed()
-	if p.subscription == nil {
+	if p.subscription == nil || k.config.rack != "" { // a follower in the rack may have appeared
 		k.scheduler.look(p)
 	}
 }

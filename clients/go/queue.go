@@ -102,6 +102,7 @@ func (q *queue) step(now time.Time) time.Time {
 		q.notBefore = time.Time{}
 	}
 	q.producer.gate.beginStep(q)
+	q.linger.duration = q.producer.linger()
 	for q.sendOne(now) {
 	}
 	q.producer.gate.endStep(q)
@@ -201,7 +202,7 @@ func (q *queue) next(now time.Time) time.Time {
 	}
 	if b := q.open; b != nil {
 		earlier(b.deadline)
-		if due := b.opened.Add(q.producer.linger()); len(q.ready) == 0 && now.Before(due) {
+		if due := b.opened.Add(q.linger.duration); len(q.ready) == 0 && now.Before(due) {
 			earlier(due)
 		}
 		if old := q.tooOld(b); now.Before(old) {
@@ -319,7 +320,7 @@ func (q *queue) candidate(now time.Time) *batch {
 	if b == nil {
 		return nil
 	}
-	due := b.flush || !now.Before(b.opened.Add(q.producer.linger()))
+	due := b.flush || !now.Before(b.opened.Add(q.linger.duration))
 	if !due && (len(q.inFlight) > 0 || !q.producer.gate.admit(q)) {
 		return nil
 	}

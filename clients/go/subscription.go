@@ -1,7 +1,9 @@
 package pulsemq
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
@@ -10,6 +12,9 @@ import (
 // creditFraction sets the share of its credit that a subscription returns at a time, large enough
 // to justify a frame.
 const creditFraction = 4
+
+// changesPerRequestMax is how many partitions every broker lets one request add and remove.
+const changesPerRequestMax = 10_000
 
 // subscription is a push stream from one broker to a consumer over one connection. It also sends
 // changes to the broker. The consumer's lock guards all fields.
@@ -24,6 +29,7 @@ type subscription struct {
 	buffer     func(bytes int) []byte // allocates pushes; may be nil
 	asking     bool
 	ended      bool
+	done       chan struct{} // closed when ended is set
 	// Closed when the broker responds to the close request; nil until that is sent.
 	closeResponded chan struct{}
 
@@ -77,7 +83,7 @@ func (r *subscriber) subscriptionAt(node uint32, live *conn.Conn,
 		}
 		s.end(ErrDisconnected)
 	}
-	s := begin(subscription{subscriber: r, node: node, conn: live,
+	s := begin(subscription{subscriber: r, node: node, conn: live, done: make(chan struct{}),
 		parts: map[proto.TopicPartition]readPartition{}})
 	r.subscriptions[node] = s
 	// When the connection ends, its partitions look for another.
@@ -85,6 +91,7 @@ func (r *subscriber) subscriptionAt(node uint32, live *conn.Conn,
 		select {
 		case <-live.Closed():
 		case <-r.over.Done():
+		case <-s.done:
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -125,19 +132,22 @@ func (s *subscription) change() {
 	if s.id == 0 {
 		s.remove = nil // the broker has nothing to remove yet
 	}
+	// Removals go first, because a seek removes a partition and adds it again.
+	remove := s.remove[:min(len(s.remove), changesPerRequestMax)]
+	add := s.add[:min(len(s.add), changesPerRequestMax-len(remove))]
 	var m proto.Message
 	if s.id != 0 || len(s.add) > 0 {
-		m = s.request.message(s.add, s.remove)
+		m = s.request.message(add, remove)
 	}
 	if m == nil {
 		s.request.idle()
 		return
 	}
-	added := make([]asked, len(s.add))
-	for i, p := range s.add {
+	added := make([]asked, len(add))
+	for i, p := range add {
 		added[i] = asked{p, p.base().serial}
 	}
-	s.add, s.remove = nil, nil
+	s.add, s.remove = s.add[len(add):], s.remove[len(remove):]
 	request := &conn.Request{Message: m, Keep: true}
 	if s.id == 0 {
 		request.Push, request.Buffer = s.request.push, s.buffer
@@ -196,6 +206,11 @@ func (s *subscription) fail(err error, added []asked) {
 	for _, a := range added {
 		s.reject(a, err)
 	}
+	if errors.Is(err, ErrOverloaded) || errors.Is(err, ErrTooManySubscriptions) {
+		for _, p := range s.add { // they would be refused too
+			s.subscriber.retryLater(p, time.Now(), err)
+		}
+	}
 	s.closeAs(err)
 }
 
@@ -241,6 +256,7 @@ func (s *subscription) end(err error) {
 		return
 	}
 	s.ended = true
+	close(s.done)
 	r := s.subscriber
 	if r.subscriptions[s.node] == s {
 		delete(r.subscriptions, s.node)
