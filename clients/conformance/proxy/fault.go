@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/proto"
@@ -71,6 +72,10 @@ var responseFaults = map[string]effect{
 	"trickle-answer": trickle,
 	"hold": func(l *link, f *frame, _ *fault) bool {
 		l.held = append(l.held, f.bytes()...)
+		return false
+	},
+	"delay": func(l *link, f *frame, ordered *fault) bool {
+		time.AfterFunc(ordered.order.Duration("for"), func() { l.client.Write(f.bytes()) })
 		return false
 	},
 	"cut-answer": func(l *link, f *frame, ordered *fault) bool {
