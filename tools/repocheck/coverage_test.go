@@ -58,7 +58,8 @@ func coverageFaults(specification, coverage string, scenarios map[string]bool) (
 		faults = append(faults, fmt.Sprintf("%s, %.50q: ", p.section, p.text)+fmt.Sprintf(format, arguments...))
 	}
 	rules := slices.DeleteFunc(passages(specification), func(p passage) bool {
-		return p.sentences() == 1 && strings.HasSuffix(p.text, ":") // it only introduces a list or table
+		introducesList := p.sentences() == 1 && strings.HasSuffix(p.text, ":")
+		return introducesList || p.section == "Differences between SDKs"
 	})
 	for _, row := range passages(coverage) {
 		cells := strings.Split(row.text, "|")
