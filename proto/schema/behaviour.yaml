@@ -97,7 +97,7 @@ defaults:
   - {name: retry backoff, value: 20ms to 1s, doc: 'Between attempts for one partition.'}
   - {name: group backoff, value: 50ms to 2s, doc: 'Between attempts to reach a coordinator or lease from a partition.'}
   - {name: metadata age, value: 1m, doc: 'Interval between METADATA refreshes for the topics in use.'}
-  - {name: linger, value: 1ms, doc: 'How long a record may wait to be batched while its partition, or at least four others, have requests in flight. The default [grows to 25 ms](#linger) on a wide topic. A lone record is sent immediately.'}
+  - {name: linger, value: 1ms, doc: 'How long a record may wait to be batched while its partition, or at least four others, have requests in flight. The default [grows to 25 ms](#linger) while thousands of messages are pending on many partitions. A lone record is sent immediately.'}
   - {name: batch bytes, value: 256KiB, doc: 'Before compression. A larger record is sent alone.'}
   - {name: batch records, value: '8192', doc: 'Capped by `batch_records_max`.'}
   - {name: compression, value: none, doc: ''}
