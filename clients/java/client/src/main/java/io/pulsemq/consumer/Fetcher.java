@@ -49,7 +49,7 @@ final class Fetcher {
   Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings) {
     this.cluster = cluster;
     this.settings = settings;
-    transport = settings.push() ? new PushTransport(this) : new PullTransport(this);
+    transport = settings.push() ? new PushTransport(this, null) : new PullTransport(this);
   }
 
   Set<Partition> partitions() {
@@ -58,6 +58,10 @@ final class Fetcher {
 
   long room() {
     return settings.bufferBytes() - bytes;
+  }
+
+  boolean isEmpty() {
+    return bytes == 0;
   }
 
   synchronized void add(Cursor cursor) {
@@ -173,7 +177,7 @@ final class Fetcher {
           new MqException(Code.CORRUPT_RECORD, e.getMessage()),
           settings.skipDamaged() ? Place.at(batch.nextOffset()) : null);
     }
-    transport.refill();
+    transport.consumed(cursor);
   }
 
   private void dropReadAhead(Cursor cursor) {
@@ -198,7 +202,8 @@ final class Fetcher {
         failure -> failed(cursor, failure));
   }
 
-  private void connect(Cursor cursor) {
+  /** Finds the leader, and starts the transport after the last batch received. */
+  void connect(Cursor cursor) {
     if (!isReading(cursor)) {
       return;
     }
@@ -236,6 +241,7 @@ final class Fetcher {
         bytes += batch.size();
         cursor.received = new Place(batch.nextOffset(), batch.leaderEpoch());
         cursor.checksumFailures = 0;
+        cursor.backoff.reset();
         ready.add(cursor);
       }
     } catch (Malformed e) {
@@ -247,7 +253,6 @@ final class Fetcher {
       return false;
     }
     cursor.highWatermark = highWatermark;
-    cursor.backoff.reset();
     cursor.warned = false;
     return true;
   }
@@ -268,6 +273,7 @@ final class Fetcher {
               settings.skipDamaged() && details.damage() != null
                   ? Place.at(details.damage().nextOffset())
                   : null);
+      case TOO_MANY_SUBSCRIPTIONS -> retryOrStop(cursor, failure, !settings.push());
       default -> retryOrStop(cursor, failure, failure.retriable());
     }
   }

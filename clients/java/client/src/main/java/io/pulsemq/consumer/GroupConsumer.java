@@ -140,7 +140,7 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       throw new MqException(
           Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
     }
-    Set<Partition> blocked = offsets.where(progress -> progress.acks.blocked());
+    Set<Partition> blocked = offsets.activeWhere(progress -> progress.acks.blocked());
     if (!blocked.isEmpty()) {
       throw new MqException(
           Code.INVALID_TRANSACTION_STATE,

@@ -26,8 +26,10 @@ import io.pulsemq.protocol.FetchOffsetsRequest;
 import io.pulsemq.protocol.FetchOffsetsResponse;
 import io.pulsemq.protocol.FetchOffsetsResult;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -44,6 +46,9 @@ final class GroupOffsets {
 
   /** Guarded by the monitor of the fetcher, as are the fields of its values. */
   private final Map<Partition, Progress> owned = new LinkedHashMap<>();
+
+  /** The partitions that may have uncommitted work. A commit looks only at these. */
+  private final Set<Progress> active = new LinkedHashSet<>();
 
   private final Object monitor;
 
@@ -71,6 +76,10 @@ final class GroupOffsets {
 
     boolean needsCommit() {
       return !lost && !acks.blocked() && processed.offset() > committed;
+    }
+
+    private boolean isIdle() {
+      return !acks.blocked() && !needsCommit() && given.offset() <= processed.offset();
     }
 
     boolean offline() {
@@ -120,9 +129,30 @@ final class GroupOffsets {
     return owned;
   }
 
-  Set<Partition> where(Predicate<Progress> condition) {
+  /** Makes commits look at a partition until it is idle again. The caller holds the monitor. */
+  void activate(Progress progress) {
+    active.add(progress);
+  }
+
+  /** Returns the partitions that have uncommitted work. The caller holds the monitor. */
+  Set<Progress> active() {
+    active.removeIf(each -> each.isIdle() || owned.get(each.ownership.partition()) != each);
+    return active;
+  }
+
+  Set<Partition> activeWhere(Predicate<Progress> condition) {
     synchronized (monitor) {
-      return owned.values().stream()
+      return select(active(), condition);
+    }
+  }
+
+  Set<Partition> where(Predicate<Progress> condition) {
+    return select(owned.values(), condition);
+  }
+
+  private Set<Partition> select(Collection<Progress> among, Predicate<Progress> condition) {
+    synchronized (monitor) {
+      return among.stream()
           .filter(condition)
           .map(progress -> progress.ownership.partition())
           .collect(Collectors.toUnmodifiableSet());
@@ -184,7 +214,7 @@ final class GroupOffsets {
     Set<Partition> offline;
     synchronized (monitor) {
       due =
-          owned.values().stream()
+          active().stream()
               .filter(Progress::needsCommit)
               .collect(Collectors.toMap(each -> each, each -> each.processed.offset()));
       offline = offlineAmongHealthy();
@@ -214,7 +244,10 @@ final class GroupOffsets {
 
   /** Returns the offline partitions, or none if waiting for them would delay no other partition. */
   private Set<Partition> offlineAmongHealthy() {
-    Set<Partition> offline = where(Progress::offline);
+    Set<Partition> offline = activeWhere(Progress::offline);
+    if (offline.isEmpty()) {
+      return offline;
+    }
     Set<Object> down = offline.stream().map(this::leader).collect(Collectors.toSet());
     boolean anyHealthy =
         owned.values().stream()
@@ -249,12 +282,12 @@ final class GroupOffsets {
       Predicate<Partition> selected, BiConsumer<Progress, MqException> failed) {
     Map<Object, List<Progress>> byLeader = new HashMap<>();
     synchronized (monitor) {
-      owned.forEach(
-          (partition, progress) -> {
-            if (progress.needsCommit() && selected.test(partition)) {
-              byLeader.computeIfAbsent(leader(partition), key -> new ArrayList<>()).add(progress);
-            }
-          });
+      for (Progress progress : active()) {
+        Partition partition = progress.ownership.partition();
+        if (progress.needsCommit() && selected.test(partition)) {
+          byLeader.computeIfAbsent(leader(partition), key -> new ArrayList<>()).add(progress);
+        }
+      }
       return CompletableFuture.allOf(
           byLeader.values().stream()
               .map(due -> send(due, failed))

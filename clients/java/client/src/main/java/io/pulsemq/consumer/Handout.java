@@ -7,7 +7,7 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -20,7 +20,7 @@ final class Handout {
   private final PollLimit limit;
 
   /** The partitions of the last poll's records, until the next poll. */
-  private final Set<GroupOffsets.Progress> atHand = new HashSet<>();
+  private final Set<GroupOffsets.Progress> atHand = new LinkedHashSet<>();
 
   private @Nullable ConsumerRecord last;
   private @Nullable Thread holder;
@@ -72,7 +72,9 @@ final class Handout {
         progress.given = Place.after(record);
         progress.acks.delivered(record.offset());
         last = record;
-        atHand.add(progress);
+        if (atHand.add(progress)) {
+          offsets.activate(progress);
+        }
       }
     }
     return records;
@@ -182,7 +184,7 @@ final class Handout {
    */
   boolean markAll() {
     synchronized (fetcher) {
-      offsets.owned().values().forEach(Handout::markGiven);
+      offsets.active().forEach(Handout::markGiven);
       return atHand.stream().allMatch(this::isOwned);
     }
   }

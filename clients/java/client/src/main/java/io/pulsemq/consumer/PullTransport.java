@@ -3,25 +3,36 @@ package io.pulsemq.consumer;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
 import io.pulsemq.protocol.FetchRequest;
+import io.pulsemq.protocol.FetchResponse;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 
-/** Reads with FETCH: one long poll for each partition, in turns if there are too many. */
-final class PullTransport implements Transport {
+/**
+ * Fetches each partition's backlog in turn. A partition that has caught up waits in a subscription,
+ * or in a long poll if its broker allows too few subscriptions.
+ */
+final class PullTransport implements Transport, PushTransport.Gate {
   private static final int FETCHES_MAX = 64;
   private static final int WAIT_MILLIS = 500;
   private static final int WAIT_MILLIS_IN_TURNS = 50;
 
   private final Fetcher fetcher;
+  private final PushTransport caughtUp;
 
   /** Those without a fetch, the longest waiting first. */
   private final Map<Cursor, Connection> idle = new LinkedHashMap<>();
+
+  /** The partitions that get no turn until the application has taken one of their batches. */
+  private final Map<Cursor, Connection> full = new HashMap<>();
 
   private int fetches;
   private long askedBytes;
 
   PullTransport(Fetcher fetcher) {
     this.fetcher = fetcher;
+    caughtUp = new PushTransport(fetcher, this);
   }
 
   @Override
@@ -33,6 +44,29 @@ final class PullTransport implements Transport {
   @Override
   public void stop(Cursor cursor) {
     idle.remove(cursor);
+    full.remove(cursor);
+    caughtUp.stop(cursor);
+  }
+
+  @Override
+  public void consumed(Cursor cursor) {
+    Connection leader = full.remove(cursor);
+    if (leader != null) {
+      idle.put(cursor, leader);
+    }
+    refill();
+  }
+
+  @Override
+  public boolean accepts(Cursor cursor, int bytes) {
+    return cursor.bytes < fetcher.settings.fetchBytes()
+        && (askedBytes + bytes <= fetcher.room() || fetcher.isEmpty());
+  }
+
+  @Override
+  public void fellBehind(Cursor cursor, Connection leader) {
+    (cursor.bytes > 0 ? full : idle).put(cursor, leader);
+    refill();
   }
 
   @Override
@@ -48,12 +82,15 @@ final class PullTransport implements Transport {
       var turn = turns.next();
       if (turn.getKey().bytes <= 2 * size) {
         fetch(turn.getKey(), turn.getValue(), size);
-        turns.remove();
+      } else {
+        full.put(turn.getKey(), turn.getValue());
       }
+      turns.remove();
     }
   }
 
   private void fetch(Cursor cursor, Connection leader, long size) {
+    boolean subscribes = leader.hello().features().contains("many-subscriptions");
     int wait = fetcher.partitions().size() > FETCHES_MAX ? WAIT_MILLIS_IN_TURNS : WAIT_MILLIS;
     var request =
         new FetchRequest(
@@ -63,7 +100,7 @@ final class PullTransport implements Transport {
             cursor.received.offset(),
             cursor.received.epoch(),
             1,
-            wait,
+            subscribes ? 0 : wait,
             size,
             0);
     fetches++;
@@ -71,17 +108,30 @@ final class PullTransport implements Transport {
     fetcher.loop.when(
         leader.fetch(request),
         chunks -> {
-          if (chunks.stream()
-              .allMatch(
-                  chunk -> fetcher.received(cursor, chunk.batches(), chunk.highWatermark()))) {
-            idle.put(cursor, leader);
-          }
+          fetched(cursor, leader, chunks, subscribes);
           ended(size);
         },
         failure -> {
           fetcher.failed(cursor, failure);
           ended(size);
         });
+  }
+
+  private void fetched(
+      Cursor cursor, Connection leader, List<FetchResponse> chunks, boolean subscribes) {
+    boolean empty = true;
+    for (FetchResponse chunk : chunks) {
+      empty &= !chunk.batches().hasRemaining();
+      if (!fetcher.received(cursor, chunk.batches(), chunk.highWatermark())) {
+        return;
+      }
+    }
+    if (subscribes && (empty || cursor.received.offset() >= cursor.highWatermark)) {
+      caughtUp.start(cursor, leader);
+    } else {
+      cursor.backoff.reset();
+      idle.put(cursor, leader);
+    }
   }
 
   private void ended(long size) {
@@ -93,5 +143,7 @@ final class PullTransport implements Transport {
   @Override
   public void close() {
     idle.clear();
+    full.clear();
+    caughtUp.close();
   }
 }

@@ -7,25 +7,44 @@ import io.pulsemq.internal.Connection;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CreditRequest;
 import io.pulsemq.protocol.DeliverPush;
+import io.pulsemq.protocol.PartitionError;
 import io.pulsemq.protocol.SubscribePartition;
 import io.pulsemq.protocol.SubscribeRequest;
 import io.pulsemq.protocol.SubscribeResponse;
 import io.pulsemq.protocol.TopicPartition;
+import java.util.Collection;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Reads with SUBSCRIBE: one subscription for each leader, whose credit is its share of the room.
+ * Reads with one subscription for each leader. Without a gate, a subscription's credit is its share
+ * of the free buffer. With a gate, the credit limits only the bytes in transit.
  */
 final class PushTransport implements Transport {
+  /** Keeps a SUBSCRIBE request under 64 KiB. */
+  private static final int CHANGES_MAX = 1024;
+
   private final Fetcher fetcher;
+  private final @Nullable Gate gate;
   private final Map<Connection, Subscription> subscriptions = new HashMap<>();
   private int cookies;
 
-  PushTransport(Fetcher fetcher) {
+  /** Decides which pushes are buffered. */
+  interface Gate {
+    boolean accepts(Cursor cursor, int bytes);
+
+    /** Takes over a partition that has left its subscription because a push was not accepted. */
+    void fellBehind(Cursor cursor, Connection leader);
+  }
+
+  PushTransport(Fetcher fetcher, @Nullable Gate gate) {
     this.fetcher = fetcher;
+    this.gate = gate;
   }
 
   @Override
@@ -57,14 +76,21 @@ final class PushTransport implements Transport {
         SubscribeResponse::read);
   }
 
-  private static List<TopicPartition> name(Cursor cursor) {
-    return List.of(new TopicPartition(cursor.topicId, cursor.partition.number()));
+  private static TopicPartition name(Cursor cursor) {
+    return new TopicPartition(cursor.topicId, cursor.partition.number());
   }
 
   private final class Subscription {
     private final Connection connection;
     private final CompletableFuture<SubscribeResponse> made;
     private final Map<Long, Cursor> byCookie = new HashMap<>();
+    private final Map<Cursor, Long> cookieOf = new HashMap<>();
+
+    /** The unsent changes: each partition's new cursor, or null to remove the partition. */
+    private final Map<TopicPartition, @Nullable Cursor> changes = new LinkedHashMap<>();
+
+    /** Whether a SUBSCRIBE is scheduled or in flight. */
+    private boolean changing = true;
 
     /** 0 until the broker has answered. */
     private long id;
@@ -73,18 +99,19 @@ final class PushTransport implements Transport {
 
     Subscription(Connection connection) {
       this.connection = connection;
+      Executor receiver = gate == null ? fetcher.loop : fetcher.loop::run;
       made =
           connection.subscribe(
               call(0, List.of(), List.of(), false),
               DeliverPush::read,
-              push -> fetcher.loop.execute(() -> delivered(push)),
+              push -> receiver.execute(() -> delivered(push)),
               reason -> fetcher.loop.execute(() -> ended(reason)));
       fetcher.loop.when(
           made,
           answer -> {
             id = answer.subscription();
-            byCookie.forEach(this::send);
             grant();
+            sendChanges();
           },
           this::ended);
     }
@@ -92,35 +119,83 @@ final class PushTransport implements Transport {
     void add(Cursor cursor) {
       long cookie = Integer.toUnsignedLong(++cookies);
       byCookie.put(cookie, cursor);
-      if (id != 0) {
-        send(cookie, cursor);
-      }
-    }
-
-    private void send(long cookie, Cursor cursor) {
-      var added =
-          new SubscribePartition(
-              cursor.topicId,
-              cursor.partition.number(),
-              Cluster.NO_EPOCH,
-              cursor.received.offset(),
-              cursor.received.epoch(),
-              cookie);
-      fetcher.loop.when(
-          connection.call(call(id, List.of(added), name(cursor), false)),
-          answer -> answer.errors().forEach(item -> fail(cookie, new MqException(item.error()))),
-          failure -> fail(cookie, failure));
+      cookieOf.put(cursor, cookie);
+      change(name(cursor), cursor);
     }
 
     void remove(Cursor cursor) {
-      if (byCookie.values().remove(cursor) && id != 0) {
-        connection.call(call(id, List.of(), name(cursor), false));
+      if (byCookie.remove(cookieOf.remove(cursor)) != null) {
+        change(name(cursor), null);
+      }
+    }
+
+    private void change(TopicPartition partition, @Nullable Cursor cursor) {
+      changes.put(partition, cursor);
+      if (!changing) {
+        changing = true;
+        fetcher.loop.execute(this::sendChanges);
+      }
+    }
+
+    private void sendChanges() {
+      changing = !changes.isEmpty();
+      if (!changing) {
+        return;
+      }
+      List<TopicPartition> removed = changes.keySet().stream().limit(CHANGES_MAX).toList();
+      Map<TopicPartition, SubscribePartition> added = new LinkedHashMap<>();
+      for (TopicPartition partition : removed) {
+        Cursor cursor = changes.remove(partition);
+        if (cursor != null) {
+          added.put(partition, addition(cursor));
+        }
+      }
+      fetcher.loop.when(
+          connection.call(call(id, List.copyOf(added.values()), removed, false)),
+          response -> changed(added, response),
+          failure -> rejected(added.values(), failure));
+    }
+
+    private SubscribePartition addition(Cursor cursor) {
+      return new SubscribePartition(
+          cursor.topicId,
+          cursor.partition.number(),
+          Cluster.NO_EPOCH,
+          cursor.received.offset(),
+          cursor.received.epoch(),
+          cookieOf.get(cursor));
+    }
+
+    private void changed(
+        Map<TopicPartition, SubscribePartition> added, SubscribeResponse response) {
+      for (PartitionError item : response.errors()) {
+        SubscribePartition failed = added.get(new TopicPartition(item.topicId(), item.partition()));
+        if (failed != null) {
+          fail(failed.cookie(), new MqException(item.error()));
+        }
+      }
+      for (SubscribePartition each : added.values()) {
+        Cursor cursor = byCookie.get(each.cookie());
+        if (gate != null && cursor != null) {
+          cursor.backoff.reset(); // Both its fetch and its SUBSCRIBE have succeeded.
+        }
+      }
+      sendChanges();
+    }
+
+    /** Replaces the subscription, because it still has the partitions that were to be removed. */
+    private void rejected(Collection<SubscribePartition> added, MqException failure) {
+      added.forEach(each -> fail(each.cookie(), failure));
+      if (subscriptions.remove(connection, this)) {
+        byCookie.values().forEach(fetcher::connect);
+        close();
       }
     }
 
     /** Waits until the credit would double, so that there is not a CREDIT for each push. */
     void grant() {
-      long more = Math.floorDiv(fetcher.room() - 1, Math.max(1, subscriptions.size())) + 1 - credit;
+      long total = gate == null ? fetcher.room() : Math.max(1, fetcher.settings.bufferBytes() / 2);
+      long more = Math.floorDiv(total - 1, Math.max(1, subscriptions.size())) + 1 - credit;
       if (id != 0 && more > Math.max(0, credit)) {
         credit += more;
         connection.credit(new CreditRequest(id, more));
@@ -132,16 +207,29 @@ final class PushTransport implements Transport {
       Cursor cursor = byCookie.get(push.cookie());
       if (push.error() != null) {
         fail(push.cookie(), new MqException(push.error()));
-      } else if (cursor != null
-          && !fetcher.received(cursor, push.batches(), push.highWatermark())) {
+      } else if (cursor != null) {
+        receive(cursor, push);
+      }
+      if (subscriptions.get(connection) == this) {
+        grant();
+      }
+    }
+
+    private void receive(Cursor cursor, DeliverPush push) {
+      if (gate != null && !gate.accepts(cursor, push.batches().remaining())) {
+        cursor.highWatermark = push.highWatermark();
+        remove(cursor);
+        gate.fellBehind(cursor, connection);
+      } else if (!fetcher.received(cursor, push.batches(), push.highWatermark())) {
         remove(cursor);
       }
-      grant();
     }
 
     private void fail(long cookie, MqException failure) {
       Cursor cursor = byCookie.remove(cookie);
       if (cursor != null) {
+        cookieOf.remove(cursor);
+        changes.remove(name(cursor), cursor);
         fetcher.failed(cursor, failure);
       }
     }
@@ -152,6 +240,8 @@ final class PushTransport implements Transport {
     }
 
     void close() {
+      byCookie.clear();
+      changes.clear();
       made.thenAccept(
           answer -> {
             connection.unsubscribe(answer.subscription());

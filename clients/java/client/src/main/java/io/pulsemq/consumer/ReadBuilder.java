@@ -59,8 +59,9 @@ public abstract class ReadBuilder<B extends ReadBuilder<B>> {
   }
 
   /**
-   * Sets whether the broker pushes messages instead of waiting for fetches. Push is more efficient
-   * for many low-traffic partitions.
+   * Sets whether the broker also pushes a partition's backlog, which lets one busy partition fill
+   * the buffer. By default, the consumer fetches backlogs in turn, and only new messages are
+   * pushed.
    */
   public B push(boolean push) {
     this.push = push;

@@ -284,6 +284,7 @@ final class StreamMember implements Membership.Listener {
               progress.processed = cursor.given;
             }
             offsets.owned().put(cursor.partition, progress);
+            offsets.activate(progress);
             fetcher.add(cursor);
           });
       return offsets.where(progress -> taken.containsKey(progress.ownership));

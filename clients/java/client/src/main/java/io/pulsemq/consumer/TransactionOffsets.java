@@ -72,6 +72,7 @@ public final class TransactionOffsets {
       PartitionAcks acks = progress.acks;
       if (acks.open == null) {
         acks.open = this;
+        consumer.offsets.activate(progress);
         acks.staged = Place.UNKNOWN;
         claims.add(new Claim(consumer, progress, acks));
       }

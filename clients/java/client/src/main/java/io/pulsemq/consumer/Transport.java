@@ -12,5 +12,10 @@ interface Transport {
   /** Says that the buffer has more room. */
   void refill();
 
+  /** Says that the application has taken a batch from this cursor's buffer. */
+  default void consumed(Cursor cursor) {
+    refill();
+  }
+
   void close();
 }

@@ -87,7 +87,8 @@ public final class Loop implements Executor {
     executor.shutdown();
   }
 
-  private void run(Runnable task) {
+  /** Runs a task on the calling thread, ahead of any queued tasks. This saves a thread switch. */
+  public void run(Runnable task) {
     synchronized (monitor) {
       try {
         task.run();

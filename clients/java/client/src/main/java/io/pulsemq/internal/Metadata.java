@@ -155,7 +155,7 @@ public final class Metadata {
   public CompletableFuture<Void> recover(
       Partition partition, MqException failure, Backoff backoff) {
     var ready = new CompletableFuture<Void>();
-    if (failure.code() != Code.OVERLOADED) {
+    if (failure.code() != Code.OVERLOADED && failure.code() != Code.TOO_MANY_SUBSCRIPTIONS) {
       Topic.Leader leader = follow(partition, failure.details().leader());
       if (leader != null) {
         if (backoff.skipsFor(leader)) {

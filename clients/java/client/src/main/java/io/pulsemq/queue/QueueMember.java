@@ -26,6 +26,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -50,6 +51,11 @@ final class QueueMember implements Membership.Listener {
   private final QueueContext context;
   private final Loop loop;
   private final Map<Key, Source> sources = new HashMap<>();
+
+  /** The sources that may need a step, so that a job costs the same on any number of partitions. */
+  private final Set<Source> changed = new LinkedHashSet<>();
+
+  private final Set<Key> unwanted = new LinkedHashSet<>();
   private final List<LeaseSubscription> subscriptions = new ArrayList<>();
   private @Nullable Assignment assignment;
   private volatile CompletableFuture<Void> unsubscribed = completedFuture(null);
@@ -128,6 +134,7 @@ final class QueueMember implements Membership.Listener {
     synchronized (inbox) {
       event.run();
       sources.values().forEach(source -> source.wanted = null);
+      unwanted.addAll(sources.keySet());
       if (assignment == null || paused || closing) {
         inbox.release(message -> true);
       } else {
@@ -138,13 +145,20 @@ final class QueueMember implements Membership.Listener {
               sources.computeIfAbsent(
                   key, absent -> new Source(new Settler(context, memberId, each, this::settled)));
           source.wanted = each;
+          unwanted.remove(key);
         }
       }
+      changed.addAll(sources.values());
       reconcile();
       if (assignment != null) {
         assignment.applied().run();
       }
     }
+  }
+
+  private void revisit(Source source) {
+    changed.add(source);
+    schedule();
   }
 
   private void schedule() {
@@ -168,7 +182,8 @@ final class QueueMember implements Membership.Listener {
   }
 
   private void reconcile() {
-    for (Source source : sources.values()) {
+    for (var each = changed.iterator(); each.hasNext(); each.remove()) {
+      Source source = each.next();
       if (source.busy || Objects.equals(source.added, source.wanted)) {
         continue;
       }
@@ -197,7 +212,7 @@ final class QueueMember implements Membership.Listener {
         value -> {
           source.busy = false;
           then.accept(value);
-          schedule();
+          revisit(source);
         },
         failure -> {
           source.busy = false;
@@ -255,6 +270,9 @@ final class QueueMember implements Membership.Listener {
       detach(source, failure);
       source.pause = cut.get(0).pause;
     }
+    if (!cut.isEmpty()) {
+      loop.after(cut.get(0).pause, () -> cut.forEach(this::revisit));
+    }
   }
 
   private void detach(Source source, MqException failure) {
@@ -271,12 +289,12 @@ final class QueueMember implements Membership.Listener {
       context.cluster().warnOfStorageError(source.partition(), failure);
       source.pause =
           context.cluster().metadata().recover(source.partition(), failure, source.backoff);
-      loop.after(source.pause, this::schedule);
+      loop.after(source.pause, () -> revisit(source));
     } else if (source.wanted != null) {
       source.refused = source.wanted;
       inbox.tell(new PartitionException(source.partition(), failure, true));
     }
-    schedule();
+    revisit(source);
   }
 
   private void leased(LeaseSubscription subscription, LeasedPush push) {
@@ -337,8 +355,9 @@ final class QueueMember implements Membership.Listener {
    */
   private void extendUnsubscribed() {
     if (context.cluster().hasSeveralNodes()) {
-      for (Source source : sources.values()) {
-        if (source.wanted == null && !source.settler.hasUnsentExtension()) {
+      for (Key key : unwanted) {
+        Source source = sources.get(key);
+        if (!source.settler.hasUnsentExtension()) {
           inbox.extendRunning(source.settler);
         }
       }
@@ -351,13 +370,16 @@ final class QueueMember implements Membership.Listener {
       return;
     }
     String current = assignment.memberId();
-    sources
-        .values()
-        .removeIf(
-            source ->
-                !source.settler.memberId.equals(current)
-                    && isDrained(source)
-                    && inbox.held().noneMatch(message -> message.settler == source.settler));
+    for (var keys = unwanted.iterator(); keys.hasNext(); ) {
+      Key key = keys.next();
+      Source source = sources.get(key);
+      if (!key.memberId.equals(current)
+          && isDrained(source)
+          && inbox.held().noneMatch(message -> message.settler == source.settler)) {
+        sources.remove(key);
+        keys.remove();
+      }
+    }
     for (LeaseSubscription each : List.copyOf(subscriptions)) {
       if (!each.memberId.equals(current) && sourcesOf(each).findAny().isEmpty()) {
         subscriptions.remove(each);
@@ -385,6 +407,7 @@ final class QueueMember implements Membership.Listener {
               inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
+      unwanted.clear();
       // The broker releases the jobs that are still running or in transit.
       boolean release = !inbox.hasAbandonedJobs();
       for (LeaseSubscription each : subscriptions) {

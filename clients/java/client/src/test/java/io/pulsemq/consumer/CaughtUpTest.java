@@ -1,0 +1,185 @@
+package io.pulsemq.consumer;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.pulsemq.Compression;
+import io.pulsemq.MqClient;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.internal.FakeCluster;
+import io.pulsemq.internal.FakeCluster.Request;
+import io.pulsemq.internal.batch.BatchWriter;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.DeliverPush;
+import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.FetchRequest;
+import io.pulsemq.protocol.FetchResponse;
+import io.pulsemq.protocol.SubscribePartition;
+import io.pulsemq.protocol.SubscribeRequest;
+import io.pulsemq.protocol.SubscribeResponse;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Tests how a default consumer moves between fetching and its subscription. */
+class CaughtUpTest {
+  private static final Duration TIMEOUT = Duration.ofMinutes(1);
+  private static final Partition FIRST = new Partition("t", 0);
+  private static final int VALUE_BYTES = 1000;
+
+  private final FakeCluster cluster = new FakeCluster();
+  private final MqClient client = MqClient.builder(cluster.address(1)).build();
+  private Request subscription;
+
+  @BeforeEach
+  void allowSubscriptions() {
+    cluster.setFeatures("many-subscriptions");
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    client.close();
+    cluster.close();
+  }
+
+  @ParameterizedTest
+  @CsvSource({"1000, 1000000", "1000000, 1500"})
+  void aPushThatDoesNotFitIsFetchedLater(int fetchBytes, int bufferBytes) throws Exception {
+    var consumer = client.newConsumer().fetchBytes(fetchBytes).bufferBytes(bufferBytes).build();
+    SubscribePartition added = subscribe(consumer);
+    push(added, 0);
+    push(added, 1);
+    assertThat(nextChange().add()).isEmpty();
+    assertThat(consumer.lag()).isEqualTo(2);
+    assertThat(poll(consumer)).containsExactly(0L);
+    push(added, 2);
+    respond(nextFetch(1), 2, batch(1));
+    assertThat(nextChange().add().get(0).offset()).isEqualTo(2);
+    assertThat(poll(consumer)).containsExactly(1L);
+  }
+
+  @Test
+  void creditReturnsBeforeTheApplicationPolls() throws Exception {
+    var consumer = client.newConsumer().bufferBytes(VALUE_BYTES / 2).build();
+    SubscribePartition added = subscribe(consumer);
+    cluster.next(Command.CREDIT);
+    push(added, 0);
+    cluster.next(Command.CREDIT);
+    assertThat(poll(consumer)).containsExactly(0L); // An empty buffer accepts any push.
+  }
+
+  @Test
+  void aSeekFetchesTheBacklog() throws Exception {
+    var consumer = client.newConsumer().build();
+    SubscribePartition added = subscribe(consumer);
+    consumer.seek(FIRST, Position.offset(5));
+    push(added, 9);
+    assertThat(nextChange().add()).isEmpty();
+    respond(nextFetch(5), 10, batch(5));
+    nextFetch(6);
+    assertThat(poll(consumer)).containsExactly(5L);
+  }
+
+  @Test
+  void aLostConnectionLeadsToAFetch() throws Exception {
+    var consumer = client.newConsumer().build();
+    push(subscribe(consumer), 0);
+    assertThat(poll(consumer)).containsExactly(0L);
+    subscription.socket().close();
+    nextFetch(1);
+  }
+
+  @Test
+  void tooManySubscriptionsIsRetried() throws Exception {
+    catchUp(client.newConsumer().build());
+    cluster.next(Command.SUBSCRIBE).fail(new Failure(Code.TOO_MANY_SUBSCRIPTIONS.number, ""));
+    nextFetch(0);
+  }
+
+  @Test
+  void aRejectedRemovalClosesTheSubscription() throws Exception {
+    var consumer = client.newConsumer().build();
+    subscribe(consumer);
+    consumer.pause(FIRST);
+    cluster.next(Command.SUBSCRIBE).fail(new Failure(Code.OVERLOADED.number, ""));
+    assertThat(nextChange().close()).isTrue();
+  }
+
+  @Test
+  void partitionsJoinInOneRequest() throws Exception {
+    client.consumer("t", Position.offset(0));
+    for (int i = 0; i < 8; i++) {
+      respond(nextFetch(0), 1, batch(0));
+    }
+    openSubscription();
+    // The last response can overtake the registration of its callback.
+    assertThat(nextChange().add()).hasSizeGreaterThanOrEqualTo(7);
+  }
+
+  @Test
+  void anOlderBrokerIsLongPolled() throws Exception {
+    cluster.setFeatures();
+    client.newConsumer().build().assign(List.of(FIRST), Position.offset(0));
+    for (int i = 0; i < 2; i++) {
+      Request fetch = cluster.next(Command.FETCH);
+      assertThat(fetch.read(FetchRequest::read).maxWaitMs()).isPositive();
+      respond(fetch, 0, ByteBuffer.allocate(0));
+    }
+  }
+
+  private void catchUp(PartitionConsumer consumer) throws InterruptedException {
+    consumer.assign(List.of(FIRST), Position.offset(0));
+    respond(nextFetch(0), 0, ByteBuffer.allocate(0));
+  }
+
+  private SubscribePartition subscribe(PartitionConsumer consumer) throws InterruptedException {
+    catchUp(consumer);
+    openSubscription();
+    return nextChange().add().get(0);
+  }
+
+  private void openSubscription() throws InterruptedException {
+    subscription = cluster.next(Command.SUBSCRIBE);
+    subscription.respond(new SubscribeResponse(subscription.id(), List.of())::write);
+  }
+
+  private SubscribeRequest nextChange() throws InterruptedException {
+    Request request = cluster.next(Command.SUBSCRIBE);
+    request.respond(new SubscribeResponse(subscription.id(), List.of())::write);
+    return request.read(SubscribeRequest::read);
+  }
+
+  private Request nextFetch(long offset) throws InterruptedException {
+    Request request = cluster.next(Command.FETCH);
+    assertThat(request.read(FetchRequest::read).offset()).isEqualTo(offset);
+    assertThat(request.read(FetchRequest::read).maxWaitMs()).isZero();
+    return request;
+  }
+
+  private static void respond(Request fetch, long end, ByteBuffer batches) {
+    fetch.respond(new FetchResponse(1, end, 0, end, false, batches)::write);
+  }
+
+  private void push(SubscribePartition to, long offset) {
+    var push = new DeliverPush(to.topicId(), 0, to.cookie(), 1, offset + 1, 0, batch(offset));
+    subscription.send(Command.DELIVER.number, push::write);
+  }
+
+  private static List<Long> poll(PartitionConsumer consumer) {
+    return consumer.poll(10, TIMEOUT).stream().map(ConsumerRecord::offset).toList();
+  }
+
+  private static ByteBuffer batch(long offset) {
+    record Entry(long timestamp, byte[] body) implements BatchWriter.Entry {}
+    var entry = new Entry(0, BatchWriter.body(null, new byte[VALUE_BYTES], List.of()));
+    return BatchWriter.build(List.of(entry), Compression.NONE, new BatchWriter.Sequence(1, 0, 0))
+        .putLong(0, offset);
+  }
+}
