@@ -90,7 +90,7 @@ public class Transaction {
    */
   public void send(String topic, @Nullable Object payload) {
     var payloads = cluster.settings().payloads();
-    perform(() -> add(ProducerRecord.of(topic, payloads.encodeInTransaction(payload))));
+    perform(() -> add(ProducerRecord.of(topic, payloads.encodeWithConverter(payload))));
   }
 
   /**

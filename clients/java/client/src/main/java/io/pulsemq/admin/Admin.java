@@ -16,6 +16,7 @@ import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.producer.Partitioner;
@@ -174,6 +175,11 @@ public class Admin {
    */
   public void declareQueue(NewQueue queue) {
     new QueueCreation(cluster, this, queue.topic(), queue.group(), queue.settings()).run(false);
+  }
+
+  /** For internal use by {@link io.pulsemq.reply.Requester}. */
+  public Payloads payloads() {
+    return cluster.settings().payloads();
   }
 
   /** For internal use by the Spring integration. */

@@ -9,12 +9,14 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
+import io.pulsemq.internal.SequentialSpliterator;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.GroupKind;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Set;
+import java.util.Spliterator;
 
 /**
  * A consumer in a consumer group. Each partition is read by one consumer, in order, with
@@ -76,8 +78,15 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
       handout.touch();
       member.wake();
     }
-    List<ConsumerRecord> records =
-        handout.poll(Require.positive("max", max), Deadline.after(timeout));
+    List<ConsumerRecord> records;
+    try {
+      records = handout.poll(Require.positive("max", max), Deadline.after(timeout));
+    } catch (PartitionException e) {
+      if (!e.stopped()) {
+        member.commitSkipped(e.partition());
+      }
+      throw e;
+    }
     records.forEach(record -> cluster.settings().interceptor().onReceive(record, group()));
     return records;
   }
@@ -90,6 +99,17 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   public Iterator<ConsumerRecord> iterator() {
     handout.takeBack();
     return new PollingIterator<>(this::poll);
+  }
+
+  /**
+   * Works like {@link #iterator}. A parallel stream throws {@link IllegalStateException}, unless
+   * {@code autoMark} is off.
+   */
+  @Override
+  public Spliterator<ConsumerRecord> spliterator() {
+    return settings.autoMark
+        ? new SequentialSpliterator<>(iterator(), "call poll, and process its list in parallel")
+        : Iterable.super.spliterator();
   }
 
   /**

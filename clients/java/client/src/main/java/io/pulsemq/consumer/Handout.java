@@ -59,7 +59,7 @@ final class Handout {
               if (end != null) {
                 throw end;
               }
-              return rewindAll() && withheld == 0 && fetcher.take(records, count);
+              return rewindAll() && withheld == 0 && take(records, count);
             });
       } finally {
         polling = false;
@@ -78,6 +78,28 @@ final class Handout {
       }
     }
     return records;
+  }
+
+  private boolean take(List<ConsumerRecord> records, int count) {
+    try {
+      return fetcher.take(records, count);
+    } catch (PartitionException e) {
+      if (!e.stopped()) {
+        markSkipped(offsets.owned().get(e.partition()), fetcher.cursor(e.partition()).given);
+      }
+      throw e;
+    }
+  }
+
+  /** Marks a gap in the log as processed, unless a record before it is still unprocessed. */
+  private void markSkipped(GroupOffsets.Progress progress, Place next) {
+    long processed = progress.processed.offset();
+    boolean finished = !progress.acks.blocked() && progress.given.offset() <= processed;
+    if (finished && next.offset() > processed) {
+      progress.given = next;
+      progress.processed = next;
+      offsets.activate(progress);
+    }
   }
 
   /** Makes the next poll look for partitions to rewind. The caller holds the monitor. */

@@ -59,8 +59,10 @@ final class PullTransport implements Transport, PushTransport.Gate {
 
   @Override
   public boolean accepts(Cursor cursor, int bytes) {
+    // Pushes must not take the room that a partition with a backlog is waiting for.
+    long reserved = askedBytes + (idle.isEmpty() ? 0 : fetchSize());
     return cursor.bytes < fetcher.settings.fetchBytes()
-        && (askedBytes + bytes <= fetcher.room() || fetcher.isEmpty());
+        && (reserved + bytes <= fetcher.room() || fetcher.isEmpty());
   }
 
   @Override
@@ -71,12 +73,7 @@ final class PullTransport implements Transport, PushTransport.Gate {
 
   @Override
   public void refill() {
-    // Half of the buffer is for what is asked for, so that quiet partitions cannot take it all.
-    int sharers = Math.max(1, Math.min(FETCHES_MAX, fetcher.partitions().size()));
-    long size =
-        Math.max(
-            1,
-            Math.min(fetcher.settings.fetchBytes(), fetcher.settings.bufferBytes() / 2 / sharers));
+    long size = fetchSize();
     var turns = idle.entrySet().iterator();
     while (turns.hasNext() && fetches < FETCHES_MAX && askedBytes + size <= fetcher.room()) {
       var turn = turns.next();
@@ -87,6 +84,13 @@ final class PullTransport implements Transport, PushTransport.Gate {
       }
       turns.remove();
     }
+  }
+
+  /** Fetches reserve at most half of the buffer, so idle partitions cannot take it all. */
+  private long fetchSize() {
+    int sharers = Math.max(1, Math.min(FETCHES_MAX, fetcher.partitions().size()));
+    return Math.max(
+        1, Math.min(fetcher.settings.fetchBytes(), fetcher.settings.bufferBytes() / 2 / sharers));
   }
 
   private void fetch(Cursor cursor, Connection leader, long size) {

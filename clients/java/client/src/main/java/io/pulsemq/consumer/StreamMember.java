@@ -322,6 +322,11 @@ final class StreamMember implements Membership.Listener {
     }
   }
 
+  /** Commits a gap before it is reported, so that a program that exits on it can start again. */
+  void commitSkipped(Partition partition) {
+    commit(partition::equals, Deadline.after(cluster.settings().connectTimeout()));
+  }
+
   private @Nullable MqException commit(Predicate<Partition> selected, Deadline deadline) {
     try {
       offsets.commit(selected, deadline);

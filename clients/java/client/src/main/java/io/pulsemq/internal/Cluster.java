@@ -277,6 +277,13 @@ public final class Cluster {
     throw new MqException(Kind.TIMEOUT, "the request timed out", last);
   }
 
+  /** Throws if the client is closed. */
+  public void checkOpen() {
+    if (closed) {
+      throw closedError();
+    }
+  }
+
   /** Notes a producer or consumer, and how the client closes it. */
   public void register(Object child, Consumer<Deadline> close) {
     children.put(child, close);

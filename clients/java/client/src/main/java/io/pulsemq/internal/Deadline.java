@@ -5,6 +5,7 @@ import io.pulsemq.MqException.Kind;
 import java.time.Duration;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
@@ -83,7 +84,16 @@ public record Deadline(long nanoTime) {
     }
   }
 
-  /** The same for closing, which an interrupt shortens but must not leave half done. */
+  /** Waits for a permit. Returns false if the time runs out first. */
+  public boolean acquire(Semaphore semaphore) {
+    try {
+      return semaphore.tryAcquire(remaining().toNanos(), TimeUnit.NANOSECONDS);
+    } catch (InterruptedException e) {
+      throw interrupted();
+    }
+  }
+
+  /** Waits during closing, which an interrupt shortens but must not leave half done. */
   public void awaitQuietly(Object monitor, BooleanSupplier condition) {
     try {
       await(monitor, condition);

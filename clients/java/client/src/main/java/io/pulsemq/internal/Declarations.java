@@ -15,6 +15,7 @@ public final class Declarations {
   private final Set<String> topics = ConcurrentHashMap.newKeySet();
   private final Set<String> groups = ConcurrentHashMap.newKeySet();
   private volatile @Nullable Consumer<String> useListener;
+  private volatile boolean brokerOptional;
 
   Declarations() {}
 
@@ -26,6 +27,16 @@ public final class Declarations {
   /** Returns the mutable set of queue groups that are about to be configured. */
   public Set<String> pendingGroups() {
     return groups;
+  }
+
+  /** Sets whether the application has to start even if no broker is reachable. */
+  public void setBrokerOptional(boolean optional) {
+    brokerOptional = optional;
+  }
+
+  /** Returns whether constructors must not wait for a broker. */
+  public boolean isBrokerOptional() {
+    return brokerOptional;
   }
 
   /** Sets or removes a callback that can create a topic just before the application uses it. */

@@ -35,6 +35,13 @@ public final class Loop implements Executor {
     executor.setRemoveOnCancelPolicy(true);
   }
 
+  /** Lets the thread end after a second without tasks or timers. The next task starts a new one. */
+  public void endThreadWhenIdle() {
+    executor.setMaximumPoolSize(1);
+    executor.setKeepAliveTime(1, TimeUnit.SECONDS);
+    executor.allowCoreThreadTimeOut(true);
+  }
+
   /** Makes daemon threads with the client's prefix in their name. */
   public static ThreadFactory threads(String name) {
     return task -> {

@@ -8,6 +8,7 @@ import io.pulsemq.serialization.DeserializationException;
 import io.pulsemq.serialization.Serializer;
 import java.lang.invoke.MethodType;
 import java.nio.ByteBuffer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -19,7 +20,7 @@ public record Payloads(Serializer serializer) {
   }
 
   /** Works like {@link #encode}, but a {@link PayloadConverter} gets objects and strings. */
-  public byte @Nullable [] encodeInTransaction(@Nullable Object payload) {
+  public byte @Nullable [] encodeWithConverter(@Nullable Object payload) {
     if (!(serializer instanceof PayloadConverter converter)) {
       return encode(payload);
     }
@@ -52,15 +53,28 @@ public record Payloads(Serializer serializer) {
 
   /** Reads a message's value, which must not be null. */
   public <T> T decode(ConsumerRecord record, Class<T> type) {
+    return decodeWith(this::deserialize, record, type);
+  }
+
+  /** Works like {@link #decode}, but a {@link PayloadConverter} reads objects and strings. */
+  public <T> T decodeWithConverter(ConsumerRecord record, Class<T> type) {
+    return serializer instanceof PayloadConverter converter
+        ? decodeWith(converter::read, record, type)
+        : decode(record, type);
+  }
+
+  private @Nullable Object deserialize(ConsumerRecord record, Class<?> type) {
+    return type == String.class ? record.text() : serializer.deserialize(record.value(), type);
+  }
+
+  private static <T> T decodeWith(
+      BiFunction<ConsumerRecord, Class<?>, @Nullable Object> decoder,
+      ConsumerRecord record,
+      Class<T> type) {
     Object payload;
     try {
-      if (record.value() == null || type == byte[].class) {
-        payload = record.value();
-      } else if (type == String.class) {
-        payload = record.text();
-      } else {
-        payload = serializer.deserialize(record.value(), type);
-      }
+      boolean raw = record.value() == null || type == byte[].class;
+      payload = raw ? record.value() : decoder.apply(record, type);
     } catch (RuntimeException e) {
       throw new DeserializationException(cannotRead(record, type) + e.getMessage(), e);
     }

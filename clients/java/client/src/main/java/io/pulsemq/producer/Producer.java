@@ -53,9 +53,12 @@ public class Producer implements AutoCloseable {
       Partitioner partitioner) {}
 
   private Producer(Cluster cluster, Settings settings) {
+    cluster.checkOpen();
     var loop = new Loop("producer", topics);
+    loop.endThreadWhenIdle();
     var linger = new Linger(settings.linger, System::nanoTime);
-    buffer = new SendBuffer(settings, nanos -> loop.execute(() -> linger.flush(nanos)));
+    buffer =
+        new SendBuffer(settings, this::activate, nanos -> loop.execute(() -> linger.flush(nanos)));
     context =
         new ProducerContext(
             cluster,
@@ -67,10 +70,23 @@ public class Producer implements AutoCloseable {
             new ProducerIds(cluster),
             new CallbackThread("partitioner"));
     exitFlush = new ExitFlush(buffer);
-    cluster.register(this, deadline -> close(deadline.remaining()));
-    exitFlush.install();
     cluster.fitKeepalive(settings.deliveryTimeout);
-    context.loop().every(EXPIRY_INTERVAL, this::expire);
+  }
+
+  /**
+   * Starts the timer, and makes the client and the JVM flush this producer. An idle producer needs
+   * none of that, so it can be garbage collected without being closed.
+   */
+  private void activate() {
+    context.cluster().register(this, deadline -> close(deadline.remaining()));
+    exitFlush.install();
+    context.loop().after(EXPIRY_INTERVAL, this::expire);
+  }
+
+  private void deactivate() {
+    exitFlush.remove(0);
+    context.cluster().unregister(this);
+    context.requestPool().clear();
   }
 
   /** Sends a value to the producer's default topic. */
@@ -227,6 +243,10 @@ public class Producer implements AutoCloseable {
   }
 
   private void expire() {
+    if (buffer.deactivateIfIdle(this::deactivate)) {
+      return;
+    }
+    context.loop().after(EXPIRY_INTERVAL, this::expire);
     topics.values().forEach(TopicSender::expire);
     buffer.pool().trim();
     context.requestPool().trim();

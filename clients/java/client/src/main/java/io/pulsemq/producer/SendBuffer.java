@@ -16,6 +16,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
@@ -38,11 +39,16 @@ final class SendBuffer {
   private static final int POOLED_BYTES_MAX = 16 << 10;
 
   private final Producer.Settings settings;
+  private final Runnable onActive;
   private final LongConsumer onFlush;
   private final BlockPool pool;
   private final CallbackThread results = new CallbackThread("results");
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
   private final AtomicBoolean warned = new AtomicBoolean();
+
+  /** Queues the sends that wait for room, so that a change wakes only the first one. */
+  private final Semaphore turn = new Semaphore(1, true);
+
   private List<PendingRecord> incoming = new ArrayList<>();
   private BlockPool.@Nullable Block block;
   private boolean drainScheduled;
@@ -50,15 +56,21 @@ final class SendBuffer {
   private int count;
   private long failures;
   private boolean closed;
+  private boolean active;
+  private boolean usedRecently;
 
   /** The records between two flushes: a flush does not wait for those that come after it. */
   static final class Generation {
     private int open;
   }
 
-  /** Calls {@code onFlush} with the time of each flush. */
-  SendBuffer(Producer.Settings settings, LongConsumer onFlush) {
+  /**
+   * Calls {@code onActive} before an idle buffer accepts a record, and {@code onFlush} with the
+   * time of each flush.
+   */
+  SendBuffer(Producer.Settings settings, Runnable onActive, LongConsumer onFlush) {
     this.settings = settings;
+    this.onActive = onActive;
     this.onFlush = onFlush;
     pool = new BlockPool(settings.bufferBytes());
   }
@@ -89,53 +101,96 @@ final class SendBuffer {
     }
     long timestamp = record.timestamp() < 0 ? System.currentTimeMillis() : record.timestamp();
     synchronized (this) {
-      if (!fits(size)) {
-        awaitRoom(size, wait);
+      if (closed || fits(size)) {
+        return append(record, key, headers, timestamp, body, size, result);
       }
-      if (closed) {
-        throw new MqException(Kind.CLOSED, "the producer is closed");
-      }
-      BlockPool.Block pooled = null;
-      int offset = 0;
-      if (body == null) {
-        pooled = reserve(size);
-        ByteBuffer out = pooled == null ? ByteBuffer.allocate(size) : pooled.bytes;
-        body = out.array();
-        offset = out.position();
-        BatchWriter.putBody(out, record.key(), record.value(), headers);
-      }
-      Generation generation = generations.getLast();
-      generation.open++;
-      bytes += size;
-      count++;
-      incoming.add(
-          new PendingRecord(
-              scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic(),
-              scheduled ? 0 : record.partition(),
-              key,
-              timestamp,
-              body,
-              offset,
-              size,
-              pooled,
-              record.attributes().any(),
-              System.nanoTime(),
-              generation,
-              result));
-      boolean wake = !drainScheduled;
-      drainScheduled = true;
-      return wake;
     }
+    // A callback cannot wait for room: its own thread is the one that makes it.
+    Deadline deadline =
+        Deadline.after(wait && !inCallback() ? settings.deliveryTimeout() : Duration.ZERO);
+    if (!deadline.passed() && deadline.acquire(turn)) {
+      try {
+        synchronized (this) {
+          if (deadline.await(this, () -> closed || fits(size))) {
+            return append(record, key, headers, timestamp, body, size, result);
+          }
+        }
+      } finally {
+        turn.release();
+      }
+    }
+    throw new MqException(
+        Kind.BUFFER_FULL,
+        "the producer's buffer is full (" + count() + " messages, " + bytes() + " bytes)");
   }
 
-  private void awaitRoom(int size, boolean wait) {
-    // A callback cannot wait for room: its own thread is the one that makes it.
-    Duration patience = wait && !inCallback() ? settings.deliveryTimeout() : Duration.ZERO;
-    if (!Deadline.after(patience).await(this, () -> closed || fits(size))) {
-      throw new MqException(
-          Kind.BUFFER_FULL,
-          "the producer's buffer is full (" + count + " messages, " + bytes + " bytes)");
+  /** Stores a record that fits, and encodes its body if that is null. */
+  private boolean append(
+      ProducerRecord record,
+      byte @Nullable [] key,
+      List<RecordHeader> headers,
+      long timestamp,
+      byte @Nullable [] body,
+      int size,
+      SendFuture<SendResult> result) {
+    activate();
+    BlockPool.Block pooled = null;
+    int offset = 0;
+    if (body == null) {
+      pooled = reserve(size);
+      ByteBuffer out = pooled == null ? ByteBuffer.allocate(size) : pooled.bytes;
+      body = out.array();
+      offset = out.position();
+      BatchWriter.putBody(out, record.key(), record.value(), headers);
     }
+    Generation generation = generations.getLast();
+    generation.open++;
+    bytes += size;
+    count++;
+    boolean scheduled = record.attributes().scheduled();
+    incoming.add(
+        new PendingRecord(
+            scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic(),
+            scheduled ? 0 : record.partition(),
+            key,
+            timestamp,
+            body,
+            offset,
+            size,
+            pooled,
+            record.attributes().any(),
+            System.nanoTime(),
+            generation,
+            result));
+    boolean wake = !drainScheduled;
+    drainScheduled = true;
+    return wake;
+  }
+
+  private void activate() {
+    if (closed) {
+      throw new MqException(Kind.CLOSED, "the producer is closed");
+    }
+    if (!active) {
+      onActive.run();
+      active = true;
+    }
+    usedRecently = true;
+  }
+
+  /** Runs the action and returns true if no record is pending or has come since the last call. */
+  synchronized boolean deactivateIfIdle(Runnable onIdle) {
+    active = usedRecently || generations.stream().anyMatch(generation -> generation.open > 0);
+    usedRecently = false;
+    if (!active) {
+      if (block != null) {
+        block.release();
+        block = null;
+      }
+      pool.clear();
+      onIdle.run();
+    }
+    return !active;
   }
 
   private boolean fits(int size) {
@@ -237,20 +292,29 @@ final class SendBuffer {
     }
     synchronized (this) {
       bytes -= freed;
-      notifyAll();
+      wakeSender();
     }
     results.execute(
         () -> {
           synchronized (this) {
             count -= futures.size();
-            notifyAll();
+            wakeSender();
           }
           futures.forEach(results::complete);
           synchronized (this) {
-            open.forEach(generation -> generation.open--);
-            notifyAll();
+            for (Generation generation : open) {
+              if (--generation.open == 0) {
+                notifyAll();
+              }
+            }
           }
         });
+  }
+
+  private void wakeSender() {
+    if (turn.availablePermits() == 0) {
+      notifyAll();
+    }
   }
 
   /** Starts a flush. Returns a condition on this monitor: all earlier records have a result. */

@@ -8,12 +8,15 @@ import io.pulsemq.consumer.PartitionException;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Settlement;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -23,6 +26,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The messages that are leased and not settled, and how many more are wanted. */
 final class Inbox {
+  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
   private static final int POLLED_MAX = 4096;
 
   final Pace pace;
@@ -141,9 +145,23 @@ final class Inbox {
     }
     if (message.outcome == null) {
       long offset = message.record().offset();
+      message.settlement = outcome;
       settled(message, message.settler.add(offset, message.attempt(), outcome, delay, reason));
     }
-    return message.outcome;
+    return message.settlement == outcome ? message.outcome : failedFuture(conflict(message));
+  }
+
+  /** Also logs the loss of a failed job, because applications rarely check a nack's future. */
+  private static MqException conflict(QueueMessage message) {
+    if (!message.ackedByLoop) {
+      return alreadySettled(message);
+    }
+    String text =
+        message
+            + " was acked when its loop advanced or its handler returned, and will not be retried:"
+            + " to run jobs in parallel, use handle with a concurrency, or poll";
+    LOG.log(Level.ERROR, text);
+    return new MqException(Code.LEASE_LOST, text);
   }
 
   private void settled(QueueMessage message, CompletableFuture<Void> outcome) {
@@ -163,10 +181,10 @@ final class Inbox {
     String reason = failure != null ? failure : message.abortReason;
     if (message.transaction != null) {
       message.passed = true;
-    } else if (reason == null) {
-      settle(message, Settlement.ACK, Duration.ZERO, "");
-    } else {
-      settle(message, Settlement.NACK, Duration.ZERO, reason);
+    } else if (message.outcome == null) {
+      message.ackedByLoop = reason == null;
+      int outcome = reason == null ? Settlement.ACK : Settlement.NACK;
+      settle(message, outcome, Duration.ZERO, Objects.requireNonNullElse(reason, ""));
     }
   }
 
@@ -194,6 +212,7 @@ final class Inbox {
     message.transaction = null;
     message.held = false;
     if (failure == null) {
+      message.settlement = Settlement.ACK;
       settled(message, completedFuture(null));
       return;
     }

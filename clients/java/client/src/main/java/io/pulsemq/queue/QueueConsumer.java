@@ -12,6 +12,7 @@ import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
+import io.pulsemq.internal.SequentialSpliterator;
 import io.pulsemq.protocol.GroupKind;
 import io.pulsemq.serialization.DeserializationException;
 import java.lang.System.Logger;
@@ -21,6 +22,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Spliterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
@@ -97,6 +99,12 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           atHand.addAll(poll(max, timeout));
           return atHand;
         });
+  }
+
+  /** Works like {@link #iterator}. A parallel stream throws {@link IllegalStateException}. */
+  @Override
+  public Spliterator<QueueMessage> spliterator() {
+    return new SequentialSpliterator<>(iterator(), "use handle with a concurrency, or poll");
   }
 
   /**

@@ -17,8 +17,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
- * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts,
- * and later calls return the same future.
+ * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts.
+ * Repeating it returns the same future, and a different outcome fails with {@code LEASE_LOST}.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker. A worker's callbacks run in order on one
@@ -43,6 +43,11 @@ public class QueueMessage {
   Deadline handleBy = Deadline.never();
   @Nullable Thread holder;
   @Nullable CompletableFuture<Void> outcome;
+
+  /** The {@link Settlement} that was chosen, once there is an outcome. */
+  int settlement;
+
+  boolean ackedByLoop;
 
   /** The open transaction that acknowledges the job. */
   @Nullable TransactionJobs transaction;

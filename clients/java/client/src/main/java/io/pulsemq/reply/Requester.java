@@ -3,17 +3,21 @@ package io.pulsemq.reply;
 import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
-import io.pulsemq.Partition;
 import io.pulsemq.Position;
+import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Declarations;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
+import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -23,7 +27,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
@@ -32,30 +35,40 @@ import org.jspecify.annotations.Nullable;
 public class Requester implements AutoCloseable {
   private static final Executor CALLBACKS = Executors.newCachedThreadPool(Loop.threads("reply"));
 
-  private final MqClient client;
-  private final Partition replies;
+  private final Payloads payloads;
+  private final Declarations declarations;
+  private final ReplyPartition replies;
   private final PartitionConsumer consumer;
   private final Producer producer;
   private final Map<String, CompletableFuture<ConsumerRecord>> pending = new ConcurrentHashMap<>();
   private volatile @Nullable MqException end;
+  private volatile @Nullable MqException lookupFailure;
 
   /** Creates a requester. This is the same as {@link MqClient#requester}. */
   public Requester(MqClient client, String replyTopic) {
-    this.client = client;
-    List<Partition> partitions = client.admin().partitions(replyTopic);
-    replies = partitions.get(ThreadLocalRandom.current().nextInt(partitions.size()));
-    Position start = Position.offset(client.admin().offset(replies, Position.LATEST));
+    Admin admin = client.admin();
+    payloads = admin.payloads();
+    replies = new ReplyPartition(admin, replyTopic);
+    declarations = admin.declarations();
+    ReplyPartition.Start start = declarations.isBrokerOptional() ? null : replies.lookUp();
     consumer = client.newConsumer().reset(Position.EARLIEST).skipDamaged(true).build();
-    consumer.assign(List.of(replies), start);
     producer = client.newProducer().build();
-    Loop.threads("replies").newThread(this::read).start();
+    Loop.threads("replies").newThread(() -> read(start)).start();
   }
 
   /** Sends an object and reads the reply as the given type, using the client's serializer. */
   public <T> CompletableFuture<T> request(
       String topic, @Nullable Object payload, Class<T> replyType, Duration timeout) {
-    return request(producer.toRecord(topic, payload), timeout)
-        .thenApply(reply -> client.decode(reply, replyType));
+    var reply = request(ProducerRecord.of(topic, payloads.encodeWithConverter(payload)), timeout);
+    var result = reply.thenApply(record -> payloads.decodeWithConverter(record, replyType));
+    return endWith(result, reply);
+  }
+
+  /** Stops waiting for a reply if the application cancels or completes the result first. */
+  private static <T> CompletableFuture<T> endWith(
+      CompletableFuture<T> result, CompletableFuture<ConsumerRecord> reply) {
+    result.whenComplete((value, failure) -> reply.cancel(false));
+    return result;
   }
 
   /**
@@ -67,18 +80,24 @@ public class Requester implements AutoCloseable {
    */
   public CompletableFuture<ConsumerRecord> request(ProducerRecord record, Duration timeout) {
     Require.positive("timeout", timeout);
-    if (record.topic().equals(replies.topic())) {
+    if (record.topic().equals(replies.topic)) {
       throw new IllegalArgumentException(
           "a request to topic '"
               + record.topic()
               + "' would be mistaken for its own reply: use a different topic for replies");
     }
+    declarations.beforeUse(replies.topic);
     String id = UUID.randomUUID().toString();
     var reply = new CompletableFuture<ConsumerRecord>();
     pending.put(id, reply);
-    reply
-        .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS)
-        .whenComplete((value, failure) -> pending.remove(id));
+    // Before Java 21, orTimeout keeps the timer of a future that fails, so it gets its own future.
+    var timer = new CompletableFuture<Boolean>().orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS);
+    timer.exceptionally(reply::completeExceptionally);
+    reply.whenComplete(
+        (value, failure) -> {
+          pending.remove(id);
+          timer.complete(false);
+        });
     MqException ended = end;
     CompletableFuture<SendResult> sent =
         ended != null
@@ -86,7 +105,7 @@ public class Requester implements AutoCloseable {
             : producer.trySend(
                 record
                     .withExpiresAt(Instant.now().plus(timeout))
-                    .withHeader(ReplyHeaders.TOPIC, replies.topic())
+                    .withHeader(ReplyHeaders.TOPIC, replies.topic)
                     .withHeader(ReplyHeaders.PARTITION, Integer.toString(replies.number()))
                     .withHeader(ReplyHeaders.CORRELATION_ID, id));
     sent.whenComplete(
@@ -111,20 +130,42 @@ public class Requester implements AutoCloseable {
           }
         },
         CALLBACKS);
-    return result;
+    return endWith(result, reply);
   }
 
-  private static MqException noReply(String topic, CompletableFuture<SendResult> sent) {
+  private MqException noReply(String topic, CompletableFuture<SendResult> sent) {
     boolean duplicate =
         sent.thenApply(SendResult::duplicate).exceptionally(e -> false).getNow(false);
     return new MqException(
         Kind.TIMEOUT,
         "no reply to a request to topic '"
             + topic
-            + (duplicate ? "', which may have been dropped as a duplicate" : "'"));
+            + (duplicate ? "', which may have been dropped as a duplicate" : "'"),
+        lookupFailure);
   }
 
-  private void read() {
+  /** Assigns the reply partition. If it is not known yet, waits for the broker and the topic. */
+  private void assign(ReplyPartition.@Nullable Start known) {
+    Backoff backoff = Backoff.reconnect();
+    while (end == null) {
+      try {
+        ReplyPartition.Start start = known != null ? known : replies.lookUp();
+        consumer.assign(List.of(start.partition()), start.position());
+        lookupFailure = null;
+        return;
+      } catch (MqException e) {
+        if (e.retriable() || e.code() == Code.UNKNOWN_TOPIC) {
+          lookupFailure = e;
+          Deadline.after(backoff.next(e)).sleep();
+        } else {
+          fail(e);
+        }
+      }
+    }
+  }
+
+  private void read(ReplyPartition.@Nullable Start start) {
+    assign(start);
     while (end == null) {
       try {
         for (ConsumerRecord reply : consumer.poll(500, Deadline.FOREVER)) {

@@ -1,0 +1,82 @@
+package io.pulsemq;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.queue.QueueMessage;
+import io.pulsemq.test.TestBroker;
+import io.pulsemq.test.TestBrokerExtension;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** Tests that work is not silently lost or repeated when a consumer moves past it. */
+@ExtendWith(TestBrokerExtension.class)
+class ReadAheadTest {
+  private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+  private final String topic = UUID.randomUUID().toString();
+  private final Partition partition = new Partition(topic, 0);
+  private MqClient client;
+
+  @BeforeEach
+  void sendMessages(TestBroker broker) {
+    client = MqClient.connect(broker.address());
+    client.admin().createTopic(topic, 1);
+    Producer producer = client.producer(topic);
+    Stream.of("a", "b", "c").forEach(value -> producer.send(value).join());
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+  }
+
+  @Test
+  void aNackAfterTheLoopHasAdvancedFails() {
+    var jobs = client.queueConsumer(topic, topic).iterator();
+    QueueMessage first = jobs.next();
+    jobs.next();
+    assertThatThrownBy(first.nack()::join).hasMessageContaining("use handle");
+    first.ack().join();
+  }
+
+  @Test
+  void aDifferentSecondOutcomeFails() {
+    QueueMessage job = client.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0);
+    assertThat(job.nack()).isSameAs(job.nack());
+    assertThatThrownBy(job.ack()::join).hasMessageContaining("already");
+  }
+
+  @Test
+  void parallelStreamsAreRejected() {
+    List<Iterable<?>> consumers =
+        List.of(client.queueConsumer(topic, topic), client.groupConsumer(topic + "-g", topic));
+    for (Iterable<?> consumer : consumers) {
+      assertThatThrownBy(() -> StreamSupport.stream(consumer.spliterator(), true).findAny())
+          .hasMessageContaining("parallel stream");
+      assertThat(StreamSupport.stream(consumer.spliterator(), false).findAny()).isPresent();
+    }
+  }
+
+  @Test
+  void aGroupThatExitsOnAGapStartsAgain() {
+    try (var consumer = client.groupConsumer(topic, topic)) {
+      consumer.poll(1, TIMEOUT);
+      consumer.commit();
+    }
+    client.admin().deleteRecords(partition, 2);
+    try (var consumer = client.groupConsumer(topic, topic)) {
+      assertThatThrownBy(() -> consumer.poll(1, TIMEOUT)).isInstanceOf(PartitionException.class);
+    }
+    assertThat(client.groupConsumer(topic, topic).poll(1, TIMEOUT).get(0).text()).isEqualTo("c");
+  }
+}
