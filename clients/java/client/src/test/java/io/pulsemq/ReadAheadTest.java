@@ -3,14 +3,19 @@ package io.pulsemq;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.SendResult;
 import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.test.TestBroker;
 import io.pulsemq.test.TestBrokerExtension;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.AfterEach;
@@ -65,6 +70,22 @@ class ReadAheadTest {
           .hasMessageContaining("parallel stream");
       assertThat(StreamSupport.stream(consumer.spliterator(), false).findAny()).isPresent();
     }
+  }
+
+  @Test
+  void aRebalanceListenerCanSendWhileTheClientCloses() {
+    Producer producer = client.producer(topic);
+    var sent = new CompletableFuture<SendResult>();
+    var listener =
+        new RebalanceListener() {
+          @Override
+          public void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {
+            producer.send("total").thenAccept(sent::complete);
+          }
+        };
+    client.newGroupConsumer(topic).topics(topic).listener(listener).build().poll(1, TIMEOUT);
+    client.close(TIMEOUT);
+    assertThat(sent).isCompleted();
   }
 
   @Test

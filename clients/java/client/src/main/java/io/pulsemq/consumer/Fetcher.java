@@ -12,6 +12,7 @@ import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.RecordBatch;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.OffsetRange;
 import io.pulsemq.protocol.Truncation;
 import io.pulsemq.wire.Malformed;
 import java.lang.System.Logger;
@@ -273,12 +274,11 @@ final class Fetcher {
               settings.skipDamaged() && details.damage() != null
                   ? Place.at(details.damage().nextOffset())
                   : null);
-      case TOO_MANY_SUBSCRIPTIONS -> retryOrStop(cursor, failure, !settings.push());
       default -> retryOrStop(cursor, failure, failure.retriable());
     }
   }
 
-  private void retryOrStop(Cursor cursor, MqException failure, boolean retry) {
+  void retryOrStop(Cursor cursor, MqException failure, boolean retry) {
     if (!retry) {
       tell(cursor, failure, null);
       return;
@@ -308,7 +308,8 @@ final class Fetcher {
 
   private void reset(Cursor cursor, MqException failure) {
     if (cursor.start == Position.EARLIEST) {
-      restart(cursor, Position.EARLIEST, Place.UNKNOWN);
+      OffsetRange held = failure.details().offsets();
+      restart(cursor, Position.EARLIEST, held == null ? Place.UNKNOWN : Place.at(held.earliest()));
     } else if (settings.reset() == null) {
       tell(cursor, failure, null);
     } else {

@@ -4,6 +4,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.CreditRequest;
 import io.pulsemq.protocol.DeliverPush;
@@ -68,12 +69,8 @@ final class PushTransport implements Transport {
     subscriptions.clear();
   }
 
-  private static Call<SubscribeResponse> call(
-      long id, List<SubscribePartition> add, List<TopicPartition> remove, boolean close) {
-    return new Call<>(
-        Command.SUBSCRIBE,
-        new SubscribeRequest(id, add, remove, 0, close)::write,
-        SubscribeResponse::read);
+  private static Call<SubscribeResponse> call(SubscribeRequest request) {
+    return new Call<>(Command.SUBSCRIBE, request::write, SubscribeResponse::read);
   }
 
   private static TopicPartition name(Cursor cursor) {
@@ -82,7 +79,6 @@ final class PushTransport implements Transport {
 
   private final class Subscription {
     private final Connection connection;
-    private final CompletableFuture<SubscribeResponse> made;
     private final Map<Long, Cursor> byCookie = new HashMap<>();
     private final Map<Cursor, Long> cookieOf = new HashMap<>();
 
@@ -90,7 +86,9 @@ final class PushTransport implements Transport {
     private final Map<TopicPartition, @Nullable Cursor> changes = new LinkedHashMap<>();
 
     /** Whether a SUBSCRIBE is scheduled or in flight. */
-    private boolean changing = true;
+    private boolean changing;
+
+    private @Nullable CompletableFuture<SubscribeResponse> made;
 
     /** 0 until the broker has answered. */
     private long id;
@@ -99,21 +97,6 @@ final class PushTransport implements Transport {
 
     Subscription(Connection connection) {
       this.connection = connection;
-      Executor receiver = gate == null ? fetcher.loop : fetcher.loop::run;
-      made =
-          connection.subscribe(
-              call(0, List.of(), List.of(), false),
-              DeliverPush::read,
-              push -> receiver.execute(() -> delivered(push)),
-              reason -> fetcher.loop.execute(() -> ended(reason)));
-      fetcher.loop.when(
-          made,
-          answer -> {
-            id = answer.subscription();
-            grant();
-            sendChanges();
-          },
-          this::ended);
     }
 
     void add(Cursor cursor) {
@@ -150,10 +133,25 @@ final class PushTransport implements Transport {
           added.put(partition, addition(cursor));
         }
       }
+      List<SubscribePartition> additions = List.copyOf(added.values());
       fetcher.loop.when(
-          connection.call(call(id, List.copyOf(added.values()), removed, false)),
+          id == 0
+              ? open(additions)
+              : connection.call(call(new SubscribeRequest(id, additions, removed, 0, false))),
           response -> changed(added, response),
-          failure -> rejected(added.values(), failure));
+          id == 0 ? this::ended : failure -> rejected(additions, failure));
+    }
+
+    private CompletableFuture<SubscribeResponse> open(List<SubscribePartition> additions) {
+      Executor receiver = gate == null ? fetcher.loop : fetcher.loop::run;
+      credit = Math.max(0, creditOwed());
+      made =
+          connection.subscribe(
+              call(new SubscribeRequest(0, additions, List.of(), credit, false)),
+              DeliverPush::read,
+              push -> receiver.execute(() -> delivered(push)),
+              reason -> fetcher.loop.execute(() -> ended(reason)));
+      return made;
     }
 
     private SubscribePartition addition(Cursor cursor) {
@@ -168,6 +166,8 @@ final class PushTransport implements Transport {
 
     private void changed(
         Map<TopicPartition, SubscribePartition> added, SubscribeResponse response) {
+      id = response.subscription();
+      grant();
       for (PartitionError item : response.errors()) {
         SubscribePartition failed = added.get(new TopicPartition(item.topicId(), item.partition()));
         if (failed != null) {
@@ -194,12 +194,16 @@ final class PushTransport implements Transport {
 
     /** Waits until the credit would double, so that there is not a CREDIT for each push. */
     void grant() {
-      long total = gate == null ? fetcher.room() : Math.max(1, fetcher.settings.bufferBytes() / 2);
-      long more = Math.floorDiv(total - 1, Math.max(1, subscriptions.size())) + 1 - credit;
-      if (id != 0 && more > Math.max(0, credit)) {
+      long more = creditOwed();
+      if (id != 0 && more > Math.max(0, credit) && subscriptions.get(connection) == this) {
         credit += more;
         connection.credit(new CreditRequest(id, more));
       }
+    }
+
+    private long creditOwed() {
+      long total = gate == null ? fetcher.room() : Math.max(1, fetcher.settings.bufferBytes() / 2);
+      return Math.floorDiv(total - 1, Math.max(1, subscriptions.size())) + 1 - credit;
     }
 
     private void delivered(DeliverPush push) {
@@ -210,9 +214,7 @@ final class PushTransport implements Transport {
       } else if (cursor != null) {
         receive(cursor, push);
       }
-      if (subscriptions.get(connection) == this) {
-        grant();
-      }
+      grant();
     }
 
     private void receive(Cursor cursor, DeliverPush push) {
@@ -230,7 +232,11 @@ final class PushTransport implements Transport {
       if (cursor != null) {
         cookieOf.remove(cursor);
         changes.remove(name(cursor), cursor);
-        fetcher.failed(cursor, failure);
+        if (gate != null && failure.code() == Code.TOO_MANY_SUBSCRIPTIONS) {
+          fetcher.retryOrStop(cursor, failure, true);
+        } else {
+          fetcher.failed(cursor, failure);
+        }
       }
     }
 
@@ -242,11 +248,14 @@ final class PushTransport implements Transport {
     void close() {
       byCookie.clear();
       changes.clear();
-      made.thenAccept(
-          answer -> {
-            connection.unsubscribe(answer.subscription());
-            connection.call(call(answer.subscription(), List.of(), List.of(), true));
-          });
+      if (made != null) {
+        made.thenAccept(response -> unsubscribe(response.subscription()));
+      }
+    }
+
+    private void unsubscribe(long subscription) {
+      connection.unsubscribe(subscription);
+      connection.call(call(new SubscribeRequest(subscription, List.of(), List.of(), 0, true)));
     }
   }
 }

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.Partition;
+import io.pulsemq.Position;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -267,6 +268,10 @@ final class StreamMember implements Membership.Listener {
     if (!taken.isEmpty()) {
       takeOvers.keySet().removeAll(taken.keySet());
       handout.withhold(() -> tell(begin(target, taken), settings.listener()::onAssigned));
+      if (settings.start() != Position.EARLIEST) {
+        // After a crash, a group without offsets would start at a later end and skip messages.
+        commit(each -> !owned.contains(each), Deadline.after(TAKE_OVER_PATIENCE));
+      }
     }
     return pause;
   }

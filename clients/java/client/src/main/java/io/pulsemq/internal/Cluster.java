@@ -19,12 +19,14 @@ import io.pulsemq.protocol.OffsetKind;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -45,7 +47,9 @@ public final class Cluster {
   private final Declarations declarations = new Declarations();
   private final TransactionNames transactionNames = new TransactionNames(this);
   private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
+  private final Map<Object, Consumer<Deadline>> producers = new ConcurrentHashMap<>();
   private volatile boolean closed;
+  private volatile boolean producersClosed;
   private volatile Deadline quietUntil = Deadline.after(Duration.ZERO);
 
   /** A connection to a partition's leader, and the id that the topic has now. */
@@ -284,7 +288,7 @@ public final class Cluster {
     }
   }
 
-  /** Notes a producer or consumer, and how the client closes it. */
+  /** Notes a consumer, and how the client closes it. */
   public void register(Object child, Consumer<Deadline> close) {
     children.put(child, close);
     if (closed) {
@@ -293,24 +297,46 @@ public final class Cluster {
     }
   }
 
-  /** Forgets one that has closed. */
-  public void unregister(Object child) {
-    children.remove(child);
+  /** Notes a producer that has messages to send, and how the client closes it. */
+  public void registerProducer(Object producer, Consumer<Deadline> close) {
+    producers.put(producer, close);
+    if (producersClosed) {
+      producers.remove(producer);
+      throw closedError();
+    }
   }
 
-  /** Closes producers and consumers side by side, and then the connections. */
+  /** Forgets a producer or consumer. */
+  public void unregister(Object child) {
+    children.remove(child);
+    producers.remove(child);
+  }
+
+  /** Closes the consumers first, because their rebalance listeners may still send messages. */
   public void close(Deadline deadline) {
     closed = true;
-    Executor thread = task -> Loop.threads("close").newThread(task).start();
+    // A consumer that is stuck must leave the producers time to flush.
+    Deadline half = Deadline.after(deadline.remaining().dividedBy(2));
     try {
-      CompletableFuture.allOf(
-              children.values().stream()
-                  .map(close -> CompletableFuture.runAsync(() -> close.accept(deadline), thread))
-                  .toArray(CompletableFuture<?>[]::new))
+      CompletableFuture<Void> consumers = closeAll(children.values(), deadline);
+      consumers
+          .handle((done, failure) -> true)
+          .completeOnTimeout(false, half.timeoutMillis(), TimeUnit.MILLISECONDS)
           .join();
+      producersClosed = true;
+      CompletableFuture.allOf(consumers, closeAll(producers.values(), deadline)).join();
     } finally {
       pool.close();
     }
+  }
+
+  private static CompletableFuture<Void> closeAll(
+      Collection<Consumer<Deadline>> closers, Deadline deadline) {
+    Executor thread = task -> Loop.threads("close").newThread(task).start();
+    return CompletableFuture.allOf(
+        closers.stream()
+            .map(close -> CompletableFuture.runAsync(() -> close.accept(deadline), thread))
+            .toArray(CompletableFuture<?>[]::new));
   }
 
   static MqException closedError() {

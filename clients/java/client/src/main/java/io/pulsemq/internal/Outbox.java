@@ -28,7 +28,9 @@ final class Outbox {
 
   synchronized void addRequest(Frame frame) {
     requests.add(frame);
-    notifyAll();
+    if (ready()) {
+      notifyAll();
+    }
   }
 
   synchronized void window(long bytes, long count) {

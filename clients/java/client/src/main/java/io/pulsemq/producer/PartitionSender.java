@@ -70,8 +70,6 @@ final class PartitionSender {
   /** A pause, a connection, an id or metadata is awaited. */
   private boolean suspended;
 
-  private boolean lingering;
-
   PartitionSender(ProducerContext context, Partition partition) {
     this.context = context;
     this.partition = partition;
@@ -79,9 +77,12 @@ final class PartitionSender {
     batchBytes = context.settings().batchBytes();
   }
 
-  void add(PendingRecord record) {
+  /** Queues a record. Returns whether it opens or fills a batch, which calls for an advance. */
+  boolean add(PendingRecord record) {
+    boolean wasFull = hasFullBatch();
     waiting.add(record);
     waitingBytes += record.size();
+    return waiting.size() == 1 || !wasFull && hasFullBatch();
   }
 
   boolean hasFullBatch() {
@@ -103,7 +104,7 @@ final class PartitionSender {
     if (suspended || batches.isEmpty() && waiting.isEmpty()) {
       return;
     }
-    boolean failed = batches.stream().anyMatch(batch -> batch.failure != null);
+    boolean failed = anyBatch(batch -> batch.failure != null);
     if (!failed && connection != null && connection.isOpen() && next != null) {
       send(connection);
     } else if (inFlight > 0) {
@@ -165,42 +166,34 @@ final class PartitionSender {
     Limits limits = to.hello().limits();
     int window =
         lastFailure != null ? 1 : Math.min(IN_FLIGHT_MAX, limits.producerBatchesInFlightMax());
-    while (batches.size() < window
-        && batches.stream().noneMatch(batch -> batch.maybeStored)
-        && isBatchDue()) {
+    while (batches.size() < window && !anyBatch(batch -> batch.maybeStored) && isBatchDue()) {
       batches.add(gather(limits));
     }
-    batches.stream()
-        .limit(window)
-        .filter(batch -> !batch.inFlight && batch.answer == null && !batch.isReported())
-        .forEach(batch -> transmit(batch, to));
+    int position = 0;
+    for (PendingBatch batch : batches) {
+      if (position++ < window && !batch.inFlight && batch.answer == null && !batch.isReported()) {
+        transmit(batch, to);
+      }
+    }
   }
 
-  private boolean isBatchDue() {
-    if (waiting.isEmpty()) {
-      return false;
-    }
-    PendingRecord oldest = waiting.peek();
-    if (hasFullBatch() || linger.isDue(oldest.sentNanos(), batches.isEmpty())) {
-      return true;
-    }
-    if (!lingering) {
-      lingering = true;
-      context
-          .loop()
-          .after(
-              oldest.after(context.settings().linger()).remaining(),
-              () -> {
-                lingering = false;
-                advance();
-              });
+  private boolean anyBatch(Predicate<PendingBatch> condition) {
+    for (PendingBatch batch : batches) {
+      if (condition.test(batch)) {
+        return true;
+      }
     }
     return false;
   }
 
+  private boolean isBatchDue() {
+    return !waiting.isEmpty()
+        && (hasFullBatch() || linger.isDue(waiting.peek().sentNanos(), batches.isEmpty()));
+  }
+
   private PendingBatch gather(Limits limits) {
     long countMax = Math.min(context.settings().batchRecords(), limits.batchRecordsMax());
-    List<PendingRecord> records = new ArrayList<>();
+    List<PendingRecord> records = new ArrayList<>((int) Math.min(countMax, waiting.size()));
     long bytes = 0;
     do {
       bytes += waiting.peek().size();
@@ -334,7 +327,7 @@ final class PartitionSender {
     switch (failure.code()) {
       case UNKNOWN_TOPIC -> lookUp(failure);
       case BATCH_TOO_LARGE -> halve(first, failure);
-      case INVALID_REQUEST -> sift(first, failure, record -> record.key() == null);
+      case INVALID_REQUEST -> sift(first, failure, record -> record.keyHash() < 0);
       case INVALID_TIMESTAMP -> {
         long latest = first.records.stream().mapToLong(PendingRecord::timestamp).max().orElse(0);
         sift(first, failure, record -> record.timestamp() == latest);
@@ -429,6 +422,9 @@ final class PartitionSender {
   }
 
   void expire() {
+    if (batches.isEmpty() && waiting.isEmpty()) {
+      return;
+    }
     failWhere(context::expired, () -> context.timeout(lastFailure));
     advance();
   }

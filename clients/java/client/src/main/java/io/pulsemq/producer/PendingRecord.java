@@ -9,11 +9,15 @@ import org.jspecify.annotations.Nullable;
  * A record from the sending until its result. The partition is -1 if the producer chooses; the id
  * stands in for a missing key. If the body is in a pooled block, it must not be read once the
  * record has a result.
+ *
+ * @param key a copy of the key, kept only for a custom partitioner
+ * @param keyHash -1 if there is no key
  */
 record PendingRecord(
     String topic,
     int partition,
     byte @Nullable [] key,
+    int keyHash,
     long timestamp,
     byte[] body,
     int bodyOffset,
@@ -25,7 +29,7 @@ record PendingRecord(
     SendFuture<SendResult> result)
     implements BatchWriter.Entry {
   boolean isPlacedByKey() {
-    return partition < 0 && key != null;
+    return partition < 0 && keyHash >= 0;
   }
 
   int size() {

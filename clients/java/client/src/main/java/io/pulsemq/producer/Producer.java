@@ -44,7 +44,7 @@ public class Producer implements AutoCloseable {
   record Settings(
       @Nullable String topic,
       Compression compression,
-      Duration linger,
+      @Nullable Duration linger,
       int batchBytes,
       int batchRecords,
       long bufferBytes,
@@ -56,7 +56,7 @@ public class Producer implements AutoCloseable {
     cluster.checkOpen();
     var loop = new Loop("producer", topics);
     loop.endThreadWhenIdle();
-    var linger = new Linger(settings.linger, System::nanoTime);
+    var linger = new Linger(settings.linger, System::nanoTime, loop::after);
     buffer =
         new SendBuffer(settings, this::activate, nanos -> loop.execute(() -> linger.flush(nanos)));
     context =
@@ -78,7 +78,7 @@ public class Producer implements AutoCloseable {
    * none of that, so it can be garbage collected without being closed.
    */
   private void activate() {
-    context.cluster().register(this, deadline -> close(deadline.remaining()));
+    context.cluster().registerProducer(this, deadline -> close(deadline.remaining()));
     exitFlush.install();
     context.loop().after(EXPIRY_INTERVAL, this::expire);
   }
@@ -220,7 +220,7 @@ public class Producer implements AutoCloseable {
   private void drain() {
     List<PendingRecord> records = buffer.drain();
     if (records.size() >= SendBuffer.BURST_RECORDS) {
-      long pause = Math.min(BURST_PAUSE_NANOS, context.settings().linger.toNanos());
+      long pause = Math.min(BURST_PAUSE_NANOS, context.linger().nanos());
       context.loop().after(Duration.ofNanos(pause), this::drain);
     }
     accept(records).forEach(TopicSender::route);
@@ -273,7 +273,7 @@ public class Producer implements AutoCloseable {
     private final Cluster cluster;
     private @Nullable String topic;
     private Compression compression = Compression.NONE;
-    private Duration linger = Duration.ofMillis(1);
+    private @Nullable Duration linger;
     private int batchBytes = 256 << 10;
     private int batchRecords = 8192;
     private long bufferBytes = 64 << 20;
@@ -306,7 +306,8 @@ public class Producer implements AutoCloseable {
 
     /**
      * Sets how long a message can wait for its batch to fill. A message waits only while its own
-     * partition, or at least four others, have requests in flight. The default is 1 ms.
+     * partition, or at least four others, have requests in flight. The default is 0.125 ms for each
+     * such partition, but at least 1 ms and at most 25 ms.
      */
     public Builder linger(Duration linger) {
       this.linger = Require.within("linger", linger, Duration.ZERO, Duration.ofHours(1));

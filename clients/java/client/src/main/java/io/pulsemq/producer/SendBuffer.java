@@ -152,7 +152,8 @@ final class SendBuffer {
         new PendingRecord(
             scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic(),
             scheduled ? 0 : record.partition(),
-            key,
+            settings.partitioner() == Partitioner.MURMUR2 ? null : key,
+            key == null ? -1 : Murmur2.hash(key),
             timestamp,
             body,
             offset,

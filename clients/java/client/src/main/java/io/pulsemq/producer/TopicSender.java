@@ -7,13 +7,12 @@ import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Metadata;
 import io.pulsemq.internal.Topic;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Predicate;
@@ -30,6 +29,9 @@ final class TopicSender {
   private final Backoff backoff = Backoff.retry();
   private @Nullable MqException lastFailure;
 
+  /** No unrouted record names a higher partition than this. */
+  private int partitionMax;
+
   /** Whether the records are waiting for metadata or for a custom partitioner. */
   private boolean lookingUp;
 
@@ -42,6 +44,7 @@ final class TopicSender {
   }
 
   void add(PendingRecord record) {
+    partitionMax = Math.max(unrouted.isEmpty() ? -1 : partitionMax, record.partition());
     unrouted.add(record);
   }
 
@@ -51,7 +54,7 @@ final class TopicSender {
     }
     Metadata metadata = context.cluster().metadata();
     Topic known = metadata.recent(name);
-    if (known != null && unrouted.stream().allMatch(record -> record.partition() < known.size())) {
+    if (known != null && partitionMax < known.size()) {
       route(known);
       return;
     }
@@ -64,7 +67,7 @@ final class TopicSender {
     Partitioner partitioner = context.settings().partitioner();
     if (partitioner == Partitioner.MURMUR2
         || unrouted.stream().noneMatch(PendingRecord::isPlacedByKey)) {
-      distribute(topic, each -> true, each -> partitioner.partition(each.key(), topic.size()));
+      distribute(topic, each -> true, each -> each.keyHash() % topic.size());
       return;
     }
     // The records stay in the queue while the application's code runs, so they can still expire.
@@ -100,20 +103,17 @@ final class TopicSender {
   private void distribute(
       Topic topic, Predicate<PendingRecord> ready, ToIntFunction<PendingRecord> byKey) {
     lookingUp = false;
-    Set<PartitionSender> touched = new HashSet<>();
+    List<PartitionSender> touched = new ArrayList<>();
     sticky %= topic.size();
     if (!sender(sticky).isGathering()) {
       sticky = (sticky + 1) % topic.size();
     }
-    PartitionSender previous = null;
     while (!unrouted.isEmpty() && ready.test(unrouted.peek())) {
       PendingRecord record = unrouted.remove();
       try {
         PartitionSender sender = sender(choose(record, topic, byKey));
-        sender.add(record);
-        if (sender != previous) {
+        if (sender.add(record)) {
           touched.add(sender);
-          previous = sender;
         }
       } catch (RuntimeException | Error e) {
         context.buffer().fail(List.of(record), new SendException(name, Loop.unwrap(e), 0, false));

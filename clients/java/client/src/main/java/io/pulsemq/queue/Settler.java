@@ -44,6 +44,10 @@ final class Settler {
   private final Backoff backoff = Backoff.retry();
   private final Deque<Outcome> gathered = new ArrayDeque<>();
   private List<Outcome> sent = List.of();
+
+  /** How many outcomes at the head of the queue are sent alone, because one is invalid. */
+  private int suspects;
+
   private boolean busy;
   private boolean closed;
 
@@ -94,9 +98,11 @@ final class Settler {
       Map<Long, Outcome> byOffset = new TreeMap<>();
       // A 0.2 broker rejects a whole request that has a snooze, so snoozes are sent separately.
       boolean snoozes = !gathered.isEmpty() && gathered.peek().isSnooze();
+      int countMax = suspects > 0 ? 1 : RANGES_MAX;
+      suspects = Math.max(0, suspects - 1);
       while (!gathered.isEmpty()
           && gathered.peek().isSnooze() == snoozes
-          && byOffset.size() < RANGES_MAX
+          && byOffset.size() < countMax
           && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
         gathered.remove();
       }
@@ -158,6 +164,17 @@ final class Settler {
   }
 
   private void failed(MqException failure) {
+    boolean invalid =
+        failure.code() == Code.INVALID_REQUEST || failure.code() == Code.INVALID_TIMEOUT;
+    if (invalid && sent.size() > 1) {
+      suspects = sent.size();
+      for (int i = sent.size() - 1; i >= 0; i--) {
+        gathered.addFirst(sent.get(i));
+      }
+      sent = List.of();
+      send();
+      return;
+    }
     boolean again =
         failure.kind() == Kind.CONNECTION
             || failure.code() == Code.OVERLOADED
@@ -166,6 +183,10 @@ final class Settler {
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
       sent = List.of();
+    }
+    if (invalid) {
+      send();
+      return;
     }
     context
         .loop()

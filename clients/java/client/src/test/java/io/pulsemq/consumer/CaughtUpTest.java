@@ -69,7 +69,6 @@ class CaughtUpTest {
   void creditReturnsBeforeTheApplicationPolls() throws Exception {
     var consumer = client.newConsumer().bufferBytes(VALUE_BYTES / 2).build();
     SubscribePartition added = subscribe(consumer);
-    cluster.next(Command.CREDIT);
     push(added, 0);
     cluster.next(Command.CREDIT);
     assertThat(poll(consumer)).containsExactly(0L); // An empty buffer accepts any push.
@@ -114,13 +113,13 @@ class CaughtUpTest {
 
   @Test
   void partitionsJoinInOneRequest() throws Exception {
-    client.consumer("t", Position.offset(0));
+    var consumer = client.consumer("t", Position.offset(0));
     for (int i = 0; i < 8; i++) {
       respond(nextFetch(0), 1, batch(0));
+      assertThat(poll(consumer)).hasSize(1);
     }
-    openSubscription();
-    // The last response can overtake the registration of its callback.
-    assertThat(nextChange().add()).hasSizeGreaterThanOrEqualTo(7);
+    assertThat(openSubscription().add()).hasSize(1);
+    assertThat(nextChange().add()).hasSize(7);
   }
 
   @Test
@@ -141,13 +140,13 @@ class CaughtUpTest {
 
   private SubscribePartition subscribe(PartitionConsumer consumer) throws InterruptedException {
     catchUp(consumer);
-    openSubscription();
-    return nextChange().add().get(0);
+    return openSubscription().add().get(0);
   }
 
-  private void openSubscription() throws InterruptedException {
+  private SubscribeRequest openSubscription() throws InterruptedException {
     subscription = cluster.next(Command.SUBSCRIBE);
     subscription.respond(new SubscribeResponse(subscription.id(), List.of())::write);
+    return subscription.read(SubscribeRequest::read);
   }
 
   private SubscribeRequest nextChange() throws InterruptedException {

@@ -92,7 +92,7 @@ class ShopTest {
     try (MqClient client = MqClient.connect(address)) {
       client.admin().createQueue("emails");
       var worker = client.newQueueConsumer("emails").topics("emails").concurrency(16).build();
-      Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
+      Runtime.getRuntime().addShutdownHook(new Thread(() -> worker.close(Duration.ofSeconds(25))));
       worker.handle(Email.class, sendEmail);
     }
   }

@@ -23,7 +23,7 @@ class LingerTest {
   private static final ProduceResponse STORED = new ProduceResponse(0, -1, 0, 0, false);
 
   private long now;
-  private final Linger linger = new Linger(Duration.ofMillis(10), () -> now);
+  private final Linger linger = new Linger(Duration.ofMillis(10), () -> now, (delay, task) -> {});
   private final List<Sender> senders = Stream.generate(Sender::new).limit(128).toList();
   private int requests;
 
@@ -70,6 +70,36 @@ class LingerTest {
     }
     linger.flush(now);
     assertThat(100_000.0 / requests).as("messages per request").isGreaterThanOrEqualTo(7);
+  }
+
+  @Test
+  void onlyTheDefaultLingerGrowsWithTheBusyPartitions() {
+    var growing = new Linger(null, () -> now, (delay, task) -> {});
+    List<Long> millis = new ArrayList<>();
+    for (int more : List.of(4, 76, 920)) {
+      for (int i = 0; i < more; i++) {
+        Stream.of(growing, linger).forEach(each -> each.add(() -> {}).setBusy(true));
+      }
+      millis.add(growing.nanos() / MILLISECOND);
+    }
+    assertThat(millis).containsExactly(1L, 10L, 25L);
+    assertThat(linger.nanos()).isEqualTo(10 * MILLISECOND);
+  }
+
+  @Test
+  void oneTimerServesAllPartitions() {
+    List<Runnable> timers = new ArrayList<>();
+    var shared = new Linger(Duration.ofNanos(1000), () -> now, (delay, task) -> timers.add(task));
+    for (; now < 1000; now++) {
+      shared.add(() -> requests++).isDue(now, false);
+    }
+    for (int expected : List.of(500, 1000)) {
+      assertThat(timers).hasSize(1);
+      now = 999 + expected;
+      timers.remove(0).run();
+      assertThat(requests).isEqualTo(expected);
+    }
+    assertThat(timers).isEmpty();
   }
 
   @Test

@@ -10,6 +10,7 @@ import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.internal.Deadline;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.reply.Responder;
@@ -62,7 +63,7 @@ final class ConsumerVerbs {
   }
 
   static Adapter.Verbs group(MqClient client, Request options) {
-    var counts = new Counts(options.text("callbacks").equals("throw"));
+    var counts = new Counts(options);
     var builder =
         client
             .newGroupConsumer(options.text("group"))
@@ -200,12 +201,14 @@ final class ConsumerVerbs {
 
   private static final class Counts implements RebalanceListener {
     private final boolean failing;
+    private final Duration assignDelay;
     private int assigned;
     private int revoked;
     private int lost;
 
-    Counts(boolean failing) {
-      this.failing = failing;
+    Counts(Request options) {
+      failing = options.text("callbacks").equals("throw");
+      assignDelay = options.duration("assign_delay").orElse(Duration.ZERO);
     }
 
     private void failIfAsked() {
@@ -215,8 +218,11 @@ final class ConsumerVerbs {
     }
 
     @Override
-    public synchronized void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
-      assigned += partitions.size();
+    public void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
+      synchronized (this) {
+        assigned += partitions.size();
+      }
+      Deadline.after(assignDelay).sleep();
       failIfAsked();
     }
 

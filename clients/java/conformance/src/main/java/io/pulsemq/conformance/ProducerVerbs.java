@@ -28,6 +28,7 @@ final class ProducerVerbs implements Adapter.Verbs {
     request.number("batch_records").ifPresent(builder::batchRecords);
     request.number("buffer_bytes").ifPresent(builder::bufferBytes);
     request.duration("delivery_timeout").ifPresent(builder::deliveryTimeout);
+    request.duration("linger").ifPresent(builder::linger);
     producer = builder.build();
     refuse = request.text("full").equals("refuse");
   }
