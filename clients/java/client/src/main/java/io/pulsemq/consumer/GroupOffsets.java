@@ -184,8 +184,8 @@ final class GroupOffsets {
     return cluster.metadata().recover(progress.ownership.partition(), failure, progress.backoff);
   }
 
-  /** Fences former owners, and finds where to read from. */
-  CompletableFuture<Cursor> takeOver(Ownership ownership, Position start) {
+  /** Fences former owners, and finds where to read from. A pinned start becomes an offset. */
+  CompletableFuture<Cursor> takeOver(Ownership ownership, Position start, boolean pin) {
     Partition partition = ownership.partition();
     return fetch(ownership)
         .thenCompose(
@@ -199,9 +199,9 @@ final class GroupOffsets {
                         new Place(found.committed(), found.lastEpoch())));
               }
               CompletableFuture<Position> pinned =
-                  start == Position.EARLIEST
-                      ? completedFuture(start)
-                      : cluster.offset(partition, start).thenApply(Position::offset);
+                  pin
+                      ? cluster.offset(partition, start).thenApply(Position::offset)
+                      : completedFuture(start);
               return pinned.thenApply(
                   at -> new Cursor(partition, ownership.topicId(), at, Place.UNKNOWN));
             });

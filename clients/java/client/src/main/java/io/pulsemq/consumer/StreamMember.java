@@ -9,6 +9,7 @@ import io.pulsemq.Position;
 import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.GroupStart;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Assignment;
@@ -46,6 +47,7 @@ final class StreamMember implements Membership.Listener {
   private final Fetcher fetcher;
   private final GroupOffsets offsets;
   private final Handout handout;
+  private final GroupStart groupStart;
   private final Thread thread;
   private final Semaphore wakeups = new Semaphore(0);
 
@@ -79,6 +81,7 @@ final class StreamMember implements Membership.Listener {
     this.fetcher = fetcher;
     this.offsets = offsets;
     this.handout = handout;
+    groupStart = new GroupStart(cluster.metadata(), settings.start());
     thread = Loop.threads("group-" + group()).newThread(this::run);
   }
 
@@ -92,6 +95,11 @@ final class StreamMember implements Membership.Listener {
 
   private String group() {
     return settings.membership().group();
+  }
+
+  @Override
+  public void joining() {
+    groupStart.prepare();
   }
 
   @Override
@@ -228,6 +236,8 @@ final class StreamMember implements Membership.Listener {
   }
 
   private Duration takeOver(Assignment target) {
+    boolean startMoves =
+        settings.start() == Position.LATEST || settings.start() instanceof Position.Time;
     takeOvers.keySet().retainAll(target.partitions());
     Set<Partition> owned = offsets.where(progress -> true);
     List<Ownership> missing =
@@ -235,7 +245,7 @@ final class StreamMember implements Membership.Listener {
     for (Ownership each : missing) {
       TakeOver takeOver = takeOvers.computeIfAbsent(each, key -> new TakeOver());
       if (takeOver.attempt == null && takeOver.pause.isDone()) {
-        takeOver.attempt = offsets.takeOver(each, settings.start());
+        takeOver.attempt = offsets.takeOver(each, groupStart.of(each), startMoves);
       }
     }
     Deadline patience = Deadline.after(TAKE_OVER_PATIENCE);
@@ -268,7 +278,7 @@ final class StreamMember implements Membership.Listener {
     if (!taken.isEmpty()) {
       takeOvers.keySet().removeAll(taken.keySet());
       handout.withhold(() -> tell(begin(target, taken), settings.listener()::onAssigned));
-      if (settings.start() != Position.EARLIEST) {
+      if (startMoves) {
         // After a crash, a group without offsets would start at a later end and skip messages.
         commit(each -> !owned.contains(each), Deadline.after(TAKE_OVER_PATIENCE));
       }

@@ -69,6 +69,9 @@ public final class Membership {
 
   /** Called on the heartbeat's thread, which it must not hold up. */
   public interface Listener {
+    /** Runs before each attempt to join. Unlike the other methods, it may block or fail. */
+    default void joining() {}
+
     /** There is a new assignment. */
     void assigned(Assignment assignment);
 
@@ -170,6 +173,7 @@ public final class Membership {
     Deadline quietUntil = Deadline.after(Duration.ZERO);
     while (true) {
       try {
+        listener.joining();
         current.joined = cluster.callCoordinator(settings.group, call);
         session = current;
         return Deadline.never().await(current.joined);

@@ -16,11 +16,13 @@ import org.jspecify.annotations.Nullable;
  * limit, keyed messages would be spread too thinly to form batches.
  *
  * <p>The default linger grows with the number of those partitions, because the broker pays for each
- * batch. One timer, for the oldest waiting batch, serves all partitions.
+ * batch. It stays short while few messages are pending, because their senders may be waiting for
+ * them. One timer, for the oldest waiting batch, serves all partitions.
  */
 final class Linger {
   private static final int BUSY_MAX = 4;
   private static final long NANOS_PER_BUSY_PARTITION = 125_000;
+  private static final long NANOS_PER_PENDING_MESSAGE = 4_000;
   private static final long NANOS_MIN = 1_000_000;
   private static final long NANOS_MAX = 25_000_000;
   private static final Comparator<Entry> OLDEST_FIRST =
@@ -37,6 +39,7 @@ final class Linger {
   private long timedNanos = Long.MAX_VALUE;
 
   private int busyCount;
+  private int pending;
   private int entries;
 
   /** Takes the linger that the application has set, or null for the default. */
@@ -46,11 +49,16 @@ final class Linger {
     this.timer = timer;
   }
 
+  /** Records how many messages are in the producer's buffer. */
+  void setPending(int count) {
+    pending = count;
+  }
+
   /** Returns the current linger. */
   long nanos() {
-    return fixed != null
-        ? fixed.toNanos()
-        : Math.max(NANOS_MIN, Math.min(NANOS_MAX, busyCount * NANOS_PER_BUSY_PARTITION));
+    long nanos =
+        Math.min(busyCount * NANOS_PER_BUSY_PARTITION, pending * NANOS_PER_PENDING_MESSAGE);
+    return fixed != null ? fixed.toNanos() : Math.max(NANOS_MIN, Math.min(NANOS_MAX, nanos));
   }
 
   private long nanosLeft(long openedNanos) {

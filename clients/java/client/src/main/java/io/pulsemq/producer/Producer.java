@@ -219,6 +219,7 @@ public class Producer implements AutoCloseable {
   /** Routes new records. In a burst, polling costs less than a wakeup for every few records. */
   private void drain() {
     List<PendingRecord> records = buffer.drain();
+    context.linger().setPending(buffer.count());
     if (records.size() >= SendBuffer.BURST_RECORDS) {
       long pause = Math.min(BURST_PAUSE_NANOS, context.linger().nanos());
       context.loop().after(Duration.ofNanos(pause), this::drain);
@@ -306,8 +307,8 @@ public class Producer implements AutoCloseable {
 
     /**
      * Sets how long a message can wait for its batch to fill. A message waits only while its own
-     * partition, or at least four others, have requests in flight. The default is 0.125 ms for each
-     * such partition, but at least 1 ms and at most 25 ms.
+     * partition, or at least four others, have requests in flight. The default is 1 ms, and up to
+     * 25 ms while thousands of messages are pending on many partitions.
      */
     public Builder linger(Duration linger) {
       this.linger = Require.within("linger", linger, Duration.ZERO, Duration.ofHours(1));

@@ -11,6 +11,7 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.GroupStart;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
@@ -49,6 +50,7 @@ final class QueueMember implements Membership.Listener {
 
   final Inbox inbox;
   private final QueueContext context;
+  private final GroupStart groupStart;
   private final Loop loop;
   private final Map<Key, Source> sources = new HashMap<>();
 
@@ -91,6 +93,7 @@ final class QueueMember implements Membership.Listener {
 
   QueueMember(Cluster cluster, QueueConsumer.Settings settings) {
     inbox = new Inbox(settings, this::schedule);
+    groupStart = new GroupStart(cluster.metadata(), settings.start());
     loop = new Loop("queue", inbox);
     context = new QueueContext(cluster, settings, loop, new Outcomes());
   }
@@ -105,6 +108,11 @@ final class QueueMember implements Membership.Listener {
           retire();
           reconcile();
         });
+  }
+
+  @Override
+  public void joining() {
+    groupStart.prepare();
   }
 
   @Override
@@ -224,7 +232,7 @@ final class QueueMember implements Membership.Listener {
     Cluster cluster = context.cluster();
     CompletableFuture<Long> start =
         source.needsStart
-            ? cluster.offset(source.partition(), context.settings().start())
+            ? cluster.offset(source.partition(), groupStart.of(ownership))
             : completedFuture(-1L);
     step(
         source,

@@ -75,6 +75,7 @@ class LingerTest {
   @Test
   void onlyTheDefaultLingerGrowsWithTheBusyPartitions() {
     var growing = new Linger(null, () -> now, (delay, task) -> {});
+    growing.setPending(100_000);
     List<Long> millis = new ArrayList<>();
     for (int more : List.of(4, 76, 920)) {
       for (int i = 0; i < more; i++) {
@@ -83,6 +84,8 @@ class LingerTest {
       millis.add(growing.nanos() / MILLISECOND);
     }
     assertThat(millis).containsExactly(1L, 10L, 25L);
+    growing.setPending(500);
+    assertThat(growing.nanos()).isEqualTo(2 * MILLISECOND);
     assertThat(linger.nanos()).isEqualTo(10 * MILLISECOND);
   }
 
