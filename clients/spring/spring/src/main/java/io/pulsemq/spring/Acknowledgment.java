@@ -3,7 +3,10 @@ package io.pulsemq.spring;
 import io.pulsemq.Transaction;
 import java.time.Duration;
 
-/** A handle for acknowledging the message or batch that a listener received. */
+/**
+ * A handle for acknowledging the message or batch that a listener received. The first outcome
+ * counts. A nack, reject or snooze after an acknowledgment throws {@link IllegalStateException}.
+ */
 public interface Acknowledgment {
   /**
    * Marks the message as processed. In a consumer group, this also covers all earlier messages in

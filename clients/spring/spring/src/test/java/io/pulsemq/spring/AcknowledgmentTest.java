@@ -54,6 +54,28 @@ class AcknowledgmentTest extends BrokerFixture {
   }
 
   @Test
+  void aFailureAfterAnAcknowledgmentThrows() {
+    properties.setAckMode(AckMode.MANUAL_IMMEDIATE);
+    send("a", "b");
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", queue = true)
+          void on(Acknowledgment ack) {
+            seen.add(ack);
+          }
+        });
+    var acked = (Acknowledgment) take(1).get(0);
+    acked.acknowledge();
+    assertThatThrownBy(() -> acked.nack(Duration.ZERO)).hasMessageContaining("already");
+    assertThatThrownBy(() -> acked.reject("broken")).hasMessageContaining("already");
+    assertThatThrownBy(() -> acked.snooze(Duration.ofHours(1))).hasMessageContaining("already");
+
+    var nacked = (Acknowledgment) take(1).get(0);
+    nacked.nack(Duration.ofHours(1));
+    nacked.acknowledge(); // Listeners do this in a finally block.
+  }
+
+  @Test
   void nackPausesOnlyItsPartition() {
     send("again", "tomorrow", "behind");
     client.admin().growTopic(topic, 2);

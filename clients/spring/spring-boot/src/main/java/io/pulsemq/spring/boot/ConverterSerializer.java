@@ -1,5 +1,6 @@
 package io.pulsemq.spring.boot;
 
+import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.PayloadConverter;
 import io.pulsemq.serialization.Serializer;
 import io.pulsemq.spring.convert.MqMessageConverter;
@@ -9,8 +10,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes transactions use the converter bean. The client's other typed methods only share its
- * serializer, because their stored messages were not written by a custom converter.
+ * Makes transactions and requesters use the converter bean. The client's other typed methods only
+ * share its serializer, because their stored messages were not written by a custom converter.
  */
 final class ConverterSerializer implements PayloadConverter {
   static final SerializerMqMessageConverter PLAIN_JSON =
@@ -25,6 +26,11 @@ final class ConverterSerializer implements PayloadConverter {
   @Override
   public byte[] convert(Object payload) {
     return converter.get().toBytes(payload);
+  }
+
+  @Override
+  public @Nullable Object read(ConsumerRecord reply, Class<?> type) {
+    return converter.get().fromRecord(reply, type);
   }
 
   @Override

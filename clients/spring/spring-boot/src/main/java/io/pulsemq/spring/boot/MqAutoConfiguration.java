@@ -122,7 +122,9 @@ public final class MqAutoConfiguration implements SmartInitializingSingleton {
       builder.tls(() -> details.getSslBundle().createSslContext());
     }
     customizers.orderedStream().forEach(each -> each.customize(builder));
-    return properties.failFast() ? builder.connect() : builder.build();
+    MqClient client = properties.failFast() ? builder.connect() : builder.build();
+    client.admin().declarations().setBrokerOptional(!properties.failFast());
+    return client;
   }
 
   @Bean

@@ -143,9 +143,7 @@ final class Dispatcher {
       LOG.warn(what + ": " + failure);
       outcomes.retry(retry.delay(), Failures.reason(failure));
     } else if (outcome instanceof MqErrorHandler.Recovered) {
-      if (delivery.claim()) {
-        delivery.acknowledge();
-      }
+      delivery.acknowledgeIfOpen();
     } else if (mustKeep(thrown)) {
       LOG.error(what + ": " + failure);
       if (delivery.claim()) {
@@ -153,7 +151,7 @@ final class Dispatcher {
       }
     } else {
       LOG.error(what + " and will not retry", failure);
-      outcomes.reject(Failures.reason(failure));
+      outcomes.deadLetter(Failures.reason(failure));
     }
   }
 
@@ -187,7 +185,7 @@ final class Dispatcher {
     @Override
     public void acknowledge() {
       requireNoOpenTransaction();
-      deliveries.stream().filter(OpenDelivery::claim).forEach(OpenDelivery::acknowledge);
+      deliveries.forEach(OpenDelivery::acknowledgeIfOpen);
       // Syncing a job acks it, which would be wrong if its transaction did not commit.
       if (properties.ackMode == AckMode.MANUAL_IMMEDIATE && !any(Transaction.State.UNKNOWN)) {
         deliveries.forEach(OpenDelivery::sync);
@@ -216,6 +214,13 @@ final class Dispatcher {
               + " transaction by throwing an exception, and call this method afterward");
     }
 
+    private void requireUnacknowledged() {
+      Assert.state(
+          !deliveries.stream().allMatch(OpenDelivery::isAcknowledged),
+          "the message is already acknowledged, so it cannot be nacked, rejected or snoozed:"
+              + " acknowledge it only after the work has succeeded");
+    }
+
     void resolveUnknownOutcome() {
       if (transacted) {
         deliveries.stream()
@@ -234,6 +239,7 @@ final class Dispatcher {
     @Override
     public void nack(Duration delay) {
       Assert.isTrue(!delay.isNegative(), "the nack delay must not be negative");
+      requireUnacknowledged();
       retry(delay, "");
     }
 
@@ -243,12 +249,18 @@ final class Dispatcher {
 
     @Override
     public void reject(String reason) {
+      requireUnacknowledged();
+      deadLetter(reason);
+    }
+
+    void deadLetter(String reason) {
       fail(rejections, delivery -> delivery.reject(reason));
     }
 
     @Override
     public void snooze(Duration delay) {
       requireNoOpenTransaction();
+      requireUnacknowledged();
       deliveries.forEach(delivery -> delivery.snooze(delay));
     }
 

@@ -13,6 +13,9 @@ abstract class OpenDelivery implements Delivery {
 
   private final AtomicBoolean decided = new AtomicBoolean();
 
+  /** Whether the outcome is an ack outside a transaction. */
+  private volatile boolean acked;
+
   /** The last transaction that acknowledged the message. It is replaced only if it aborted. */
   private volatile @Nullable Transaction transaction;
 
@@ -27,6 +30,23 @@ abstract class OpenDelivery implements Delivery {
   /** True for the one caller that may give it an outcome. */
   final boolean claim() {
     return isOpen() && decided.compareAndSet(false, true);
+  }
+
+  /** Acknowledges the message if it has no outcome yet. */
+  final synchronized void acknowledgeIfOpen() {
+    if (claim()) {
+      acked = true;
+      acknowledge();
+    }
+  }
+
+  final boolean isAcknowledged() {
+    return acked || is(Transaction.State.COMMITTED);
+  }
+
+  /** Returns whether the message was nacked, rejected, snoozed or released. */
+  final boolean hasOtherOutcome() {
+    return decided.get() && !acked;
   }
 
   /** Returns whether a transaction has acknowledged the message and is now in this state. */

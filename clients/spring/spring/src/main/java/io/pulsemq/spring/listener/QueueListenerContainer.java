@@ -168,7 +168,9 @@ final class QueueListenerContainer extends MqListenerContainer {
 
     @Override
     void sync() {
-      message.ack().join();
+      if (!hasOtherOutcome()) {
+        message.ack().join();
+      }
     }
 
     @Override

@@ -7,9 +7,13 @@ import io.pulsemq.MqClient;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.reply.Requester;
+import io.pulsemq.spring.MqListener;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import java.lang.reflect.Type;
 import org.junit.jupiter.api.Test;
+import org.springframework.context.annotation.Bean;
+import org.springframework.messaging.handler.annotation.SendTo;
 
 class ConverterTest extends BootFixture {
   record Invoice(String order) {}
@@ -40,7 +44,7 @@ class ConverterTest extends BootFixture {
   }
 
   @Test
-  void onlyTransactionsUseTheConverter() {
+  void transactionsUseTheConverterAndProducersDoNot() {
     runner
         .withUserConfiguration(HouseFormat.class)
         .withBean("bills", NewTopic.class, () -> new NewTopic("bills", 1))
@@ -66,6 +70,36 @@ class ConverterTest extends BootFixture {
                   .containsExactly("{\"order\":\"o-2\"}", "text");
               assertThat(client.decode(bills.get(0), Invoice.class)).isEqualTo(new Invoice("o-2"));
               assertThat(client.decode(bills.get(1), String.class)).isEqualTo("text");
+            });
+  }
+
+  static class Copies {
+    @Bean
+    static Requester requester(MqClient client) {
+      return client.requester("copies.replies");
+    }
+
+    @MqListener(topic = "copies", group = "copies", queue = true)
+    @SendTo("copies.replies")
+    Invoice copy(Invoice invoice) {
+      return new Invoice("copy of " + invoice.order());
+    }
+  }
+
+  @Test
+  void aRequesterStartsBeforeTheBrokerAndUsesTheConverter() {
+    BROKER.kill();
+    runner
+        .withPropertyValues("mq.fail-fast=false")
+        .withUserConfiguration(HouseFormat.class, Copies.class)
+        .withBean("requests", NewTopic.class, () -> new NewTopic("copies", 1))
+        .withBean("replies", NewTopic.class, () -> new NewTopic("copies.replies", 4))
+        .run(
+            context -> {
+              Requester requester = context.getBean(Requester.class);
+              var reply = requester.request("copies", new Invoice("o-1"), Invoice.class, TIMEOUT);
+              BROKER.restart();
+              assertThat(reply.join()).isEqualTo(new Invoice("copy of o-1"));
             });
   }
 
