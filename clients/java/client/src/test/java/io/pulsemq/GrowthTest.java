@@ -50,8 +50,8 @@ class GrowthTest {
   @ParameterizedTest
   @ValueSource(ints = {20, 200})
   void aWaitingSendWakesOnlyAFewTimes(int count) throws InterruptedException {
-    Producer producer =
-        client.newProducer().topic(topic).bufferRecords(1).deliveryTimeout(TIMEOUT).build();
+    var builder = client.newProducer().topic(topic).bufferRecords(1);
+    Producer producer = builder.deliveryTimeout(Duration.ofHours(1)).build();
     var waits = new AtomicLong();
     var threads = ManagementFactory.getThreadMXBean();
     Runnable send =

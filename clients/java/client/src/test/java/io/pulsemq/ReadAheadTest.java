@@ -57,7 +57,7 @@ class ReadAheadTest {
   @Test
   void aDifferentSecondOutcomeFails() {
     QueueMessage job = client.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0);
-    assertThat(job.nack()).isSameAs(job.nack());
+    assertThat(job.nack()).isSameAs(job.nack()).isSameAs(job.release());
     assertThatThrownBy(job.ack()::join).hasMessageContaining("already");
   }
 

@@ -204,7 +204,7 @@ final class Fetcher {
   }
 
   /** Finds the leader, and starts the transport after the last batch received. */
-  void connect(Cursor cursor) {
+  private void connect(Cursor cursor) {
     if (!isReading(cursor)) {
       return;
     }

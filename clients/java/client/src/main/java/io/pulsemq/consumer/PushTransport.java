@@ -187,7 +187,7 @@ final class PushTransport implements Transport {
     private void rejected(Collection<SubscribePartition> added, MqException failure) {
       added.forEach(each -> fail(each.cookie(), failure));
       if (subscriptions.remove(connection, this)) {
-        byCookie.values().forEach(fetcher::connect);
+        byCookie.values().forEach(cursor -> fetcher.retryOrStop(cursor, failure, true));
         close();
       }
     }

@@ -148,7 +148,11 @@ final class Inbox {
       message.settlement = outcome;
       settled(message, message.settler.add(offset, message.attempt(), outcome, delay, reason));
     }
-    return message.settlement == outcome ? message.outcome : failedFuture(conflict(message));
+    // Applications release in a finally block, in case they have not chosen an outcome.
+    boolean cleanup = outcome == Settlement.RELEASE && delay.isZero() && !message.ackedByLoop;
+    return message.settlement == outcome || cleanup
+        ? message.outcome
+        : failedFuture(conflict(message));
   }
 
   /** Also logs the loss of a failed job, because applications rarely check a nack's future. */
