@@ -12,6 +12,7 @@ import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.RecordBatch;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.OffsetRange;
 import io.pulsemq.protocol.Truncation;
 import io.pulsemq.wire.Malformed;
 import java.lang.System.Logger;
@@ -49,7 +50,7 @@ final class Fetcher {
   Fetcher(Cluster cluster, ReadBuilder.ReadSettings settings) {
     this.cluster = cluster;
     this.settings = settings;
-    transport = settings.push() ? new PushTransport(this) : new PullTransport(this);
+    transport = settings.push() ? new PushTransport(this, null) : new PullTransport(this);
   }
 
   Set<Partition> partitions() {
@@ -58,6 +59,10 @@ final class Fetcher {
 
   long room() {
     return settings.bufferBytes() - bytes;
+  }
+
+  boolean isEmpty() {
+    return bytes == 0;
   }
 
   synchronized void add(Cursor cursor) {
@@ -173,7 +178,7 @@ final class Fetcher {
           new MqException(Code.CORRUPT_RECORD, e.getMessage()),
           settings.skipDamaged() ? Place.at(batch.nextOffset()) : null);
     }
-    transport.refill();
+    transport.consumed(cursor);
   }
 
   private void dropReadAhead(Cursor cursor) {
@@ -198,6 +203,7 @@ final class Fetcher {
         failure -> failed(cursor, failure));
   }
 
+  /** Finds the leader, and starts the transport after the last batch received. */
   private void connect(Cursor cursor) {
     if (!isReading(cursor)) {
       return;
@@ -236,6 +242,7 @@ final class Fetcher {
         bytes += batch.size();
         cursor.received = new Place(batch.nextOffset(), batch.leaderEpoch());
         cursor.checksumFailures = 0;
+        cursor.backoff.reset();
         ready.add(cursor);
       }
     } catch (Malformed e) {
@@ -247,7 +254,6 @@ final class Fetcher {
       return false;
     }
     cursor.highWatermark = highWatermark;
-    cursor.backoff.reset();
     cursor.warned = false;
     return true;
   }
@@ -272,7 +278,7 @@ final class Fetcher {
     }
   }
 
-  private void retryOrStop(Cursor cursor, MqException failure, boolean retry) {
+  void retryOrStop(Cursor cursor, MqException failure, boolean retry) {
     if (!retry) {
       tell(cursor, failure, null);
       return;
@@ -302,7 +308,8 @@ final class Fetcher {
 
   private void reset(Cursor cursor, MqException failure) {
     if (cursor.start == Position.EARLIEST) {
-      restart(cursor, Position.EARLIEST, Place.UNKNOWN);
+      OffsetRange held = failure.details().offsets();
+      restart(cursor, Position.EARLIEST, held == null ? Place.UNKNOWN : Place.at(held.earliest()));
     } else if (settings.reset() == null) {
       tell(cursor, failure, null);
     } else {

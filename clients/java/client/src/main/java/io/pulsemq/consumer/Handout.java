@@ -7,7 +7,7 @@ import io.pulsemq.internal.Deadline;
 import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -20,7 +20,7 @@ final class Handout {
   private final PollLimit limit;
 
   /** The partitions of the last poll's records, until the next poll. */
-  private final Set<GroupOffsets.Progress> atHand = new HashSet<>();
+  private final Set<GroupOffsets.Progress> atHand = new LinkedHashSet<>();
 
   private @Nullable ConsumerRecord last;
   private @Nullable Thread holder;
@@ -59,7 +59,7 @@ final class Handout {
               if (end != null) {
                 throw end;
               }
-              return rewindAll() && withheld == 0 && fetcher.take(records, count);
+              return rewindAll() && withheld == 0 && take(records, count);
             });
       } finally {
         polling = false;
@@ -72,10 +72,34 @@ final class Handout {
         progress.given = Place.after(record);
         progress.acks.delivered(record.offset());
         last = record;
-        atHand.add(progress);
+        if (atHand.add(progress)) {
+          offsets.activate(progress);
+        }
       }
     }
     return records;
+  }
+
+  private boolean take(List<ConsumerRecord> records, int count) {
+    try {
+      return fetcher.take(records, count);
+    } catch (PartitionException e) {
+      if (!e.stopped()) {
+        markSkipped(offsets.owned().get(e.partition()), fetcher.cursor(e.partition()).given);
+      }
+      throw e;
+    }
+  }
+
+  /** Marks a gap in the log as processed, unless a record before it is still unprocessed. */
+  private void markSkipped(GroupOffsets.Progress progress, Place next) {
+    long processed = progress.processed.offset();
+    boolean finished = !progress.acks.blocked() && progress.given.offset() <= processed;
+    if (finished && next.offset() > processed) {
+      progress.given = next;
+      progress.processed = next;
+      offsets.activate(progress);
+    }
   }
 
   /** Makes the next poll look for partitions to rewind. The caller holds the monitor. */
@@ -182,7 +206,7 @@ final class Handout {
    */
   boolean markAll() {
     synchronized (fetcher) {
-      offsets.owned().values().forEach(Handout::markGiven);
+      offsets.active().forEach(Handout::markGiven);
       return atHand.stream().allMatch(this::isOwned);
     }
   }

@@ -35,6 +35,13 @@ public final class Loop implements Executor {
     executor.setRemoveOnCancelPolicy(true);
   }
 
+  /** Lets the thread end after a second without tasks or timers. The next task starts a new one. */
+  public void endThreadWhenIdle() {
+    executor.setMaximumPoolSize(1);
+    executor.setKeepAliveTime(1, TimeUnit.SECONDS);
+    executor.allowCoreThreadTimeOut(true);
+  }
+
   /** Makes daemon threads with the client's prefix in their name. */
   public static ThreadFactory threads(String name) {
     return task -> {
@@ -87,7 +94,8 @@ public final class Loop implements Executor {
     executor.shutdown();
   }
 
-  private void run(Runnable task) {
+  /** Runs a task on the calling thread, ahead of any queued tasks. This saves a thread switch. */
+  public void run(Runnable task) {
     synchronized (monitor) {
       try {
         task.run();

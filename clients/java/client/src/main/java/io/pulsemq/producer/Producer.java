@@ -44,7 +44,7 @@ public class Producer implements AutoCloseable {
   record Settings(
       @Nullable String topic,
       Compression compression,
-      Duration linger,
+      @Nullable Duration linger,
       int batchBytes,
       int batchRecords,
       long bufferBytes,
@@ -53,9 +53,12 @@ public class Producer implements AutoCloseable {
       Partitioner partitioner) {}
 
   private Producer(Cluster cluster, Settings settings) {
+    cluster.checkOpen();
     var loop = new Loop("producer", topics);
-    var linger = new Linger(settings.linger, System::nanoTime);
-    buffer = new SendBuffer(settings, nanos -> loop.execute(() -> linger.flush(nanos)));
+    loop.endThreadWhenIdle();
+    var linger = new Linger(settings.linger, System::nanoTime, loop::after);
+    buffer =
+        new SendBuffer(settings, this::activate, nanos -> loop.execute(() -> linger.flush(nanos)));
     context =
         new ProducerContext(
             cluster,
@@ -67,10 +70,23 @@ public class Producer implements AutoCloseable {
             new ProducerIds(cluster),
             new CallbackThread("partitioner"));
     exitFlush = new ExitFlush(buffer);
-    cluster.register(this, deadline -> close(deadline.remaining()));
-    exitFlush.install();
     cluster.fitKeepalive(settings.deliveryTimeout);
-    context.loop().every(EXPIRY_INTERVAL, this::expire);
+  }
+
+  /**
+   * Starts the timer, and makes the client and the JVM flush this producer. An idle producer needs
+   * none of that, so it can be garbage collected without being closed.
+   */
+  private void activate() {
+    context.cluster().registerProducer(this, deadline -> close(deadline.remaining()));
+    exitFlush.install();
+    context.loop().after(EXPIRY_INTERVAL, this::expire);
+  }
+
+  private void deactivate() {
+    exitFlush.remove(0);
+    context.cluster().unregister(this);
+    context.requestPool().clear();
   }
 
   /** Sends a value to the producer's default topic. */
@@ -203,8 +219,9 @@ public class Producer implements AutoCloseable {
   /** Routes new records. In a burst, polling costs less than a wakeup for every few records. */
   private void drain() {
     List<PendingRecord> records = buffer.drain();
+    context.linger().setPending(buffer.count());
     if (records.size() >= SendBuffer.BURST_RECORDS) {
-      long pause = Math.min(BURST_PAUSE_NANOS, context.settings().linger.toNanos());
+      long pause = Math.min(BURST_PAUSE_NANOS, context.linger().nanos());
       context.loop().after(Duration.ofNanos(pause), this::drain);
     }
     accept(records).forEach(TopicSender::route);
@@ -227,6 +244,10 @@ public class Producer implements AutoCloseable {
   }
 
   private void expire() {
+    if (buffer.deactivateIfIdle(this::deactivate)) {
+      return;
+    }
+    context.loop().after(EXPIRY_INTERVAL, this::expire);
     topics.values().forEach(TopicSender::expire);
     buffer.pool().trim();
     context.requestPool().trim();
@@ -253,7 +274,7 @@ public class Producer implements AutoCloseable {
     private final Cluster cluster;
     private @Nullable String topic;
     private Compression compression = Compression.NONE;
-    private Duration linger = Duration.ofMillis(1);
+    private @Nullable Duration linger;
     private int batchBytes = 256 << 10;
     private int batchRecords = 8192;
     private long bufferBytes = 64 << 20;
@@ -286,7 +307,8 @@ public class Producer implements AutoCloseable {
 
     /**
      * Sets how long a message can wait for its batch to fill. A message waits only while its own
-     * partition, or at least four others, have requests in flight. The default is 1 ms.
+     * partition, or at least four others, have requests in flight. The default is 1 ms, and up to
+     * 25 ms while thousands of messages are pending on many partitions.
      */
     public Builder linger(Duration linger) {
       this.linger = Require.within("linger", linger, Duration.ZERO, Duration.ofHours(1));

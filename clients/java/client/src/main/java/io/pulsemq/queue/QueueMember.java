@@ -11,6 +11,7 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Connection;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.GroupStart;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Membership;
@@ -26,6 +27,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -48,8 +50,14 @@ final class QueueMember implements Membership.Listener {
 
   final Inbox inbox;
   private final QueueContext context;
+  private final GroupStart groupStart;
   private final Loop loop;
   private final Map<Key, Source> sources = new HashMap<>();
+
+  /** The sources that may need a step, so that a job costs the same on any number of partitions. */
+  private final Set<Source> changed = new LinkedHashSet<>();
+
+  private final Set<Key> unwanted = new LinkedHashSet<>();
   private final List<LeaseSubscription> subscriptions = new ArrayList<>();
   private @Nullable Assignment assignment;
   private volatile CompletableFuture<Void> unsubscribed = completedFuture(null);
@@ -85,6 +93,7 @@ final class QueueMember implements Membership.Listener {
 
   QueueMember(Cluster cluster, QueueConsumer.Settings settings) {
     inbox = new Inbox(settings, this::schedule);
+    groupStart = new GroupStart(cluster.metadata(), settings.start());
     loop = new Loop("queue", inbox);
     context = new QueueContext(cluster, settings, loop, new Outcomes());
   }
@@ -99,6 +108,11 @@ final class QueueMember implements Membership.Listener {
           retire();
           reconcile();
         });
+  }
+
+  @Override
+  public void joining() {
+    groupStart.prepare();
   }
 
   @Override
@@ -128,6 +142,7 @@ final class QueueMember implements Membership.Listener {
     synchronized (inbox) {
       event.run();
       sources.values().forEach(source -> source.wanted = null);
+      unwanted.addAll(sources.keySet());
       if (assignment == null || paused || closing) {
         inbox.release(message -> true);
       } else {
@@ -138,13 +153,20 @@ final class QueueMember implements Membership.Listener {
               sources.computeIfAbsent(
                   key, absent -> new Source(new Settler(context, memberId, each, this::settled)));
           source.wanted = each;
+          unwanted.remove(key);
         }
       }
+      changed.addAll(sources.values());
       reconcile();
       if (assignment != null) {
         assignment.applied().run();
       }
     }
+  }
+
+  private void revisit(Source source) {
+    changed.add(source);
+    schedule();
   }
 
   private void schedule() {
@@ -168,7 +190,8 @@ final class QueueMember implements Membership.Listener {
   }
 
   private void reconcile() {
-    for (Source source : sources.values()) {
+    for (var each = changed.iterator(); each.hasNext(); each.remove()) {
+      Source source = each.next();
       if (source.busy || Objects.equals(source.added, source.wanted)) {
         continue;
       }
@@ -197,7 +220,7 @@ final class QueueMember implements Membership.Listener {
         value -> {
           source.busy = false;
           then.accept(value);
-          schedule();
+          revisit(source);
         },
         failure -> {
           source.busy = false;
@@ -209,7 +232,7 @@ final class QueueMember implements Membership.Listener {
     Cluster cluster = context.cluster();
     CompletableFuture<Long> start =
         source.needsStart
-            ? cluster.offset(source.partition(), context.settings().start())
+            ? cluster.offset(source.partition(), groupStart.of(ownership))
             : completedFuture(-1L);
     step(
         source,
@@ -255,6 +278,9 @@ final class QueueMember implements Membership.Listener {
       detach(source, failure);
       source.pause = cut.get(0).pause;
     }
+    if (!cut.isEmpty()) {
+      loop.after(cut.get(0).pause, () -> cut.forEach(this::revisit));
+    }
   }
 
   private void detach(Source source, MqException failure) {
@@ -271,12 +297,12 @@ final class QueueMember implements Membership.Listener {
       context.cluster().warnOfStorageError(source.partition(), failure);
       source.pause =
           context.cluster().metadata().recover(source.partition(), failure, source.backoff);
-      loop.after(source.pause, this::schedule);
+      loop.after(source.pause, () -> revisit(source));
     } else if (source.wanted != null) {
       source.refused = source.wanted;
       inbox.tell(new PartitionException(source.partition(), failure, true));
     }
-    schedule();
+    revisit(source);
   }
 
   private void leased(LeaseSubscription subscription, LeasedPush push) {
@@ -337,8 +363,9 @@ final class QueueMember implements Membership.Listener {
    */
   private void extendUnsubscribed() {
     if (context.cluster().hasSeveralNodes()) {
-      for (Source source : sources.values()) {
-        if (source.wanted == null && !source.settler.hasUnsentExtension()) {
+      for (Key key : unwanted) {
+        Source source = sources.get(key);
+        if (!source.settler.hasUnsentExtension()) {
           inbox.extendRunning(source.settler);
         }
       }
@@ -351,13 +378,16 @@ final class QueueMember implements Membership.Listener {
       return;
     }
     String current = assignment.memberId();
-    sources
-        .values()
-        .removeIf(
-            source ->
-                !source.settler.memberId.equals(current)
-                    && isDrained(source)
-                    && inbox.held().noneMatch(message -> message.settler == source.settler));
+    for (var keys = unwanted.iterator(); keys.hasNext(); ) {
+      Key key = keys.next();
+      Source source = sources.get(key);
+      if (!key.memberId.equals(current)
+          && isDrained(source)
+          && inbox.held().noneMatch(message -> message.settler == source.settler)) {
+        sources.remove(key);
+        keys.remove();
+      }
+    }
     for (LeaseSubscription each : List.copyOf(subscriptions)) {
       if (!each.memberId.equals(current) && sourcesOf(each).findAny().isEmpty()) {
         subscriptions.remove(each);
@@ -385,6 +415,7 @@ final class QueueMember implements Membership.Listener {
               inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
+      unwanted.clear();
       // The broker releases the jobs that are still running or in transit.
       boolean release = !inbox.hasAbandonedJobs();
       for (LeaseSubscription each : subscriptions) {
