@@ -1,28 +1,79 @@
-// Fills an empty topic, reads it, works on it as a queue, and prints the seconds of each phase.
-// node build/examples/speed.js BROKERS TOPIC COUNT SIZE
+// Measures the SDK on an empty topic, and prints the seconds of each phase.
+// node build/examples/speed.js BROKERS TOPIC COUNT SIZE [keyed|latency]
+import { setTimeout } from 'node:timers/promises';
+
 import { connect } from 'pulsemq';
 
-const [brokers = '', topic = ''] = process.argv.slice(2);
+const [brokers = '', topic = '', , , mode] = process.argv.slice(2);
 const [count = 0, size = 0] = process.argv.slice(4).map(Number);
 await using client = await connect(brokers);
-
 const producer = client.producer();
 const value = Buffer.alloc(size);
-let began = performance.now();
-for (let i = 0; i < count; i++) await producer.submit(topic, value);
-if (await producer.flush()) throw new Error('some messages were not stored');
-console.log('produce', (performance.now() - began) / 1000);
 
-began = performance.now();
-const consumer = await client.consumer(topic);
-for (let left = count * size; left > 0;) {
-  for (const record of await consumer.poll()) left -= record.value?.length ?? 0;
+async function flush(): Promise<void> {
+  if (await producer.flush()) throw new Error('some messages were not stored');
 }
-console.log('consume', (performance.now() - began) / 1000);
 
-const worker = client.queueConsumer('workers', topic);
-let ack = (await worker.poll())?.ack();
-began = performance.now();
-for (let i = 0; i < count / 4; i++) ack = (await worker.poll())?.ack();
-await ack;
-console.log('work', (performance.now() - began) / 1000);
+/** Fills the topic, reads it, and works on it as a queue. */
+async function peaks(): Promise<void> {
+  let began = performance.now();
+  for (let i = 0; i < count; i++) await producer.submit(topic, value);
+  await flush();
+  console.log('produce', (performance.now() - began) / 1000);
+
+  began = performance.now();
+  const consumer = await client.consumer(topic);
+  for (let left = count * size; left > 0;) {
+    for (const record of await consumer.poll()) left -= record.value?.length ?? 0;
+  }
+  console.log('consume', (performance.now() - began) / 1000);
+
+  const worker = client.queueConsumer('workers', topic);
+  let ack = (await worker.poll())?.ack();
+  began = performance.now();
+  for (let i = 0; i < count / 4; i++) ack = (await worker.poll())?.ack();
+  await ack;
+  console.log('work', (performance.now() - began) / 1000);
+}
+
+/** Sends messages with distinct keys, after a warm-up. */
+async function keyed(): Promise<void> {
+  let key = 0;
+  const send = async (left: number): Promise<void> => {
+    for (; left > 0; left--) await producer.submit(topic, value, { key: String(key++) });
+    await flush();
+  };
+  await send(Math.floor(count / 4));
+  const began = performance.now();
+  await send(count);
+  console.log('keyed', (performance.now() - began) / 1000);
+}
+
+/** Measures the median time to a consumer at 200 messages a second. */
+async function latency(): Promise<void> {
+  const consumer = await client.consumer(topic);
+  await producer.send(topic, value, { key: 'first' });
+  await consumer.poll();
+  const times: number[] = [];
+  const receive = async (): Promise<void> => {
+    for await (const record of consumer)
+      if (times.push(performance.now() - (record.value?.readDoubleBE() ?? NaN)) === count) break;
+  };
+  const send = async (): Promise<void> => {
+    const began = performance.now();
+    for (let i = 0; i < count; i++) {
+      await setTimeout(Math.max(began + i * 5 - performance.now(), 0));
+      value.writeDoubleBE(performance.now());
+      await producer.submit(topic, value, { key: String(i) });
+    }
+    await flush();
+  };
+  await Promise.all([receive(), send()]);
+  const measured = times.slice(count >> 1).sort((a, b) => a - b);
+  console.log('latency', (measured[measured.length >> 1] ?? NaN) / 1000);
+}
+
+if (mode === undefined) await peaks();
+else if (mode === 'keyed') await keyed();
+else if (mode === 'latency') await latency();
+else throw new RangeError(`the mode is "${mode}"; it must be keyed or latency`);

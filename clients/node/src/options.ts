@@ -98,7 +98,10 @@ export interface ConsumerOptions {
   start?: Start;
   /** What to do when the offset is out of range. Default: 'stop', or 'earliest' in a group. */
   reset?: 'stop' | 'earliest' | 'latest';
-  /** Whether to poll ('pull', the default) or subscribe ('push', best for many idle partitions). */
+  /**
+   * 'pull', the default, fetches each partition's backlog and waits for new messages in a
+   * subscription. 'push' only subscribes, so a busy partition can fill the whole buffer.
+   */
   mode?: 'pull' | 'push';
   /** Whether to report and skip messages that are corrupt on disk instead of stopping. */
   skipDamaged?: boolean;

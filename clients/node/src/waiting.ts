@@ -3,6 +3,7 @@
 import { setTimeout } from 'node:timers/promises';
 
 import { PulseError } from './errors.js';
+import { Fifo } from './fifo.js';
 
 export const ignore = (): undefined => undefined;
 
@@ -15,6 +16,29 @@ export function optional<T>(promise: Promise<T>): Promise<T> {
   return promise;
 }
 
+const abortCallbacks = new WeakMap<AbortSignal, { all: Set<() => void>; listener: () => void }>();
+
+/**
+ * Calls back when a signal aborts, and returns a function that cancels this. Callbacks share one
+ * listener, because adding a listener scans all of the signal's others.
+ */
+export function onAbort(signal: AbortSignal, callback: () => void): () => void {
+  let shared = abortCallbacks.get(signal);
+  if (!shared) {
+    const all = new Set<() => void>();
+    const listener = (): void => {
+      for (const each of all) each();
+    };
+    abortCallbacks.set(signal, (shared = { all, listener }));
+  }
+  const { all, listener } = shared;
+  if (!all.size) signal.addEventListener('abort', listener);
+  all.add(callback);
+  return () => {
+    if (all.delete(callback) && !all.size) signal.removeEventListener('abort', listener);
+  };
+}
+
 /** Waits for a promise, or throws the reason of a signal. */
 export function race<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (!signal) return promise;
@@ -23,10 +47,7 @@ export function race<T>(promise: Promise<T>, signal: AbortSignal | undefined): P
       reject(signal.reason as Error);
     };
     if (signal.aborted) abort();
-    signal.addEventListener('abort', abort);
-    void promise.then(resolve, reject).then(() => {
-      signal.removeEventListener('abort', abort);
-    });
+    void promise.then(resolve, reject).then(onAbort(signal, abort));
   });
 }
 
@@ -53,19 +74,39 @@ export async function limited<T>(
 
 /** Wakes those who wait for a state to change. */
 export class Condition {
-  readonly waiting = new Set<() => void>();
+  private readonly waiting = new Fifo<() => void>();
 
-  notify(): void {
-    if (this.waiting.size) for (const wake of this.waiting) wake();
+  get hasWaiters(): boolean {
+    return this.waiting.first !== undefined;
   }
 
-  async wait(signal?: AbortSignal): Promise<void> {
-    let wake: () => void = ignore;
-    try {
-      await race(new Promise<void>((resolve) => this.waiting.add((wake = resolve))), signal);
-    } finally {
-      this.waiting.delete(wake);
-    }
+  /** Wakes all waiters, or the given number of those that have waited longest. */
+  notify(count = Infinity): void {
+    for (let wake; count > 0 && (wake = this.waiting.shift()); count--) wake();
+  }
+
+  /** Calls back at the next notification. Returns a function that cancels this. */
+  listen(callback: () => void): () => void {
+    const link = this.waiting.push(callback);
+    return () => {
+      this.waiting.remove(link);
+    };
+  }
+
+  wait(signal?: AbortSignal): Promise<void> {
+    if (!signal) return new Promise((resolve) => this.waiting.push(resolve));
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const stopListening = this.listen(() => {
+        stopWatching();
+        resolve();
+      });
+      const stopWatching = onAbort(signal, () => {
+        stopListening();
+        stopWatching();
+        reject(signal.reason as Error);
+      });
+    });
   }
 
   async until(holds: () => boolean, signal?: AbortSignal): Promise<void> {

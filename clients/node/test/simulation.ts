@@ -9,15 +9,28 @@ import { PulseError } from '../src/errors.js';
 import { Cluster } from '../src/net/cluster.js';
 import { type Call, Connection } from '../src/net/connection.js';
 import type { Settings } from '../src/net/dialer.js';
+import { prepare } from '../src/produce/message.js';
 import type { Failure } from '../src/protocol/shared.js';
 import { calls } from '../src/protocol/tables.js';
+import { Builder } from '../src/records/builder.js';
+import { codecFor } from '../src/records/codec.js';
 import { ignore, optional, race } from '../src/waiting.js';
+import { Reader, Writer } from '../src/wire.js';
 
 export const ok = { code: 0, text: '' };
 export const stored = { baseOffset: 0n, durability: 2, duplicate: false };
 export const topicId = '0'.repeat(32);
 
 const limits = { batchBytesMax: 1 << 20, batchRecordsMax: 8192, producerBatchesInFlightMax: 5 };
+
+/** Returns a batch with one record. */
+export function batchAt(offset: bigint, valueBytes = 1): Buffer {
+  const builder = new Builder();
+  builder.add(prepare(Buffer.alloc(valueBytes), {}), 0);
+  const batch = builder.build(codecFor('none'), { producerId: -1n, producerEpoch: -1 }, -1);
+  batch.writeBigInt64BE(offset);
+  return batch;
+}
 
 interface Sent<Request> {
   ms: number;
@@ -32,6 +45,7 @@ type Handler<Request> = (request: Request, node: number) => unknown;
 export class Nodes {
   leaders = Array<number>(128).fill(1);
   epoch = 1;
+  features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
   readonly gone = new Set<number>(); // attempts to connect to these nodes hang
   readonly cluster: Cluster;
@@ -64,7 +78,7 @@ export class Nodes {
       nodeId,
       limits,
       mechanisms: [],
-      features: [],
+      features: this.features,
     }));
     this.on(calls.initProducer, () => ({ producerId: 1n, producerEpoch: 0 }));
     this.on(calls.produce, () => stored);
@@ -94,6 +108,7 @@ export class Nodes {
     replace(Connection.prototype, 'ask', function (this: Connection, call: object, request: never) {
       return optional(ask(this, call, request));
     });
+    replace(Connection.prototype, 'tell', ignore);
     syncBuiltinESMExports();
     this.t.after(async () => {
       await this.finish(this.client.close(0));
@@ -116,6 +131,28 @@ export class Nodes {
 
   on<Request>(call: Call<Request, unknown>, handler: Handler<Request>): void {
     this.handlers.set(call, handler);
+  }
+
+  /** Assigns every partition of topic t to any member of a group. */
+  assignAll(): void {
+    const partitions = this.leaders.map((_, partition) => ({ partition, ownerEpoch: 1n }));
+    const assignment = { version: 1n, topics: [{ name: 't', topicId, partitions }] };
+    this.on(calls.joinGroup, () => ({ memberEpoch: 1n, assignment }));
+    this.on(calls.leaveGroup, () => ok);
+    this.on(calls.fetchOffsets, () => ({ items: [{ error: ok, committed: 0n, lastEpoch: -1 }] }));
+    this.on(calls.commitOffset, ({ items }) => ({ items: items.map(() => ({ error: ok })) }));
+  }
+
+  /** Sends a push to every subscription. */
+  push<Push>(write: (w: Writer, push: Push) => void, push: NoInfer<Push>): void {
+    const w = new Writer();
+    write(w, push);
+    for (const live of this.cluster.dialer.connections('consume'))
+      for (const [id, listener] of live.listeners) if (id > 0) listener(new Reader(w.done()));
+  }
+
+  get requestCount(): number {
+    return this.log.length;
   }
 
   rejectOnNode1(call: object, failure: Failure): void {

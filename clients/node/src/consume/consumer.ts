@@ -43,10 +43,13 @@ export class Consumer extends Reading {
 
   private async add(name: string, select: (all: number[]) => number[]): Promise<void> {
     const topic = await this.cluster.topic(name, true);
-    for (const number of select([...topic.partitions.keys()])) {
-      const p = new Partition(placeIn(topic, number));
-      if (this.growing) p.move(at(0n), true); // the topic has gained it: all its records are new
-      await this.locate(p);
+    const added = select([...topic.partitions.keys()])
+      .filter((partition) => !this.partitions.has(keyOf({ topic: name, partition })))
+      .map((partition) => new Partition(placeIn(topic, partition)));
+    // All records of a partition that the topic has gained are new.
+    if (this.growing) for (const p of added) p.move(at(0n), true);
+    await Promise.all(added.map((p) => this.locate(p)));
+    for (const p of added) {
       if (this.closed || this.partitions.has(keyOf(p.place))) continue;
       this.partitions.set(keyOf(p.place), p);
       if (this.growing) this.fetcher.start(p);

@@ -2,19 +2,23 @@
 
 import { withDefaults } from '../defaults.js';
 import { PartitionError, PulseError } from '../errors.js';
+import { Fifo } from '../fifo.js';
 import { type Cluster, topicGone } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { ConsumerOptions } from '../options.js';
 import { calls } from '../protocol/tables.js';
 import { Batch } from '../records/batch.js';
-import { Condition, race } from '../waiting.js';
+import { Condition, ignore, race } from '../waiting.js';
+import { Budget } from './budget.js';
 import { Delivering } from './delivering.js';
 import { at, type Chunk, type Partition } from './partition.js';
 
-const fetchesMax = 64;
+// Long polls are only for older brokers, which need their few subscriptions for workers.
 const fetchWait = 500;
 const fetchWaitShared = 25; // where partitions wait for their turn
 const refetchesMax = 3;
+/** In pull mode, a subscription's credit has this many portions of at most fetchBytes. */
+const creditPortions = 4;
 
 /**
  * Fills ready, with a loop for each partition. A loop whose signal has aborted touches its
@@ -22,12 +26,10 @@ const refetchesMax = 3;
  */
 export class Fetcher {
   readonly options: Required<ConsumerOptions>;
-  readonly ready: Chunk[] = [];
+  readonly ready = new Fifo<Chunk>();
   readonly arrived = new Condition();
-  private readonly taken = new Condition();
-  private readonly subscriptions = new Map<number, Delivering>(); // by node
-  private room: number; // for answers that are asked for or wait here; below 0 loops wait for it
-  private readonly turns: (() => void)[] = [];
+  private readonly subscriptions = new Map<Connection, Delivering>();
+  private readonly budget: Budget;
 
   constructor(
     private readonly cluster: Cluster,
@@ -42,11 +44,7 @@ export class Fetcher {
       fetchBytes: 1 << 20,
       bufferBytes: 32 << 20,
     });
-    this.room = Math.min(
-      Math.floor(this.options.bufferBytes / this.options.fetchBytes),
-      fetchesMax,
-    );
-    if (!this.room) throw new RangeError('bufferBytes must be at least fetchBytes');
+    this.budget = new Budget(this.options.bufferBytes, this.options.fetchBytes);
   }
 
   /** Reads on from its position. */
@@ -67,13 +65,25 @@ export class Fetcher {
 
   private drop(p: Partition): void {
     p.unsubscribe?.();
-    for (const chunk of this.ready.filter((c) => c.partition === p)) this.finish(chunk);
+    for (const chunk of p.chunks.keys()) this.finish(chunk);
+  }
+
+  private enqueue(chunk: Chunk): void {
+    const p = chunk.partition;
+    p.chunks.set(chunk, this.ready.push(chunk));
+    p.bufferedBytes += chunk.bytes;
+    this.budget.use(chunk.bytes);
+    this.arrived.notify();
   }
 
   finish(chunk: Chunk): void {
-    this.ready.splice(this.ready.indexOf(chunk), 1);
+    const p = chunk.partition;
+    this.ready.remove(p.chunks.get(chunk));
+    p.chunks.delete(chunk);
+    p.bufferedBytes -= chunk.bytes;
+    this.budget.release(chunk.bytes);
     chunk.release?.();
-    this.taken.notify();
+    p.drained.notify();
   }
 
   close(): void {
@@ -83,17 +93,17 @@ export class Fetcher {
 
   private async read(p: Partition, signal: AbortSignal): Promise<void> {
     const step = (live: Connection): Promise<void> =>
-      this.options.mode === 'pull' ? this.fetch(live, p, signal) : this.subscribe(live, p, signal);
+      this.options.mode === 'pull' ? this.pull(live, p, signal) : this.subscribe(live, p, signal);
     for (;;) {
       try {
         signal.throwIfAborted();
         if (!p.located) await this.locate(p, signal);
+        await p.drained.until(() => this.wantsMore(p), signal);
         await this.cluster.withLeader('consume', p.place, step);
       } catch (thrown) {
         const e = PulseError.from(thrown, 'UNREADABLE');
         const stillThere = topicGone(e) && (await this.exists(p));
         if (signal.aborted) return;
-        p.unsubscribe?.();
         if (!stillThere && !this.recover(p, e)) {
           this.tell(p, e, true);
           return;
@@ -102,6 +112,13 @@ export class Fetcher {
         await p.backoff.wait(e, signal);
       }
     }
+  }
+
+  private wantsMore(p: Partition): boolean {
+    // A new subscription brings new credit, which must not add to the records that are waiting.
+    if (this.options.mode === 'push') return !p.chunks.size;
+    // A second response is fetched while the application processes the first.
+    return p.bufferedBytes < this.options.fetchBytes || p.chunks.size < 2;
   }
 
   private async exists({ place }: Partition): Promise<boolean> {
@@ -113,61 +130,88 @@ export class Fetcher {
     }
   }
 
-  private async fetch(live: Connection, p: Partition, signal: AbortSignal): Promise<void> {
-    if (--this.room < 0) await new Promise<void>((resolve) => this.turns.push(resolve));
-    const release = (): void => {
-      this.room++;
-      this.turns.shift()?.();
-    };
-    const request = {
-      ...p.place,
-      leaderEpoch: -1,
-      offset: p.next.offset,
-      lastEpoch: p.next.epoch,
-      minBytes: 1,
-      maxWaitMs: this.room > 0 ? fetchWait : fetchWaitShared,
-      maxBytes: this.options.fetchBytes,
-      maxRecords: 0,
-    };
-    let answer;
+  /** Fetches once. If the partition has caught up, it then waits in the subscription. */
+  private async pull(live: Connection, p: Partition, signal: AbortSignal): Promise<void> {
+    const longPoll = !live.hello.features.includes('many-subscriptions');
+    const caughtUp = await this.fetch(live, p, longPoll, signal);
+    if (longPoll) p.backoff.reset();
+    else if (caughtUp) await this.subscribe(live, p, signal);
+  }
+
+  /** Returns whether the partition has caught up. */
+  private async fetch(
+    live: Connection,
+    p: Partition,
+    longPoll: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    await this.budget.startFetch(longPoll, signal);
     try {
       signal.throwIfAborted();
-      answer = await race(live.ask(calls.fetch, request, request.maxWaitMs), signal);
+      const wait = this.budget.fitsFetch(longPoll) ? fetchWait : fetchWaitShared;
+      const request = {
+        ...p.place,
+        leaderEpoch: -1,
+        offset: p.next.offset,
+        lastEpoch: p.next.epoch,
+        minBytes: 1,
+        maxWaitMs: longPoll ? wait : 0,
+        maxBytes: this.options.fetchBytes,
+        maxRecords: 0,
+      };
+      const response = await race(live.ask(calls.fetch, request, request.maxWaitMs), signal);
       signal.throwIfAborted();
-    } catch (e) {
-      release();
-      throw e;
+      this.accept(p, response.batches);
+      return !response.batches.length || p.next.offset >= response.highWatermark;
+    } finally {
+      this.budget.endFetch();
     }
-    this.accept(p, answer.batches, release);
   }
 
-  private async subscribe(live: Connection, p: Partition, signal: AbortSignal): Promise<never> {
-    // A new connection brings new credit, which must not come on top of what waits here.
-    await this.taken.until(() => this.ready.every((chunk) => chunk.partition !== p), signal);
+  /** Receives pushes until the partition leaves the subscription or gets a new leader. */
+  private async subscribe(live: Connection, p: Partition, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    let found = this.subscriptions.get(live.hello.nodeId);
+    let found = this.subscriptions.get(live);
     if (!found || found.broken) {
-      found = new Delivering(live, this.options.bufferBytes, this.accept.bind(this));
-      this.subscriptions.set(live.hello.nodeId, found);
+      for (const [key, old] of this.subscriptions) if (old.broken) this.subscriptions.delete(key);
+      this.subscriptions.set(live, (found = this.openSubscription(live)));
     }
-    return found.follow(p, signal);
+    const began = performance.now();
+    const stopWatching = this.cluster.onLeaderMove(p.place, () => p.unsubscribe?.());
+    try {
+      await found.follow(p);
+    } finally {
+      stopWatching();
+      // Like an empty long poll, a quiet wait is a success.
+      if (performance.now() - began >= fetchWait) p.backoff.reset();
+    }
   }
 
-  private accept(p: Partition, data: Uint8Array, release: () => void): void {
+  private openSubscription(live: Connection): Delivering {
+    const { mode, bufferBytes, fetchBytes } = this.options;
+    if (mode === 'push') return new Delivering(live, bufferBytes, 1, this.accept.bind(this));
+    const credit = Math.min(bufferBytes, creditPortions * fetchBytes);
+    return new Delivering(live, credit, credit / creditPortions, (p, data, release) => {
+      release(); // this credit limits only the bytes in transit
+      if (p.bufferedBytes < fetchBytes && this.budget.fitsPush(data.length)) this.accept(p, data);
+      else p.unsubscribe?.(); // the records are fetched when there is room
+    });
+  }
+
+  private accept(p: Partition, data: Uint8Array, release: () => void = ignore): void {
     let batches: Batch[] = [];
     try {
       batches = Batch.split(data).filter((batch) => batch.next > p.next.offset);
     } finally {
       if (!batches.length) release();
     }
-    p.backoff.reset();
     const last = batches.at(-1);
     if (!last) return;
+    p.backoff.reset();
     p.next = at(last.next, last.epoch);
     p.refetches = 0;
     p.fromEarliest = false;
-    this.ready.push({ partition: p, batches, records: [], epoch: -1, release });
-    this.arrived.notify();
+    this.enqueue({ partition: p, batches, records: [], epoch: -1, bytes: data.length, release });
   }
 
   /** Says whether to go on. */
@@ -188,12 +232,12 @@ export class Fetcher {
       const seen = p.position.offset > truncation.endOffset;
       return goOn(seen ? truncation.endOffset : p.position.offset, seen);
     }
+    if (e.code === 'TOO_MANY_SUBSCRIPTIONS') return this.options.mode === 'pull';
     return e.code === 'UNREADABLE' ? p.refetches++ < refetchesMax : e.retriable;
   }
 
   private tell(p: Partition, cause: PulseError, stopped: boolean): void {
     const error = new PartitionError(p.place, p.next.offset, stopped, cause);
-    this.ready.push({ partition: p, batches: [], records: [], epoch: -1, error });
-    this.arrived.notify();
+    this.enqueue({ partition: p, batches: [], records: [], epoch: -1, bytes: 0, error });
   }
 }

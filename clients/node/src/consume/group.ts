@@ -13,6 +13,7 @@ import { warnOfReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
+import { Commits } from './commits.js';
 import { at, Partition } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
@@ -27,6 +28,8 @@ export class GroupConsumer extends Reading {
   private warnedLateAck = false;
   private readonly member: Member;
   private readonly owner: RecordOwner;
+  private readonly commits: Commits;
+  private readonly refresher: NodeJS.Timeout;
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
@@ -36,6 +39,7 @@ export class GroupConsumer extends Reading {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
     this.pollLimit = new PollLimit(this.options.pollInterval);
+    this.commits = new Commits(group);
     this.owner = {
       group,
       ended: this.transactionEnded.bind(this),
@@ -50,11 +54,28 @@ export class GroupConsumer extends Reading {
       },
       stuck: () => {
         const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
-        return !this.fetcher.arrived.waiting.size && away > this.options.pollInterval;
+        return !this.fetcher.arrived.hasWaiters && away > this.options.pollInterval;
       },
     });
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
+    this.refresher = setInterval(() => {
+      this.refreshMetadata();
+    }, cluster.settings.metadataAge).unref();
     cluster.users.add(this);
+  }
+
+  /** Looks for new leaders. A partition that waits in a subscription doesn't do that itself. */
+  private refreshMetadata(): void {
+    for (const name of new Set(this.all().map((p) => p.place.topic)))
+      this.cluster.topic(name, true).catch(ignore);
+  }
+
+  /** Returns the partitions that a commit has to look at. */
+  private toCommit(): Partition[] {
+    for (const p of this.uncommitted)
+      if (!this.owns(p) || (p.position.offset <= p.committed && !p.acks.blocked))
+        this.uncommitted.delete(p);
+    return [...this.uncommitted];
   }
 
   private all(): Partition[] {
@@ -109,6 +130,7 @@ export class GroupConsumer extends Reading {
 
   private forget(partitions: Partition[]): Partition[] {
     this.hold(partitions);
+    for (const p of partitions) this.uncommitted.delete(p);
     return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
   }
 
@@ -146,6 +168,17 @@ export class GroupConsumer extends Reading {
     }
     await super.locate(p, signal);
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
+    this.uncommitted.add(p);
+  }
+
+  /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
+  protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
+    const awaitsManualCommit = !this.options.commitInterval && p.position.offset > resumeOffset(p);
+    await super.continueAt(p, offset);
+    if (awaitsManualCommit) return;
+    // If the commit fails, the gap is reported again after a restart.
+    const timeout = this.member.join.rebalanceTimeoutMs / 4;
+    await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);
   }
 
   /** @internal */
@@ -188,6 +221,7 @@ export class GroupConsumer extends Reading {
       );
     }
     const position = offset + 1n === p.position.offset ? p.position : at(offset + 1n);
+    this.uncommitted.add(p);
     acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
     return acks.open;
@@ -211,6 +245,7 @@ export class GroupConsumer extends Reading {
     const failed = awaitedRetry(p);
     if (failed === undefined || offset < failed) p.acks.failed = offset;
     this.rewinding.add(p);
+    this.uncommitted.add(p);
   }
 
   private transactionEnded(staged: StagedOffset, error: PulseError | undefined): void {
@@ -247,8 +282,9 @@ export class GroupConsumer extends Reading {
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
-    const blocked = this.all().find((p) => p.acks.blocked)?.place;
-    const commits = this.all().map((p) => this.commitOne(p));
+    const partitions = this.toCommit();
+    const blocked = partitions.find((p) => p.acks.blocked)?.place;
+    const commits = partitions.map((p) => this.commitOne(p));
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
     if (blocked)
@@ -268,11 +304,10 @@ export class GroupConsumer extends Reading {
   private async sendCommit(p: Partition): Promise<void> {
     const { offset, epoch: lastEpoch } = p.processed;
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
-    const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];
-    const request = { group: this.member.join.group, seek: false, items };
+    const commit = { ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' };
     await this.cluster.failIfDown('consume', p.place); // waiting would delay the others
     await this.cluster.withLeader('consume', p.place, async (live) => {
-      const [item] = (await live.ask(calls.commitOffset, request)).items;
+      const item = await this.commits.send(live, commit);
       if (item?.error.code === codes.STALE_EPOCH.number)
         await this.call(this.options.onLost, this.forget([p]));
       // One below the earliest offset counts as committed: nothing is left before it.
@@ -290,7 +325,7 @@ export class GroupConsumer extends Reading {
       told.add(e.code);
     };
     while (!this.closed) {
-      await Promise.all(this.all().map((p) => this.commitOne(p).catch(tell)));
+      await Promise.all(this.toCommit().map((p) => this.commitOne(p).catch(tell)));
       await setTimeout(interval, undefined, { ref: false });
     }
   }
@@ -306,6 +341,7 @@ export class GroupConsumer extends Reading {
 
   private async end(deadline: number): Promise<void> {
     const moved = this.moving.catch(ignore);
+    clearInterval(this.refresher);
     this.stopReading();
     await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
     this.atHand = undefined;

@@ -1,11 +1,15 @@
 /** How far a partition is read. */
 
 import type { PartitionError } from '../errors.js';
+import type { Link } from '../fifo.js';
 import type { Place } from '../net/cluster.js';
 import type { Batch } from '../records/batch.js';
 import type { ConsumerRecord } from '../records/record.js';
-import { Backoff } from '../waiting.js';
+import { Backoff, Condition } from '../waiting.js';
 import { Acks, resumeOffset } from './acks.js';
+
+/** The most partitions in one request, which keeps it well below the frame limit. */
+export const itemsMax = 1024;
 
 /** An offset with the leader epoch of the record before it; -1 is unknown. */
 export interface Position {
@@ -26,6 +30,9 @@ export class Partition {
   paused = false;
   held = false; // by the group, which is about to read it or to give it up
   refetches = 0;
+  readonly chunks = new Map<Chunk, Link<Chunk>>(); // its part of the fetcher's queue
+  bufferedBytes = 0;
+  readonly drained = new Condition(); // notified when a chunk is finished
   readonly backoff = new Backoff();
   reading: AbortController | undefined;
   unsubscribe: (() => void) | undefined;
@@ -54,6 +61,7 @@ export interface Chunk {
   batches: Batch[];
   records: ConsumerRecord[]; // of the open batch, the next one last
   epoch: number; // of the open batch
-  release?: () => void; // gives its room back
+  bytes: number;
+  release?: () => void; // returns its credit in push mode
   error?: PartitionError;
 }

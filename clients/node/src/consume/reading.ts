@@ -29,6 +29,9 @@ export abstract class Reading {
   protected closed = false;
   protected readonly rewinding = new Set<Partition>(); // their transactions did not commit
 
+  /** The partitions that may have an offset to commit or a transaction that blocks it. */
+  protected readonly uncommitted = new Set<Partition>();
+
   protected constructor(
     protected readonly cluster: Cluster,
     private readonly group: string | undefined,
@@ -81,7 +84,7 @@ export abstract class Reading {
     const count = Math.min(most, this.pollLimit.next());
     this.finishAtHand();
     while (await this.wait(signal)) {
-      const chunk = this.fetcher.ready[0];
+      const chunk = this.fetcher.ready.first;
       const records = chunk?.records.splice(-count).reverse() ?? [];
       const last = records.at(-1);
       if (!chunk || !last) continue; // it was sought or given up since
@@ -117,7 +120,7 @@ export abstract class Reading {
   }
 
   private take(): ConsumerRecord | undefined {
-    const chunk = this.fetcher.ready[0];
+    const chunk = this.fetcher.ready.first;
     const record = performance.now() < this.turnEnds ? chunk?.records.pop() : undefined;
     if (chunk && record) {
       this.handOut(chunk, record);
@@ -128,6 +131,7 @@ export abstract class Reading {
 
   private handOut(chunk: Chunk, last: ConsumerRecord): void {
     this.atHand = chunk.partition;
+    this.uncommitted.add(chunk.partition);
     chunk.partition.position = at(last.offset + 1n, chunk.epoch);
   }
 
@@ -140,9 +144,10 @@ export abstract class Reading {
         if (this.errors.length) throw this.errors.shift();
         if (this.failure) throw this.failure;
         if (this.rewinding.size) this.rewind();
-        const chunk = this.fetcher.ready[0];
+        const chunk = this.fetcher.ready.first;
         yielded ||= !chunk;
         if (!chunk) await this.fetcher.arrived.wait(signal).catch(ignore);
+        else if (chunk.error) await this.throwError(chunk, chunk.error);
         else if (this.unpack(chunk)) return true;
       }
       return false;
@@ -170,13 +175,22 @@ export abstract class Reading {
     }
     if (chunk.records.length) return true;
     this.fetcher.finish(chunk);
-    if (!chunk.error) return false;
-    if (!chunk.error.stopped) {
-      p.position = p.processed = at(chunk.error.offset);
-      if (p.committed > chunk.error.offset) p.committed = chunk.error.offset;
-      if (p.acks.floor > chunk.error.offset) p.acks.floor = chunk.error.offset;
-    }
-    throw chunk.error;
+    return false;
+  }
+
+  private async throwError(chunk: Chunk, error: PartitionError): Promise<never> {
+    this.fetcher.finish(chunk);
+    if (!error.stopped) await this.continueAt(chunk.partition, error.offset);
+    throw error;
+  }
+
+  /** Moves a partition's position after records were skipped or truncated. */
+  protected continueAt(p: Partition, offset: bigint): Promise<void> {
+    p.position = p.processed = at(offset);
+    if (p.committed > offset) p.committed = offset;
+    if (p.acks.floor > offset) p.acks.floor = offset;
+    this.uncommitted.add(p);
+    return Promise.resolve();
   }
 
   private find(topic: string, partition: number): Partition {
@@ -195,6 +209,7 @@ export abstract class Reading {
     const p = this.find(topic, partition);
     p.move(at(toOffset(offset)));
     p.acks = new Acks(p.position.offset);
+    this.uncommitted.add(p);
     this.fetcher.stop(p);
     // It may have stopped at a namesake.
     if (!this.group) p.place.topicId = this.cluster.topics.get(topic)?.topicId ?? p.place.topicId;

@@ -222,6 +222,12 @@ export class Cluster {
     return topic;
   }
 
+  /** Calls back when a partition next gets a new leader. Returns a function that cancels this. */
+  onLeaderMove(place: Place, callback: () => void): () => void {
+    const topic = this.topics.get(place.topic);
+    return topic ? nextMove(topic, place.partition).listen(callback) : ignore;
+  }
+
   private leaderMoved(topic: Topic, partition: number, leader: number): void {
     topic.keepNewerUntil = performance.now() + metadataLagMax;
     const address = this.brokers.get(leader);

@@ -2,16 +2,15 @@
 
 import { PulseError } from '../errors.js';
 import type { SubscribeResponse } from '../protocol/subscribe.js';
-import { ignore, optional } from '../waiting.js';
+import { ignore } from '../waiting.js';
 import type { Reader } from '../wire.js';
 import type { Call, Connection } from './connection.js';
 
 /** One subscription on one connection. It is opened empty; partitions add themselves. */
 export abstract class Subscription<Request extends { subscription: bigint; close: boolean }> {
   protected readonly id: bigint;
-  private refused = false;
-  private readonly opened: Promise<unknown>;
-  private readonly ends = new Map<object, (why: unknown) => void>();
+  private closed = false;
+  protected readonly opened: Promise<unknown>;
 
   constructor(
     protected readonly live: Connection,
@@ -20,44 +19,33 @@ export abstract class Subscription<Request extends { subscription: bigint; close
     opening: Partial<Request>,
   ) {
     this.opened = live.ask(call, { ...blank, ...opening });
-    this.opened.catch(() => (this.refused = true));
+    this.opened.catch(() => {
+      this.closed = true;
+      live.listeners.delete(this.id);
+    });
     this.id = live.lastId;
     live.listeners.set(this.id, (push) => {
-      if (push instanceof PulseError) for (const key of this.ends.keys()) this.end(key, push);
+      if (push instanceof PulseError) this.failAll(push);
       else this.receive(push);
     });
   }
 
   protected abstract receive(push: Reader): void;
 
+  /** Reports the end of the connection to every partition. */
+  protected abstract failAll(error: PulseError): void;
+
   get broken(): boolean {
-    return this.refused || this.live.failure !== undefined;
+    return this.closed || this.live.failure !== undefined;
   }
 
   change(request: Partial<Request>): Promise<SubscribeResponse> {
     return this.live.ask(this.call, { ...this.blank, ...request, subscription: this.id });
   }
 
-  /** Adds a partition. ended is rejected with the reason when no more of it comes. */
-  async add(
-    key: object,
-    request: Partial<Request>,
-    signal: AbortSignal,
-  ): Promise<{ ended: Promise<never> }> {
-    await this.opened;
-    signal.throwIfAborted();
-    const ended = optional(new Promise<never>((_, reject) => this.ends.set(key, reject)));
-    for (const refusal of (await this.change(request)).errors) PulseError.check(refusal);
-    return { ended };
-  }
-
-  end(key: object, why: unknown = new PulseError('CLOSED', 'the partition was revoked')): void {
-    this.ends.get(key)?.(why);
-    this.ends.delete(key);
-  }
-
   /** Resolves when the broker has responded or the connection has ended. */
   async close(request: Partial<Request> = {}): Promise<void> {
+    this.closed = true;
     this.live.listeners.delete(this.id);
     await this.change({ ...request, close: true }).catch(ignore);
   }

@@ -1,6 +1,5 @@
 /** Work queues, in which each job goes to one worker and is acked individually. */
 
-import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 
 import { withDefaults } from '../defaults.js';
@@ -75,6 +74,7 @@ export class QueueConsumer {
       }
       await this.leases.arrived.wait(signal).catch(ignore);
     }
+    if (this.leases.ready.size) this.leases.arrived.notify(1); // this call may have been woken for it
     return undefined;
   }
 
@@ -111,7 +111,6 @@ export class QueueConsumer {
   ): Promise<void> {
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
-    setMaxListeners(0, signal);
     const pulsemqWork = async (): Promise<void> => {
       for await (const message of this.messages({ signal })) {
         const pulsemqCall = async (): Promise<void> => {

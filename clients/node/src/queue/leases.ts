@@ -23,7 +23,10 @@ export class Leases {
   readonly running = new Set<QueueMessage>(); // the jobs in loop bodies and handlers
   // A new iterator for each job would have to skip all the deleted entries again.
   private oldest = this.ready.values();
-  private partitions: LeasedPartition[] = [];
+  private readonly partitions = new Set<LeasedPartition>();
+  /** The partitions that have jobs or outcomes, or are stopping. The others need no attention. */
+  readonly active = new Set<LeasedPartition>();
+  private readonly subscribers = new Map<string, Set<LeasedPartition>>(); // by subscription key
   private readonly subscriptions = new Map<string, Leasing>();
   private readonly pace: Pace;
   private granting = false;
@@ -41,12 +44,13 @@ export class Leases {
     this.ticker ??= setInterval(() => {
       this.tick();
     }, tickMs).unref();
-    for (const p of this.partitions.filter(({ stopped }) => !stopped)) {
+    for (const p of this.partitions) {
+      if (p.stopped) continue;
       if (given.get(idOf(p.place))?.ownerEpoch === p.place.ownerEpoch) given.delete(idOf(p.place));
       else p.stop();
     }
     for (const place of given.values())
-      this.partitions.push(new LeasedPartition(this, { ...place, group, memberId }));
+      this.partitions.add(new LeasedPartition(this, { ...place, group, memberId }));
   }
 
   stop(): void {
@@ -54,12 +58,25 @@ export class Leases {
     this.arrived.notify();
   }
 
-  subscription(live: Connection, group: string, memberId: string): Leasing {
+  /** Moves a partition to its member's subscription on a connection, and returns that. */
+  subscribe(p: LeasedPartition, live: Connection): Leasing {
+    const { group, memberId } = p.place;
     const key = `${live.hello.nodeId} ${memberId}`;
+    this.unsubscribe(p);
+    this.subscribers.set(key, (this.subscribers.get(key) ?? new Set()).add(p));
     let found = this.subscriptions.get(key);
     if (!found || found.broken)
       this.subscriptions.set(key, (found = new Leasing(live, key, group, memberId, this.pace)));
     return found;
+  }
+
+  private unsubscribe(p: LeasedPartition): void {
+    if (p.subscription) this.subscribers.get(p.subscription.key)?.delete(p);
+  }
+
+  private hasAttached(key: string): boolean {
+    for (const p of this.subscribers.get(key) ?? []) if (p.attached && !p.stopped) return true;
+    return false;
   }
 
   /** Removes and returns the oldest job that is ready. */
@@ -91,20 +108,21 @@ export class Leases {
 
   private grant(): void {
     this.granting = false;
+    for (const p of this.active) if (!p.busy && !p.stopped) this.active.delete(p);
     for (const [key, subscription] of this.subscriptions) {
-      const its = this.partitions.filter((p) => p.subscription?.key === key);
-      const active = its.filter((p) => !p.stopped);
+      const its = [...this.active].filter((p) => p.subscription?.key === key);
       const room = its.reduce((left, p) => left - p.held.size, this.wanted());
-      if (!its.length) {
+      if (!this.subscribers.get(key)?.size) {
         if (this.closing) continue; // close waits for the broker's response
         this.subscriptions.delete(key);
+        this.subscribers.delete(key);
         void subscription.close({ release: true });
       } else if (room < 0 && this.hoarding(-room)) {
         // It has become slow, and others may be idle.
         const held = new Set(its.flatMap((p) => [...p.held]));
         const newest = [...this.ready].filter((m) => held.has(m)).slice(room);
         for (const message of newest) message.settle(Settlement.release, ignore);
-      } else if (active.some((p) => p.attached) && active.every((p) => p.attached || !p.busy)) {
+      } else if (this.hasAttached(key) && its.every((p) => p.attached || p.stopped)) {
         subscription.grant(room);
       }
     }
@@ -116,8 +134,15 @@ export class Leases {
   }
 
   private tick(): void {
-    this.partitions = this.partitions.filter((p) => !p.stopped || p.busy);
-    for (const p of this.partitions) p.tick(performance.now());
+    for (const p of this.active) {
+      if (p.stopped && !p.busy) {
+        this.active.delete(p);
+        this.partitions.delete(p);
+        this.unsubscribe(p);
+      } else {
+        p.tick(performance.now());
+      }
+    }
     const [first] = this.ready;
     if (first) this.pace.waiting(first.arrivedAt, performance.now());
     this.grant();
@@ -128,11 +153,12 @@ export class Leases {
   async close(deadline: number): Promise<void> {
     this.closing = true;
     this.stop();
-    const { idle, partitions } = this;
+    const { idle } = this;
+    const partitions = [...this.partitions];
     await idle.within(deadline - performance.now(), () => partitions.every((p) => !p.held.size));
     await idle.within(timeToClose(deadline), () => partitions.every((p) => !p.settler.busy));
     clearInterval(this.ticker);
-    this.partitions = [];
+    for (const all of [this.partitions, this.active, this.subscribers]) all.clear();
     // The broker releases the jobs that are running or in transit. Any other unsettled job may
     // have thrown the error that is closing the worker, so its attempt must count.
     const abandoned = partitions.filter((p) =>

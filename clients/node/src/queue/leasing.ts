@@ -7,6 +7,7 @@ import { Subscription } from '../net/subscription.js';
 import type { LeaseRequest } from '../protocol/lease.js';
 import { type LeasedPush, readLeasedPush } from '../protocol/leased.js';
 import { calls } from '../protocol/tables.js';
+import { optional } from '../waiting.js';
 import { Malformed, type Reader } from '../wire.js';
 import type { Pace } from './pace.js';
 
@@ -23,6 +24,7 @@ const blank = {
 
 export class Leasing extends Subscription<LeaseRequest> {
   readonly partitions = new Map<string, { receive(push: LeasedPush): void }>();
+  private readonly ends = new Map<object, (why: unknown) => void>();
   private credit = 0; // granted and not used yet
 
   /** The key is the same for the one that follows it on a new connection. */
@@ -34,6 +36,28 @@ export class Leasing extends Subscription<LeaseRequest> {
     private readonly pace: Pace,
   ) {
     super(live, calls.lease, blank, { group, memberId });
+  }
+
+  /** Adds a partition. `ended` rejects with the reason when its deliveries end. */
+  async add(
+    key: object,
+    request: Partial<LeaseRequest>,
+    signal: AbortSignal,
+  ): Promise<{ ended: Promise<never> }> {
+    await this.opened;
+    signal.throwIfAborted();
+    const ended = optional(new Promise<never>((_, reject) => this.ends.set(key, reject)));
+    for (const refusal of (await this.change(request)).errors) PulseError.check(refusal);
+    return { ended };
+  }
+
+  end(key: object, why: unknown = new PulseError('CLOSED', 'the partition was revoked')): void {
+    this.ends.get(key)?.(why);
+    this.ends.delete(key);
+  }
+
+  protected failAll(error: PulseError): void {
+    for (const key of this.ends.keys()) this.end(key, error);
   }
 
   /** Lets the broker lease so many more than are here. */

@@ -86,7 +86,7 @@ export class LeasedPartition {
   private async lease(live: Connection, startOffset: bigint): Promise<never> {
     const { leases, place } = this;
     this.running.signal.throwIfAborted();
-    this.subscription = leases.subscription(live, place.group, place.memberId);
+    this.subscription = leases.subscribe(this, live);
     this.subscription.partitions.set(idOf(place), this);
     const request = {
       add: [{ ...place, leaderEpoch: -1, startOffset }],
@@ -103,6 +103,7 @@ export class LeasedPartition {
   }
 
   receive(push: LeasedPush): void {
+    const readyBefore = this.leases.ready.size;
     const records = new Map<bigint, ConsumerRecord>();
     let absent = { outcome: Settlement.ack as number, reason: '' }; // compaction has taken it out
     try {
@@ -126,8 +127,9 @@ export class LeasedPartition {
         }
       }
     }
+    this.leases.active.add(this);
     if (this.stopped) this.releasePrefetched();
-    this.leases.arrived.notify();
+    this.leases.arrived.notify(this.leases.ready.size - readyBefore);
   }
 
   forget(message: QueueMessage): void {
@@ -155,6 +157,7 @@ export class LeasedPartition {
   stop(): void {
     if (this.stopped) return;
     this.running.abort();
+    this.leases.active.add(this);
     if (this.leases.cluster.brokers.size > 1) this.renewAllAt = performance.now() + stoppedRenewal;
     // Before that is done, what is released would be leased to this member again.
     this.settler.after = this.subscription?.change({ remove: [this.place] }).catch(ignore);

@@ -1,0 +1,211 @@
+// A consumer fetches a partition's backlog and then waits in a subscription, in simulated time.
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+
+import { Budget } from '../src/consume/budget.js';
+import type { Reading } from '../src/consume/reading.js';
+import { PulseError } from '../src/errors.js';
+import { Connection } from '../src/net/connection.js';
+import type { GroupOptions } from '../src/options.js';
+import { writeDeliverPush } from '../src/protocol/deliver.js';
+import type { Failure } from '../src/protocol/shared.js';
+import { calls, codes } from '../src/protocol/tables.js';
+import { batchAt, Nodes, ok, topicId } from './simulation.js';
+
+const valueBytes = 930;
+const batchBytes = batchAt(0n, valueBytes).length;
+
+/** Serves topic t. Each fetch and push has one record. */
+class Topic {
+  readonly ends = new Map<number, bigint>();
+  readonly cookies = new Map<number, number>(); // by subscribed partition
+  refusing = false;
+
+  constructor(private readonly nodes: Nodes) {
+    nodes.on(calls.listOffsets, ({ items }) => ({
+      items: items.map(() => ({ error: ok, offset: 0n })),
+    }));
+    nodes.on(calls.fetch, ({ partition, offset }) => {
+      const highWatermark = this.ends.get(partition) ?? 0n;
+      return {
+        highWatermark,
+        batches: offset < highWatermark ? batchAt(offset, valueBytes) : Buffer.of(),
+      };
+    });
+    nodes.on(calls.subscribe, ({ add, remove }) => {
+      if (this.refusing) return new PulseError('TOO_MANY_SUBSCRIPTIONS', '');
+      for (const { partition } of remove) this.cookies.delete(partition);
+      for (const { partition, cookie } of add) this.cookies.set(partition, cookie);
+      return { errors: [] };
+    });
+  }
+
+  append(partition: number): void {
+    const offset = this.ends.get(partition) ?? 0n;
+    this.ends.set(partition, offset + 1n);
+    this.push(partition, { batches: batchAt(offset, valueBytes) });
+  }
+
+  push(partition: number, content: { batches: Buffer; error?: Failure }): void {
+    const cookie = this.cookies.get(partition);
+    assert.ok(cookie, `expected partition ${partition} to be subscribed`);
+    const log = {
+      leaderEpoch: 1,
+      highWatermark: this.ends.get(partition) ?? 0n,
+      logStartOffset: 0n,
+    };
+    this.nodes.push(writeDeliverPush, { topicId, partition, cookie, ...log, ...content });
+  }
+}
+
+async function start(t: TestContext, width: number): Promise<[Nodes, Topic]> {
+  const nodes = await Nodes.start(t);
+  nodes.leaders = Array<number>(width).fill(1);
+  nodes.features = ['many-subscriptions'];
+  nodes.assignAll();
+  return [nodes, new Topic(nodes)];
+}
+
+async function open(nodes: Nodes, options: GroupOptions = {}): Promise<Reading> {
+  const consumer = await nodes.finish(nodes.client.consumer('t', options));
+  await nodes.run(100);
+  return consumer;
+}
+
+/** Returns the next records as PARTITION:OFFSET. */
+async function read(nodes: Nodes, consumer: Reading, count: number): Promise<string[]> {
+  const records = [];
+  while (records.length < count) records.push(...(await nodes.finish(consumer.poll())));
+  return records.map((r) => `${r.partition}:${String(r.offset)}`);
+}
+
+void test('a consumer waits on 1,000 partitions without sending requests', async (t) => {
+  const [nodes, topic] = await start(t, 1000);
+  const consumer = await open(nodes);
+  assert.equal(topic.cookies.size, 1000);
+  assert.deepEqual(
+    nodes.sent(calls.fetch).map((s) => s.request.maxWaitMs),
+    Array(1000).fill(0),
+  );
+  assert.ok(nodes.sent(calls.subscribe).length < 100, 'expected batched additions');
+  nodes.resetLog();
+  await nodes.run(1000);
+  topic.append(777);
+  assert.deepEqual(await read(nodes, consumer, 1), ['777:0']);
+  assert.equal(nodes.requestCount, 0);
+});
+
+void test('a hot partition leaves the subscription, and delays no other', async (t) => {
+  const [nodes, topic] = await start(t, 2);
+  const consumer = await open(nodes, { fetchBytes: 2 * batchBytes });
+  const tell = t.mock.method(Connection.prototype, 'tell');
+  for (let i = 0; i < 4; i++) topic.append(0);
+  assert.equal(tell.mock.callCount(), 2, 'expected credit in portions, also for dropped pushes');
+  await nodes.run(20);
+  assert.deepEqual([...topic.cookies.keys()], [1]);
+  topic.append(1);
+  assert.deepEqual(await read(nodes, consumer, 5), ['0:0', '0:1', '1:0', '0:2', '0:3']);
+  await nodes.run(20);
+  assert.equal(topic.cookies.size, 2);
+});
+
+void test('pushes that do not fit in the buffer are fetched later', async (t) => {
+  const [nodes, topic] = await start(t, 4);
+  const consumer = await open(nodes, { fetchBytes: batchBytes, bufferBytes: 2 * batchBytes });
+  nodes.resetLog();
+  for (let i = 0; i < 4; i++) topic.append(i);
+  await nodes.run(20);
+  assert.deepEqual([[...topic.cookies.keys()], nodes.sent(calls.fetch)], [[0, 1], []]);
+  assert.deepEqual(await read(nodes, consumer, 4), ['0:0', '1:0', '2:0', '3:0']);
+});
+
+void test('fetches and pushes leave space for each other', () => {
+  const { signal } = new AbortController();
+  const [fetching, pushed] = [new Budget(800, 100), new Budget(100, 100)];
+  for (let i = 0; i < 10; i++) void fetching.startFetch(false, signal);
+  assert.ok(fetching.fitsPush(100), 'expected space for a push');
+  assert.ok(pushed.fitsPush(500), 'expected an empty buffer to accept any push');
+  pushed.use(10);
+  void pushed.startFetch(false, signal);
+  assert.ok(!pushed.fitsPush(10), 'expected the waiting fetch to go first');
+});
+
+const causes: Record<string, (nodes: Nodes, topic: Topic, consumer: Reading) => void> = {
+  'a seek': (_nodes, _topic, consumer) => {
+    consumer.seek('t', 0, 0);
+  },
+  'a pause': (_nodes, _topic, consumer) => {
+    consumer.pause('t', 0);
+    consumer.resume('t', 0);
+  },
+  'an error': (_, topic) => {
+    topic.push(0, { batches: Buffer.of(), error: { code: codes.NOT_LEADER.number, text: '' } });
+  },
+  'a corrupt push': (_, topic) => {
+    topic.push(0, { batches: batchAt(0n).fill(1, 30, 31) });
+  },
+  'a lost connection': (nodes) => {
+    nodes.cluster.dialer.connections('consume')[0]?.end(new PulseError('DISCONNECTED', ''));
+  },
+};
+for (const [cause, act] of Object.entries(causes)) {
+  void test(`a partition fetches and subscribes again after ${cause}`, async (t) => {
+    const [nodes, topic] = await start(t, 1);
+    const consumer = await open(nodes);
+    nodes.resetLog();
+    act(nodes, topic, consumer);
+    topic.push(0, { batches: batchAt(9n) }); // with the old cookie
+    await nodes.run(100);
+    topic.append(0);
+    assert.deepEqual(await read(nodes, consumer, 1), ['0:0']);
+    assert.equal(nodes.sent(calls.fetch).length, 1);
+  });
+}
+
+void test('an idle group refreshes its metadata and follows a new leader', async (t) => {
+  const [nodes] = await start(t, 1);
+  nodes.cluster.settings.metadataAge = 200;
+  nodes.client.groupConsumer('g', 't');
+  await nodes.run(100);
+  Object.assign(nodes, { leaders: [2], epoch: 2 });
+  await nodes.run(200);
+  const additions = nodes.sent(calls.subscribe).filter((s) => s.request.add.length);
+  assert.deepEqual(
+    additions.map((s) => s.node),
+    [1, 2],
+  );
+});
+
+void test('TOO_MANY_SUBSCRIPTIONS is retried with a growing backoff', async (t) => {
+  const [nodes, topic] = await start(t, 1);
+  topic.refusing = true;
+  const consumer = await open(nodes);
+  await nodes.run(500);
+  const attempts = nodes.sent(calls.subscribe).length;
+  assert.ok(attempts > 1 && attempts < 8, `expected 2 to 7 attempts, got ${attempts}`);
+  topic.refusing = false;
+  await nodes.run(1100);
+  topic.append(0);
+  assert.deepEqual(await read(nodes, consumer, 1), ['0:0']);
+});
+
+void test('an older broker gets long polls', async (t) => {
+  const [nodes] = await start(t, 1);
+  nodes.features = [];
+  await open(nodes);
+  assert.deepEqual(nodes.sent(calls.subscribe), []);
+  assert.equal(nodes.sent(calls.fetch)[1]?.request.maxWaitMs, 500);
+});
+
+void test('a group commits the partitions that have moved in one request', async (t) => {
+  const [nodes, topic] = await start(t, 128);
+  const consumer = nodes.client.groupConsumer('g', 't');
+  await nodes.run(100);
+  for (let i = 0; i < 50; i++) topic.append(i);
+  await read(nodes, consumer, 50);
+  await nodes.finish(consumer.commit());
+  assert.deepEqual(
+    nodes.sent(calls.commitOffset).map((s) => s.request.items.length),
+    [50],
+  );
+});
