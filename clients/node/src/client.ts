@@ -99,8 +99,13 @@ export class Client {
    * Consumers are closed immediately, and open transactions abort.
    */
   async close(timeout = 30_000): Promise<void> {
-    const users = [...this.cluster.users];
-    await Promise.all(users.map((user) => user.close(user instanceof Producer ? timeout : 0)));
+    const deadline = performance.now() + timeout;
+    const { users } = this.cluster;
+    // Consumers close first, because their handlers and callbacks may still send.
+    const consumers = [...users].filter((user) => !(user instanceof Producer));
+    await Promise.all(consumers.map((consumer) => consumer.close(0)));
+    this.cluster.producersClosed = true;
+    await Promise.all([...users].map((user) => user.close(deadline - performance.now())));
     this.cluster.dialer.close();
     this.names.close();
   }
@@ -125,7 +130,7 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     timeout: 10_000,
     connectTimeout: 5000,
     requestTimeout: 30_000,
-    keepalive: 3000,
+    keepalive: 0, // unless it is set, Keepalive chooses it
     metadataAge: 60_000,
     interceptors: [],
     onError: (error: Error) => {

@@ -56,6 +56,7 @@ export class Member {
       rebalanceTimeout: 60_000,
     });
     if (!who.topics.length && !o.pattern) throw new RangeError('no topic or pattern was given');
+    cluster.dialer.keepalive.fitInto(o.sessionTimeout);
     this.join = {
       ...who,
       memberId: '',

@@ -45,7 +45,10 @@ export interface ConnectOptions extends Abortable {
    * slow upload or download is making progress. Default: 30 s.
    */
   requestTimeout?: number;
-  /** How long a connection may be silent before the client pings the broker. Default: 3 s. */
+  /**
+   * How long a connection may be silent before the client pings the broker. Default: 3 s, or as
+   * little as 1 s if a delivery or session timeout is short.
+   */
   keepalive?: number;
   /** How long topic metadata is cached. Default: 1 min. */
   metadataAge?: number;

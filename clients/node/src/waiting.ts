@@ -1,6 +1,6 @@
 /** Waiting, and trying again. */
 
-import { setTimeout } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 
 import { PulseError } from './errors.js';
 import { Fifo } from './fifo.js';
@@ -9,6 +9,12 @@ export const ignore = (): undefined => undefined;
 
 /** A loop that never has to wait lets the event loop run after so many milliseconds. */
 export const turnMax = 2;
+
+let turn: Promise<void> | undefined;
+
+/** Waits for the next turn of the event loop. Callers resume together, so they can share a write. */
+export const nextTurn = (): Promise<void> =>
+  (turn ??= setImmediate().then(() => (turn = undefined)));
 
 /** Marks a promise as one that nobody has to look at. */
 export function optional<T>(promise: Promise<T>): Promise<T> {

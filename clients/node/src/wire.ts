@@ -14,6 +14,9 @@ const encoder = new TextEncoder();
 const uvarintMax = 2 ** 31 - 1;
 const topicIdBytes = 16;
 
+const viewOf = (data: Uint8Array): DataView =>
+  new DataView(data.buffer, data.byteOffset, data.length);
+
 /** Reads a payload from its beginning to its end. Fields of bytes are views of it. */
 export class Reader {
   private at = 0;
@@ -21,7 +24,7 @@ export class Reader {
   private readonly view: DataView;
 
   constructor(private readonly data: Uint8Array) {
-    this.view = new DataView(data.buffer, data.byteOffset, data.length);
+    this.view = viewOf(data);
     this.end = data.length;
   }
 
@@ -154,17 +157,17 @@ export class Reader {
 
 /** Writes a payload. */
 export class Writer {
-  private data = new Uint8Array(64);
-  private view = new DataView(this.data.buffer);
+  private data = Buffer.allocUnsafe(64); // from Node's pool, which is much faster than an array
+  private view = viewOf(this.data);
   private at = 0;
 
   private room(size: number): number {
     const at = this.at;
     if (at + size > this.data.length) {
-      const larger = new Uint8Array(Math.max(this.data.length * 2, at + size));
+      const larger = Buffer.allocUnsafe(Math.max(this.data.length * 2, at + size));
       larger.set(this.data);
       this.data = larger;
-      this.view = new DataView(larger.buffer);
+      this.view = viewOf(larger);
     }
     this.at = at + size;
     return at;
@@ -253,7 +256,7 @@ export class Writer {
     this.u8(0);
   }
 
-  done(): Uint8Array {
+  done(): Buffer {
     return this.data.subarray(0, this.at);
   }
 }

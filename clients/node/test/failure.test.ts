@@ -1,7 +1,6 @@
 // What a worker reports when something goes wrong.
 import assert from 'node:assert/strict';
 import { on } from 'node:events';
-import { Readable } from 'node:stream';
 import { after, test } from 'node:test';
 
 import { connect } from 'pulsemq';
@@ -76,16 +75,38 @@ void test('a worker warns of an outage', async () => {
   await Promise.all([warning(/UNREACHABLE.*retrying topic "down" partition 0/), stop()]);
 });
 
-void test('a stream that reads ahead causes a warning', async () => {
-  await client.admin.createTopic('ahead');
-  await using worker = client.queueConsumer('ahead', 'ahead');
-  await using group = client.groupConsumer('ahead-group', 'ahead');
-  for (const consumer of [worker, group]) {
-    const warned = warning(/a stream reads ahead/);
-    Readable.from(consumer).destroy();
-    await warned;
-  }
+void test('an outcome that cannot take effect fails, and warns if nobody awaits it', async () => {
+  await client.admin.createQueue('late');
+  await client.producer().send('late', 'job');
+  const worker = client.queueConsumer('late', 'late');
+  const { value: job } = await worker.messages().next();
+  assert.ok(job);
+  await worker.close(0);
+  await using other = client.queueConsumer('late', 'late');
+  const again = await other.poll();
+  const warned = warning(/LEASE_LOST/);
+  const nacked = job.nack();
+  await warned;
+  await assert.rejects(nacked, { code: 'LEASE_LOST' });
+  await again?.ack();
+  assert.throws(() => again?.nack(), /already settled/);
 });
+
+for (const commitInterval of [3_600_000, false] as const) {
+  void test(`a gap is committed before it is reported: commitInterval ${String(commitInterval)}`, async () => {
+    const name = `gap-${String(commitInterval)}`;
+    await client.admin.createTopic(name, { partitions: 1 });
+    for (let i = 0; i < 4; i++) await client.producer().send(name, 'v');
+    const first = client.groupConsumer(name, name, { commitInterval });
+    await first.poll({ most: 1 });
+    await first.commit();
+    await first.close();
+    await client.admin.deleteRecords(name, 0, 3);
+    await using second = client.groupConsumer(name, name, { commitInterval });
+    await assert.rejects(second.poll(), { code: 'OFFSET_OUT_OF_RANGE', stopped: false });
+    assert.equal((await client.admin.groupOffsets(name))[0]?.committed, 3n);
+  });
+}
 
 void test('a commit does not wait for a node that is down', async (t) => {
   await client.admin.createQueue('offline');

@@ -48,6 +48,7 @@ export class Nodes {
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
   readonly gone = new Set<number>(); // attempts to connect to these nodes hang
+  readonly timers = new Set<NodeJS.Timeout | undefined>(); // neither fired nor cleared
   readonly cluster: Cluster;
   readonly client: Client;
   private now = 1000;
@@ -56,13 +57,16 @@ export class Nodes {
   private readonly handlers = new Map<object, Handler<never>>();
   private readonly restore: (() => void)[] = [];
 
-  static async start(t: TestContext): Promise<Nodes> {
-    const nodes = new Nodes(t);
+  static async start(t: TestContext, overrides: Partial<Settings> = {}): Promise<Nodes> {
+    const nodes = new Nodes(t, overrides);
     await nodes.finish(nodes.cluster.metadata({}));
     return nodes;
   }
 
-  private constructor(private readonly t: TestContext) {
+  private constructor(
+    private readonly t: TestContext,
+    overrides: Partial<Settings>,
+  ) {
     this.replaceClockAndNetwork();
     const times = { connectTimeout: 5000, requestTimeout: 30_000, metadataAge: 60_000 };
     const settings: Partial<Settings> = {
@@ -70,6 +74,7 @@ export class Nodes {
       keepalive: 1e9,
       interceptors: [],
       onError: ignore,
+      ...overrides,
     };
     this.cluster = new Cluster([{ host: '127.0.0.1', port: 1 }], settings as Settings);
     this.client = new Client(this.cluster);
@@ -100,6 +105,18 @@ export class Nodes {
       Reflect.set(object, name, value);
       this.restore.push(() => Reflect.set(object, name, original));
     };
+    const { setTimeout: set, clearTimeout: clear } = globalThis;
+    replace(globalThis, 'setTimeout', (fire: () => void, ms: number) => {
+      const timer = set(() => {
+        this.timers.delete(timer);
+        fire();
+      }, ms);
+      this.timers.add(timer);
+      return timer;
+    });
+    replace(globalThis, 'clearTimeout', (timer: NodeJS.Timeout | undefined) => {
+      if (this.timers.delete(timer)) clear(timer);
+    });
     replace(performance, 'now', () => this.now);
     replace(net, 'connect', () => new net.Socket());
     replace(timers, 'setTimeout', (ms: number, _: unknown, o?: { signal?: AbortSignal }) =>
@@ -124,8 +141,11 @@ export class Nodes {
     const response = failure ?? this.handlers.get(call)?.(request, node);
     return new Promise((resolve, reject) => {
       live.listeners.set(id, reject); // for the end of the connection
-      if (response && !this.gone.has(node))
-        setTimeout(response instanceof PulseError ? reject : resolve, 1, response);
+      if (!response || this.gone.has(node)) return;
+      setTimeout(() => {
+        live.listeners.delete(id);
+        (response instanceof PulseError ? reject : resolve)(response);
+      }, 1);
     });
   }
 

@@ -6,17 +6,26 @@ import { type Filled, withDefaults } from '../defaults.js';
 import { type Code, PulseError } from '../errors.js';
 import { type Assignment, Member, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
-import type { GroupOptions, PartitionCallback } from '../options.js';
+import type { Abortable, GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
-import { warnOfReadAhead } from '../read-ahead.js';
-import type { ConsumerRecord } from '../records/record.js';
+import { readAheadError, watchReadAhead } from '../read-ahead.js';
+import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
 import { Commits } from './commits.js';
-import { at, Partition } from './partition.js';
+import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
+
+const earlyCommit =
+  'messages would be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+
+const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
+  new PulseError(
+    'INVALID_TRANSACTION_STATE',
+    `the offset of topic "${topic}" partition ${partition} was not committed, because a transaction on its records is open or did not commit`,
+  );
 
 /**
  * A member of a consumer group. A message counts as processed when you ask for the next one.
@@ -26,6 +35,8 @@ import { keyOf, Reading } from './reading.js';
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
   private warnedLateAck = false;
+  private readonly reads = { pending: 0 }; // of all loops, because they share the current message
+  private readingAhead = false; // until all loops have run to their end
   private readonly member: Member;
   private readonly owner: RecordOwner;
   private readonly commits: Commits;
@@ -93,6 +104,8 @@ export class GroupConsumer extends Reading {
       p.move(p.processed);
       this.fetcher.start(p);
     }
+    // A loop that exits early may leave unprocessed records in its stream.
+    if (!this.loops && !p) this.readingAhead = false;
     super.loopLeft();
   }
 
@@ -186,9 +199,16 @@ export class GroupConsumer extends Reading {
     return this.cluster === cluster;
   }
 
-  override [Symbol.asyncIterator](): AsyncGenerator<ConsumerRecord, void> {
-    if (this.options.commitInterval) warnOfReadAhead('use a for await loop');
-    return this.records();
+  /**
+   * Iterates over messages until the consumer is closed or the signal aborts. A stream, or other
+   * code that reads ahead, must set `commitInterval` to false and call `commitRecord`.
+   */
+  override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    const onReadAhead = (): void => {
+      if (this.options.commitInterval) throw readAheadError(earlyCommit);
+      this.readingAhead = true;
+    };
+    return watchReadAhead(super.records(options), onReadAhead, this.reads);
   }
 
   /** @internal Makes a transaction commit the offset after a record, or throws. */
@@ -279,6 +299,7 @@ export class GroupConsumer extends Reading {
    * or has just failed.
    */
   async commit(): Promise<void> {
+    if (this.readingAhead) throw readAheadError(earlyCommit);
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
@@ -287,22 +308,32 @@ export class GroupConsumer extends Reading {
     const commits = partitions.map((p) => this.commitOne(p));
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
-    if (blocked)
-      throw new PulseError(
-        'INVALID_TRANSACTION_STATE',
-        `the offset of topic "${blocked.topic}" partition ${blocked.partition} was not committed, because a transaction on its records is open or did not commit`,
-      );
+    if (blocked) throw blockedError(blocked);
     if (last && last.committed < last.processed.offset && !this.owns(last)) {
       throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
     }
   }
 
-  private commitOne(p: Partition): Promise<void> {
-    return followRedirects(() => this.sendCommit(p));
+  /**
+   * Commits a message and the earlier ones in its partition, and waits until the commit is durable.
+   * It throws STALE_EPOCH if the partition was reassigned.
+   */
+  async commitRecord(record: ConsumerRecord): Promise<void> {
+    const p = this.partitions.get(keyOf(record));
+    if (!p?.located) throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
+    if (p.acks.blocked) throw blockedError(record);
+    this.committedAt = performance.now();
+    const next = record.offset + 1n;
+    const position = next === p.position.offset ? p.position : at(next);
+    await followRedirects(() => this.sendCommit(p, position));
   }
 
-  private async sendCommit(p: Partition): Promise<void> {
-    const { offset, epoch: lastEpoch } = p.processed;
+  private commitOne(p: Partition): Promise<void> {
+    return followRedirects(() => this.sendCommit(p, p.processed));
+  }
+
+  private async sendCommit(p: Partition, position: Position): Promise<void> {
+    const { offset, epoch: lastEpoch } = position;
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
     const commit = { ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' };
     await this.cluster.failIfDown('consume', p.place); // waiting would delay the others

@@ -74,7 +74,9 @@ export const topicGone = (e: PulseError): boolean =>
 export class Cluster {
   readonly dialer: Dialer;
   readonly topics = new Map<string, Topic>();
-  /** Producers and consumers that are open. */
+  /** Set by `Client.close`, which cannot reach the idle producers. */
+  producersClosed = false;
+  /** Consumers that are open, and producers that have messages. */
   readonly users = new Set<{ close(timeout: number): Promise<unknown> }>();
   limits!: Limits; // once a broker has answered
   readonly brokers = new Map<number, Address>();

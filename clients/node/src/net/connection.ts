@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net';
 
 import { type Code, PulseError } from '../errors.js';
+import { Fifo } from '../fifo.js';
 import { type CreditPush, readCreditPush } from '../protocol/credit.js';
 import type { FetchResponse } from '../protocol/fetch.js';
 import type { HelloResponse } from '../protocol/hello.js';
@@ -12,6 +13,7 @@ import { calls, commands } from '../protocol/tables.js';
 import { isError } from '../thrown.js';
 import { optional } from '../waiting.js';
 import { Malformed, Reader, Writer } from '../wire.js';
+import type { Keepalive } from './keepalive.js';
 
 const clientVersion = '0.7.0';
 const magic = 0x504d5131;
@@ -67,7 +69,7 @@ export class Connection {
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
   readonly listeners = new Map<bigint, (push: Reader | PulseError) => void>();
   private readonly pending = new Map<bigint, Pending>();
-  private readonly backlog = new Set<Pending>(); // waits for the window, in order
+  private readonly backlog = new Fifo<Pending>(); // waits for the window, in order
   private window: CreditPush = { windowBytes: 0n, windowRequests: 1 };
   private unansweredBytes = 0;
   private requestBytesMax = frameBytesMax;
@@ -81,7 +83,7 @@ export class Connection {
   constructor(
     private readonly socket: Socket,
     private readonly peer: string,
-    private readonly times: { keepalive: number; requestTimeout: number },
+    private readonly times: { keepalive: Keepalive; requestTimeout: number },
   ) {
     socket.setNoDelay(true);
     socket.on('data', (data: Buffer) => {
@@ -95,7 +97,7 @@ export class Connection {
     });
     this.watcher = setInterval(() => {
       this.watch();
-    }, times.keepalive / 4).unref();
+    }, times.keepalive.tick).unref();
   }
 
   async greet(clientName: string): Promise<void> {
@@ -126,7 +128,7 @@ export class Connection {
         );
       }
       const timeout = this.times.requestTimeout + wait;
-      this.backlog.add({
+      this.backlog.push({
         call,
         id,
         frame,
@@ -148,16 +150,27 @@ export class Connection {
   }
 
   private flush(): void {
-    for (const next of this.backlog) {
+    for (let next; (next = this.backlog.first);) {
       const full = this.unansweredBytes + next.frame.length > this.window.windowBytes;
       // A request alone may be larger than the window.
       if (this.pending.size && (full || this.pending.size >= this.window.windowRequests)) return;
-      this.backlog.delete(next);
+      this.backlog.shift();
       this.pending.set(next.id, next);
       next.trafficStart = this.traffic;
       this.unansweredBytes += next.frame.length;
-      this.socket.write(next.frame);
+      this.write(next.frame);
     }
+  }
+
+  /** Requests that are made together share one system call. */
+  private write(frame: Uint8Array): void {
+    if (!this.socket.writableCorked) {
+      this.socket.cork();
+      void Promise.resolve().then(() => {
+        this.socket.uncork();
+      });
+    }
+    this.socket.write(frame);
   }
 
   private read(data: Buffer): void {
@@ -234,17 +247,17 @@ export class Connection {
 
   /** Time is counted in steps: an event loop that was blocked is not the broker's fault. */
   private watch(): void {
-    const { keepalive } = this.times;
+    const { interval: keepalive, tick } = this.times.keepalive;
     // A slow transfer restarts the timeouts, because any request may be waiting behind it.
     const progress = this.uploading || (this.input.length > 0 && this.silence === 0);
     this.uploading = false;
     if (this.silence >= 3 * keepalive) this.disconnect('no data received');
     if (this.silence >= keepalive) this.tell(calls.ping, { opaque: 0n });
-    this.silence += keepalive / 4;
+    this.silence += tick;
     for (const pending of this.pending.values()) {
       if (progress && this.traffic - pending.trafficStart < aheadBytesMax) pending.waited = 0;
       if (pending.waited > pending.timeout) this.disconnect('a request timed out');
-      pending.waited += keepalive / 4;
+      pending.waited += tick;
     }
   }
 
@@ -261,9 +274,10 @@ export class Connection {
     clearTimeout(this.renewal);
     this.socket.destroy();
     this.onEnd?.();
-    for (const pending of [...this.pending.values(), ...this.backlog]) pending.reject(failure);
+    for (const pending of this.pending.values()) pending.reject(failure);
+    while (this.backlog.first) this.backlog.shift()?.reject(failure);
     for (const listener of this.listeners.values()) listener(failure);
-    for (const all of [this.pending, this.backlog, this.listeners]) all.clear();
+    for (const all of [this.pending, this.listeners]) all.clear();
   }
 }
 
@@ -275,6 +289,6 @@ function encode<Request>(layout: Layout<Request>, id: bigint, request: Request):
   w.u64(id);
   layout.write(w, request);
   const frame = w.done();
-  new DataView(frame.buffer, frame.byteOffset).setUint32(0, frame.length - 4);
+  frame.writeUInt32BE(frame.length - 4);
   return frame;
 }

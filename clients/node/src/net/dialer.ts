@@ -9,6 +9,7 @@ import type { ConnectOptions } from '../options.js';
 import { Backoff, limited, race } from '../waiting.js';
 import { type Address, show } from './address.js';
 import { Connection } from './connection.js';
+import { Keepalive } from './keepalive.js';
 import { logIn } from './login.js';
 
 /** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
@@ -50,6 +51,7 @@ function describe(error: PulseError, peer: string): string {
 export class Dialer {
   /** Where each node was found last. */
   readonly answered = new Map<number, Address>();
+  readonly keepalive: Keepalive;
   closed: PulseError | undefined;
   private readonly links = new Map<string, Link>();
   readonly #settings: Settings; // it has secrets, which console.log must not show
@@ -60,6 +62,7 @@ export class Dialer {
     private readonly onLost: (node: number) => void,
   ) {
     this.#settings = settings;
+    this.keepalive = new Keepalive(settings.keepalive);
   }
 
   get settings(): Settings {
@@ -105,12 +108,12 @@ export class Dialer {
   }
 
   private async attempt(link: Link, address: Address): Promise<Connection> {
-    const { settings } = this;
+    const { settings, keepalive } = this;
     const name = net.isIP(address.host) ? {} : { servername: address.host };
     const socket = settings.tls
       ? tls.connect({ ...name, ...settings.tls, ...address })
       : net.connect(address);
-    const { keepalive, requestTimeout } = settings;
+    const { requestTimeout } = settings;
     const live = new Connection(socket, show(address), { keepalive, requestTimeout });
     Object.assign(link, { live, ready: false, retryAt: Infinity });
     try {

@@ -43,6 +43,8 @@ export function keyedPartition(
 
 /** Returns a random partition, preferring those that have a leader. */
 export function randomPartition(topic: Topic): number {
+  const drawn = Math.floor(Math.random() * topic.partitions.length);
+  if (topic.partitions[drawn]?.leader) return drawn;
   const led = topic.partitions.flatMap((p, number) => (p.leader ? number : []));
   return led[Math.floor(Math.random() * led.length)] ?? 0;
 }

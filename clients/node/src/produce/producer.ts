@@ -74,8 +74,15 @@ export class Producer {
       failed: 0,
       changed: new Condition(),
       slots: new SendSlots(),
+      running: new Set(),
+      onIdle: this.unregisterIfIdle.bind(this),
     };
-    cluster.users.add(this);
+    cluster.dialer.keepalive.fitInto(filled.deliveryTimeout);
+  }
+
+  /** The client keeps only producers that have messages, so the others need no `close`. */
+  private unregisterIfIdle(): void {
+    if (!this.queued && !this.shared.held) this.cluster.users.delete(this);
   }
 
   /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
@@ -88,7 +95,8 @@ export class Producer {
    * You can reuse the message's buffers as soon as the call returns.
    */
   async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
-    if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
+    if (this.closed || this.cluster.producersClosed)
+      throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
     checkOptions.send(options);
     const name = isScheduled(options) ? schedulePrefix + topic : topic;
@@ -103,6 +111,7 @@ export class Producer {
     ) {
       const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
+      this.cluster.users.add(this);
       countUnsent(1);
       const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now));
       this.admission = taken.catch(ignore);
@@ -159,6 +168,7 @@ export class Producer {
     } finally {
       this.queued--;
       countUnsent(-1);
+      this.unregisterIfIdle();
     }
   }
 
@@ -220,13 +230,14 @@ export class Producer {
     if (open) senders.sticky = undefined; // it is full: the next records go elsewhere
     const batch = new PendingBatch(new Outcome(), 0, now, open && Math.min(open.size, bytesMax));
     batch.add(record, bytesMax);
+    if (!this.shared.held) this.cluster.users.add(this);
     this.shared.held += batch.size;
     sender.enqueue(batch);
     return new Delivery(batch.outcome, 0);
   }
 
   private senders(): Sender[] {
-    return [...this.topics.values()].flatMap(({ all }) => [...all.values()]);
+    return [...this.shared.running];
   }
 
   /** Waits for all pending results and returns the number of failures since the last flush. */

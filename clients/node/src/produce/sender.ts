@@ -1,7 +1,5 @@
 /** Sending the batches of one partition: "Producing" in docs/protocol/behaviour.md. */
 
-import { setImmediate } from 'node:timers/promises';
-
 import { type Code, PulseError } from '../errors.js';
 import type { Cluster, Place, Topic } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
@@ -14,7 +12,7 @@ import { Batch } from '../records/batch.js';
 import { Builder } from '../records/builder.js';
 import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
-import { Backoff, Condition } from '../waiting.js';
+import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
 import type { SendSlots, SlotRequest } from './send-slots.js';
 import { countUnsent } from './unsent.js';
@@ -44,6 +42,8 @@ export interface Shared extends Required<ProducerOptions> {
   failed: number; // records, since the last flush
   changed: Condition;
   slots: SendSlots;
+  running: Set<Sender>;
+  onIdle(): void; // called when every batch has a result
   identity?: Promise<InitProducerResponse> | undefined;
 }
 
@@ -91,7 +91,6 @@ export class Sender {
   private identity = anonymous;
   private sequence = -1; // -1: it begins anew, under another identity
   private cause: PulseError | undefined; // of the last failure, until there is a success
-  private running = false;
   private timer: NodeJS.Timeout | undefined;
   private readonly backoff = new Backoff();
   private readonly changed = new Condition();
@@ -114,7 +113,7 @@ export class Sender {
     this.batches.push((this.open = batch));
     this.openDue = batch.opened + this.shared.linger;
     if (!this.timer) this.expire();
-    if (!this.running) void this.run();
+    if (!this.shared.running.has(this)) void this.run();
   }
 
   /** Sends the open batch as soon as possible. It accepts records until then. */
@@ -157,8 +156,8 @@ export class Sender {
 
   private async run(): Promise<void> {
     const { slots } = this.shared;
-    this.running = true;
-    await setImmediate(); // what is sent in this turn of the event loop goes together
+    this.shared.running.add(this);
+    await nextTurn(); // what is sent in this turn of the event loop goes together
     for (let head; (head = this.batches[0]); this.flight = []) {
       const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
       if (!slots.tryTake(due)) {
@@ -168,7 +167,7 @@ export class Sender {
       }
       this.hasSlot = true;
       // A sender that has to wait for metadata or a connection passes its slot on.
-      void setImmediate().then(() => {
+      void nextTurn().then(() => {
         this.releaseUnusedSlot();
       });
       try {
@@ -181,7 +180,9 @@ export class Sender {
         if (this.cause) await this.backoff.wait(this.cause);
       }
     }
-    this.running = false;
+    this.shared.running.delete(this);
+    clearTimeout(this.timer);
+    this.timer = undefined;
   }
 
   private async prepare(): Promise<Topic> {
@@ -358,6 +359,7 @@ export class Sender {
     }
     batch.outcome.set(batch.first, batch.count, result);
     this.shared.held -= batch.size;
+    if (!this.shared.held) this.shared.onIdle();
     this.shared.changed.notify();
   }
 }

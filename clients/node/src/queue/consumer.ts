@@ -10,7 +10,7 @@ import type { Abortable, QueueOptions } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
 import { calls } from '../protocol/tables.js';
-import { warnOfReadAhead } from '../read-ahead.js';
+import { readAheadError, watchReadAhead } from '../read-ahead.js';
 import { isError } from '../thrown.js';
 import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
@@ -79,15 +79,30 @@ export class QueueConsumer {
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<QueueMessage, void> {
-    warnOfReadAhead('use handle, or poll with an explicit ack');
     return this.messages();
   }
 
   /**
    * Iterates over jobs. A job that you have not settled is acked when you ask for the next one. If
    * the loop exits early, its current job is redelivered.
+   *
+   * A stream, or other code that reads ahead, must set `autoAck` to false and settle every job
+   * itself, as with `poll`.
    */
-  async *messages(options: Abortable = {}): AsyncGenerator<QueueMessage, void> {
+  messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
+    if (options.autoAck === false) return this.pollingLoop(options);
+    return watchReadAhead(this.ackingLoop(options), () => {
+      throw readAheadError(
+        'jobs would be acked before they have run; use handle(), or messages({ autoAck: false }) and ack each job',
+      );
+    });
+  }
+
+  private async *pollingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
+    for (let message; (message = await this.poll(options));) yield message;
+  }
+
+  private async *ackingLoop(options: Abortable): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) {
       this.leases.running.add(message);
       try {
@@ -112,7 +127,7 @@ export class QueueConsumer {
     const ended = new AbortController();
     const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
     const pulsemqWork = async (): Promise<void> => {
-      for await (const message of this.messages({ signal })) {
+      for await (const message of this.ackingLoop({ signal })) {
         const pulsemqCall = async (): Promise<void> => {
           await handler(message);
         };

@@ -5,11 +5,14 @@ import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
 import { decode, type Serializer } from '../serializer.js';
+import { warn } from '../thrown.js';
 import { ignore, optional } from '../waiting.js';
 import { cut } from './reason.js';
 import type { Done, Settler } from './settler.js';
 
 const day = 86_400_000;
+const alreadySettled =
+  'the message was already settled; a job is also acked when its handler returns or its loop continues';
 const reserved = 'an open transaction has acknowledged the job';
 
 interface Source {
@@ -21,7 +24,7 @@ interface Source {
  * A job that is leased to this worker. The lease is renewed until you settle the job.
  *
  * `ack`, `nack`, `reject`, `release` and `snooze` take effect without being awaited. Await them to
- * wait for the broker's confirmation.
+ * wait for the broker's confirmation. A failure rejects the promise and causes a process warning.
  */
 export class QueueMessage {
   readonly key: Buffer | null;
@@ -106,15 +109,19 @@ export class QueueMessage {
   }
 
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
-    if (this.settled) throw new TypeError('the message was already settled');
+    if (this.settled) throw new TypeError(alreadySettled);
     if (outcome !== Settlement.extend) {
       if (this.#tx) throw new TypeError(reserved);
       this.#failure = undefined;
     }
     const answer = new Promise<void>((resolve, reject) => {
       const done: Done = (error) => {
-        if (error) reject(error);
-        else resolve();
+        if (error) {
+          warn(error); // the application may not be awaiting the result
+          reject(error);
+        } else {
+          resolve();
+        }
       };
       this.settle(outcome, done, delayMs, reason);
     });
@@ -153,7 +160,7 @@ export class QueueMessage {
   reserve(tx: object): boolean {
     if (this.#tx === tx) return false;
     if (this.#tx) throw new TypeError(reserved);
-    if (this.settled) throw new TypeError('the message was already settled');
+    if (this.settled) throw new TypeError(alreadySettled);
     this.#tx = tx;
     return true;
   }
