@@ -67,8 +67,8 @@ export interface ProducerOptions {
   compression?: Compression;
   /**
    * How long a batch may wait for more messages. A batch waits only while its own partition, or at
-   * least four others, have requests in flight. It accepts messages for at most 100 ms.
-   * Default: 1 ms.
+   * least four others, have requests in flight. It accepts messages for at most 100 ms, unless the
+   * event loop is too busy to send it. Default: 1 ms.
    */
   linger?: number;
   /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */

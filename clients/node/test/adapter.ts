@@ -1,6 +1,7 @@
 // The adapter for the conformance kit: clients/conformance/README.md.
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
 
 import * as pulsemq from 'pulsemq';
 
@@ -19,6 +20,7 @@ type Fields = pulsemq.ConnectOptions &
     callbacks?: 'throw';
     decode?: 'json';
     autoCommit?: 'false';
+    assignDelay?: number;
     replyTo?: string;
     limit: number;
     at: pulsemq.Start;
@@ -164,8 +166,9 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
   const sdk = client.groupConsumer(f.group, f.topic, {
     ...f,
     ...(f.autoCommit && { commitInterval: false }),
-    onAssigned: ({ length }) => {
+    onAssigned: async ({ length }) => {
       counted((assigned += length));
+      if (f.assignDelay) await setTimeout(f.assignDelay);
     },
     onRevoked: ({ length }) => {
       counted((revoked += length));

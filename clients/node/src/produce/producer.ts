@@ -24,7 +24,8 @@ import {
   snapshot,
 } from './message.js';
 import { SendSlots } from './send-slots.js';
-import { openMax, PendingBatch, Sender, type Shared } from './sender.js';
+import { PendingBatch, Sender, type Shared } from './sender.js';
+import { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
 /** Scheduled records wait in the one partition of their schedule topic. */
@@ -74,6 +75,7 @@ export class Producer {
       failed: 0,
       changed: new Condition(),
       slots: new SendSlots(),
+      turns: new Turns(),
       running: new Set(),
       onIdle: this.unregisterIfIdle.bind(this),
     };
@@ -220,7 +222,7 @@ export class Producer {
 
   private append(senders: Senders, sender: Sender, record: Unsent, now: number): Delivery {
     const { open, bytesMax } = sender;
-    if (open && open.count < this.shared.batchRecords && now - open.opened < openMax) {
+    if (open && open.count < this.shared.batchRecords && now - open.opened < sender.openFor) {
       const before = open.size;
       if (open.add(record, bytesMax)) {
         this.shared.held += open.size - before;

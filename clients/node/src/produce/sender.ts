@@ -15,6 +15,7 @@ import type { Result } from '../records/record.js';
 import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
 import type { SendSlots, SlotRequest } from './send-slots.js';
+import type { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
@@ -23,7 +24,9 @@ export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
 
 /** A batch accepts records for this many ms, because they share the first one's deadline. */
-export const openMax = 100;
+const openMax = 100;
+/** While it waits for a busy event loop, it may use this part of the delivery timeout instead. */
+const openShareMax = 1 / 32;
 
 /** Failures that leave open whether the batch is stored. */
 const unsure = new Set<Code>([
@@ -42,6 +45,7 @@ export interface Shared extends Required<ProducerOptions> {
   failed: number; // records, since the last flush
   changed: Condition;
   slots: SendSlots;
+  turns: Turns;
   running: Set<Sender>;
   onIdle(): void; // called when every batch has a result
   identity?: Promise<InitProducerResponse> | undefined;
@@ -85,6 +89,7 @@ export class Sender {
   bytesMax: number;
   private openDue = 0; // when the open batch's linger ends
   private slot: SlotRequest | undefined; // the latest request for a send slot
+  private awaitingTurn = false;
   private hasSlot = false;
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
@@ -108,12 +113,29 @@ export class Sender {
     return topic.startsWith(schedulePrefix) ? topic.slice(schedulePrefix.length) : topic;
   }
 
+  /** For how many milliseconds the open batch accepts records. */
+  get openFor(): number {
+    return Math.max(openMax, this.awaitingTurn ? this.shared.deliveryTimeout * openShareMax : 0);
+  }
+
   enqueue(batch: PendingBatch): void {
     this.endLinger(); // the previous batch is full
     this.batches.push((this.open = batch));
     this.openDue = batch.opened + this.shared.linger;
+    if (!this.awaitingTurn) this.shared.turns.enqueue(this.takeTurn);
+    this.awaitingTurn = true;
     if (!this.timer) this.expire();
     if (!this.shared.running.has(this)) void this.run();
+  }
+
+  private readonly takeTurn = (): void => {
+    this.awaitingTurn = false;
+    this.changed.notify();
+  };
+
+  /** Returns whether a batch is still collecting messages until its turn of the event loop. */
+  private collecting(batch: PendingBatch): boolean {
+    return this.awaitingTurn && batch === this.open && this.openDue > 0;
   }
 
   /** Sends the open batch as soon as possible. It accepts records until then. */
@@ -157,8 +179,11 @@ export class Sender {
   private async run(): Promise<void> {
     const { slots } = this.shared;
     this.shared.running.add(this);
-    await nextTurn(); // what is sent in this turn of the event loop goes together
     for (let head; (head = this.batches[0]); this.flight = []) {
+      if (this.collecting(head)) {
+await this.changed.wait();
+continue;
+}
       const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
       if (!slots.tryTake(due)) {
         await new Promise<void>((wake) => {
@@ -219,7 +244,7 @@ export class Sender {
         this.flight.shift();
         this.cause = undefined;
         this.backoff.reset();
-      } else if (!next) {
+      } else if (!next || this.collecting(next)) {
         await this.changed.wait();
       } else if (next === this.open && now < this.openDue) {
         const timer = setTimeout(() => {
@@ -273,7 +298,8 @@ export class Sender {
         'the broker does not support IDs, delays, TTLs or priorities; upgrade it',
       );
     const { topic, topicId, partition } = this.place;
-    const where = { topic: this.destination, partition, scheduled: topic !== this.destination };
+    const { destination } = this;
+    const scheduled = topic !== destination;
     const request = {
       topicId,
       partition,
@@ -286,12 +312,13 @@ export class Sender {
       const { baseOffset, durability, duplicate, dropped } = await live.ask(calls.produce, request);
       for (const known of dropped?.duplicates ?? [])
         pending.outcome.duplicates.set(pending.first + known.position, known.offset);
-      const offset = where.scheduled ? null : baseOffset;
-      return { ...where, offset, duplicate, durability: durabilities[durability] ?? 'none' };
+      const offset = scheduled ? null : baseOffset;
+      // Spreading the common fields would cost a tenth of a small batch's CPU time.
+      return { topic: destination, partition, scheduled, offset, duplicate, durability: durabilities[durability] ?? 'none' };
     } catch (e) {
       const error = PulseError.from(e);
       if (error.code !== 'DUPLICATE_SEQUENCE') return error;
-      return { ...where, offset: null, duplicate: true, durability: 'none' };
+      return { topic: destination, partition, scheduled, offset: null, duplicate: true, durability: 'none' };
     }
   }
 
