@@ -20,7 +20,8 @@ export function withDefaults<Options extends object, Key extends keyof Options>(
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   for (const [name, value] of given) {
     const least = name === 'linger' ? 0 : 1;
-    const numeric = typeof value === 'number' || typeof defaults[name as Key] === 'number';
+    const numeric =
+      name === 'linger' || typeof value === 'number' || typeof defaults[name as Key] === 'number';
     if (
       numeric &&
       value !== false &&

@@ -68,7 +68,8 @@ export interface ProducerOptions {
   /**
    * How long a batch may wait for more messages. A batch waits only while its own partition, or at
    * least four others, have requests in flight. It accepts messages for at most 100 ms, unless the
-   * event loop is too busy to send it. Default: 1 ms.
+   * event loop is too busy to send it. Default: 0.125 ms for each partition with a request in
+   * flight, from 1 ms to 25 ms.
    */
   linger?: number;
   /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */

@@ -209,3 +209,18 @@ void test('createQueue reports or applies a changed setting', async (t) => {
     ],
   );
 });
+
+void test('a group that starts at the latest message reads all of a new partition', async () => {
+  await fill('widened', 1);
+  await using group = client.groupConsumer('widened', 'widened', {
+    start: 'latest',
+    onAssigned: async ([first]) => {
+      if (first?.partition === 1) await client.producer().send('widened', 'new', { partition: 1 });
+      else group.seek('widened', 0, 0);
+    },
+  });
+  await group.poll();
+  await client.admin.alterTopic('widened', { partitions: 2 });
+  const [record] = await group.poll({ signal: AbortSignal.timeout(120_000) });
+  assert.equal(String(record?.value), 'new');
+});

@@ -122,3 +122,34 @@ void test('a long linger applies while the partition has a request in flight', a
   await submit(nodes, await stall(nodes, 1, { linger: 150 }), 100);
   assert.deepEqual(await requests(nodes), [[150, 100]]);
 });
+
+for (const { stalled, options, ms } of [
+  { stalled: 4, options: {}, ms: 1 },
+  { stalled: 80, options: {}, ms: 10 },
+  { stalled: 240, options: {}, ms: 25 },
+  { stalled: 80, options: { linger: 1 }, ms: 1 },
+]) {
+  void test(`${JSON.stringify(options)} lingers for ${ms} ms behind ${stalled} partitions`, async (t) => {
+    const nodes = await Nodes.start(t);
+    nodes.leaders = Array<number>(400).fill(1);
+    const producer = await stall(nodes, stalled, options);
+    await nodes.run(25);
+    nodes.resetLog();
+    await submit(nodes, producer, 0);
+    assert.deepEqual(await requests(nodes), [[ms, 0]]);
+  });
+}
+
+void test('a producer that keeps the event loop busy batches on 1,000 partitions', async (t) => {
+  const nodes = await Nodes.start(t);
+  nodes.leaders = Array<number>(1000).fill(1);
+  const producer = nodes.client.producer({ linger: 0 });
+  await nodes.finish(producer.send('t', 'v'));
+  for (let i = 1; i <= 20_000; i++) {
+    void producer.submit('t', 'v', { key: String(i) });
+    if (i % 1000 === 0) await nodes.run(1);
+  }
+  assert.equal(await nodes.finish(producer.flush()), 0);
+  const perRequest = 20_000 / nodes.sent(calls.produce).length;
+  assert.ok(perRequest >= 5, `expected at least 5 messages per request, got ${perRequest}`);
+});

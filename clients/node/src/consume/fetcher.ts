@@ -223,7 +223,10 @@ export class Fetcher {
       if (told) this.tell(p, e, false);
       return true;
     };
-    if (offsets && p.fromEarliest) return goOn(offsets.earliest, false);
+    if (offsets && p.fromEarliest) {
+      p.move(at(offsets.earliest), true); // the first batch may start with deleted records
+      return true;
+    }
     if (offsets && reset !== 'stop') return goOn(offsets[reset], true);
     if (damage && skipDamaged && damage.nextOffset > p.next.offset)
       return goOn(damage.nextOffset, true);

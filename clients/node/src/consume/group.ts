@@ -39,6 +39,7 @@ export class GroupConsumer extends Reading {
   private readingAhead = false; // until all loops have run to their end
   private readonly member: Member;
   private readonly owner: RecordOwner;
+  private readonly firstWidths = new Map<string, number>(); // partition counts by topic ID
   private readonly commits: Commits;
   private readonly refresher: NodeJS.Timeout;
   private committedAt = 0; // by the application
@@ -169,11 +170,13 @@ export class GroupConsumer extends Reading {
       const answer = await live.ask(calls.fetchOffsets, request);
       return PulseError.check(answer.items[0], 'OFFSET_OUT_OF_RANGE', 'STALE_EPOCH');
     });
-    // Until the next assignment takes it away.
-    if (found.error.code === codes.STALE_EPOCH.number) await new Condition().wait(signal);
+    const isNew = this.options.start === 'latest' && (await this.wasAdded(p));
+    signal.throwIfAborted();
+    if (found.error.code === codes.STALE_EPOCH.number) this.owner.lose(p); // aborts the signal
     signal.throwIfAborted();
     p.committed = found.committed;
     if (p.position.offset < 0) p.move(at(found.committed, found.lastEpoch)); // else it was sought
+    if (p.position.offset < 0 && isNew) p.move(at(found.logStartOffset), true);
     const { acks } = p;
     if (acks.unknown !== undefined) {
       if (found.committed >= acks.unknown) acks.floor = acks.unknown;
@@ -182,6 +185,18 @@ export class GroupConsumer extends Reading {
     await super.locate(p, signal);
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
     this.uncommitted.add(p);
+    // After a crash, the next member would start at a later "latest". Periodic commits retry this.
+    if (p.committed < 0 && this.options.start === 'latest' && this.options.commitInterval)
+      this.commitOne(p).catch(ignore);
+  }
+
+  /** Returns whether a partition was created after this member began to read its topic. */
+  private async wasAdded({ place }: Partition): Promise<boolean> {
+    const width = this.firstWidths.get(place.topicId);
+    if (width !== undefined) return place.partition >= width;
+    const { topicId, partitions } = await this.cluster.topic(place.topic, true);
+    this.firstWidths.set(topicId, partitions.length);
+    return false;
   }
 
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */

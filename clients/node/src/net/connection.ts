@@ -75,6 +75,7 @@ export class Connection {
   private requestBytesMax = frameBytesMax;
   private input: Buffer[] = [];
   private missing = headerBytes; // bytes that input lacks of a header or frame
+  private greeted = false; // until then, the connect timeout applies and a PING is not allowed
   private silence = 0;
   private uploading = false; // a CREDIT has arrived: that is how a broker reports a slow upload
   private traffic = 0; // bytes of all received frames and completed requests
@@ -104,6 +105,7 @@ export class Connection {
     const known = Object.values(commands).map((c) => ({ ...c, command: c.number }));
     this.hello = await this.ask(calls.hello, { magic, clientName, clientVersion, commands: known });
     if (this.hello.magic !== magic) throw new Malformed('the server is not a PulseMQ broker');
+    this.greeted = true;
     this.requestBytesMax = this.hello.limits.frameBytesMax;
   }
 
@@ -253,7 +255,7 @@ export class Connection {
     this.uploading = false;
     if (this.silence >= 3 * keepalive) this.disconnect('no data received');
     if (this.silence >= keepalive) this.tell(calls.ping, { opaque: 0n });
-    this.silence += tick;
+    if (this.greeted) this.silence += tick;
     for (const pending of this.pending.values()) {
       if (progress && this.traffic - pending.trafficStart < aheadBytesMax) pending.waited = 0;
       if (pending.waited > pending.timeout) this.disconnect('a request timed out');

@@ -12,9 +12,9 @@ export class Keepalive {
     this.interval = chosen || usual;
   }
 
-  /** How often a connection checks for silence. */
+  /** How often a connection checks for silence and for requests that have timed out. */
   get tick(): number {
-    return (this.chosen || shortest) / 4;
+    return Math.min(this.interval, shortest) / 4;
   }
 
   /** Shortens the interval, so that a dead connection is replaced well within a timeout. */

@@ -58,7 +58,6 @@ export class Producer {
   ) {
     const filled = withDefaults(options, {
       compression: 'none',
-      linger: 1,
       batchBytes: 256 << 10,
       batchRecords: 8192,
       bufferBytes: 64 << 20,
@@ -74,7 +73,7 @@ export class Producer {
       held: 0,
       failed: 0,
       changed: new Condition(),
-      slots: new SendSlots(),
+      slots: new SendSlots(filled.linger),
       turns: new Turns(),
       running: new Set(),
       onIdle: this.unregisterIfIdle.bind(this),

@@ -6,8 +6,14 @@
  */
 const slots = 4;
 
+/** A batch accepts records for this many ms, because they share the first one's deadline. */
+export const openMax = 100;
+
+/** The broker pays for each batch, so the default linger grows with the sending partitions. */
+const defaultLinger = { perPartition: 0.125, min: 1, max: 25 };
+
 export interface SlotRequest {
-  readonly due: number;
+  readonly opened: number;
   wake: (() => void) | undefined; // until the request is granted
 }
 
@@ -17,13 +23,25 @@ export interface SlotRequest {
  */
 export class SendSlots {
   private taken = 0;
-  private readonly waiting: SlotRequest[] = []; // sorted by due time
+  private readonly waiting: SlotRequest[] = []; // oldest first
   private timer: NodeJS.Timeout | undefined;
   private timerDue = 0;
 
-  /** Takes a slot if a batch that is due at this time doesn't have to wait. */
-  tryTake(due: number): boolean {
-    if ((this.taken >= slots || this.waiting.length) && due > performance.now()) return false;
+  constructor(private readonly chosenLinger: number | undefined) {}
+
+  get linger(): number {
+    const { perPartition, min, max } = defaultLinger;
+    return this.chosenLinger ?? Math.min(Math.max(perPartition * this.taken, min), max);
+  }
+
+  private due(opened: number): number {
+    return opened + Math.min(this.linger, openMax);
+  }
+
+  /** Takes a slot if a batch that was opened at this time doesn't have to wait. */
+  tryTake(opened: number): boolean {
+    if ((this.taken >= slots || this.waiting.length) && this.due(opened) > performance.now())
+      return false;
     this.taken++;
     return true;
   }
@@ -33,7 +51,7 @@ export class SendSlots {
     let low = 0;
     for (let high = this.waiting.length; low < high;) {
       const middle = (low + high) >>> 1;
-      if ((this.waiting[middle]?.due ?? 0) <= request.due) low = middle + 1;
+      if ((this.waiting[middle]?.opened ?? 0) <= request.opened) low = middle + 1;
       else high = middle;
     }
     this.waiting.splice(low, 0, request);
@@ -64,14 +82,14 @@ export class SendSlots {
   private dispatch(): void {
     const now = performance.now();
     let oldest;
-    while ((oldest = this.waiting[0]) && (this.taken < slots || oldest.due <= now))
+    while ((oldest = this.waiting[0]) && (this.taken < slots || this.due(oldest.opened) <= now))
       this.grant(this.waiting.shift());
-    if (!oldest || (this.timer && this.timerDue <= oldest.due)) return;
+    if (!oldest || (this.timer && this.timerDue <= this.due(oldest.opened))) return;
     clearTimeout(this.timer);
-    this.timerDue = oldest.due;
+    this.timerDue = this.due(oldest.opened);
     this.timer = setTimeout(() => {
       this.timer = undefined;
       this.dispatch();
-    }, oldest.due - now);
+    }, this.timerDue - now);
   }
 }

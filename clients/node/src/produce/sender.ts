@@ -14,7 +14,7 @@ import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
 import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
-import type { SendSlots, SlotRequest } from './send-slots.js';
+import { openMax, type SendSlots, type SlotRequest } from './send-slots.js';
 import type { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
@@ -23,9 +23,7 @@ const damagedRetries = 3;
 export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
 
-/** A batch accepts records for this many ms, because they share the first one's deadline. */
-const openMax = 100;
-/** While it waits for a busy event loop, it may use this part of the delivery timeout instead. */
+/** A batch that waits for a busy event loop may stay open for this part of the delivery timeout. */
 const openShareMax = 1 / 32;
 
 /** Failures that leave open whether the batch is stored. */
@@ -37,8 +35,11 @@ const unsure = new Set<Code>([
   'STORAGE_ERROR',
 ]);
 
+/** INIT_PRODUCER is retried after every error but these. */
+const forbidden = new Set<Code>(['NOT_ALLOWED', 'UNAUTHENTICATED', 'CLOSED']);
+
 /** What the senders of a producer have in common. */
-export interface Shared extends Required<ProducerOptions> {
+export interface Shared extends Required<Omit<ProducerOptions, 'linger'>> {
   cluster: Cluster;
   codec: Codec;
   held: number; // bytes without a result
@@ -87,12 +88,13 @@ export class Sender {
   batches: PendingBatch[] = [];
   open: PendingBatch | undefined; // the last one, while it takes records
   bytesMax: number;
-  private openDue = 0; // when the open batch's linger ends
+  private lingering = false; // the open batch may wait for more records
   private slot: SlotRequest | undefined; // the latest request for a send slot
   private awaitingTurn = false;
   private hasSlot = false;
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
+  private awaitingIdentity = false; // the last attempt got no further than INIT_PRODUCER
   private identity = anonymous;
   private sequence = -1; // -1: it begins anew, under another identity
   private cause: PulseError | undefined; // of the last failure, until there is a success
@@ -121,7 +123,7 @@ export class Sender {
   enqueue(batch: PendingBatch): void {
     this.endLinger(); // the previous batch is full
     this.batches.push((this.open = batch));
-    this.openDue = batch.opened + this.shared.linger;
+    this.lingering = true;
     if (!this.awaitingTurn) this.shared.turns.enqueue(this.takeTurn);
     this.awaitingTurn = true;
     if (!this.timer) this.expire();
@@ -135,12 +137,12 @@ export class Sender {
 
   /** Returns whether a batch is still collecting messages until its turn of the event loop. */
   private collecting(batch: PendingBatch): boolean {
-    return this.awaitingTurn && batch === this.open && this.openDue > 0;
+    return this.awaitingTurn && batch === this.open && this.lingering;
   }
 
   /** Sends the open batch as soon as possible. It accepts records until then. */
   endLinger(): void {
-    this.openDue = 0;
+    this.lingering = false;
     this.shared.slots.grant(this.slot);
     this.changed.notify();
   }
@@ -181,13 +183,13 @@ export class Sender {
     this.shared.running.add(this);
     for (let head; (head = this.batches[0]); this.flight = []) {
       if (this.collecting(head)) {
-await this.changed.wait();
-continue;
-}
-      const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
-      if (!slots.tryTake(due)) {
+        await this.changed.wait();
+        continue;
+      }
+      const opened = head === this.open && this.lingering ? head.opened : -Infinity;
+      if (!slots.tryTake(opened)) {
         await new Promise<void>((wake) => {
-          slots.enqueue((this.slot = { due, wake }));
+          slots.enqueue((this.slot = { opened, wake }));
         });
       }
       this.hasSlot = true;
@@ -212,6 +214,7 @@ continue;
 
   private async prepare(): Promise<Topic> {
     const { shared } = this;
+    this.awaitingIdentity = false;
     const topic = await shared.cluster.topic(this.place.topic);
     if (topic.topicId !== this.place.topicId) {
       this.place.topicId = topic.topicId;
@@ -225,7 +228,9 @@ continue;
         shared.identity = shared.cluster.any().then((live) => live.ask(calls.initProducer, {}));
         shared.identity.catch(() => (shared.identity = undefined));
       }
+      this.awaitingIdentity = true;
       this.identity = await (this.identified = shared.identity);
+      this.awaitingIdentity = false;
       this.sequence = 0;
     }
     return topic;
@@ -236,7 +241,7 @@ continue;
     if (this.batches[0]) this.send(live, this.batches[0]);
     for (let head; (head = this.flight[0]);) {
       const next = this.next(topic);
-      const now = performance.now();
+      const linger = next ? this.lingerLeft(next) : 0;
       if (head.answer instanceof PulseError) {
         await this.changed.until(() => this.flight.every((batch) => batch.answer));
         throw head.answer;
@@ -246,16 +251,21 @@ continue;
         this.backoff.reset();
       } else if (!next || this.collecting(next)) {
         await this.changed.wait();
-      } else if (next === this.open && now < this.openDue) {
+      } else if (linger > 0) {
         const timer = setTimeout(() => {
           this.changed.notify();
-        }, this.openDue - now);
+        }, linger);
         await this.changed.wait();
         clearTimeout(timer);
       } else {
         this.send(live, next);
       }
     }
+  }
+
+  private lingerLeft(batch: PendingBatch): number {
+    if (batch !== this.open || !this.lingering) return 0;
+    return batch.opened + this.shared.slots.linger - performance.now();
   }
 
   /** Gives the batch that may follow those in flight. */
@@ -314,18 +324,32 @@ continue;
         pending.outcome.duplicates.set(pending.first + known.position, known.offset);
       const offset = scheduled ? null : baseOffset;
       // Spreading the common fields would cost a tenth of a small batch's CPU time.
-      return { topic: destination, partition, scheduled, offset, duplicate, durability: durabilities[durability] ?? 'none' };
+      return {
+        topic: destination,
+        partition,
+        scheduled,
+        offset,
+        duplicate,
+        durability: durabilities[durability] ?? 'none',
+      };
     } catch (e) {
       const error = PulseError.from(e);
       if (error.code !== 'DUPLICATE_SEQUENCE') return error;
-      return { topic: destination, partition, scheduled, offset: null, duplicate: true, durability: 'none' };
+      return {
+        topic: destination,
+        partition,
+        scheduled,
+        offset: null,
+        duplicate: true,
+        durability: 'none',
+      };
     }
   }
 
   private recover(head: PendingBatch, e: PulseError): void {
     const repeated = this.cause?.code === e.code;
     this.cause = e;
-    if (e.retriable) return;
+    if (e.retriable || (this.awaitingIdentity && !forbidden.has(e.code))) return;
     switch (e.code) {
       case 'CORRUPT_BATCH':
         if (head.damaged++ < damagedRetries) return;

@@ -4,7 +4,7 @@ import { Fifo } from '../fifo.js';
 import { nextTurn } from '../waiting.js';
 
 /** Sending this many batches takes about as long as a turn should (see turnMax). */
-const batchesPerTurn = 32;
+const batchesPerTurn = 16;
 
 /**
  * The application can't add messages while the producer is sending. If every turn sent all batches,

@@ -14,6 +14,9 @@ const alike = ['attempt', 'outcome', 'delayMs', 'reason'] as const;
 /** After these the outcomes go again, to whoever leads then, as after an ended connection. */
 const again = new Set(['OVERLOADED', 'NOT_LEADER', 'PARTITION_UNAVAILABLE', 'SHUTTING_DOWN']);
 
+/** One invalid outcome fails the whole request, so the outcomes are then sent one at a time. */
+const invalid = new Set(['INVALID_REQUEST', 'INVALID_TIMEOUT']);
+
 export type Done = (error: PulseError | undefined) => void;
 
 interface Range extends SettledRange {
@@ -45,13 +48,25 @@ export class Settler {
     await setImmediate();
     while (this.waiting.length) {
       await this.after;
-      const ranges = this.take();
-      const sent = retry(() => this.send(ranges), this.cluster.settings.requestTimeout);
-      const errors = await sent.catch((e: unknown) => ranges.map(() => PulseError.from(e)));
-      for (const [i, range] of ranges.entries()) for (const done of range.done) done(errors[i]);
+      await this.settle(this.take());
     }
     this.busy = false;
     this.idle.notify();
+  }
+
+  private async settle(ranges: Range[]): Promise<void> {
+    let errors;
+    try {
+      errors = await retry(() => this.send(ranges), this.cluster.settings.requestTimeout);
+    } catch (thrown) {
+      const e = PulseError.from(thrown);
+      if (ranges.length > 1 && invalid.has(e.code)) {
+        for (const range of ranges) await this.settle([range]);
+        return;
+      }
+      errors = ranges.map(() => e);
+    }
+    for (const [i, range] of ranges.entries()) for (const done of range.done) done(errors[i]);
   }
 
   /** Joins neighbours with one outcome. A record's second one waits for the next request. */
@@ -78,7 +93,8 @@ export class Settler {
       );
       return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
     } catch (e) {
-      if (e instanceof PulseError && e.details && !again.has(e.code)) return ranges.map(() => e);
+      if (e instanceof PulseError && e.details && e.retriable && !again.has(e.code))
+        return ranges.map(() => e);
       throw e;
     }
   }
