@@ -67,9 +67,9 @@ export interface ProducerOptions {
   compression?: Compression;
   /**
    * How long a batch may wait for more messages. A batch waits only while its own partition, or at
-   * least four others, have requests in flight. It accepts messages for at most 100 ms, unless the
-   * event loop is too busy to send it. Default: 0.125 ms for each partition with a request in
-   * flight, from 1 ms to 25 ms.
+   * least four others, have requests in flight. It accepts messages for at most a thirtieth of
+   * `deliveryTimeout`, or 100 ms if that is longer. Default: 1 ms, and up to 25 ms while thousands
+   * of messages are pending on many partitions.
    */
   linger?: number;
   /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */

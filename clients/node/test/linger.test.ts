@@ -29,7 +29,7 @@ async function submit(nodes: Nodes, producer: Producer, ...partitions: number[])
 
 /** Returns the millisecond and partition of each request. */
 async function requests(nodes: Nodes): Promise<[number, number][]> {
-  await nodes.run(200);
+  await nodes.run(1100);
   return nodes.sent(calls.produce).map(({ ms, request }) => [ms, request.partition]);
 }
 
@@ -51,7 +51,7 @@ for (const { stalled, linger, ms } of [
   { stalled: 3, linger: 10, ms: 0 },
   { stalled: 4, linger: 10, ms: 10 },
   { stalled: 4, linger: 0, ms: 0 },
-  { stalled: 4, linger: 60_000, ms: 100 },
+  { stalled: 4, linger: 60_000, ms: 1000 },
 ]) {
   void test(`a linger of ${linger} lasts ${ms} ms behind ${stalled} partitions`, async (t) => {
     const nodes = await Nodes.start(t);
@@ -123,17 +123,20 @@ void test('a long linger applies while the partition has a request in flight', a
   assert.deepEqual(await requests(nodes), [[150, 100]]);
 });
 
-for (const { stalled, options, ms } of [
-  { stalled: 4, options: {}, ms: 1 },
-  { stalled: 80, options: {}, ms: 10 },
-  { stalled: 240, options: {}, ms: 25 },
-  { stalled: 80, options: { linger: 1 }, ms: 1 },
+for (const { stalled, pending, options, ms } of [
+  { stalled: 4, pending: 7000, options: {}, ms: 1 },
+  { stalled: 80, pending: 0, options: {}, ms: 1 },
+  { stalled: 80, pending: 7000, options: {}, ms: 10 },
+  { stalled: 240, pending: 7000, options: {}, ms: 25 },
+  { stalled: 80, pending: 7000, options: { linger: 1 }, ms: 1 },
 ]) {
-  void test(`${JSON.stringify(options)} lingers for ${ms} ms behind ${stalled} partitions`, async (t) => {
+  const load = `${stalled} partitions and ${pending} more messages`;
+  void test(`${JSON.stringify(options)} lingers for ${ms} ms behind ${load}`, async (t) => {
     const nodes = await Nodes.start(t);
     nodes.leaders = Array<number>(400).fill(1);
     const producer = await stall(nodes, stalled, options);
-    await nodes.run(25);
+    for (let i = 0; i < pending; i++) producer.send('t', 'v', { partition: 100 }).catch(ignore);
+    await nodes.run(30);
     nodes.resetLog();
     await submit(nodes, producer, 0);
     assert.deepEqual(await requests(nodes), [[ms, 0]]);

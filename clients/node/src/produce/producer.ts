@@ -73,7 +73,7 @@ export class Producer {
       held: 0,
       failed: 0,
       changed: new Condition(),
-      slots: new SendSlots(filled.linger),
+      slots: new SendSlots(filled.linger, filled.deliveryTimeout),
       turns: new Turns(),
       running: new Set(),
       onIdle: this.unregisterIfIdle.bind(this),
@@ -200,6 +200,7 @@ export class Producer {
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, record, now);
+    this.shared.slots.messages++;
     if (sender.open?.count === this.shared.batchRecords) sender.endLinger();
     countUnsent(1);
     for (const callback of callbacks)
@@ -221,7 +222,11 @@ export class Producer {
 
   private append(senders: Senders, sender: Sender, record: Unsent, now: number): Delivery {
     const { open, bytesMax } = sender;
-    if (open && open.count < this.shared.batchRecords && now - open.opened < sender.openFor) {
+    if (
+      open &&
+      open.count < this.shared.batchRecords &&
+      now - open.opened < this.shared.slots.openMax
+    ) {
       const before = open.size;
       if (open.add(record, bytesMax)) {
         this.shared.held += open.size - before;

@@ -6,11 +6,11 @@
  */
 const slots = 4;
 
-/** A batch accepts records for this many ms, because they share the first one's deadline. */
-export const openMax = 100;
-
-/** The broker pays for each batch, so the default linger grows with the sending partitions. */
-const defaultLinger = { perPartition: 0.125, min: 1, max: 25 };
+/**
+ * The broker pays for each batch, so the default linger grows with the sending partitions. It stays
+ * short while few messages are pending, because their senders may all be waiting for results.
+ */
+const defaultLinger = { perPartition: 0.125, perMessage: 0.004, min: 1, max: 25 };
 
 export interface SlotRequest {
   readonly opened: number;
@@ -22,20 +22,30 @@ export interface SlotRequest {
  * whose linger has ended gets a slot even if none is free.
  */
 export class SendSlots {
+  /** The producer's messages that have no result yet. */
+  messages = 0;
+  /** A batch accepts records for this many ms, because they share the first one's deadline. */
+  readonly openMax: number;
   private taken = 0;
   private readonly waiting: SlotRequest[] = []; // oldest first
   private timer: NodeJS.Timeout | undefined;
   private timerDue = 0;
 
-  constructor(private readonly chosenLinger: number | undefined) {}
+  constructor(
+    private readonly chosenLinger: number | undefined,
+    deliveryTimeout: number,
+  ) {
+    this.openMax = Math.max(deliveryTimeout / 30, 100);
+  }
 
   get linger(): number {
-    const { perPartition, min, max } = defaultLinger;
-    return this.chosenLinger ?? Math.min(Math.max(perPartition * this.taken, min), max);
+    const { perPartition, perMessage, min, max } = defaultLinger;
+    const grown = Math.min(perPartition * this.taken, perMessage * this.messages);
+    return this.chosenLinger ?? Math.min(Math.max(grown, min), max);
   }
 
   private due(opened: number): number {
-    return opened + Math.min(this.linger, openMax);
+    return opened + Math.min(this.linger, this.openMax);
   }
 
   /** Takes a slot if a batch that was opened at this time doesn't have to wait. */

@@ -14,7 +14,7 @@ import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
 import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
-import { openMax, type SendSlots, type SlotRequest } from './send-slots.js';
+import type { SendSlots, SlotRequest } from './send-slots.js';
 import type { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
@@ -22,9 +22,6 @@ const inFlightMax = 5;
 const damagedRetries = 3;
 export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
-
-/** A batch that waits for a busy event loop may stay open for this part of the delivery timeout. */
-const openShareMax = 1 / 32;
 
 /** Failures that leave open whether the batch is stored. */
 const unsure = new Set<Code>([
@@ -113,11 +110,6 @@ export class Sender {
   get destination(): string {
     const { topic } = this.place;
     return topic.startsWith(schedulePrefix) ? topic.slice(schedulePrefix.length) : topic;
-  }
-
-  /** For how many milliseconds the open batch accepts records. */
-  get openFor(): number {
-    return Math.max(openMax, this.awaitingTurn ? this.shared.deliveryTimeout * openShareMax : 0);
   }
 
   enqueue(batch: PendingBatch): void {
@@ -404,6 +396,7 @@ export class Sender {
     this.batches.splice(this.batches.indexOf(batch), 1);
     if (batch === this.open) this.open = undefined;
     countUnsent(-batch.count);
+    this.shared.slots.messages -= batch.count;
     if (result instanceof PulseError) {
       this.shared.failed += batch.count;
       batch.outcome.warnUnlessAwaited(batch.first + batch.count, this.destination, result);
