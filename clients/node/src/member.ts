@@ -37,6 +37,8 @@ export interface Owner {
 
 export class Member {
   readonly join: JoinGroupRequest;
+  /** How many partitions each topic had when the member first looked, or 0 if it was missing. */
+  readonly firstWidths = new Map<string, number>();
   private joining: Promise<JoinGroupResponse> | undefined; // the last attempt, until it is removed
   private newest: GroupAssignment = { version: -1n, settled: false, topics: [] };
   private applied = -1n;
@@ -67,17 +69,19 @@ export class Member {
       pattern: o.pattern,
     };
     void this.belong(this.closing.signal);
-    void this.warnOfMissingTopics();
+    void this.inspectTopics();
   }
 
-  /** Unlike METADATA, DESCRIBE_TOPIC never creates the topic. */
-  private async warnOfMissingTopics(): Promise<void> {
+  /** Notes the widths, and warns of missing topics. Unlike METADATA, this never creates one. */
+  private async inspectTopics(): Promise<void> {
     for (const name of this.join.topics.slice(0, checkedTopicsMax)) {
       try {
         const live = await this.cluster.any('coordinate');
-        await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });
+        const found = await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });
+        this.firstWidths.set(name, found.partitions.length);
       } catch (e) {
         if (PulseError.from(e).code !== 'UNKNOWN_TOPIC') continue;
+        this.firstWidths.set(name, 0);
         const text = `topic "${name}" does not exist; group "${this.join.group}" is waiting`;
         process.emitWarning(text, { code: 'PULSEMQ_UNKNOWN_TOPIC' });
       }

@@ -80,6 +80,8 @@ void test('a stream commits only the records that it names', async () => {
   assert.ok(records[0] && records[1]);
   await assert.rejects(consumer.commit(), readAhead);
   await consumer.commitRecord(records[0]);
+  consumer.seek('t', 0, 1);
+  await assert.rejects(consumer.commitRecord(records[1]), /has moved back/);
   await consumer.close();
   await assert.rejects(consumer.commitRecord(records[1]), { code: 'STALE_EPOCH' });
   assert.equal((await client.admin.groupOffsets('named'))[0]?.committed, 1n);

@@ -209,3 +209,19 @@ void test('a group commits the partitions that have moved in one request', async
     [50],
   );
 });
+
+void test('a member that starts at the latest message recognizes its first partition as new', async (t) => {
+  const [nodes] = await start(t, 2);
+  const uncommitted = { error: ok, committed: -1n, lastEpoch: -1, logStartOffset: 0n };
+  nodes.on(calls.describeTopic, () => ({ partitions: [{}] })); // before the topic grew
+  nodes.on(calls.fetchOffsets, () => ({ items: [uncommitted] }));
+  nodes.on(calls.listOffsets, ({ items }) => ({
+    items: items.map(() => ({ error: ok, offset: 5n })),
+  }));
+  const consumer = nodes.client.groupConsumer('g', 't', { start: 'latest' });
+  await nodes.run(50);
+  assert.deepEqual(
+    consumer.positions().map((p) => p.offset),
+    [5n, 0n],
+  );
+});

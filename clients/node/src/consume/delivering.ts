@@ -96,6 +96,7 @@ export class Delivering extends Subscription<SubscribeRequest> {
       for (const entry of added.values()) this.fail(entry, e);
       if (!remove.length) return;
       // The broker would keep pushing the removed partitions, so the others start over.
+      if (PulseError.from(e).retriable) this.failAll(e); // with a backoff
       for (const { p } of this.entries.values()) p.unsubscribe?.();
       void this.close();
     }

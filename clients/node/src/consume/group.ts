@@ -39,7 +39,6 @@ export class GroupConsumer extends Reading {
   private readingAhead = false; // until all loops have run to their end
   private readonly member: Member;
   private readonly owner: RecordOwner;
-  private readonly firstWidths = new Map<string, number>(); // partition counts by topic ID
   private readonly commits: Commits;
   private readonly refresher: NodeJS.Timeout;
   private committedAt = 0; // by the application
@@ -190,12 +189,12 @@ export class GroupConsumer extends Reading {
       this.commitOne(p).catch(ignore);
   }
 
-  /** Returns whether a partition was created after this member began to read its topic. */
+  /** Returns whether a partition was created after this member first saw its topic. */
   private async wasAdded({ place }: Partition): Promise<boolean> {
-    const width = this.firstWidths.get(place.topicId);
+    const width = this.member.firstWidths.get(place.topic);
     if (width !== undefined) return place.partition >= width;
-    const { topicId, partitions } = await this.cluster.topic(place.topic, true);
-    this.firstWidths.set(topicId, partitions.length);
+    const { partitions } = await this.cluster.topic(place.topic, true);
+    this.member.firstWidths.set(place.topic, partitions.length);
     return false;
   }
 
@@ -339,6 +338,10 @@ export class GroupConsumer extends Reading {
     if (p.acks.blocked) throw blockedError(record);
     this.committedAt = performance.now();
     const next = record.offset + 1n;
+    if (next > p.position.offset)
+      throw new RangeError(
+        `cannot commit offset ${String(record.offset)}: the consumer has moved back, and will deliver the message again`,
+      );
     const position = next === p.position.offset ? p.position : at(next);
     await followRedirects(() => this.sendCommit(p, position));
   }
