@@ -98,7 +98,8 @@ export class Fetcher {
       try {
         signal.throwIfAborted();
         if (!p.located) await this.locate(p, signal);
-        await p.drained.until(() => this.wantsMore(p), signal);
+        // A new subscription brings new credit, which must not add to the records that are waiting.
+        if (this.options.mode === 'push') await p.drained.until(() => !p.chunks.size, signal);
         await this.cluster.withLeader('consume', p.place, step);
       } catch (thrown) {
         const e = PulseError.from(thrown, 'UNREADABLE');
@@ -112,13 +113,6 @@ export class Fetcher {
         await p.backoff.wait(e, signal);
       }
     }
-  }
-
-  private wantsMore(p: Partition): boolean {
-    // A new subscription brings new credit, which must not add to the records that are waiting.
-    if (this.options.mode === 'push') return !p.chunks.size;
-    // A second response is fetched while the application processes the first.
-    return p.bufferedBytes < this.options.fetchBytes || p.chunks.size < 2;
   }
 
   private async exists({ place }: Partition): Promise<boolean> {
@@ -135,7 +129,10 @@ export class Fetcher {
     const longPoll = !live.hello.features.includes('many-subscriptions');
     const caughtUp = await this.fetch(live, p, longPoll, signal);
     if (longPoll) p.backoff.reset();
-    else if (caughtUp) await this.subscribe(live, p, signal);
+    if (longPoll || !caughtUp) return;
+    await this.subscribe(live, p, signal);
+    // Until the partition has room again, its next push would be dropped too.
+    await p.drained.until(() => p.bufferedBytes < this.options.fetchBytes, signal);
   }
 
   /** Returns whether the partition has caught up. */
