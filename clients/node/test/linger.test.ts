@@ -29,7 +29,7 @@ async function submit(nodes: Nodes, producer: Producer, ...partitions: number[])
 
 /** Returns the millisecond and partition of each request. */
 async function requests(nodes: Nodes): Promise<[number, number][]> {
-  await nodes.run(200);
+  await nodes.run(1100);
   return nodes.sent(calls.produce).map(({ ms, request }) => [ms, request.partition]);
 }
 
@@ -51,7 +51,7 @@ for (const { stalled, linger, ms } of [
   { stalled: 3, linger: 10, ms: 0 },
   { stalled: 4, linger: 10, ms: 10 },
   { stalled: 4, linger: 0, ms: 0 },
-  { stalled: 4, linger: 60_000, ms: 100 },
+  { stalled: 4, linger: 60_000, ms: 1000 },
 ]) {
   void test(`a linger of ${linger} lasts ${ms} ms behind ${stalled} partitions`, async (t) => {
     const nodes = await Nodes.start(t);
@@ -121,4 +121,38 @@ void test('a long linger applies while the partition has a request in flight', a
   const nodes = await Nodes.start(t);
   await submit(nodes, await stall(nodes, 1, { linger: 150 }), 100);
   assert.deepEqual(await requests(nodes), [[150, 100]]);
+});
+
+for (const { stalled, pending, options, ms } of [
+  { stalled: 4, pending: 7000, options: {}, ms: 1 },
+  { stalled: 80, pending: 0, options: {}, ms: 1 },
+  { stalled: 80, pending: 7000, options: {}, ms: 10 },
+  { stalled: 240, pending: 7000, options: {}, ms: 25 },
+  { stalled: 80, pending: 7000, options: { linger: 1 }, ms: 1 },
+]) {
+  const load = `${stalled} partitions and ${pending} more messages`;
+  void test(`${JSON.stringify(options)} lingers for ${ms} ms behind ${load}`, async (t) => {
+    const nodes = await Nodes.start(t);
+    nodes.leaders = Array<number>(400).fill(1);
+    const producer = await stall(nodes, stalled, options);
+    for (let i = 0; i < pending; i++) producer.send('t', 'v', { partition: 100 }).catch(ignore);
+    await nodes.run(30);
+    nodes.resetLog();
+    await submit(nodes, producer, 0);
+    assert.deepEqual(await requests(nodes), [[ms, 0]]);
+  });
+}
+
+void test('a producer that keeps the event loop busy batches on 1,000 partitions', async (t) => {
+  const nodes = await Nodes.start(t);
+  nodes.leaders = Array<number>(1000).fill(1);
+  const producer = nodes.client.producer({ linger: 0 });
+  await nodes.finish(producer.send('t', 'v'));
+  for (let i = 1; i <= 20_000; i++) {
+    void producer.submit('t', 'v', { key: String(i) });
+    if (i % 1000 === 0) await nodes.run(1);
+  }
+  assert.equal(await nodes.finish(producer.flush()), 0);
+  const perRequest = 20_000 / nodes.sent(calls.produce).length;
+  assert.ok(perRequest >= 5, `expected at least 5 messages per request, got ${perRequest}`);
 });

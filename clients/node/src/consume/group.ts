@@ -6,16 +6,26 @@ import { type Filled, withDefaults } from '../defaults.js';
 import { type Code, PulseError } from '../errors.js';
 import { type Assignment, Member, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
-import type { GroupOptions, PartitionCallback } from '../options.js';
+import type { Abortable, GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
-import { warnOfReadAhead } from '../read-ahead.js';
-import type { ConsumerRecord } from '../records/record.js';
+import { readAheadError, watchReadAhead } from '../read-ahead.js';
+import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
-import { at, Partition } from './partition.js';
+import { Commits } from './commits.js';
+import { at, Partition, type Position } from './partition.js';
 import { PollLimit } from './poll-limit.js';
 import { keyOf, Reading } from './reading.js';
+
+const earlyCommit =
+  'messages would be committed before they are processed; use one for await loop, or set commitInterval to false and call commitRecord()';
+
+const blockedError = ({ topic, partition }: TopicPartition): PulseError =>
+  new PulseError(
+    'INVALID_TRANSACTION_STATE',
+    `the offset of topic "${topic}" partition ${partition} was not committed, because a transaction on its records is open or did not commit`,
+  );
 
 /**
  * A member of a consumer group. A message counts as processed when you ask for the next one.
@@ -25,8 +35,12 @@ import { keyOf, Reading } from './reading.js';
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
   private warnedLateAck = false;
+  private readonly reads = { pending: 0 }; // of all loops, because they share the current message
+  private readingAhead = false; // until all loops have run to their end
   private readonly member: Member;
   private readonly owner: RecordOwner;
+  private readonly commits: Commits;
+  private readonly refresher: NodeJS.Timeout;
   private committedAt = 0; // by the application
   private moving = Promise.resolve(); // the last assignment
   private ending: Promise<void> | undefined;
@@ -36,6 +50,7 @@ export class GroupConsumer extends Reading {
     super(cluster, group, withDefaults(options, { reset: 'earliest' }));
     this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
     this.pollLimit = new PollLimit(this.options.pollInterval);
+    this.commits = new Commits(group);
     this.owner = {
       group,
       ended: this.transactionEnded.bind(this),
@@ -50,11 +65,28 @@ export class GroupConsumer extends Reading {
       },
       stuck: () => {
         const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
-        return !this.fetcher.arrived.waiting.size && away > this.options.pollInterval;
+        return !this.fetcher.arrived.hasWaiters && away > this.options.pollInterval;
       },
     });
     if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
+    this.refresher = setInterval(() => {
+      this.refreshMetadata();
+    }, cluster.settings.metadataAge).unref();
     cluster.users.add(this);
+  }
+
+  /** Looks for new leaders. A partition that waits in a subscription doesn't do that itself. */
+  private refreshMetadata(): void {
+    for (const name of new Set(this.all().map((p) => p.place.topic)))
+      this.cluster.topic(name, true).catch(ignore);
+  }
+
+  /** Returns the partitions that a commit has to look at. */
+  private toCommit(): Partition[] {
+    for (const p of this.uncommitted)
+      if (!this.owns(p) || (p.position.offset <= p.committed && !p.acks.blocked))
+        this.uncommitted.delete(p);
+    return [...this.uncommitted];
   }
 
   private all(): Partition[] {
@@ -72,6 +104,8 @@ export class GroupConsumer extends Reading {
       p.move(p.processed);
       this.fetcher.start(p);
     }
+    // A loop that exits early may leave unprocessed records in its stream.
+    if (!this.loops && !p) this.readingAhead = false;
     super.loopLeft();
   }
 
@@ -109,6 +143,7 @@ export class GroupConsumer extends Reading {
 
   private forget(partitions: Partition[]): Partition[] {
     this.hold(partitions);
+    for (const p of partitions) this.uncommitted.delete(p);
     return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
   }
 
@@ -134,11 +169,13 @@ export class GroupConsumer extends Reading {
       const answer = await live.ask(calls.fetchOffsets, request);
       return PulseError.check(answer.items[0], 'OFFSET_OUT_OF_RANGE', 'STALE_EPOCH');
     });
-    // Until the next assignment takes it away.
-    if (found.error.code === codes.STALE_EPOCH.number) await new Condition().wait(signal);
+    const isNew = this.options.start === 'latest' && (await this.wasAdded(p));
+    signal.throwIfAborted();
+    if (found.error.code === codes.STALE_EPOCH.number) this.owner.lose(p); // aborts the signal
     signal.throwIfAborted();
     p.committed = found.committed;
     if (p.position.offset < 0) p.move(at(found.committed, found.lastEpoch)); // else it was sought
+    if (p.position.offset < 0 && isNew) p.move(at(found.logStartOffset), true);
     const { acks } = p;
     if (acks.unknown !== undefined) {
       if (found.committed >= acks.unknown) acks.floor = acks.unknown;
@@ -146,6 +183,29 @@ export class GroupConsumer extends Reading {
     }
     await super.locate(p, signal);
     if (p.acks.floor < 0) p.acks.floor = p.position.offset;
+    this.uncommitted.add(p);
+    // After a crash, the next member would start at a later "latest". Periodic commits retry this.
+    if (p.committed < 0 && this.options.start === 'latest' && this.options.commitInterval)
+      this.commitOne(p).catch(ignore);
+  }
+
+  /** Returns whether a partition was created after this member first saw its topic. */
+  private async wasAdded({ place }: Partition): Promise<boolean> {
+    const width = this.member.firstWidths.get(place.topic);
+    if (width !== undefined) return place.partition >= width;
+    const { partitions } = await this.cluster.topic(place.topic, true);
+    this.member.firstWidths.set(place.topic, partitions.length);
+    return false;
+  }
+
+  /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
+  protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
+    const awaitsManualCommit = !this.options.commitInterval && p.position.offset > resumeOffset(p);
+    await super.continueAt(p, offset);
+    if (awaitsManualCommit) return;
+    // If the commit fails, the gap is reported again after a restart.
+    const timeout = this.member.join.rebalanceTimeoutMs / 4;
+    await limited(timeout, (signal) => race(this.commitOne(p), signal)).catch(ignore);
   }
 
   /** @internal */
@@ -153,9 +213,16 @@ export class GroupConsumer extends Reading {
     return this.cluster === cluster;
   }
 
-  override [Symbol.asyncIterator](): AsyncGenerator<ConsumerRecord, void> {
-    if (this.options.commitInterval) warnOfReadAhead('use a for await loop');
-    return this.records();
+  /**
+   * Iterates over messages until the consumer is closed or the signal aborts. A stream, or other
+   * code that reads ahead, must set `commitInterval` to false and call `commitRecord`.
+   */
+  override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    const onReadAhead = (): void => {
+      if (this.options.commitInterval) throw readAheadError(earlyCommit);
+      this.readingAhead = true;
+    };
+    return watchReadAhead(super.records(options), onReadAhead, this.reads);
   }
 
   /** @internal Makes a transaction commit the offset after a record, or throws. */
@@ -188,6 +255,7 @@ export class GroupConsumer extends Reading {
       );
     }
     const position = offset + 1n === p.position.offset ? p.position : at(offset + 1n);
+    this.uncommitted.add(p);
     acks.open ??= { owner: this.owner, partition: p, position, tx };
     if (position.offset > acks.open.position.offset) acks.open.position = position;
     return acks.open;
@@ -211,6 +279,7 @@ export class GroupConsumer extends Reading {
     const failed = awaitedRetry(p);
     if (failed === undefined || offset < failed) p.acks.failed = offset;
     this.rewinding.add(p);
+    this.uncommitted.add(p);
   }
 
   private transactionEnded(staged: StagedOffset, error: PulseError | undefined): void {
@@ -244,35 +313,50 @@ export class GroupConsumer extends Reading {
    * or has just failed.
    */
   async commit(): Promise<void> {
+    if (this.readingAhead) throw readAheadError(earlyCommit);
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
-    const blocked = this.all().find((p) => p.acks.blocked)?.place;
-    const commits = this.all().map((p) => this.commitOne(p));
+    const partitions = this.toCommit();
+    const blocked = partitions.find((p) => p.acks.blocked)?.place;
+    const commits = partitions.map((p) => this.commitOne(p));
     await Promise.allSettled(commits); // the healthy partitions finish before an error is thrown
     await Promise.all(commits);
-    if (blocked)
-      throw new PulseError(
-        'INVALID_TRANSACTION_STATE',
-        `the offset of topic "${blocked.topic}" partition ${blocked.partition} was not committed, because a transaction on its records is open or did not commit`,
-      );
+    if (blocked) throw blockedError(blocked);
     if (last && last.committed < last.processed.offset && !this.owns(last)) {
       throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
     }
   }
 
-  private commitOne(p: Partition): Promise<void> {
-    return followRedirects(() => this.sendCommit(p));
+  /**
+   * Commits a message and the earlier ones in its partition, and waits until the commit is durable.
+   * It throws STALE_EPOCH if the partition was reassigned.
+   */
+  async commitRecord(record: ConsumerRecord): Promise<void> {
+    const p = this.partitions.get(keyOf(record));
+    if (!p?.located) throw new PulseError('STALE_EPOCH', "the message's partition was reassigned");
+    if (p.acks.blocked) throw blockedError(record);
+    this.committedAt = performance.now();
+    const next = record.offset + 1n;
+    if (next > p.position.offset)
+      throw new RangeError(
+        `cannot commit offset ${String(record.offset)}: the consumer has moved back, and will deliver the message again`,
+      );
+    const position = next === p.position.offset ? p.position : at(next);
+    await followRedirects(() => this.sendCommit(p, position));
   }
 
-  private async sendCommit(p: Partition): Promise<void> {
-    const { offset, epoch: lastEpoch } = p.processed;
+  private commitOne(p: Partition): Promise<void> {
+    return followRedirects(() => this.sendCommit(p, p.processed));
+  }
+
+  private async sendCommit(p: Partition, position: Position): Promise<void> {
+    const { offset, epoch: lastEpoch } = position;
     if (!p.located || offset <= p.committed || p.acks.blocked) return;
-    const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];
-    const request = { group: this.member.join.group, seek: false, items };
+    const commit = { ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' };
     await this.cluster.failIfDown('consume', p.place); // waiting would delay the others
     await this.cluster.withLeader('consume', p.place, async (live) => {
-      const [item] = (await live.ask(calls.commitOffset, request)).items;
+      const item = await this.commits.send(live, commit);
       if (item?.error.code === codes.STALE_EPOCH.number)
         await this.call(this.options.onLost, this.forget([p]));
       // One below the earliest offset counts as committed: nothing is left before it.
@@ -290,7 +374,7 @@ export class GroupConsumer extends Reading {
       told.add(e.code);
     };
     while (!this.closed) {
-      await Promise.all(this.all().map((p) => this.commitOne(p).catch(tell)));
+      await Promise.all(this.toCommit().map((p) => this.commitOne(p).catch(tell)));
       await setTimeout(interval, undefined, { ref: false });
     }
   }
@@ -306,6 +390,7 @@ export class GroupConsumer extends Reading {
 
   private async end(deadline: number): Promise<void> {
     const moved = this.moving.catch(ignore);
+    clearInterval(this.refresher);
     this.stopReading();
     await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
     this.atHand = undefined;

@@ -24,7 +24,8 @@ import {
   snapshot,
 } from './message.js';
 import { SendSlots } from './send-slots.js';
-import { openMax, PendingBatch, Sender, type Shared } from './sender.js';
+import { PendingBatch, Sender, type Shared } from './sender.js';
+import { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
 /** Scheduled records wait in the one partition of their schedule topic. */
@@ -57,7 +58,6 @@ export class Producer {
   ) {
     const filled = withDefaults(options, {
       compression: 'none',
-      linger: 1,
       batchBytes: 256 << 10,
       batchRecords: 8192,
       bufferBytes: 64 << 20,
@@ -73,9 +73,17 @@ export class Producer {
       held: 0,
       failed: 0,
       changed: new Condition(),
-      slots: new SendSlots(),
+      slots: new SendSlots(filled.linger, filled.deliveryTimeout),
+      turns: new Turns(),
+      running: new Set(),
+      onIdle: this.unregisterIfIdle.bind(this),
     };
-    cluster.users.add(this);
+    cluster.dialer.keepalive.fitInto(filled.deliveryTimeout);
+  }
+
+  /** The client keeps only producers that have messages, so the others need no `close`. */
+  private unregisterIfIdle(): void {
+    if (!this.queued && !this.shared.held) this.cluster.users.delete(this);
   }
 
   /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
@@ -88,7 +96,8 @@ export class Producer {
    * You can reuse the message's buffers as soon as the call returns.
    */
   async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
-    if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
+    if (this.closed || this.cluster.producersClosed)
+      throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
     checkOptions.send(options);
     const name = isScheduled(options) ? schedulePrefix + topic : topic;
@@ -103,6 +112,7 @@ export class Producer {
     ) {
       const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
+      this.cluster.users.add(this);
       countUnsent(1);
       const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now));
       this.admission = taken.catch(ignore);
@@ -159,6 +169,7 @@ export class Producer {
     } finally {
       this.queued--;
       countUnsent(-1);
+      this.unregisterIfIdle();
     }
   }
 
@@ -189,6 +200,7 @@ export class Producer {
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, record, now);
+    this.shared.slots.messages++;
     if (sender.open?.count === this.shared.batchRecords) sender.endLinger();
     countUnsent(1);
     for (const callback of callbacks)
@@ -210,7 +222,11 @@ export class Producer {
 
   private append(senders: Senders, sender: Sender, record: Unsent, now: number): Delivery {
     const { open, bytesMax } = sender;
-    if (open && open.count < this.shared.batchRecords && now - open.opened < openMax) {
+    if (
+      open &&
+      open.count < this.shared.batchRecords &&
+      now - open.opened < this.shared.slots.openMax
+    ) {
       const before = open.size;
       if (open.add(record, bytesMax)) {
         this.shared.held += open.size - before;
@@ -220,13 +236,14 @@ export class Producer {
     if (open) senders.sticky = undefined; // it is full: the next records go elsewhere
     const batch = new PendingBatch(new Outcome(), 0, now, open && Math.min(open.size, bytesMax));
     batch.add(record, bytesMax);
+    if (!this.shared.held) this.cluster.users.add(this);
     this.shared.held += batch.size;
     sender.enqueue(batch);
     return new Delivery(batch.outcome, 0);
   }
 
   private senders(): Sender[] {
-    return [...this.topics.values()].flatMap(({ all }) => [...all.values()]);
+    return [...this.shared.running];
   }
 
   /** Waits for all pending results and returns the number of failures since the last flush. */
