@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,13 +15,23 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
+const usage = "usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE [keyed|latency]"
+
+var programs = map[string]func(ctx context.Context, brokers, topic string, count int, value []byte){
+	"pulsemq": sdk, "pulsemq keyed": sdkKeyed, "pulsemq latency": sdkLatency,
+	"franz-go": franz, "franz-go keyed": franzKeyed, "franz-go latency": franzLatency,
+}
+
 func main() {
-	clients := map[string]func(context.Context, string, string, int, []byte){"pulsemq": sdk, "franz-go": franz}
-	if len(os.Args) != 6 || clients[os.Args[1]] == nil {
-		log.Fatal("usage: speed pulsemq|franz-go BROKERS TOPIC COUNT SIZE")
+	if len(os.Args) < 6 {
+		log.Fatal(usage)
+	}
+	program := programs[strings.Join(append([]string{os.Args[1]}, os.Args[6:]...), " ")]
+	if program == nil {
+		log.Fatal(usage)
 	}
 	count, size := must(strconv.Atoi(os.Args[4])), must(strconv.Atoi(os.Args[5]))
-	clients[os.Args[1]](context.Background(), os.Args[2], os.Args[3], count, make([]byte, size))
+	program(context.Background(), os.Args[2], os.Args[3], count, make([]byte, size))
 }
 
 func sdk(ctx context.Context, brokers, topic string, count int, value []byte) {
@@ -51,8 +62,7 @@ func sdk(ctx context.Context, brokers, topic string, count int, value []byte) {
 }
 
 func franz(ctx context.Context, brokers, topic string, count int, value []byte) {
-	client := must(kgo.NewClient(kgo.SeedBrokers(brokers), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MaxBufferedRecords(1<<18)))
+	client := franzProducer(brokers)
 	check(client.Ping(ctx))
 	timed("produce", func() {
 		for range count {
@@ -77,6 +87,13 @@ func franz(ctx context.Context, brokers, topic string, count int, value []byte) 
 		client.MarkAcks(kgo.AckAccept)
 		check(client.FlushAcks(ctx))
 	})
+}
+
+// franzProducer returns a client whose buffer is about as large as the SDK's. Idempotence and
+// acks=all are its defaults.
+func franzProducer(brokers string, options ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(append(options, kgo.SeedBrokers(brokers),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(1<<18))...))
 }
 
 func timed(phase string, do func()) {
