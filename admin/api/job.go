@@ -16,9 +16,12 @@ import (
 type Lease struct {
 	Topic        string `json:"topic"`
 	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100" doc:"The maximum number of jobs to return."`
-	WaitSeconds  int    `json:"wait_seconds,omitempty" default:"10" minimum:"1" maximum:"30" doc:"How long to wait for the first job."`
+	WaitSeconds  *int   `json:"wait_seconds,omitempty" default:"10" minimum:"0" maximum:"30" doc:"How long to wait for the first job. With 0, the request doesn't wait for new jobs."`
 	LeaseSeconds int    `json:"lease_seconds,omitempty" minimum:"1" maximum:"86400" doc:"How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms."`
 }
+
+// waitSecondsDefault is the default of Lease.WaitSeconds, which is a pointer so that 0 is not replaced.
+const waitSecondsDefault = 10
 
 // Job is a message that is leased to one worker.
 type Job struct {
@@ -71,7 +74,8 @@ func (o *Outcome) of(receipt pulsemq.Receipt, lease time.Duration) pulsemq.Recei
 
 // Outcomes settle jobs.
 type Outcomes struct {
-	Jobs []Outcome `json:"jobs" minItems:"1" maxItems:"1000"`
+	Jobs       []Outcome `json:"jobs" minItems:"1" maxItems:"1000"`
+	Idempotent bool      `json:"idempotent,omitempty" doc:"Let an ack succeed if its job is already done, even if another worker finished it. Set this if you may repeat the request."`
 }
 
 func (a *API) jobRoutes() {
@@ -93,7 +97,7 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		return jobs, err
 	}
 	defer m.release()
-	wait, cancel := context.WithTimeout(ctx, time.Duration(in.Body.WaitSeconds)*time.Second)
+	wait, cancel := context.WithTimeout(ctx, c.leaseWait(ctx, m.queueKey, *cmp.Or(in.Body.WaitSeconds, new(waitSecondsDefault))))
 	defer cancel()
 	messages, err := m.consumer.PollBatch(wait, in.Body.Max)
 	if wait.Err() != nil && len(messages) == 0 {
@@ -163,6 +167,9 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 	}
 	for n, err := range c.Admin().Settle(ctx, others) {
+		if o := others[n]; o.Outcome == proto.SettlementAck && errors.Is(err, pulsemq.ErrLeaseLost) {
+			err = c.lateAck(ctx, o.Receipt, in.Body.Idempotent)
+		}
 		errs[positions[n]] = err
 	}
 	for i, outcome := range sent {
@@ -171,4 +178,19 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 	}
 	return nil, partly("jobs", errs)
+}
+
+// lateAck returns the result of an ack whose lease has ended. The broker doesn't remember which worker
+// finished a job, so it can't distinguish a repeated ack from a late one.
+func (c *caller) lateAck(ctx context.Context, r pulsemq.Receipt, idempotent bool) error {
+	if !idempotent {
+		return pulsemq.ErrLeaseLost.Errorf("the job is already settled, or another worker has received it; " +
+			"to let a repeated ack succeed, set \"idempotent\": true")
+	}
+	job, err := c.Admin().FindJob(ctx,
+		pulsemq.JobQuery{Topic: r.Topic, Group: r.Group, Partition: r.Partition, Offset: r.Offset})
+	if err != nil || job.State == pulsemq.JobDone {
+		return err
+	}
+	return pulsemq.ErrLeaseLost.Errorf("the lease has ended, and the job's state is %v", job.State)
 }

@@ -102,3 +102,26 @@ func TestALeaseOutlastsTheNodeThatIssuedIt(t *testing.T) {
 	u.expect(settling("g", job, "ack"), "204")
 	u.expect("GET /groups/g/jobs/t/0/0", `200 .*"state":"done"`)
 }
+
+func TestAnIdempotentAckSucceedsOnlyIfTheJobIsDone(t *testing.T) {
+	u := newUser(t)
+	other := newUserWith(t, u.brokers)
+	u.expect(`POST /queues {"name":"t","group":"g","partitions":1}`, "201")
+	u.produce("t", "acked", "rejected", "released")
+	jobs := u.lease("g", "t", 3)
+	idempotent := func(job Job, outcome string) string {
+		return fmt.Sprintf(`POST /groups/g/settle {"idempotent":true,"jobs":[{"receipt":%q,"outcome":%q}]}`,
+			job.Receipt, outcome)
+	}
+	for i, outcome := range []string{"ack", "reject", "release"} {
+		u.expect(idempotent(jobs[i], outcome), "204")
+	}
+	u.lease("g", "t", 1)
+	for _, node := range []*user{u, other} {
+		node.expect(idempotent(jobs[0], "ack"), "204")
+		node.expect(settling("g", jobs[0], "ack"), `409 .*already settled.*idempotent.*LEASE_LOST`)
+		node.expect(idempotent(jobs[0], "nack"), `409 .*LEASE_LOST`)
+		node.expect(idempotent(jobs[1], "ack"), `409 .*LEASE_LOST`)
+		node.expect(idempotent(jobs[2], "ack"), `409 .*LEASE_LOST`)
+	}
+}
