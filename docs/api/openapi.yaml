@@ -1548,10 +1548,10 @@ components:
           type: string
         wait_seconds:
           default: 10
-          description: How long to wait for the first job.
+          description: How long to wait for the first job. With 0, the request doesn't wait for new jobs.
           format: int64
           maximum: 30
-          minimum: 1
+          minimum: 0
           type: integer
       required:
         - topic
@@ -2272,6 +2272,9 @@ components:
     Outcomes:
       additionalProperties: false
       properties:
+        idempotent:
+          description: Let an ack succeed if its job is already done, even if another worker finished it. Set this if you may repeat the request.
+          type: boolean
         jobs:
           items:
             $ref: "#/components/schemas/Outcome"

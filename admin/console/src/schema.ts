@@ -735,6 +735,7 @@ export interface Outcome {
 }
 
 export interface Outcomes {
+  idempotent?: boolean;
   jobs: Outcome[];
 }
 
