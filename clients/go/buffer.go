@@ -1,9 +1,9 @@
 package pulsemq
 
 import (
+	"container/list"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -22,7 +22,7 @@ type buffer struct {
 	mu       sync.Mutex
 	bytes    int64
 	messages int64
-	waiting  []*roomWait
+	waiting  list.List // of *roomWait
 }
 
 // roomWait is a message that is waiting for buffer space.
@@ -43,7 +43,7 @@ func newBuffer(c *producerConfig) *buffer {
 func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) (waited bool,
 	err error) {
 	b.mu.Lock()
-	if len(b.waiting) == 0 && b.tryLocked(bytes) {
+	if b.waiting.Len() == 0 && b.tryLocked(bytes) {
 		b.mu.Unlock()
 		return false, nil
 	}
@@ -61,7 +61,7 @@ func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) 
 	}
 	w := roomWaits.Get().(*roomWait)
 	w.bytes = bytes
-	b.waiting = append(b.waiting, w)
+	entry := b.waiting.PushBack(w)
 	b.mu.Unlock()
 	select {
 	case <-w.taken:
@@ -74,12 +74,12 @@ func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) 
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if at := slices.Index(b.waiting, w); at >= 0 {
-		b.waiting = slices.Delete(b.waiting, at, at+1)
-	} else {
-		<-w.taken // space was granted concurrently
+	select {
+	case <-w.taken: // space was granted concurrently
 		b.bytes -= bytes
 		b.messages--
+	default:
+		b.waiting.Remove(entry)
 	}
 	roomWaits.Put(w)
 	b.serveLocked() // it may have been blocking smaller messages
@@ -97,13 +97,8 @@ func (b *buffer) tryLocked(bytes int64) bool {
 
 // serveLocked reserves space for as many waiters as fit.
 func (b *buffer) serveLocked() {
-	n := 0
-	for n < len(b.waiting) && b.tryLocked(b.waiting[n].bytes) {
-		b.waiting[n].taken <- struct{}{}
-		n++
-	}
-	if n > 0 {
-		b.waiting = slices.Delete(b.waiting, 0, n)
+	for b.waiting.Len() > 0 && b.tryLocked(b.waiting.Front().Value.(*roomWait).bytes) {
+		b.waiting.Remove(b.waiting.Front()).(*roomWait).taken <- struct{}{}
 	}
 }
 

@@ -20,6 +20,7 @@ type Client struct {
 
 	txNames         txNames
 	txWarnedIgnored atomic.Bool // a transaction has logged a dropped attribute header
+	warnedUsers     atomic.Bool // usersWarning has been reached
 
 	mu     sync.Mutex
 	closed bool
@@ -30,6 +31,9 @@ type Client struct {
 // user is a producer, consumer or group member that is closed together with its client. abandon
 // returns once it has stopped, even if another goroutine is closing it.
 type user interface{ abandon() }
+
+// usersWarning is the number of open producers and consumers that suggests a leak.
+const usersWarning = 1000
 
 // Connect connects to a cluster. brokers is a list such as "mq://host:port,host:port". The scheme
 // is optional, the default port is 9090, and an IPv6 address is written as [::1]:9090. One broker
@@ -143,11 +147,17 @@ func (q *QueueConsumer) sessionTimeout() time.Duration { return q.config.session
 // closed.
 func (c *Client) enter(u user) bool {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	if c.closed {
+		c.mu.Unlock()
 		return false
 	}
 	c.users[u] = struct{}{}
+	open := len(c.users)
+	c.mu.Unlock()
+	if open == usersWarning && !c.warnedUsers.Swap(true) {
+		c.config.warn("the client has many open producers and consumers; share one producer, and close those that you no longer use",
+			"open", open)
+	}
 	if m, ok := u.(member); ok {
 		c.patience.Expect(m.sessionTimeout())
 	}

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,21 @@ func (JSON[T]) Serialize(value T) ([]byte, error) { return json.Marshal(value) }
 // Deserialize parses JSON. A null or empty message is an error.
 func (JSON[T]) Deserialize(data []byte) (value T, err error) {
 	err = json.Unmarshal(data, &value)
+	return value, err
+}
+
+// StrictJSON is like [JSON], but a field that T doesn't have is an error. JSON ignores such fields, so
+// it decodes an unrelated object, or order_id instead of orderId, to zero values. With StrictJSON, you
+// must update the consumers before a producer adds a field.
+type StrictJSON[T any] struct{ JSON[T] }
+
+// Deserialize parses JSON, and rejects unknown fields.
+func (StrictJSON[T]) Deserialize(data []byte) (value T, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	if err = decoder.Decode(&value); err == nil && len(bytes.TrimSpace(data[decoder.InputOffset():])) > 0 {
+		err = errors.New("more data follows the JSON value")
+	}
 	return value, err
 }
 

@@ -461,7 +461,7 @@ func TestBufferIsBounded(t *testing.T) {
 			until(t, "a sender waits", func() bool {
 				p.buffer.mu.Lock()
 				defer p.buffer.mu.Unlock()
-				return len(p.buffer.waiting) == 1
+				return p.buffer.waiting.Len() == 1
 			})
 			c.Node(1).Resume()
 			if err := <-waiting; err != nil {
@@ -604,7 +604,7 @@ func TestLargeMessageGetsBufferSpace(t *testing.T) {
 		until(t, fmt.Sprint(n, " wait"), func() bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			return len(b.waiting) == n
+			return b.waiting.Len() == n
 		})
 	}
 	for range 10 {

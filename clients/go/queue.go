@@ -177,8 +177,12 @@ func (q *queue) unacknowledged(b *batch, end error) error {
 	if cause == nil {
 		return fmt.Errorf("%w: %s", end, state)
 	}
+	obstacle := unprefixed(cause)
+	if b.attempts == 0 && errors.Is(cause, ErrTimedOut) { // its text says that another batch may be stored
+		obstacle = "TIMED_OUT: the broker timed out on an earlier request"
+	}
 	// The cause leads the text. The order of the chain decides which code errors.As finds.
-	return conn.Reword(fmt.Sprintf("pulsemq: %s: %s: %s", unprefixed(cause), unprefixed(end), state),
+	return conn.Reword(fmt.Sprintf("pulsemq: %s: %s: %s", obstacle, unprefixed(end), state),
 		end, cause)
 }
 

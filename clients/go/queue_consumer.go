@@ -305,6 +305,9 @@ func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 // not acked. You can still settle that job; otherwise it is returned to the queue when another loop
 // starts or the consumer closes.
 //
+// Finish each job inside the loop body. To pass jobs to other goroutines, use [QueueConsumer.Poll],
+// which never acks.
+//
 // The iteration ends when the consumer is closed, or after the current job when ctx is done. A
 // [PartitionError] is yielded to the loop, which may continue.
 func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, error] {
@@ -361,6 +364,7 @@ func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, r
 	m.consumer.mu.Lock()
 	m.passed = m.tx != nil
 	settled, unsent := m.settled || m.passed, m.unsent
+	m.autoAcked = m.autoAcked || !settled && unsent == nil && outcome == proto.SettlementAck
 	m.consumer.mu.Unlock()
 	if unsent != nil && outcome == proto.SettlementAck {
 		outcome, reason = proto.SettlementNack, unsent.Error()

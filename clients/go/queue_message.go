@@ -36,6 +36,7 @@ type QueueMessage struct {
 	arrived   time.Time
 	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given
+	autoAcked bool         // its loop or handler moved on without an outcome
 	tx        *Tx          // the open transaction that acknowledges it, or nil
 	holding   bool         // a transaction holds or has acked it, so lease renewals are expected to fail
 	passed    bool         // its loop or handler moved on while the transaction was open
@@ -59,16 +60,16 @@ func (m *QueueMessage) Ack() *QueueOutcome { return m.settle(proto.SettlementAck
 // report [ErrInvalidTimeout]. Unless you then settle the job another way, Handle and Messages nack
 // it with the queue's backoff instead of acking it.
 func (m *QueueMessage) Nack(delay time.Duration, reason string) *QueueOutcome {
-	return m.settle(proto.SettlementNack, delay, reason)
+	return m.decline(proto.SettlementNack, delay, reason)
 }
 
 // Reject dead-letters the job immediately, even if it has attempts left.
 func (m *QueueMessage) Reject(reason string) *QueueOutcome {
-	return m.settle(proto.SettlementReject, 0, reason)
+	return m.decline(proto.SettlementReject, 0, reason)
 }
 
 // Release returns the job to the queue without counting the attempt.
-func (m *QueueMessage) Release() *QueueOutcome { return m.settle(proto.SettlementRelease, 0, "") }
+func (m *QueueMessage) Release() *QueueOutcome { return m.decline(proto.SettlementRelease, 0, "") }
 
 // Snooze returns the job to the queue and delays it by d, without counting the attempt. Use it when
 // a job cannot run yet. It needs a broker of release 0.3 or later.
@@ -78,7 +79,7 @@ func (m *QueueMessage) Snooze(d time.Duration) *QueueOutcome {
 	if d == 0 {
 		d = -1 // invalid, so that it is not taken for a plain release
 	}
-	return m.settle(proto.SettlementRelease, d, "")
+	return m.decline(proto.SettlementRelease, d, "")
 }
 
 // Extend renews the lease for d, or for its previous duration if d is 0. The consumer renews leases
@@ -104,6 +105,20 @@ func (m *QueueMessage) Lost() error {
 	m.consumer.mu.Lock()
 	defer m.consumer.mu.Unlock()
 	return m.lost
+}
+
+// decline settles a job that is not done. If the job was already acked automatically, it is lost. That
+// is logged, because few callers wait for an outcome's result.
+func (m *QueueMessage) decline(outcome proto.Settlement, delay time.Duration, reason string) *QueueOutcome {
+	result, q := m.settle(outcome, delay, reason), m.consumer
+	q.mu.Lock()
+	late := m.autoAcked && m.final.outcome == proto.SettlementAck
+	q.mu.Unlock()
+	if late {
+		q.client.config.warn("the job will not run again, because it was acked when its loop or handler moved on; to run jobs in parallel, use Handle with QueueConcurrency, or Poll",
+			"outcome", outcome.String(), "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
+	}
+	return result
 }
 
 // settle queues an outcome to be sent.

@@ -1,0 +1,75 @@
+package pulsemq
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// lineCounter counts the log lines that contain a text.
+type lineCounter struct {
+	text  string
+	lines atomic.Int32
+}
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), c.text) {
+		c.lines.Add(1)
+	}
+	return len(line), nil
+}
+
+func (c *lineCounter) option() ClientOption {
+	return ClientLogger(slog.New(slog.NewTextHandler(c, nil)))
+}
+
+func TestANackAfterTheLoopMovedOnFailsAndIsLogged(t *testing.T) {
+	c, log := fake(t, 1), lineCounter{text: "will not run again"}
+	client := connect(t, c, log.option())
+	queued(t, c, client, "jobs", 1, 2)
+	var jobs []*QueueMessage
+	for job, err := range queueConsumer(t, client).Messages(within(t)) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if jobs = append(jobs, job); len(jobs) == 2 {
+			job.Ack() // a deferred Nack after an explicit Ack is not a mistake
+			break
+		}
+	}
+	for _, job := range jobs {
+		if err := job.Nack(0, "").Wait(within(t)); !errors.Is(err, ErrSettled) || log.lines.Load() != 1 {
+			t.Errorf("job %d: got %v and %d warnings, want ErrSettled and 1", job.Offset, err, log.lines.Load())
+		}
+	}
+}
+
+func TestProducersThatPileUpAreLoggedOnce(t *testing.T) {
+	log := lineCounter{text: "many open producers"}
+	client := connect(t, fake(t, 1), log.option())
+	for range usersWarning - 1 {
+		producer(t, client)
+	}
+	before := log.lines.Load()
+	for range 2 {
+		producer(t, client).Close(within(t))
+	}
+	if after := log.lines.Load(); before != 0 || after != 1 {
+		t.Errorf("got %d warnings and then %d, want 0 and then 1", before, after)
+	}
+}
+
+func TestStrictJSONRejectsAnotherShape(t *testing.T) {
+	type order struct{ OrderID int }
+	var strict Serializer[order] = StrictJSON[order]{}
+	if got, err := strict.Deserialize([]byte(`{"orderId":7} `)); err != nil || got.OrderID != 7 {
+		t.Errorf("got %v and %v, want order 7", got, err)
+	}
+	for _, text := range []string{`{"order_id":7}`, `{"to":"anna"}`, `{"orderId":7}}`, ""} {
+		if got, err := strict.Deserialize([]byte(text)); err == nil {
+			t.Errorf("%q was decoded to %v, want an error", text, got)
+		}
+	}
+}
