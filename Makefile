@@ -153,7 +153,7 @@ tutorial-check: ## Follow the first-worker tutorial in every language
 
 .PHONY: sdk-installs
 sdk-installs: ## Package each SDK, install it into an empty project and run its quick start: make sdk-installs ONLY=node
-	@"$(ROOT)/deploy/release" $(or $(subst spring,java,$(ONLY)),python node java rust dotnet)
+	@[ "$(ONLY)" = go ] || "$(ROOT)/deploy/release" $(or $(subst spring,java,$(filter-out go,$(ONLY))),python node java rust dotnet)
 	@"$(ROOT)/clients/check-installs" $(ONLY)
 
 # Where Kafka and its clients are kept between runs.

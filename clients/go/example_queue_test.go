@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -15,7 +16,7 @@ import (
 // Handle calls a handler for each job, and the handler's error decides the outcome. Here one job
 // fails once and is retried, and another is dead-lettered.
 func ExampleQueueConsumer_Handle() {
-	ctx := begin("emails.dead", 1)
+	ctx := begin("invitations.dead", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
 	if err != nil {
 		log.Fatal(err)
@@ -23,16 +24,16 @@ func ExampleQueueConsumer_Handle() {
 	defer client.Close()
 
 	_, err = client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{
-		Name:       "emails",
+		Name:       "invitations",
 		Partitions: 1,
-		Config:     map[string]string{"dead.letter.topic": "emails.dead"}, // must already exist
+		Config:     map[string]string{"dead.letter.topic": "invitations.dead"}, // must already exist
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	fill(ctx, client, "emails", "anna", "nobody", "bert")
+	fill(ctx, client, "invitations", "anna", "nobody", "bert")
 
-	queue, err := client.NewQueueConsumer("senders", pulsemq.QueueTopics("emails"))
+	queue, err := client.NewQueueConsumer("senders", pulsemq.QueueTopics("invitations"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -72,36 +73,45 @@ func ExampleQueueConsumer_Handle_typed() {
 	}
 	defer client.Close()
 
-	if _, err := client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: "reports"}); err != nil {
+	if _, err := client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: "emails"}); err != nil {
 		log.Fatal(err)
 	}
-	type Report struct{ To string }
+	type Email struct {
+		To string `json:"to"`
+	}
 	producer, err := client.NewProducer()
 	if err != nil {
 		log.Fatal(err)
 	}
-	reports := pulsemq.NewTypedProducer(producer, "reports", pulsemq.JSON[Report]{})
-	if _, err := reports.Send(ctx, Report{To: "anna"}); err != nil {
+	emails := pulsemq.NewTypedProducer(producer, "emails", pulsemq.JSON[Email]{})
+	if _, err := emails.Send(ctx, Email{To: "anna"}); err != nil {
 		log.Fatal(err)
 	}
 
-	worker, err := client.NewQueueConsumer("reports", pulsemq.QueueTopics("reports"),
+	worker, err := client.NewQueueConsumer("emails", pulsemq.QueueTopics("emails"),
 		pulsemq.QueueConcurrency(8))
 	if err != nil {
 		log.Fatal(err)
 	}
 	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err = worker.Handle(running, pulsemq.TypedHandler(pulsemq.JSON[Report]{},
-		func(ctx context.Context, report Report, _ *pulsemq.QueueMessage) error {
+	context.AfterFunc(running, func() {
+		closing, cancel := context.WithTimeout(ctx, 25*time.Second)
+		defer cancel()
+		if err := worker.Close(closing); err != nil {
+			log.Print(err)
+		}
+	})
+	err = worker.Handle(running, pulsemq.TypedHandler(pulsemq.JSON[Email]{},
+		func(ctx context.Context, email Email, _ *pulsemq.QueueMessage) error {
 			stop() // only in this demo: a signal arrives mid-job
-			fmt.Println("sent to", report.To)
+			fmt.Println("sent to", email.To)
 			return nil
 		}))
 	if running.Err() == nil {
 		log.Fatal(err)
 	}
-	if err := worker.Close(ctx); err != nil {
+	if err := worker.Close(ctx); err != nil { // waits for the first Close
 		log.Fatal(err)
 	}
 	// Output: sent to anna

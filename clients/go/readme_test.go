@@ -18,6 +18,12 @@ func TestReadme(t *testing.T) {
 		t.Fatal("the README has no snippets")
 	}
 	for i := 1; i < len(parts); i += 2 {
+		if source, whole := strings.CutPrefix(parts[i], "go\npackage main\n"); whole {
+			if file(t, "pulsemqtest/readme_test.go") != "package pulsemqtest_test\n"+source {
+				t.Error("the testing example differs from pulsemqtest/readme_test.go")
+			}
+			continue
+		}
 		var b strings.Builder
 		for _, line := range strings.Split(strings.TrimSpace(strings.TrimPrefix(parts[i], "go\n")),
 			"\n") {

@@ -142,7 +142,8 @@ var dirRules = []dirRule{
 		"ring/thread"},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2"}},
 	{"clients/go/otel", []string{"proto", "clients/go"}, []string{"go.opentelemetry.io/otel"}},
-	{"clients/go/pulsemqtest", []string{"clients/go"}, nil},
+	// A program can't be linked into a test. Its import only makes go mod tidy fetch its dependencies.
+	{"clients/go/pulsemqtest", []string{"clients/go", "cmd/pulsemq"}, nil},
 	{"admin/report", nil, nil},
 	{"admin/history", nil, nil},
 	{"admin/words", nil, nil},

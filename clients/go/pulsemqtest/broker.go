@@ -3,94 +3,139 @@
 package pulsemqtest
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-const startTimeout = time.Minute
+const nodesMax = 7
 
-var small = []string{"broker.shards=1", "broker.reactors=1", "broker.pin-threads=false",
-	"kafka.port=off", "memory.limit=256MiB", "storage.journal-size=16MiB",
-	"storage.journal-file-size=4MiB"}
+// Options configures a test broker. The zero value starts one small node.
+type Options struct {
+	// Program is the broker's binary. The default is $PULSEMQ_BIN, and then pulsemq on the PATH. If
+	// there is neither, the go command builds the broker from this module and caches it.
+	Program string
 
-// StartBroker starts an empty broker on a free loopback port and returns its address. The broker is
-// killed, and its data deleted, when the test ends.
-//
-// The binary is $PULSEMQ_BIN, or pulsemq on the PATH. Each setting has the form "memory.limit=1GiB".
+	Settings    []string      // broker settings, such as "memory.limit=1GiB"
+	Topics      []string      // topics to create with the broker's defaults
+	Nodes       int           // 1 to 7, for programs that ask for several replicas; the default is 1
+	IdleTimeout time.Duration // how long [Broker.WaitUntilIdle] waits; the default is 30 seconds
+}
+
+// Broker is a running test broker. Its methods fail the test on an error, so call them from the
+// goroutine of the test that started it.
+type Broker struct {
+	t           testing.TB
+	nodes       []*node
+	idleTimeout time.Duration
+}
+
+// Start starts an empty broker on a free loopback port. The broker is killed, and its data deleted,
+// when the test ends.
+func Start(t testing.TB, options Options) *Broker {
+	t.Helper()
+	if options.Nodes < 0 || options.Nodes > nodesMax {
+		t.Fatalf("pulsemqtest: Nodes is %d; it must be 1 to %d", options.Nodes, nodesMax)
+	}
+	b := &Broker{t: t, idleTimeout: cmp.Or(options.IdleTimeout, 30*time.Second)}
+	dir := t.TempDir()
+	program, err := findProgram(options.Program, dir)
+	b.check(err)
+	b.nodes, err = newNodes(program, dir, max(options.Nodes, 1), options.Settings)
+	b.check(err)
+	t.Cleanup(b.Kill)
+	b.Restart()
+	if len(b.nodes) >= 3 {
+		b.check(b.api().waitForVoters())
+	}
+	for _, topic := range options.Topics {
+		b.check(b.api().createTopic(topic))
+	}
+	return b
+}
+
+// StartBroker calls [Start] with the given settings, and returns the broker's address.
 func StartBroker(t testing.TB, settings ...string) string {
 	t.Helper()
-	dir := t.TempDir()
-	log, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	broker := exec.Command(cmp.Or(os.Getenv("PULSEMQ_BIN"), "pulsemq"), "--listen=127.0.0.1:0",
-		"--admin=127.0.0.1:0", "--data-dir="+filepath.Join(dir, "data"))
-	for _, setting := range slices.Concat(small, settings) {
-		broker.Args = append(broker.Args, "--set="+setting)
-	}
-	broker.Env = []string{} // the broker would read PULSEMQ_ variables as settings
-	broker.Stderr = log
-	if err := broker.Start(); err != nil {
-		t.Fatalf("%v; put pulsemq on the PATH or set PULSEMQ_BIN", err)
-	}
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		_ = broker.Wait()
-	}()
-	t.Cleanup(func() {
-		_ = broker.Process.Kill()
-		<-exited
-	})
-	timeout := time.After(startTimeout)
-	for failed := false; ; {
-		text, _ := os.ReadFile(log.Name())
-		if failed {
-			t.Fatalf("the broker did not start: %s", text)
-		}
-		if address := readyAddress(text); address != "" {
-			return address
-		}
-		select {
-		case <-exited:
-			failed = true
-		case <-timeout:
-			failed = true
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+	return Start(t, Options{Settings: settings}).Address()
 }
 
-// readyAddress returns the address from the log's "ready" line, or "" if there is none yet.
-func readyAddress(log []byte) string {
-	for line := range bytes.Lines(log) {
-		var ready struct{ Address string }
-		if bytes.Contains(line, []byte(`"ready"`)) && json.Unmarshal(line, &ready) == nil {
-			return ready.Address
-		}
-	}
-	return ""
-}
-
-// Connect starts a broker as [StartBroker] does, and returns a client that is closed when the test
+// Connect calls [Start] with the given settings, and returns a client that is closed when the test
 // ends.
 func Connect(t testing.TB, settings ...string) *pulsemq.Client {
 	t.Helper()
-	client, err := pulsemq.Connect(t.Context(), StartBroker(t, settings...))
-	if err != nil {
-		t.Fatal(err)
+	return Start(t, Options{Settings: settings}).Connect()
+}
+
+// Address returns the host:port to pass to [pulsemq.Connect]. Several nodes are separated by commas.
+func (b *Broker) Address() string {
+	addresses := make([]string, len(b.nodes))
+	for i, n := range b.nodes {
+		addresses[i] = n.address
 	}
-	t.Cleanup(func() { client.Close() })
+	return strings.Join(addresses, ",")
+}
+
+// Connect returns a client that is closed when the test ends.
+func (b *Broker) Connect(options ...pulsemq.ClientOption) *pulsemq.Client {
+	b.t.Helper()
+	client, err := pulsemq.Connect(b.t.Context(), b.Address(), options...)
+	b.check(err)
+	b.t.Cleanup(func() { client.Close() })
 	return client
+}
+
+// WaitUntilIdle waits until a queue group has no job that is ready, running or being dead-lettered.
+// Jobs that are delayed or waiting for a retry don't count. A consumer group is idle when it has no lag.
+func (b *Broker) WaitUntilIdle(group string) {
+	b.t.Helper()
+	b.check(b.api().waitUntilIdle(group, b.idleTimeout))
+}
+
+// RetryNow ends the backoff of a queue group's failed jobs, and returns their number. Call
+// [Broker.WaitUntilIdle] first, so that the broker knows about the failures.
+func (b *Broker) RetryNow(group string) int {
+	b.t.Helper()
+	jobs, err := b.api().retryNow(group)
+	b.check(err)
+	return jobs
+}
+
+// Messages returns a topic's messages, oldest first. It includes finished jobs and affects no group.
+func (b *Broker) Messages(topic string) []pulsemq.Record {
+	b.t.Helper()
+	records, err := b.api().messages(topic)
+	b.check(err)
+	return records
+}
+
+// Kill kills every node, as a crash would, and keeps the data.
+func (b *Broker) Kill() {
+	for _, n := range b.nodes {
+		n.kill()
+	}
+}
+
+// Restart kills the broker if it is running, and starts it with the same data and address.
+func (b *Broker) Restart() {
+	b.t.Helper()
+	b.Kill()
+	for _, n := range b.nodes {
+		b.check(n.start())
+	}
+	for _, n := range b.nodes {
+		b.check(n.waitUntilReady())
+	}
+}
+
+func (b *Broker) api() adminAPI { return adminAPI{b.nodes[0].adminAddress} }
+
+func (b *Broker) check(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatalf("pulsemqtest: %v", err)
+	}
 }
