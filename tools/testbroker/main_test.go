@@ -5,9 +5,11 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
+	"crypto/rand"
 	"encoding/json"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,7 +28,8 @@ func must[T any](v T, err error) T {
 
 // build packages every target of the release. Each binary contains the name of its target.
 func build(t *testing.T, format string) (out string) {
-	config := must(os.ReadFile("../../deploy/packages/goreleaser.yaml"))
+	t.Chdir("../..")
+	config := must(os.ReadFile("deploy/packages/goreleaser.yaml"))
 	targets := regexp.MustCompile(`cmd/pulsemq\s+targets: \[(.*)\]`).FindSubmatch(config)[1]
 	in, out := t.TempDir(), t.TempDir()
 	var binaries []string
@@ -34,7 +37,7 @@ func build(t *testing.T, format string) (out string) {
 		must(0, save(in, target, []byte(target)))
 		binaries = append(binaries, target+"="+filepath.Join(in, target))
 	}
-	if err := run(format, out, []string{"../../LICENSE"}, binaries); err != nil {
+	if err := run(format, out, []string{"LICENSE"}, binaries); err != nil {
 		t.Fatal(err)
 	}
 	return out
@@ -84,6 +87,47 @@ func TestJavaResourcesHaveEveryPlatform(t *testing.T) {
 	out := build(t, "java")
 	for target := range platforms {
 		if data := must(os.ReadFile(out + "/META-INF/pulsemq/" + target + "/pulsemq")); string(data) != target {
+			t.Errorf("got the binary %q, want %s", data, target)
+		}
+	}
+}
+
+func TestCratesHaveEveryPlatformInParts(t *testing.T) {
+	out := build(t, "rust")
+	read := func(crate, name string) string {
+		crate += "-" + core.Release
+		r := tar.NewReader(must(gzip.NewReader(bytes.NewReader(must(os.ReadFile(out + "/" + crate + ".crate"))))))
+		for {
+			if must(r.Next()).Name == crate+"/"+name {
+				return string(must(io.ReadAll(r)))
+			}
+		}
+	}
+	joined := map[string]string{}
+	dependency := regexp.MustCompile(`target_os = "(\w+)", target_arch = "(\w+)".*dependencies\.(.+)\]`)
+	for _, m := range dependency.FindAllStringSubmatch(read(packageName, "Cargo.toml"), -1) {
+		joined[m[1]+" "+m[2]] += read(m[3], "part")
+	}
+	want := map[string]string{"linux x86_64": "linux_amd64", "linux aarch64": "linux_arm64",
+		"macos x86_64": "darwin_amd64", "macos aarch64": "darwin_arm64"}
+	if !maps.Equal(joined, want) {
+		t.Errorf("got the binaries %v, want %v", joined, want)
+	}
+}
+
+func TestACrateOverTheSizeLimitFailsTheRelease(t *testing.T) {
+	part := make([]byte, crateBytesMax)
+	rand.Read(part)
+	if err := writeCrate(t.TempDir(), "large", "", []file{{"part", 0o644, part}}); err == nil {
+		t.Error("the crate was written, want an error")
+	}
+}
+
+func TestDotnetAssetsHaveEveryPlatform(t *testing.T) {
+	out := build(t, "dotnet")
+	for target := range platforms {
+		runtime := strings.NewReplacer("darwin", "osx", "amd64", "x64", "_", "-").Replace(target)
+		if data := must(os.ReadFile(out + "/runtimes/" + runtime + "/native/" + packageName)); string(data) != target {
 			t.Errorf("got the binary %q, want %s", data, target)
 		}
 	}

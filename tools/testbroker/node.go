@@ -1,11 +1,7 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"encoding/json"
-	"errors"
 	"maps"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -35,20 +31,9 @@ func writeNodePackage(out, name string, manifest map[string]any, files []file) e
 	if err != nil {
 		return err
 	}
-	var archive bytes.Buffer
-	compressor := gzip.NewWriter(&archive)
-	w := tar.NewWriter(compressor)
-	for _, f := range append([]file{{"package.json", 0o644, encoded}}, files...) {
-		header := &tar.Header{Name: "package/" + f.name, Mode: int64(f.mode), Size: int64(len(f.data)), ModTime: archiveTime}
-		if err := w.WriteHeader(header); err != nil {
-			return err
-		}
-		if _, err := w.Write(f.data); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(w.Close(), compressor.Close()); err != nil {
+	archive, err := tarFiles("package", append([]file{{"package.json", 0o644, encoded}}, files...))
+	if err != nil {
 		return err
 	}
-	return save(out, name+"-"+core.Release+".tgz", archive.Bytes())
+	return save(out, name+"-"+core.Release+".tgz", archive)
 }
