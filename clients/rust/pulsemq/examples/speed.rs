@@ -1,19 +1,76 @@
 //! Fills an empty topic, reads it, works on it as a queue, and prints the seconds of each phase.
 //!
-//! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE`
+//! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE [keyed|latency]`
+//!
+//! `keyed` instead times messages with distinct keys, and `latency` prints the median time to a
+//! consumer at 200 messages per second.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use pulsemq::{Client, Message};
 
-#[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let [_, brokers, topic, count, size] = &std::env::args().collect::<Vec<_>>()[..] else {
-        return Err("usage: speed BROKERS TOPIC COUNT SIZE".into());
-    };
-    let (count, value) = (count.parse::<usize>()?, vec![0; size.parse()?]);
-    let client = Client::connect(brokers).await?;
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
+const USAGE: &str = "usage: speed BROKERS TOPIC COUNT SIZE [keyed|latency]";
+
+#[tokio::main]
+async fn main() -> Result {
+    let [_, brokers, topic, count, size, mode @ ..] = &std::env::args().collect::<Vec<_>>()[..]
+    else {
+        return Err(USAGE.into());
+    };
+    let (count, value) = (count.parse()?, vec![0; size.parse()?]);
+    let client = Client::connect(brokers).await?;
+    match mode.concat().as_str() {
+        "" => peaks(client, topic, count, value).await,
+        "keyed" => keyed(client, topic, count, value).await,
+        "latency" => latency(client, topic, count, value).await,
+        _ => Err(USAGE.into()),
+    }
+}
+
+async fn keyed(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Result {
+    let (producer, mut began) = (client.producer(Default::default())?, Instant::now());
+    for keys in [0..count / 4, count / 4..count / 4 + count] {
+        began = Instant::now();
+        for key in keys {
+            producer.submit(Message::new(topic, &value).key(&key.to_string())).await?;
+        }
+        assert_eq!(producer.flush().await, 0, "some messages were not stored");
+    }
+    println!("keyed {}", began.elapsed().as_secs_f64());
+    Ok(())
+}
+
+async fn latency(client: Client, topic: &str, count: usize, mut value: Vec<u8>) -> Result {
+    let consumer = client.consumer(&[topic], Default::default()).await?;
+    let (producer, began) = (client.producer(Default::default())?, Instant::now());
+    producer.send(Message::new(topic, &value)).await?;
+    consumer.recv().await.ok_or("the consumer is closed")??;
+    let receiving = tokio::spawn(async move {
+        let mut times = Vec::new();
+        while times.len() < count {
+            let record = consumer.recv().await.ok_or("the consumer is closed")??;
+            let sent = f64::from_be_bytes(record.value.unwrap_or_default()[..8].try_into()?);
+            times.push(began.elapsed().as_secs_f64() - sent);
+        }
+        Result::Ok(times.split_off(count / 2))
+    });
+    value.resize(value.len().max(8), 0);
+    let mut ticks = tokio::time::interval(Duration::from_millis(5));
+    for key in 0..count {
+        ticks.tick().await;
+        value[..8].copy_from_slice(&began.elapsed().as_secs_f64().to_be_bytes());
+        producer.submit(Message::new(topic, &value).key(&key.to_string())).await?;
+    }
+    assert_eq!(producer.flush().await, 0, "some messages were not stored");
+    let mut times = receiving.await??;
+    times.sort_by(f64::total_cmp);
+    println!("latency {}", times[times.len() / 2]);
+    Ok(())
+}
+
+async fn peaks(client: Client, topic: &str, count: usize, value: Vec<u8>) -> Result {
     let (producer, began) = (client.producer(Default::default())?, Instant::now());
     for _ in 0..count {
         producer.submit(Message::new(topic, &value)).await?;

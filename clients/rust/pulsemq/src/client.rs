@@ -14,6 +14,9 @@ use crate::{Error, Transaction, TransactionOptions};
 
 /// A client for one PulseMQ cluster, used to create producers and consumers. Clones share the same
 /// connections.
+///
+/// The client runs on the tokio runtime that connected it. Once that runtime has shut down, every
+/// call fails with [`ErrorKind::Closed`](crate::ErrorKind::Closed).
 #[derive(Clone)]
 pub struct Client(Arc<Cluster>);
 
@@ -36,6 +39,12 @@ impl Client {
             !times.contains(&Duration::ZERO),
             "keepalive, metadata_age and request_timeout must be greater than 0",
         )?;
+        #[cfg(feature = "tracing")]
+        let options = {
+            let mut options = options;
+            options.interceptors.push(Arc::new(crate::spans::Spans));
+            options
+        };
         let (tls, seeds) = parse_brokers(brokers)?;
         let cluster = Cluster::new(seeds, with_scheme(options, tls)?);
         let brokers_alone =

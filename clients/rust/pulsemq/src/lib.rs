@@ -8,6 +8,8 @@ mod admin;
 mod client;
 mod consume;
 mod error;
+#[cfg(test)]
+mod growth_tests;
 mod lifetime;
 mod member;
 mod net;
@@ -21,6 +23,8 @@ mod records;
 mod requester;
 mod responder;
 mod scheduler;
+#[cfg(feature = "tracing")]
+mod spans;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod transaction;
@@ -38,7 +42,7 @@ pub use payload::Json;
 pub use payload::{Deserializer, PayloadError, Sender, Serializer, TypedProducer};
 pub use produce::{Delivery, Producer};
 pub use pulsemq_protocol::{self as protocol, CatchUp, Code, Durability};
-pub use queue::{QueueConsumer, QueueMessage, Settling};
+pub use queue::{JobError, QueueConsumer, QueueMessage, Settling};
 pub use records::{Compression, Header, Message, Record, Stored, TopicPartition, When};
 pub use requester::Requester;
 pub use scheduler::Schedule;

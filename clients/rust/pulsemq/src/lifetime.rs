@@ -7,9 +7,39 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::net::Cluster;
+use crate::{Error, ErrorKind};
 
 /// What closing may take unless the application says otherwise.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub fn runtime_gone() -> Error {
+    ErrorKind::Closed.because(
+        "the tokio runtime that created the client has shut down; \
+         use one client per runtime, and close it before the runtime ends",
+    )
+}
+
+/// Calls a function if it is dropped before [`disarm`](Self::disarm). A runtime that shuts down
+/// drops its tasks, so a task owns one of these to fail the calls that depend on it.
+pub struct OnShutdown<F: FnOnce(Error)>(Option<F>);
+
+impl<F: FnOnce(Error)> OnShutdown<F> {
+    pub fn new(fail: F) -> Self {
+        Self(Some(fail))
+    }
+
+    pub fn disarm(mut self) {
+        self.0 = None;
+    }
+}
+
+impl<F: FnOnce(Error)> Drop for OnShutdown<F> {
+    fn drop(&mut self) {
+        if let Some(fail) = self.0.take() {
+            fail(runtime_gone());
+        }
+    }
+}
 
 /// Tells a deadline to those who subscribe, and knows when all of them have ended.
 #[derive(Default)]
@@ -17,8 +47,10 @@ pub struct Lifetime(watch::Sender<Option<Instant>>);
 
 impl Lifetime {
     /// Has `end` run once, on a task of its own, with its deadline and whether the client closes.
+    /// If the runtime shuts down first, `fail` is called instead.
     pub fn new<F>(
         cluster: &Arc<Cluster>,
+        fail: impl FnOnce(Error) + Send + 'static,
         end: impl FnOnce(Instant, bool) -> F + Send + 'static,
     ) -> Self
     where
@@ -26,12 +58,14 @@ impl Lifetime {
     {
         let lifetime = Self::default();
         let (mut own, mut clients) = (lifetime.0.subscribe(), cluster.lifetime.0.subscribe());
+        let shutdown = OnShutdown::new(fail);
         cluster.runtime.spawn(async move {
             let (deadline, with_client) = tokio::select! {
                 deadline = closing(&mut own) => (deadline, false),
                 deadline = closing(&mut clients) => (deadline, true),
             };
             end(deadline, with_client).await;
+            shutdown.disarm();
         });
         lifetime
     }

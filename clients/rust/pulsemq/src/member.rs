@@ -93,6 +93,7 @@ impl Member {
             pattern: options.pattern.clone(),
             ..Default::default()
         };
+        cluster.expect_responses_within(options.session_timeout);
         let (session, state) = (options.session_timeout, Watched::default());
         let member = Arc::new(Self { cluster: cluster.clone(), join, session, state });
         member.state.lock().task = Some(cluster.spawn(member.clone().belong(owner)));

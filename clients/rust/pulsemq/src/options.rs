@@ -108,7 +108,8 @@ options! {
         /// while a slow upload or download is making progress.
         request_timeout: Duration = Duration::from_secs(30),
         /// How long a connection can be idle before the client pings the broker. The connection is
-        /// closed after three such intervals without a response.
+        /// closed after three such intervals without a response. A delivery or session timeout
+        /// under 30 seconds shortens the default, down to 1 second.
         keepalive: Duration = Duration::from_secs(3),
         /// The interval between refreshes of topic metadata.
         metadata_age: Duration = Duration::from_secs(60),
@@ -130,7 +131,8 @@ options! {
         compression: Compression = Compression::None,
         /// How long a message can wait for its batch to fill. It waits only while its partition, or
         /// at least four others, have requests in flight, so a lone message is sent immediately.
-        linger: Duration = Duration::from_millis(1),
+        /// A value that you set is exact, unlike [`ADAPTIVE_LINGER`](Self::ADAPTIVE_LINGER).
+        linger: Duration = ProducerOptions::ADAPTIVE_LINGER,
         /// The maximum batch size in bytes, before compression. A larger message is sent in its own
         /// batch.
         batch_bytes: usize = 256 << 10,
@@ -153,8 +155,8 @@ options! {
         /// What to do when an offset is out of range. If unset, a group consumer continues at the
         /// earliest message, and a plain consumer stops the partition.
         reset: Option<Reset> = None,
-        /// Whether the broker pushes messages instead of waiting for fetches. Push is more
-        /// efficient for many low-traffic partitions.
+        /// Whether the broker pushes all messages. By default, a consumer fetches its backlog and
+        /// receives only new messages as pushes, so that a busy partition cannot starve the others.
         push: bool = false,
         /// Whether to report and skip corrupt messages instead of stopping the partition.
         skip_damaged: bool = false,

@@ -4,7 +4,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::oneshot;
+
 use crate::error::require;
+use crate::lifetime::{OnShutdown, runtime_gone};
 use crate::net::Cluster;
 use crate::waiting::{Task, Watched, random};
 use crate::{
@@ -14,9 +17,25 @@ use crate::{
 
 #[derive(Default)]
 struct Inbox {
-    /// The pending requests by correlation ID, each with its reply once that has arrived.
-    pending: HashMap<Vec<u8>, Option<Record>>,
+    /// The pending requests by correlation ID.
+    pending: HashMap<Vec<u8>, oneshot::Sender<Result<Record>>>,
     failure: Option<Error>,
+}
+
+impl Inbox {
+    fn expect(&mut self, id: Vec<u8>) -> Result<oneshot::Receiver<Result<Record>>> {
+        if let Some(e) = &self.failure {
+            return Err(e.clone());
+        }
+        let (sender, reply) = oneshot::channel();
+        self.pending.insert(id, sender);
+        Ok(reply)
+    }
+
+    fn fail(&mut self, e: Error) {
+        self.pending.drain().for_each(|(_, request)| _ = request.send(Err(e.clone())));
+        self.failure = Some(e);
+    }
 }
 
 /// Sends requests and waits for their replies. Any number of requests may be pending. Dropping the
@@ -66,8 +85,8 @@ impl Requester {
             "a request needs a timeout greater than 0, and cannot set deliver or expire",
         )?;
         let id = format!("{:016x}{:016x}", random(), random()).into_bytes();
-        let pending = Pending(&self.inbox, id.clone());
-        self.inbox.lock().pending.insert(id.clone(), None);
+        let _pending = Pending(&self.inbox, id.clone());
+        let reply = self.inbox.lock().expect(id.clone())?;
         let topic = message.topic;
         let message = message
             .expire(timeout)
@@ -76,11 +95,7 @@ impl Requester {
             .header("correlation-id", id);
         let exchange = async {
             self.producer.send(message).await?;
-            let arrived = |inbox: &mut Inbox| {
-                let reply = inbox.pending.get_mut(&pending.1).and_then(Option::take);
-                reply.map(Ok).or_else(|| inbox.failure.clone().map(Err))
-            };
-            self.inbox.wait(arrived).await
+            reply.await.map_err(|_| runtime_gone())?
         };
         let reply = tokio::time::timeout(timeout, exchange).await.map_err(|_| {
             ErrorKind::NoReply.because(format!("no reply from topic {topic:?} in {timeout:?}"))
@@ -93,14 +108,14 @@ impl Requester {
 }
 
 async fn read(replies: Reader, inbox: Arc<Watched<Inbox>>) {
+    let shutdown = OnShutdown::new(|e| inbox.lock().fail(e));
     let failure = loop {
         match replies.recv().await {
             Some(Ok(reply)) => {
                 let mut inbox = inbox.lock();
                 let id = reply.header("correlation-id").unwrap_or_default();
-                if let Some(slot @ None) = inbox.pending.get_mut(id) {
-                    *slot = Some(reply);
-                    inbox.notify();
+                if let Some(request) = inbox.pending.remove(id) {
+                    _ = request.send(Ok(reply));
                 }
             }
             Some(Err(e)) if e.notice().is_some_and(|n| n.goes_on_at.is_some()) => {}
@@ -108,5 +123,6 @@ async fn read(replies: Reader, inbox: Arc<Watched<Inbox>>) {
             None => break ErrorKind::Closed.because("the requester is closed"),
         }
     };
-    inbox.update(|inbox| inbox.failure = Some(failure));
+    shutdown.disarm();
+    inbox.lock().fail(failure);
 }

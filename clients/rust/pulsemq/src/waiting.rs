@@ -1,5 +1,6 @@
 //! Shared state, tasks, and trying again.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::{Deref, DerefMut};
@@ -13,9 +14,37 @@ use crate::{Error, ErrorKind, Result};
 
 /// State under a lock, for whose changes tasks can wait.
 #[derive(Default)]
-pub struct Watched<T>(Mutex<(T, Vec<Waker>)>);
+pub struct Watched<T>(Mutex<(T, Wakers)>);
 
-pub struct Guard<'a, T>(MutexGuard<'a, (T, Vec<Waker>)>);
+pub struct Guard<'a, T>(MutexGuard<'a, (T, Wakers)>);
+
+/// One waker for each wait in progress, by ticket number.
+#[derive(Default)]
+struct Wakers {
+    last_ticket: u64,
+    watching: BTreeMap<u64, Waker>, // a change wakes all of these
+    queued: BTreeMap<u64, Waker>,   // a change wakes only the first of these
+}
+
+/// Identifies one wait. Its owner must [cancel](Watched::cancel) it, because a waker keeps its
+/// whole task allocated.
+#[derive(Default)]
+pub struct Ticket {
+    number: u64, // 0 until the wait has registered a waker
+    queued: bool,
+}
+
+/// A ticket that is canceled when it is dropped.
+pub struct Waiter<'a, T> {
+    watched: &'a Watched<T>,
+    pub ticket: Ticket,
+}
+
+impl<T> Drop for Waiter<'_, T> {
+    fn drop(&mut self) {
+        self.watched.cancel(&self.ticket);
+    }
+}
 
 impl<T> Watched<T> {
     pub fn lock(&self) -> Guard<'_, T> {
@@ -30,10 +59,32 @@ impl<T> Watched<T> {
         result
     }
 
-    pub async fn wait<R>(&self, mut find: impl FnMut(&mut T) -> Option<R>) -> R {
+    /// Starts a wait that every change wakes.
+    pub fn watch(&self) -> Waiter<'_, T> {
+        Waiter { watched: self, ticket: Ticket::default() }
+    }
+
+    /// Starts a wait for something that waiters compete for. A change wakes the oldest such wait,
+    /// which wakes the next when it ends. The application may never poll a woken future, so the
+    /// owner of the state must notify again while there is something to take.
+    pub fn enqueue(&self) -> Waiter<'_, T> {
+        Waiter { watched: self, ticket: Ticket { number: 0, queued: true } }
+    }
+
+    pub fn cancel(&self, ticket: &Ticket) {
+        if ticket.number != 0 {
+            let mut state = self.lock();
+            if state.wakers(ticket).remove(&ticket.number).is_none() && ticket.queued {
+                state.wake_next();
+            }
+        }
+    }
+
+    pub async fn wait<R>(&self, mut find: impl FnMut(&mut Guard<'_, T>) -> Option<R>) -> R {
+        let mut waiter = self.watch();
         poll_fn(|cx| {
             let mut state = self.lock();
-            find(&mut state).map_or_else(|| state.pending(cx), Poll::Ready)
+            find(&mut state).map_or_else(|| state.pending(&mut waiter.ticket, cx), Poll::Ready)
         })
         .await
     }
@@ -45,15 +96,39 @@ impl<T> Watched<T> {
 
 impl<T> Guard<'_, T> {
     pub fn notify(&mut self) {
-        self.0.1.drain(..).for_each(Waker::wake);
+        std::mem::take(&mut self.0.1.watching).into_values().for_each(Waker::wake);
+        self.wake_next();
     }
 
-    /// Has the task woken at the next change.
-    pub fn pending<R>(&mut self, cx: &Context<'_>) -> Poll<R> {
-        if !self.0.1.last().is_some_and(|last| last.will_wake(cx.waker())) {
-            self.0.1.push(cx.waker().clone());
+    /// Wakes the oldest queued wait.
+    pub fn wake_next(&mut self) {
+        if let Some((_, waker)) = self.0.1.queued.pop_first() {
+            waker.wake();
         }
+    }
+
+    /// Wakes every wait, for a change that ends them all.
+    pub fn wake_all(&mut self) {
+        std::mem::take(&mut self.0.1.queued).into_values().for_each(Waker::wake);
+        self.notify();
+    }
+
+    pub fn has_queued(&self) -> bool {
+        !self.0.1.queued.is_empty()
+    }
+
+    /// Registers the task for a wakeup. A queued wait keeps its position.
+    pub fn pending<R>(&mut self, ticket: &mut Ticket, cx: &Context<'_>) -> Poll<R> {
+        if ticket.number == 0 {
+            self.0.1.last_ticket += 1;
+            ticket.number = self.0.1.last_ticket;
+        }
+        self.wakers(ticket).insert(ticket.number, cx.waker().clone());
         Poll::Pending
+    }
+
+    fn wakers(&mut self, ticket: &Ticket) -> &mut BTreeMap<u64, Waker> {
+        if ticket.queued { &mut self.0.1.queued } else { &mut self.0.1.watching }
     }
 }
 

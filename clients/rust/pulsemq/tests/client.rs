@@ -48,10 +48,19 @@ fn examples_run() {
     assert_eq!(example(&broker, "shop"), story);
 }
 
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Email {
+    to: String,
+}
+
 async fn work(client: &Client) -> pulsemq::Result<()> {
-    let worker = client.queue_consumer("senders", &["emails"], Default::default())?;
+    client.admin().create_queue("emails", "emails", Default::default()).await?;
+    let emails = client.producer(Default::default())?.typed("emails", Json);
+    emails.send(&Email { to: "anna".into() }).await?;
+
+    let worker = client.queue_consumer("emails", &["emails"], Default::default())?;
     while let Some(job) = worker.recv().await.transpose()? {
-        let outcome = match send_email(&job).await {
+        let outcome = match async { send_email(job.decode(&Json)?).await }.await {
             Ok(()) => job.ack(),
             Err(e) => job.nack(std::time::Duration::ZERO, &e.to_string()),
         };
@@ -62,8 +71,9 @@ async fn work(client: &Client) -> pulsemq::Result<()> {
     Ok(())
 }
 
-async fn send_email(_: &pulsemq::Record) -> std::io::Result<()> {
-    Err(std::io::Error::other("the mail server is down"))
+async fn send_email(email: Email) -> Result<(), PayloadError> {
+    assert_eq!(email.to, "anna");
+    Err("the mail server is down".into())
 }
 
 #[tokio::test]
@@ -75,7 +85,6 @@ async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
     client.admin().create_topic("emails.dead", TOPIC).await?;
     let config = &[("dead.letter.topic", "emails.dead")];
     client.admin().create_topic("emails", pulsemq::TopicOptions { config, ..TOPIC }).await?;
-    client.producer(Default::default())?.send(Message::new("emails", "welcome")).await?;
     let mut dead = client.consumer(&["emails.dead"], Default::default()).await?;
     let watch = async {
         let failed = next(&mut dead).await;
@@ -85,6 +94,32 @@ async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
     let (worked, failed) = tokio::join!(work(&client), watch);
     assert!(failed?.headers.contains(&("mq-attempts".into(), Some("5".into()))));
     worked
+}
+
+async fn deliver(job: Arc<QueueMessage>) -> Result<(), JobError> {
+    let email: Email = job.decode(&Json)?;
+    if email.to.is_empty() {
+        return Err(JobError::Reject("the address is missing".into()));
+    }
+    tokio::select! {
+        sent = send_email(email) => Ok(sent?),
+        () = job.lost() => Err("the lease was lost".into()),
+    }
+}
+
+#[tokio::test]
+async fn the_readme_handler_rejects_an_email_without_an_address() -> Result<()> {
+    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
+    assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_queue("emails", "emails", TOPIC).await?;
+    client.producer(Default::default())?.send(Message::new("emails", r#"{"to":""}"#)).await?;
+    let worker = client.queue_consumer("emails", &["emails"], Default::default())?;
+    tokio::spawn(async move { worker.handle_jobs(deliver).await });
+    let mut dead = client.consumer(&["emails.dead"], Default::default()).await?;
+    assert_eq!(next(&mut dead).await?.header("mq-attempts"), Some(&b"1"[..]));
+    Ok(())
 }
 
 #[tokio::test]
@@ -113,7 +148,7 @@ async fn the_readme_worker_stops_on_sigterm() -> Result<()> {
     assert!(worker.wait().unwrap().success());
     assert_eq!(first.unwrap().unwrap(), "sent to anna");
     let partitions =
-        Client::connect(broker.address()).await?.admin().describe_queue("reports").await?;
+        Client::connect(broker.address()).await?.admin().describe_queue("emails").await?;
     assert_eq!(partitions.values().map(|p| p.low_offset).sum::<i64>(), 1);
     Ok(())
 }
@@ -317,7 +352,7 @@ async fn bill(client: Client, job: Arc<QueueMessage>) -> pulsemq::Result<()> {
 
 #[tokio::test]
 async fn dropping_a_transaction_aborts_it_and_retries_its_job() -> Result<()> {
-    let shown = include_str!("../../README.md").split("```rust\n").nth(4).unwrap();
+    let shown = include_str!("../../README.md").split("```rust\n").nth(5).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
     let broker = Broker::start(&[]).unwrap();
     let client = Client::connect(broker.address()).await?;

@@ -84,6 +84,7 @@ impl Fields {
     pub fn producer(&self) -> ProducerOptions {
         let usual = ProducerOptions::default();
         ProducerOptions {
+            linger: self.time("linger").unwrap_or(usual.linger),
             compression: match self.text("compression") {
                 "gzip" => Compression::Gzip,
                 "snappy" => Compression::Snappy,

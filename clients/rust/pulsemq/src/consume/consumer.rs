@@ -1,15 +1,19 @@
 //! Reading partitions without a group.
 
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use super::reader::{Reader, reads};
+use tokio::task::JoinSet;
+
+use super::reader::Reader;
 use super::state::at;
 use crate::error::require;
-use crate::lifetime::Lifetime;
+use crate::lifetime::{Lifetime, runtime_gone};
 use crate::net::Cluster;
-use crate::waiting::{random, retry};
-use crate::{ConsumerOptions, Result, Start};
+use crate::waiting::{Ticket, random, retry};
+use crate::{ConsumerOptions, Record, Result, Start};
 
 /// A consumer that reads all partitions of its topics, each in order. It is a `Stream` and has the
 /// methods of [`Reader`].
@@ -19,9 +23,25 @@ use crate::{ConsumerOptions, Result, Start};
 pub struct Consumer {
     reader: Reader,
     lifetime: Lifetime,
+    ticket: Ticket, // of the stream
 }
 
-reads!(Consumer);
+impl std::ops::Deref for Consumer {
+    type Target = Reader;
+
+    fn deref(&self) -> &Reader {
+        &self.reader
+    }
+}
+
+impl futures_core::Stream for Consumer {
+    type Item = Result<Record>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        this.reader.poll_recv(&mut this.ticket, None, cx)
+    }
+}
 
 impl Consumer {
     pub(crate) async fn open(
@@ -54,14 +74,12 @@ impl Consumer {
                 _ = add(Start::Earliest, true).await;
             }
         });
-        let lifetime = Lifetime::new(cluster, |_, _| async move {
+        let lifetime = Lifetime::new(cluster, reader.on_shutdown(), |_, _| async move {
             drop(task);
-            ending.stop().await;
+            ending.stop();
         });
-        when_begun
-            .await
-            .map_err(|_| crate::ErrorKind::Closed.because("the client is closed"))??;
-        Ok(Self { reader, lifetime })
+        when_begun.await.map_err(|_| cluster.why_closed())??;
+        Ok(Self { reader, lifetime, ticket: Ticket::default() })
     }
 
     /// Stops reading, as dropping the consumer does. A waiting `recv` returns `None`.
@@ -78,16 +96,27 @@ async fn add(
     fetch: bool,
 ) -> Result<()> {
     let cluster = &reader.0.cluster;
+    let (known, mut lookups) = (reader.positions(), JoinSet::new());
     for name in topics {
         cluster.doubt(name);
-        let known = reader.positions();
         let topic = cluster.topic(name).await?;
         let chosen = (random() % topic.partitions.len().max(1) as u64) as u32;
         for place in topic.places() {
             let wanted = !one_partition || known.is_empty() && place.name.partition == chosen;
             if wanted && !known.contains_key(&place.name) {
-                let offset = cluster.offset(&place, start).await?;
-                let mut state = reader.0.state.lock();
+                let cluster = cluster.clone();
+                lookups.spawn(async move { (cluster.offset(&place, start).await, place) });
+            }
+        }
+    }
+    let mut outcome = Ok(());
+    while let Some(found) = lookups.join_next().await {
+        let (offset, place) = found.map_err(|_| runtime_gone())?;
+        let mut state = reader.0.state.lock();
+        match offset {
+            Err(e) => outcome = outcome.and(Err(e)),
+            Ok(_) if state.find(&place.name).is_some() => {} // the topic is listed twice
+            Ok(offset) => {
                 let (id, p) = state.add(place, -1);
                 p.move_to(at(offset), start == Start::Earliest);
                 if fetch {
@@ -96,5 +125,5 @@ async fn add(
             }
         }
     }
-    Ok(())
+    outcome
 }

@@ -1,143 +1,244 @@
-//! Records that a broker pushes.
+//! A consumer's subscription at one broker.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 
 use super::state::Position;
-use crate::Result;
-use crate::error::check;
-use crate::net::{Connection, Place};
-use crate::protocol::{CreditRequest, DeliverPush, SubscribePartition, SubscribeRequest};
-use crate::waiting::Watched;
+use crate::net::{Cluster, Connection, Place};
+use crate::protocol::{
+    CreditRequest, DeliverPush, SubscribePartition, SubscribeRequest, TopicPartition,
+};
+use crate::waiting::{Task, Watched};
+use crate::{Code, ConsumerOptions, Error, ErrorKind, Result};
 
-/// Goes back to the broker when it is dropped.
-pub struct Credit(Arc<Connection>, CreditRequest);
+/// An upper bound for the size of one partition's removal and addition in a request.
+const CHANGE_BYTES_MAX: u32 = 128;
+
+type Key = ([u8; 16], u32);
+
+/// A push's batches. The broker's confirmation of the partition arrives as an empty push.
+type Push = Result<(Bytes, Credit), Box<Error>>;
+
+/// Credit that is owed to the broker once this is dropped.
+pub struct Credit(Arc<Account>, u64);
+
+struct Account {
+    live: Arc<Connection>,
+    subscription: u64,
+    portion: u64, // the least credit that is worth a request
+    owed: Watched<u64>,
+}
 
 impl Drop for Credit {
     fn drop(&mut self) {
-        if self.1.bytes > 0 {
-            self.0.tell(&self.1);
+        let Account { live, subscription, portion, owed } = &*self.0;
+        let mut owed = owed.lock();
+        *owed += self.1;
+        if *owed >= *portion {
+            let (subscription, bytes) = (*subscription, std::mem::take(&mut *owed));
+            live.tell(&CreditRequest { subscription, bytes, ..Default::default() });
         }
     }
 }
 
-/// The credit bounds the channel.
 struct Route {
-    cookie: u32,
-    pushes: mpsc::UnboundedSender<(DeliverPush, Credit)>,
+    topic: Arc<str>,
+    from: Position,
+    cookie: u32, // distinguishes pushes from those of an earlier route
+    pushes: mpsc::UnboundedSender<Push>, // bounded by the credit
 }
 
 #[derive(Default)]
 struct Routes {
     last_cookie: u32,
-    all: HashMap<([u8; 16], u32), Route>,
+    all: HashMap<Key, Route>,
+    changed: BTreeSet<Key>, // since the last SUBSCRIBE
+    failure: Option<Error>,
 }
 
-/// Has the consumer's buffer as its credit. Cookies tell pushes from those before a seek.
-pub struct Delivering {
-    pub live: Arc<Connection>,
-    id: u64,
+impl Routes {
+    fn get(&self, key: Key, cookie: u32) -> Option<&Route> {
+        self.all.get(&key).filter(|route| route.cookie == cookie)
+    }
+}
+
+/// The part of a subscription that its task and its partitions share.
+struct Subscription {
+    account: Arc<Account>,
     routes: Watched<Routes>,
+}
+
+/// A subscription that is open until this is dropped.
+pub struct Delivering {
+    subscription: Arc<Subscription>,
+    _task: Task,
 }
 
 /// A partition that is pushed until this is dropped.
 pub struct Following {
-    subscription: Arc<Delivering>,
-    place: Place,
+    subscription: Arc<Subscription>,
+    key: Key,
     cookie: u32,
-    pushes: mpsc::UnboundedReceiver<(DeliverPush, Credit)>,
+    pushes: mpsc::UnboundedReceiver<Push>,
 }
 
 impl Delivering {
-    pub async fn open(live: Arc<Connection>, credit_bytes: u64) -> Result<Arc<Self>> {
+    pub fn open(cluster: &Arc<Cluster>, live: Arc<Connection>, options: &ConsumerOptions) -> Self {
+        // In push mode, the credit is the buffer. Otherwise it limits only the bytes in transit.
+        let buffer = u64::from(options.buffer_bytes);
+        let credit_bytes = if options.push { buffer } else { buffer.div_ceil(4) };
+        let portion = if options.push { 1 } else { credit_bytes.div_ceil(4) };
         let opened = live.ask(&SubscribeRequest { credit_bytes, ..Default::default() });
-        let made = Arc::new(Self { live, id: opened.id, routes: Watched::default() });
-        let weak = Arc::downgrade(&made);
-        made.live.listen(made.id, move |push| {
-            if let Some(subscription) = weak.upgrade() {
-                subscription.route(push);
-            }
+        let account = Account { live, subscription: opened.id, portion, owed: Watched::default() };
+        let subscription =
+            Arc::new(Subscription { account: account.into(), routes: Watched::default() });
+        let (listener, s, owner) = (subscription.clone(), subscription.clone(), cluster.clone());
+        s.account.live.listen(opened.id, move |push: DeliverPush| {
+            let batches = push.error.map_or(Ok(push.batches), |failure| Err(failure.into()));
+            listener.route((push.topic_id, push.partition), push.cookie, batches);
             Ok(())
         });
-        opened.await.map(|_| made)
+        let _task = cluster.spawn(async move {
+            let e = tokio::select! {
+                Err(e) = async { opened.await?; s.send_changes().await } => e,
+                e = s.account.live.ended() => e,
+                never = s.refresh_metadata(&owner) => match never {},
+                never = s.follow_leaders(&owner) => match never {},
+            };
+            let mut routes = s.routes.lock();
+            routes.failure = Some(e);
+            routes.all.clear();
+        });
+        Self { subscription, _task }
     }
 
-    fn request(&self) -> SubscribeRequest {
-        SubscribeRequest { subscription: self.id, ..Default::default() }
+    pub fn is_open(&self) -> bool {
+        self.subscription.routes.lock().failure.is_none()
+            && self.subscription.account.live.is_open()
     }
 
-    fn route(&self, push: DeliverPush) {
-        let request = CreditRequest {
-            subscription: self.id,
-            bytes: push.batches.len() as u64,
-            ..Default::default()
-        };
-        let credit = Credit(self.live.clone(), request);
-        if let Some(route) = self.routes.lock().all.get(&(push.topic_id, push.partition))
-            && route.cookie == push.cookie
-        {
-            _ = route.pushes.send((push, credit));
-        }
-    }
-
-    /// Adds a partition at once, in the place of whoever followed it before.
-    pub fn follow(
-        self: Arc<Self>,
-        place: Place,
-        from: Position,
-    ) -> impl Future<Output = Result<Following>> {
-        let (mut routes, (sender, pushes)) = (self.routes.lock(), mpsc::unbounded_channel());
-        let (cookie, (topic_id, partition)) = (routes.last_cookie.wrapping_add(1), place.key());
-        routes.last_cookie = cookie;
-        routes.all.insert(place.key(), Route { cookie, pushes: sender });
-        let add = vec![SubscribePartition {
-            topic_id,
-            partition,
-            leader_epoch: -1,
-            offset: from.offset,
-            last_epoch: from.epoch,
-            cookie,
-            ..Default::default()
-        }];
-        let added =
-            self.live.ask(&SubscribeRequest { add, remove: place.as_list(), ..self.request() });
-        drop(routes);
-        let following = Following { subscription: self, place, cookie, pushes };
-        async move {
-            added.await?.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
-            Ok(following)
-        }
+    /// Adds a partition, and replaces any earlier route for it.
+    pub fn follow(&self, place: &Place, from: Position) -> Following {
+        let (key, (sender, pushes)) = (place.key(), mpsc::unbounded_channel());
+        self.subscription.routes.update(|routes| {
+            routes.last_cookie = routes.last_cookie.wrapping_add(1);
+            let (topic, cookie) = (place.name.topic.clone(), routes.last_cookie);
+            if routes.failure.is_none() {
+                routes.all.insert(key, Route { topic, from, cookie, pushes: sender });
+                routes.changed.insert(key);
+            }
+            Following { subscription: self.subscription.clone(), key, cookie, pushes }
+        })
     }
 }
 
 impl Drop for Delivering {
     fn drop(&mut self) {
-        self.live.stop_listening(self.id);
-        self.live.ask(&SubscribeRequest { close: true, ..self.request() });
+        let Subscription { account, routes } = &*self.subscription;
+        routes.lock().all.clear();
+        account.live.stop_listening(account.subscription);
+        account.live.ask(&SubscribeRequest { close: true, ..self.subscription.request() });
+    }
+}
+
+impl Subscription {
+    fn request(&self) -> SubscribeRequest {
+        SubscribeRequest { subscription: self.account.subscription, ..Default::default() }
+    }
+
+    fn route(&self, key: Key, cookie: u32, batches: Result<Bytes>) {
+        let credit = Credit(self.account.clone(), batches.as_ref().map_or(0, Bytes::len) as u64);
+        if let Some(route) = self.routes.lock().get(key, cookie) {
+            _ = route.pushes.send(batches.map(|data| (data, credit)).map_err(Box::new));
+        }
+    }
+
+    /// Keeps one SUBSCRIBE in flight, with all the changes that have accumulated.
+    async fn send_changes(&self) -> Result<Infallible> {
+        loop {
+            let request = self.routes.wait(|routes| self.take_changes(routes)).await;
+            let errors = self.account.live.ask(&request).await?.errors.into_iter();
+            let mut errors: HashMap<Key, Error> =
+                errors.map(|e| ((e.topic_id, e.partition), e.error.into())).collect();
+            for added in request.add {
+                let key = (added.topic_id, added.partition);
+                self.route(key, added.cookie, errors.remove(&key).map_or(Ok(Bytes::new()), Err));
+            }
+        }
+    }
+
+    fn take_changes(&self, routes: &mut Routes) -> Option<SubscribeRequest> {
+        let (mut request, limits) = (self.request(), &self.account.live.hello().limits);
+        let most =
+            limits.subscription_partitions_max.min(limits.frame_bytes_max / CHANGE_BYTES_MAX);
+        for key in std::iter::from_fn(|| routes.changed.pop_first()).take(most.max(1) as usize) {
+            let (topic_id, partition) = key;
+            request.remove.push(TopicPartition { topic_id, partition, ..Default::default() });
+            request.add.extend(routes.all.get(&key).map(|route| SubscribePartition {
+                topic_id,
+                partition,
+                leader_epoch: -1,
+                offset: route.from.offset,
+                last_epoch: route.from.epoch,
+                cookie: route.cookie,
+                ..Default::default()
+            }));
+        }
+        (!request.remove.is_empty()).then_some(request)
+    }
+
+    /// Subscribed partitions send no requests, so nothing else would refresh their topics.
+    async fn refresh_metadata(&self, cluster: &Cluster) -> Infallible {
+        loop {
+            sleep(cluster.options().metadata_age).await;
+            let topics: HashSet<_> =
+                self.routes.lock().all.values().map(|route| route.topic.clone()).collect();
+            for topic in topics {
+                _ = cluster.topic(&topic).await;
+            }
+        }
+    }
+
+    /// Ends the routes of partitions that have moved, in case this broker has not noticed.
+    async fn follow_leaders(&self, cluster: &Cluster) -> Infallible {
+        let node = self.account.live.hello().node_id;
+        loop {
+            let moved = cluster.moved.notified();
+            for ((_, partition), route) in &self.routes.lock().all {
+                if let Some(topic) = cluster.known(&route.topic)
+                    && topic.partition(*partition).is_ok_and(|p| ![0, node].contains(&p.leader))
+                {
+                    let e = ErrorKind::Refused(Code::NOT_LEADER).because("the leader has changed");
+                    _ = route.pushes.send(Err(e.into()));
+                }
+            }
+            moved.await;
+        }
     }
 }
 
 impl Following {
     pub async fn next(&mut self) -> Result<(Bytes, Credit)> {
-        tokio::select! {
-            Some((push, credit)) = self.pushes.recv() => {
-                push.error.map_or(Ok((push.batches, credit)), |refusal| Err(refusal.into()))
-            }
-            e = self.subscription.live.ended() => Err(e),
-        }
+        let Some(push) = self.pushes.recv().await else {
+            let closed = || ErrorKind::Disconnected.because("the subscription was closed");
+            return Err(self.subscription.routes.lock().failure.clone().unwrap_or_else(closed));
+        };
+        push.map_err(|e| *e)
     }
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
-        let (of, key) = (&self.subscription, self.place.key());
-        let mut routes = of.routes.lock();
-        if routes.all.get(&key).is_some_and(|route| route.cookie == self.cookie) {
-            routes.all.remove(&key);
-            of.live.ask(&SubscribeRequest { remove: self.place.as_list(), ..of.request() });
-        }
+        self.subscription.routes.update(|routes| {
+            if routes.get(self.key, self.cookie).is_some() {
+                routes.all.remove(&self.key);
+                routes.changed.insert(self.key);
+            }
+        });
     }
 }

@@ -7,17 +7,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::delivering::Delivering;
+use super::delivering::{Delivering, Following};
+use super::group::send_commit;
 use super::reader::Shared;
+use super::room::Backlogged;
 use super::state::{Chunk, Partition, PartitionId, Position, State, at};
 use super::transaction::Acks;
 use crate::error::{check, exactly};
 use crate::net::{Connection, Place, Role};
 use crate::protocol::{Failure, FetchOffsetsItem, FetchOffsetsRequest, FetchRequest};
 use crate::records::Batch;
-use crate::waiting::{Backoff, Guard, millis, retry};
+use crate::waiting::{Backoff, Guard, Watched, millis, retry};
 use crate::{Code, Error, ErrorKind, Reset, Result, Start};
 
+/// Fetches wait only at brokers that allow too few subscriptions.
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 const FETCH_WAIT_SHARED: Duration = Duration::from_millis(25); // where partitions wait their turn
 const REFETCHES_MAX: u32 = 3;
@@ -27,13 +30,16 @@ struct Fetcher<'a> {
     id: PartitionId,
     place: &'a Place,
     next: Position,
+    /// The buffered bytes that the application has not started on.
+    backlog: Arc<Watched<usize>>,
     refetches: u32,
     backoff: Backoff,
 }
 
 pub async fn run(shared: Arc<Shared>, id: PartitionId, place: Place, next: Position) {
     let (shared, place) = (&*shared, &place);
-    let mut fetcher = Fetcher { shared, id, place, next, refetches: 0, backoff: Backoff::RETRY };
+    let (backlog, backoff) = (Arc::default(), Backoff::RETRY);
+    let mut fetcher = Fetcher { shared, id, place, next, backlog, refetches: 0, backoff };
     loop {
         let Err(e) = fetcher.step().await else { continue };
         if let Err(e) = fetcher.recover(&e).await {
@@ -56,12 +62,7 @@ impl Fetcher<'_> {
     }
 
     fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
-        Ok(work(
-            self.state()?
-                .partitions
-                .get_mut(&self.id)
-                .expect("state() checked that the partition exists"),
-        ))
+        Ok(work(self.state()?.touch(self.id).expect("state() checked that the partition exists")))
     }
 
     async fn step(&mut self) -> Result<()> {
@@ -78,6 +79,7 @@ impl Fetcher<'_> {
                 p.acks = Acks::starting_at(self.next.offset);
             })?;
         }
+        self.backlog.until(|bytes| *bytes < options.fetch_bytes as usize).await;
         let read = move |live| async move {
             if options.push { self.subscribe(live).await } else { self.fetch(live).await }
         };
@@ -111,10 +113,15 @@ impl Fetcher<'_> {
         })
     }
 
+    /// Fetches once. If the partition has then caught up, it waits in the subscription.
     async fn fetch(&mut self, live: Arc<Connection>) -> Result<()> {
-        let room = self.shared.room.clone().acquire_owned().await;
-        let wait =
-            if self.shared.room.available_permits() > 0 { FETCH_WAIT } else { FETCH_WAIT_SHARED };
+        let (room, subscribes) = (&self.shared.room, live.supports("many-subscriptions"));
+        let reserved = room.reserve(subscribes).await;
+        let wait = match subscribes {
+            true => Duration::ZERO,
+            false if room.is_full() => FETCH_WAIT_SHARED,
+            false => FETCH_WAIT,
+        };
         let (topic_id, partition) = self.place.key();
         let request = FetchRequest {
             topic_id,
@@ -128,21 +135,46 @@ impl Fetcher<'_> {
             ..Default::default()
         };
         let frames = live.long_poll(&request, wait).all_frames().await?;
-        self.accept(frames.into_iter().map(|frame| frame.batches), Box::new(room))
+        let bytes = frames.iter().map(|frame| frame.batches.len()).sum();
+        let (end, kept) = (frames.last().map_or(0, |f| f.high_watermark), reserved.keep(bytes));
+        self.accept(frames.into_iter().map(|frame| frame.batches), Box::new(kept))?;
+        if subscribes && (bytes == 0 || self.next.offset >= end) {
+            return self.wait_for_pushes(live).await;
+        }
+        self.backoff.reset();
+        Ok(())
     }
 
-    async fn subscribe(&mut self, live: Arc<Connection>) -> Result<()> {
-        let (Shared { state, subscriptions, options, .. }, node) =
-            (self.shared, live.hello().node_id);
-        // A new connection brings new credit, which must not come on top of what waits here.
-        state.until(|state| state.ready.iter().all(|chunk| chunk.partition != self.id)).await;
-        let mut all = subscriptions.lock().await;
-        if !all.get(&node).is_some_and(|found| found.live.is_open()) {
-            all.insert(node, Delivering::open(live, options.buffer_bytes.into()).await?);
+    /// Accepts pushes until one does not fit. That one is dropped, and fetched later.
+    async fn wait_for_pushes(&mut self, live: Arc<Connection>) -> Result<()> {
+        let Shared { room, options, .. } = self.shared;
+        let mut following = self.follow(live)?;
+        loop {
+            let (data, _credit) = following.next().await?;
+            self.backoff.reset();
+            if data.is_empty() {
+                continue;
+            }
+            let wanted = *self.backlog.lock() < options.fetch_bytes as usize;
+            let Some(kept) = room.admit(data.len()).filter(|_| wanted) else { return Ok(()) };
+            self.accept([data], Box::new(kept))?;
         }
-        let added = self.partition(|p| all[&node].clone().follow(p.place.clone(), self.next))?;
-        drop(all);
-        let mut following = added.await?;
+    }
+
+    fn follow(&self, live: Arc<Connection>) -> Result<Following> {
+        let (Shared { cluster, options, .. }, node) = (self.shared, live.hello().node_id);
+        let subscriptions = &mut self.state()?.subscriptions;
+        if !subscriptions.get(&node).is_some_and(Delivering::is_open) {
+            subscriptions.insert(node, Delivering::open(cluster, live, options));
+        }
+        Ok(subscriptions[&node].follow(self.place, self.next))
+    }
+
+    /// Reads in push mode, where a push keeps its credit until the application has received it.
+    async fn subscribe(&mut self, live: Arc<Connection>) -> Result<()> {
+        // A new connection brings new credit, which must not come on top of what waits here.
+        self.backlog.until(|bytes| *bytes == 0).await;
+        let mut following = self.follow(live)?;
         loop {
             let (data, credit) = following.next().await?;
             self.accept([data], Box::new(credit))?;
@@ -154,15 +186,17 @@ impl Fetcher<'_> {
         frames: impl IntoIterator<Item = Bytes>,
         room: Box<dyn Send>,
     ) -> Result<()> {
-        let mut batches = VecDeque::new();
+        let (mut batches, mut bytes) = (VecDeque::with_capacity(1), 0);
         for data in frames {
+            bytes += data.len();
             batches.extend(Batch::split(data)?.into_iter().filter(|b| b.next > self.next.offset));
         }
-        self.backoff.reset();
         let Some(last) = batches.back() else { return Ok(()) };
+        self.backoff.reset();
         (self.next, self.refetches) = (Position { offset: last.next, epoch: last.epoch }, 0);
         self.partition(|p| p.from_earliest = false)?;
-        self.push(Chunk { batches, _room: Some(room), ..Chunk::default() })
+        let backlogged = Some(Backlogged::new(&self.backlog, bytes));
+        self.push(Chunk { batches, backlogged, _room: Some(room), ..Chunk::default() })
     }
 
     fn push(&self, chunk: Chunk) -> Result<()> {
@@ -178,6 +212,25 @@ impl Fetcher<'_> {
         self.push(Chunk { error, ..Chunk::default() })
     }
 
+    /// Commits the offset after a gap before the gap is reported, unless an earlier message is
+    /// uncommitted. A program that exits on the error would otherwise get it after every restart.
+    async fn commit_gap(&self, offset: i64, gap: &Error) -> Result<()> {
+        let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(()) };
+        let item = self.partition(|p| {
+            let clean = p.resume_offset() >= self.next.offset && !p.acks.block_commits();
+            clean.then(|| p.commit_item(at(offset)))
+        })?;
+        // After a failure, the next start reports the gap again.
+        if let Some(item) = item
+            && send_commit(cluster, group, self.place, item).await.is_ok()
+        {
+            // The application may close the consumer before it receives the error.
+            log::warn!("{}", gap.clone().about(self.place.name.clone(), Some(offset)));
+            self.partition(|p| p.committed = p.committed.max(Some(offset)))?;
+        }
+        Ok(())
+    }
+
     /// Fails when reading does not go on.
     async fn recover(&mut self, e: &Error) -> Result<()> {
         let Shared { cluster, options, .. } = self.shared;
@@ -188,7 +241,7 @@ impl Fetcher<'_> {
             self.refetches += 1;
             self.refetches <= REFETCHES_MAX
         } else {
-            e.retriable()
+            e.retriable() || (e.code() == Code::TOO_MANY_SUBSCRIPTIONS && !options.push)
         };
         let from_earliest = self.partition(|p| p.from_earliest)?;
         let (offset, told) = match e.details() {
@@ -211,6 +264,9 @@ impl Fetcher<'_> {
             }
             _ => return Err(e.clone()),
         };
+        if told && offset > self.next.offset {
+            self.commit_gap(offset, e).await?;
+        }
         self.next = at(offset);
         if told { self.tell(e.clone(), Some(offset)) } else { Ok(()) }
     }

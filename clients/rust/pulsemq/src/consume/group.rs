@@ -1,13 +1,15 @@
 //! Reading as a member of a group, which shares partitions and remembers how far they were read.
 
 use std::collections::HashSet;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::reader::{Reader, reads};
+use super::reader::Reader;
 use super::rebalances::Rebalances;
 use super::state::{PartitionId, State};
 use crate::error::{check, exactly, require};
@@ -15,7 +17,7 @@ use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::{Cluster, Connection, Place, Role, follow_redirects};
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
-use crate::waiting::{Watched, retry};
+use crate::waiting::{Ticket, Watched, retry};
 use crate::{
     Code, Error, ErrorKind, GroupOptions, Rebalance, Record, Reset, Result, TopicPartition,
 };
@@ -23,41 +25,63 @@ use crate::{
 /// A consumer in a consumer group. It is a `Stream` and has the methods of [`Reader`].
 ///
 /// A message counts as processed when you request the next one. Read through
-/// [`records`](Self::records), so that a message is redelivered if your loop exits early. Do not use
-/// combinators that read ahead, because they break at-least-once delivery.
+/// [`records`](Self::records), so that a message is redelivered if your loop exits early.
+///
+/// As a `Stream`, the consumer also waits until you have dropped a message's value, for up to
+/// `poll_interval`. Combinators such as `buffered` can therefore read ahead, as long as each message
+/// stays alive until its work is done.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
-/// closes it in the background.
+/// and its [`Records`] closes it in the background.
 pub struct GroupConsumer {
     reader: Reader,
     pub(super) group: Arc<Group>,
-    lifetime: Lifetime,
+    lifetime: Arc<Lifetime>,
+    ticket: Ticket, // of the stream
 }
 
-reads!(GroupConsumer);
+impl std::ops::Deref for GroupConsumer {
+    type Target = Reader;
+
+    fn deref(&self) -> &Reader {
+        &self.reader
+    }
+}
+
+impl futures_core::Stream for GroupConsumer {
+    type Item = Result<Record>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        this.reader.poll_recv(&mut this.ticket, Some(this.group.options.poll_interval), cx)
+    }
+}
 
 /// One loop over a [`GroupConsumer`]. Dropping it returns the current message to the consumer,
 /// unless that message was committed. A loop that exits by `?`, `break`, a panic or cancellation
 /// therefore skips nothing.
-pub struct Records(Reader);
+pub struct Records {
+    reader: Reader,
+    _open: Arc<Lifetime>,
+}
 
 impl Records {
     /// Marks the current message as processed and waits for the next one, like [`Reader::recv`].
     pub async fn recv(&mut self) -> Option<Result<Record>> {
-        self.0.recv().await
+        self.reader.recv().await
     }
 }
 
 impl Drop for Records {
     fn drop(&mut self) {
-        let mut state = self.0.0.state.lock();
+        let mut state = self.reader.0.state.lock();
         let Some(id) = state.at_hand.take() else { return };
         if let Some(p) = state.partitions.get_mut(&id)
             && p.position.offset != p.processed.offset
         {
             p.move_to(p.processed, false);
             state.stop(id);
-            self.0.start(&mut state, id);
+            self.reader.start(&mut state, id);
         }
         state.notify();
     }
@@ -101,22 +125,22 @@ impl GroupConsumer {
             group.clone(),
         )?;
         let (ending, committer) = (group.clone(), cluster.spawn(group.clone().commit_often()));
-        let lifetime = Lifetime::new(cluster, |deadline, _| async move {
+        let lifetime = Lifetime::new(cluster, reader.on_shutdown(), |deadline, _| async move {
             drop(committer);
-            ending.reader.stop().await;
+            ending.reader.stop();
             let _turn = timeout(time_to_close(deadline), ending.moving.lock()).await;
             let all = ending.all();
             _ = timeout(time_to_close(deadline), ending.announce(Rebalance::Revoked, &all)).await;
             ending.give_up(&all, time_to_close(deadline)).await;
             member.close(deadline).await;
         });
-        Ok(Self { reader, group, lifetime })
+        Ok(Self { reader, group, lifetime: lifetime.into(), ticket: Ticket::default() })
     }
 
     /// Starts a loop that redelivers its current message if it exits early. Calling `recv` on the
     /// consumer itself does not: it always treats the previous message as processed.
     pub fn records(&self) -> Records {
-        Records(self.reader.clone())
+        Records { reader: self.reader.clone(), _open: self.lifetime.clone() }
     }
 
     /// Commits every message returned so far, including the current one, and waits until the commit
@@ -125,8 +149,12 @@ impl GroupConsumer {
         // One lock covers both steps, so a partition that is lost is either committed or reported.
         let (owned, blocked, commits) = self.group.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
-            let blocked = state.partitions.values().any(|p| p.acks.block_commits());
-            (state.process_at_hand(), blocked, uncommitted(state, &state.select(|_| true)))
+            let ids = state.unsettled();
+            for id in &ids {
+                state.partitions.entry(*id).and_modify(|p| p.loans.clear());
+            }
+            let blocked = ids.iter().any(|id| state.partitions[id].acks.block_commits());
+            (state.process_at_hand(), blocked, uncommitted(state, &ids))
         });
         self.group.send_commits(commits).await?;
         if blocked {
@@ -157,22 +185,37 @@ fn uncommitted(state: &State, ids: &[PartitionId]) -> Vec<Commit> {
     let mut commits = Vec::new();
     for id in ids {
         if let Some(p) = state.partitions.get(id)
-            && p.committed.is_some_and(|done| done < p.processed.offset)
+            && let next = p.committable()
+            && p.committed.is_some_and(|done| done < next.offset)
             && !p.acks.block_commits()
         {
-            let (topic_id, partition) = p.place.key();
-            let item = CommitOffsetItem {
-                topic_id,
-                partition,
-                owner_epoch: p.owner_epoch,
-                offset: p.processed.offset,
-                last_epoch: p.processed.epoch,
-                ..Default::default()
-            };
-            commits.push((*id, p.place.clone(), item));
+            commits.push((*id, p.place.clone(), p.commit_item(next)));
         }
     }
     commits
+}
+
+pub(super) async fn send_commit(
+    cluster: &Arc<Cluster>,
+    group: &str,
+    place: &Place,
+    item: CommitOffsetItem,
+) -> Result<()> {
+    let offset = item.offset;
+    let request =
+        &CommitOffsetRequest { group: group.into(), items: vec![item], ..Default::default() };
+    let send = |live: Arc<Connection>| async move {
+        let [result] = exactly(live.ask(request).await?.items)?;
+        // One below the earliest offset counts as committed: nothing is left before it.
+        let below = result.error.offsets.as_ref().is_some_and(|kept| offset < kept.earliest);
+        if below { Ok(()) } else { check(&result.error) }
+    };
+    let sent = follow_redirects(|| async {
+        // Waiting for a connection would delay the other partitions.
+        cluster.fail_if_down(Role::Consume, place).await?;
+        cluster.with_leader(Role::Consume, place, send).await
+    });
+    sent.await
 }
 
 impl Owner for Arc<Group> {
@@ -237,7 +280,7 @@ impl Group {
     fn forget(&self, ids: &[PartitionId]) -> Vec<TopicPartition> {
         let mut state = self.state().lock();
         state.hold(ids);
-        ids.iter().filter_map(|id| Some(state.partitions.remove(id)?.place.name)).collect()
+        ids.iter().filter_map(|id| state.remove(*id)).collect()
     }
 
     /// Gives up a partition if a commit failed because it has another owner.
@@ -297,22 +340,7 @@ impl Group {
         item: CommitOffsetItem,
     ) -> Result<()> {
         let offset = item.offset;
-        let request = &CommitOffsetRequest {
-            group: self.name.clone(),
-            items: vec![item],
-            ..Default::default()
-        };
-        let send = |live: Arc<Connection>| async move {
-            let [result] = exactly(live.ask(request).await?.items)?;
-            // One below the earliest offset counts as committed: nothing is left before it.
-            let below = result.error.offsets.as_ref().is_some_and(|kept| offset < kept.earliest);
-            if below { Ok(()) } else { check(&result.error) }
-        };
-        let sent = follow_redirects(|| async {
-            // Waiting for a connection would delay the other partitions.
-            self.reader.0.cluster.fail_if_down(Role::Consume, &place).await?;
-            self.reader.0.cluster.with_leader(Role::Consume, &place, send).await
-        });
+        let sent = send_commit(&self.reader.0.cluster, &self.name, &place, item);
         sent.await.inspect_err(|e| self.lose_if_stale(id, e))?;
         self.state()
             .lock()
@@ -328,7 +356,8 @@ impl Group {
             HashSet::from([Code::STALE_EPOCH, Code::UNKNOWN_TOPIC, Code::INVALID_PARTITION]);
         while let Some(interval) = self.options.commit_interval {
             sleep(interval).await;
-            if let Err(e) = self.commit(&self.all()).await
+            let ids = self.state().lock().unsettled();
+            if let Err(e) = self.commit(&ids).await
                 && !e.retriable()
                 && told.insert(e.code())
             {

@@ -4,9 +4,13 @@ mod consumer;
 mod delivering;
 mod fetcher;
 mod group;
+mod loans;
 mod reader;
 mod rebalances;
+mod room;
 mod state;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 pub use consumer::Consumer;

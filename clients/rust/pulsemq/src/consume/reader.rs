@@ -1,23 +1,21 @@
 //! Handing records to the application.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
-use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
 
-use super::delivering::Delivering;
 use super::fetcher;
+use super::room::Room;
 use super::state::{Partition, PartitionId, State, at};
 use super::transaction::Acks;
 use crate::error::require;
 use crate::net::Cluster;
-use crate::waiting::Watched;
-use crate::{ConsumerOptions, ErrorKind, Record, Result, TopicPartition};
-
-const FETCHES_MAX: u32 = 64;
+use crate::waiting::{Ticket, Watched};
+use crate::{ConsumerOptions, Error, ErrorKind, Record, Result, TopicPartition};
 
 /// What a reader has in common with its fetchers.
 pub struct Shared {
@@ -25,9 +23,7 @@ pub struct Shared {
     pub group: Option<String>,
     pub options: ConsumerOptions,
     pub state: Watched<State>,
-    /// For answers that are asked for or wait here.
-    pub room: Arc<Semaphore>,
-    pub subscriptions: Mutex<HashMap<u32, Arc<Delivering>>>, // by node
+    pub room: Room,
 }
 
 /// The methods that [`Consumer`](crate::Consumer) and [`GroupConsumer`](crate::GroupConsumer)
@@ -41,18 +37,8 @@ impl Reader {
         group: Option<String>,
         options: ConsumerOptions,
     ) -> Result<Self> {
-        let answers = options.buffer_bytes.checked_div(options.fetch_bytes).unwrap_or(0);
-        require(answers > 0, "fetch_bytes must be between 1 and buffer_bytes")?;
-        let room = Semaphore::new(answers.min(FETCHES_MAX) as usize).into();
-        let (state, subscriptions) = Default::default();
-        Ok(Self(Arc::new(Shared {
-            cluster: cluster.clone(),
-            group,
-            options,
-            state,
-            room,
-            subscriptions,
-        })))
+        let (room, state) = (Room::new(&options)?, Watched::default());
+        Ok(Self(Arc::new(Shared { cluster: cluster.clone(), group, options, state, room })))
     }
 
     /// Waits for the next message, or returns `None` once the consumer is closed. This method is
@@ -61,10 +47,17 @@ impl Reader {
     /// An error with a [`notice`](crate::Error::notice) affects only one partition, so keep
     /// reading.
     pub async fn recv(&self) -> Option<Result<Record>> {
-        poll_fn(|cx| self.poll_recv(cx)).await
+        let mut waiter = self.0.state.watch();
+        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, None, cx)).await
     }
 
-    pub(super) fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Option<Result<Record>>> {
+    /// With a `loan` time, the record is [lent](super::loans) for at most that long.
+    pub(super) fn poll_recv(
+        &self,
+        ticket: &mut Ticket,
+        loan: Option<Duration>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Record>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
         let mut state = self.0.state.lock();
         state.process_at_hand();
@@ -72,13 +65,17 @@ impl Reader {
             self.rewind(&mut state);
         }
         let before = (state.at_hand.take(), state.ready.len());
-        let item = state.errors.pop_front().map(Err).or_else(|| state.take());
+        let mut item = state.errors.pop_front().map(Err).or_else(|| state.take());
+        state.end_returned_loans(item.is_none().then(|| cx.waker()));
+        if let (Some(Ok(record)), Some(limit)) = (&mut item, loan) {
+            state.lend(record, limit);
+        }
         if before != (state.at_hand, state.ready.len()) {
             state.notify();
         }
         state.away_since = (item.is_some() && self.0.group.is_some()).then(Instant::now);
         if item.is_none() && !state.closed {
-            return state.pending(cx);
+            return state.pending(ticket, cx);
         }
         drop(state);
         budget.made_progress();
@@ -98,6 +95,7 @@ impl Reader {
             p.place.topic_id = known.map_or(p.place.topic_id, |topic| topic.id);
             p.move_to(at(offset), false);
             p.acks = Acks::starting_at(offset);
+            p.loans.clear();
             true
         })
     }
@@ -127,11 +125,11 @@ impl Reader {
     ) -> Result<()> {
         let (mut state, name) =
             (self.0.state.lock(), TopicPartition { topic: topic.into(), partition });
-        let Some((&id, p)) = state.partitions.iter_mut().find(|(_, p)| p.place.name == name) else {
+        let Some(id) = state.find(&name) else {
             let text = format!("topic {topic:?} partition {partition} is not assigned");
             return Err(ErrorKind::Invalid.because(text));
         };
-        if changed(p) {
+        if state.touch(id).is_some_and(changed) {
             state.stop(id);
             self.start(&mut state, id);
         }
@@ -148,33 +146,13 @@ impl Reader {
         }
     }
 
-    pub(super) async fn stop(&self) {
+    pub(super) fn stop(&self) {
         self.0.state.update(State::close);
-        self.0.subscriptions.lock().await.clear();
+    }
+
+    /// Returns a function that closes the consumer with an error.
+    pub(super) fn on_shutdown(&self) -> impl FnOnce(Error) + use<> {
+        let shared = self.0.clone();
+        move |e| shared.state.update(|state| state.fail(e))
     }
 }
-
-/// Makes a consumer with the field `reader` a stream with the calls of that.
-macro_rules! reads {
-    ($consumer:ty) => {
-        impl std::ops::Deref for $consumer {
-            type Target = Reader;
-
-            fn deref(&self) -> &Reader {
-                &self.reader
-            }
-        }
-
-        impl futures_core::Stream for $consumer {
-            type Item = Result<$crate::Record>;
-
-            fn poll_next(
-                self: std::pin::Pin<&mut Self>,
-                cx: &mut std::task::Context<'_>,
-            ) -> std::task::Poll<Option<Self::Item>> {
-                self.reader.poll_recv(cx)
-            }
-        }
-    };
-}
-pub(super) use reads;

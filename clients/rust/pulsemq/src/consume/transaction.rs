@@ -14,7 +14,7 @@ use crate::error::{check, exactly};
 use crate::net::{Cluster, Place, Role};
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, TransactionRef};
 use crate::waiting::retry;
-use crate::{Code, ErrorKind, Record, Result};
+use crate::{Code, ErrorKind, Record, Result, TopicPartition};
 
 /// The state of the transactions that acknowledge one partition's records.
 #[derive(Default)]
@@ -45,7 +45,7 @@ impl Acks {
 
 impl Partition {
     /// Returns the offset at which reading continues after an abort.
-    fn resume_offset(&self) -> i64 {
+    pub fn resume_offset(&self) -> i64 {
         self.acks.floor.max(self.committed.unwrap_or(-1).min(self.processed.offset))
     }
 
@@ -80,7 +80,8 @@ impl AckedConsumer {
     pub fn rewind_unprocessed(self) {
         let auto_commit = self.0.options.commit_interval.is_some();
         self.0.state().update(|state| {
-            for p in state.partitions.values_mut() {
+            for id in state.select(|_| true) {
+                let Some(p) = state.touch(id) else { continue };
                 let done = if auto_commit { p.processed.offset } else { p.resume_offset() };
                 if !p.acks.block_commits() && p.position.offset > done {
                     p.fail_at(-1); // no record has failed, so any of them can be acknowledged
@@ -118,11 +119,8 @@ impl GroupConsumer {
         let reject = |why| fail(Code::INVALID_TRANSACTION_STATE, why);
         let state = &mut *self.group.state().lock();
         state.away_since = state.away_since.and(Some(Instant::now()));
-        let found = state
-            .partitions
-            .iter_mut()
-            .find(|(_, p)| p.place.name.partition == *partition && p.place.name.topic == *topic);
-        let Some((&id, p)) = found else {
+        let id = state.find(&TopicPartition { topic: topic.clone(), partition: *partition });
+        let Some((id, p)) = id.zip(id.and_then(|id| state.touch(id))) else {
             return fail(Code::STALE_EPOCH, "the consumer does not own the partition");
         };
         let own = offsets.iter().position(|o| o.id == id && Arc::ptr_eq(&o.group, &self.group));

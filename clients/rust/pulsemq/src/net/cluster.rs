@@ -14,7 +14,7 @@ use super::address::{Address, parse_address};
 use super::dialer::Dialer;
 use super::{Connection, Role, TriedLeader};
 use crate::error::{check, exactly};
-use crate::lifetime::Lifetime;
+use crate::lifetime::{Lifetime, OnShutdown};
 use crate::protocol::{self, *};
 use crate::records::partition_for;
 use crate::transaction::Names;
@@ -89,7 +89,7 @@ pub struct Cluster {
     pub names: Names,
     pub(super) dialer: Arc<Dialer>,
     /// Notified when a partition gets a newer leader.
-    pub(super) moved: Notify,
+    pub moved: Notify,
     this: Weak<Self>,
     seeds: Vec<Address>,
     state: Watched<State>,
@@ -117,13 +117,27 @@ impl Cluster {
             state,
             looking_up,
         });
-        made.runtime.spawn(super::failover::watch(Arc::downgrade(&made)));
+        let (weak, dialer) = (Arc::downgrade(&made), made.dialer.clone());
+        let shutdown = OnShutdown::new(move |e| dialer.close(e));
+        made.runtime.spawn(async move {
+            super::failover::watch(weak).await;
+            shutdown.disarm();
+        });
         made
     }
 
     pub fn close(&self) {
         self.names.close();
-        self.dialer.close();
+        self.dialer.close(self.why_closed());
+    }
+
+    pub fn why_closed(&self) -> Error {
+        self.dialer.closed().unwrap_or_else(|| ErrorKind::Closed.because("the client is closed"))
+    }
+
+    /// Shortens the keepalive for a producer or group member that has this deadline.
+    pub fn expect_responses_within(&self, deadline: Duration) {
+        self.dialer.keepalive.fit(deadline);
     }
 
     pub fn options(&self) -> &ConnectOptions {

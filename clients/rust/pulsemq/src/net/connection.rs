@@ -13,6 +13,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter};
 use tokio::sync::{Notify, oneshot};
 
+use super::keepalive::Keepalive;
+use crate::lifetime::{self, OnShutdown};
 use crate::protocol::*;
 use crate::waiting::Watched;
 use crate::{ConnectOptions, Error, ErrorKind, Result};
@@ -23,6 +25,7 @@ pub(super) const ANSWER: u8 = 0x80;
 pub(super) const ERROR: u8 = 0x7f;
 const FRAME_BYTES_MAX: usize = 64 << 20; // no broker sends more in one frame
 const READ_BYTES: usize = 4096;
+const WRITE_BYTES: usize = 64 << 10; // smaller frames share a system call
 
 /// How much traffic a request may wait behind. Without a limit, a request that the broker has lost
 /// would never time out on a busy connection.
@@ -108,7 +111,7 @@ impl<R: Structure> Future for Answer<R> {
 }
 
 fn runtime_gone(_: oneshot::error::RecvError) -> Error {
-    ErrorKind::Closed.because("the client's runtime has shut down")
+    lifetime::runtime_gone()
 }
 
 fn disconnected(why: impl std::fmt::Display) -> Error {
@@ -138,9 +141,11 @@ impl Connection {
     pub fn start(
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         options: &ConnectOptions,
+        keepalive: Keepalive,
     ) -> Arc<Self> {
         let made = Arc::new(Self { request_timeout: options.request_timeout, ..Self::default() });
-        let (live, keepalive) = (made.clone(), options.keepalive);
+        let (live, orphan) = (made.clone(), made.clone());
+        let shutdown = OnShutdown::new(move |e| orphan.end(e));
         let (reader, writer) = tokio::io::split(stream);
         tokio::spawn(async move {
             let cause = tokio::select! {
@@ -151,6 +156,7 @@ impl Connection {
                 e = live.ended() => e,
             };
             live.end(disconnected(format!("{cause}; the connection was closed")));
+            shutdown.disarm();
         });
         made
     }
@@ -178,6 +184,10 @@ impl Connection {
 
     pub fn hello(&self) -> &HelloResponse {
         self.hello.get().expect("the dialer hands out greeted connections")
+    }
+
+    pub fn supports(&self, feature: &str) -> bool {
+        self.hello().features.iter().any(|listed| listed == feature)
     }
 
     pub fn ask<R: Request>(&self, request: &R) -> Answer<R::Response> {
@@ -253,7 +263,7 @@ impl Connection {
     }
 
     async fn write(&self, writer: impl AsyncWrite + Unpin) -> std::io::Result<Infallible> {
-        let mut writer = BufWriter::new(writer);
+        let mut writer = BufWriter::with_capacity(WRITE_BYTES, writer);
         loop {
             self.writable.notified().await;
             let frames = std::mem::take(&mut self.state.lock().outgoing);
@@ -322,9 +332,10 @@ impl Connection {
     }
 
     /// Time is counted in steps: a runtime that was blocked is not the broker's fault.
-    async fn watch(&self, keepalive: Duration) -> &'static str {
-        let step = keepalive / 4;
+    async fn watch(&self, keepalive: Keepalive) -> &'static str {
         loop {
+            let keepalive = keepalive.interval();
+            let step = keepalive / 4;
             tokio::time::sleep(step).await;
             let mut state = self.state.lock();
             state.silence += step;

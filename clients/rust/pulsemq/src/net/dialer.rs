@@ -5,9 +5,11 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::net::{TcpStream, lookup_host};
+use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 
 use super::address::Address;
+use super::keepalive::Keepalive;
 use super::{Connection, dial_errors};
 use crate::error::require;
 use crate::waiting::{Backoff, Watched};
@@ -32,24 +34,28 @@ struct Link {
 struct State {
     links: HashMap<(Role, Address), Link>,
     answered: HashMap<u32, Address>,
-    closed: bool,
+    closed: Option<Error>,
 }
 
-#[derive(Default)]
 pub struct Dialer {
+    pub keepalive: Keepalive,
+    runtime: Handle,
     pub options: ConnectOptions,
     state: Watched<State>,
     #[cfg(test)]
     pub fake: std::sync::OnceLock<super::fake::Fake>,
 }
 
-fn closed() -> Error {
-    ErrorKind::Closed.because("the client is closed")
-}
-
 impl Dialer {
     pub fn new(options: ConnectOptions) -> Arc<Self> {
-        Arc::new(Self { options, ..Self::default() })
+        Arc::new(Self {
+            keepalive: Keepalive::new(options.keepalive),
+            runtime: Handle::current(),
+            options,
+            state: Watched::default(),
+            #[cfg(test)]
+            fake: Default::default(),
+        })
     }
 
     pub fn connections(&self, role: Option<Role>) -> Vec<Arc<Connection>> {
@@ -68,8 +74,8 @@ impl Dialer {
         let key = (role, address);
         {
             let (mut state, now) = (self.state.lock(), Instant::now());
-            if state.closed {
-                return Err(closed());
+            if let Some(e) = &state.closed {
+                return Err(e.clone());
             }
             let due = state.links.get(&key).is_none_or(|link| match &link.outcome {
                 Some(Ok(live)) => !live.is_open(),
@@ -80,10 +86,13 @@ impl Dialer {
                 let new =
                     Link { outcome: None, down: false, retry_at: now, backoff: Backoff::RECONNECT };
                 state.links.entry(key.clone()).or_insert(new).outcome = None;
-                tokio::spawn(self.clone().attempt(key.clone()));
+                // The caller's runtime may end before the client's.
+                self.runtime.spawn(self.clone().attempt(key.clone()));
             }
         }
-        self.state.wait(|state| state.links[&key].outcome.clone()).await
+        self.state
+            .wait(|s| s.closed.clone().map(Err).or_else(|| s.links[&key].outcome.clone()))
+            .await
     }
 
     /// Ends the reconnect backoff of a node that is known to be up again.
@@ -116,7 +125,7 @@ impl Dialer {
         self.state.update(|state| {
             let link = state.links.get_mut(&key).expect("links are never removed");
             link.down = outcome.is_err();
-            match link.outcome.insert(if state.closed { Err(closed()) } else { outcome }) {
+            match link.outcome.insert(state.closed.clone().map_or(outcome, Err)) {
                 Ok(live) => {
                     link.backoff.reset();
                     state.answered.insert(live.hello().node_id, key.1.clone());
@@ -133,7 +142,7 @@ impl Dialer {
         #[cfg(test)]
         if let Some(fake) = self.fake.get() {
             let stream = fake.dial(address.1.into()).map_err(|e| dial_errors::at(address, e))?;
-            return Ok(Connection::start(stream, &self.options));
+            return Ok(Connection::start(stream, &self.options, self.keepalive.clone()));
         }
         let unresolved = |_| dial_errors::at(address, io::ErrorKind::NotFound.into());
         let resolved: Vec<_> = lookup_host(address).await.map_err(unresolved)?.collect();
@@ -142,9 +151,13 @@ impl Dialer {
         let socket = socket.map_err(|e| dial_errors::at(address, e))?;
         #[cfg(feature = "security")]
         if let Some(tls) = &self.options.tls {
-            return Ok(Connection::start(tls.connect(&address.0, socket).await?, &self.options));
+            return Ok(Connection::start(
+                tls.connect(&address.0, socket).await?,
+                &self.options,
+                self.keepalive.clone(),
+            ));
         }
-        Ok(Connection::start(socket, &self.options))
+        Ok(Connection::start(socket, &self.options, self.keepalive.clone()))
     }
 
     async fn shake_hands(&self, live: &Arc<Connection>) -> Result<()> {
@@ -163,9 +176,13 @@ impl Dialer {
         Ok(())
     }
 
-    pub fn close(&self) {
-        self.state.lock().closed = true;
-        self.connections(None).iter().for_each(|live| live.end(closed()));
+    pub fn closed(&self) -> Option<Error> {
+        self.state.lock().closed.clone()
+    }
+
+    pub fn close(&self, why: Error) {
+        self.state.update(|state| _ = state.closed.get_or_insert(why.clone()));
+        self.connections(None).iter().for_each(|live| live.end(why.clone()));
     }
 }
 

@@ -22,7 +22,7 @@ pub struct Call {
 }
 
 impl Call {
-    pub fn request<R: Request>(&self) -> R {
+    pub fn request<R: Message>(&self) -> R {
         decode(self.payload.clone()).unwrap()
     }
 
@@ -47,7 +47,10 @@ pub struct State {
     pub down: Vec<u32>,
     /// The nodes that never respond.
     pub silent: Vec<u32>,
-    calls: Vec<Call>,
+    /// The features that HELLO lists.
+    pub features: Vec<String>,
+    /// The requests that the test has not taken yet.
+    pub calls: Vec<Call>,
     sessions: Vec<(u32, Task)>,
 }
 
@@ -61,6 +64,7 @@ impl Fake {
         let fake = Self::default();
         let partition = MetadataPartition { leader: 1, leader_epoch: 1, ..Default::default() };
         fake.0.lock().partitions = vec![partition; partitions];
+        fake.0.lock().features.push("attributes".into());
         let cluster = Cluster::new(vec![("fake".into(), 1)], Default::default());
         _ = cluster.dialer.fake.set(fake.clone());
         cluster.topic("t").await.unwrap();
@@ -68,13 +72,24 @@ impl Fake {
     }
 
     /// Waits for the next request of a type.
-    pub async fn next<R: Request>(&self) -> Call {
+    pub async fn next<R: Message>(&self) -> Call {
         let found = self.0.wait(|state| {
             let index = state.calls.iter().position(|call| call.command == R::COMMAND)?;
             Some(state.calls.remove(index))
         });
         let found = tokio::time::timeout(Duration::from_secs(5), found).await;
         found.unwrap_or_else(|_| panic!("expected a {}", std::any::type_name::<R>()))
+    }
+
+    /// Responds to the next JOIN_GROUP with all partitions of the topic `t`.
+    pub async fn assign_all(&self) {
+        let partitions = (0..self.0.lock().partitions.len() as u32)
+            .map(|partition| AssignedPartition { partition, ..Default::default() })
+            .collect();
+        let topics = vec![AssignedTopic { name: "t".into(), partitions, ..Default::default() }];
+        let assignment = GroupAssignment { topics, ..Default::default() };
+        let join = self.next::<JoinGroupRequest>().await;
+        join.respond(&JoinGroupResponse { assignment, ..Default::default() });
     }
 
     pub fn disconnect(&self, node: u32) {
@@ -116,10 +131,16 @@ impl Fake {
         match call.command {
             _ if self.0.lock().silent.contains(&call.node) => {}
             _ if self.0.lock().down.contains(&call.node) => call.reject(Code::SHUTTING_DOWN),
-            HelloRequest::COMMAND => call.respond(&hello(call.node)),
+            HelloRequest::COMMAND => {
+                call.respond(&hello(call.node, self.0.lock().features.clone()))
+            }
             MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
             PingRequest::COMMAND => call.respond(&PingResponse::default()),
             InitProducerRequest::COMMAND => call.respond(&InitProducerResponse::default()),
+            ListOffsetsRequest::COMMAND => call.respond(&ListOffsetsResponse {
+                items: vec![Default::default(); 2],
+                ..Default::default()
+            }),
             _ => self.0.update(|state| state.calls.push(call)),
         }
     }
@@ -142,15 +163,25 @@ impl Fake {
     }
 }
 
-fn hello(node_id: u32) -> HelloResponse {
+/// Returns a batch that has one record.
+pub fn batch(offset: i64, message: &crate::Message<'_>) -> Bytes {
+    let mut records = crate::records::Builder::default();
+    records.add(message, usize::MAX);
+    let built = records.seal().build(crate::Compression::None, Default::default());
+    [&offset.to_be_bytes(), &built[8..]].concat().into()
+}
+
+fn hello(node_id: u32, features: Vec<String>) -> HelloResponse {
     HelloResponse {
         magic: MAGIC,
         node_id,
+        features,
         limits: Limits {
             frame_bytes_max: 1 << 20,
             batch_bytes_max: 1 << 20,
             batch_records_max: 1 << 20,
             producer_batches_in_flight_max: 5,
+            subscription_partitions_max: 10_000,
             ..Default::default()
         },
         window_bytes: 1 << 20,

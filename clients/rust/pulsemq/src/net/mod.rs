@@ -8,6 +8,7 @@ mod dialer;
 mod failover;
 #[cfg(test)]
 pub mod fake;
+mod keepalive;
 #[cfg(feature = "security")]
 mod login;
 mod redirect;

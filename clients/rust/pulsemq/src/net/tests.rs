@@ -212,3 +212,14 @@ async fn a_closing_worker_extends_and_acks_at_the_new_leader_and_leaves_at_once(
     assert!(accept_lease().await.request::<LeaseRequest>().close);
     at_once::<LeaveGroupRequest>(&fake, 1).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_short_delivery_timeout_leaves_time_to_replace_a_silent_connection() {
+    let (fake, cluster) = Fake::start(1).await;
+    let options = crate::ProducerOptions { delivery_timeout: 8000 * MS, ..Default::default() };
+    let _producer = Producer::new(&cluster, options).unwrap();
+    let live = cluster.any(Role::Produce).await.unwrap();
+    fake.0.lock().silent.extend([1, 2, 3]);
+    sleep(4000 * MS).await;
+    assert!(!live.is_open());
+}

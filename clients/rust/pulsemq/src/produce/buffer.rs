@@ -39,6 +39,8 @@ pub struct Queue {
     pub name: TopicPartition,
     pub batches: VecDeque<PendingBatch>,
     pub bytes_max: usize,
+    /// The size of the last finished batch, which predicts that of the next.
+    pub last_bytes: usize,
     /// Of the last failure, until there is a success.
     pub cause: Option<crate::Error>,
     pub wake: Arc<Notify>,
@@ -49,9 +51,11 @@ pub struct Queue {
 /// Where the records of a topic go.
 pub struct Route {
     pub topic: Arc<Topic>,
-    pub queues: BTreeMap<u32, usize>,
+    pub queues: Vec<Option<usize>>, // by partition
     /// The queue for records without a key, while its batch takes them.
     pub sticky: Option<usize>,
+    /// When the topic's age was last checked, by the clock that each record reads anyway.
+    pub checked_ms: i64,
 }
 
 #[derive(Default)]
@@ -63,18 +67,9 @@ pub struct Buffer {
     pub last_batch: u64,
     pub held: usize,   // bytes
     pub failed: usize, // records, since the last flush
-    pub closed: bool,
-}
-
-/// Batches remain only if the runtime has shut down before the producer was closed.
-impl Drop for Buffer {
-    fn drop(&mut self) {
-        let batches = self.queues.iter().flat_map(|queue| &queue.batches);
-        let count: usize = batches.map(|batch| batch.records.count).sum();
-        if count > 0 {
-            log::warn!("{count} unacknowledged messages may be lost; close the client before exit");
-        }
-    }
+    pub closed: Option<crate::Error>,
+    /// Every batch with its queue, the oldest first.
+    pub pending: BTreeMap<BatchId, usize>,
 }
 
 impl Buffer {
@@ -90,7 +85,7 @@ impl Buffer {
         chosen: impl Fn(&PendingBatch) -> bool,
         result: &Result<Stored>,
     ) -> bool {
-        let Queue { batches, name, .. } = &mut self.queues[queue];
+        let Queue { batches, name, last_bytes, .. } = &mut self.queues[queue];
         let Some(batch) = batches.iter().position(chosen).and_then(|i| batches.remove(i)) else {
             return false;
         };
@@ -99,6 +94,8 @@ impl Buffer {
             log::warn!("{e}; send to topic {:?} failed (messages: {count})", name.topic);
             self.failed += count;
         }
+        *last_bytes = batch.records.size();
+        self.pending.remove(&batch.id);
         self.held -= batch.records.size();
         batch.outcome.update(|parts| parts.push((first..first + count, result.clone())));
         true
@@ -106,6 +103,13 @@ impl Buffer {
 
     pub fn fail(&mut self, queue: usize, chosen: impl Fn(&PendingBatch) -> bool, e: &crate::Error) {
         while self.finish(queue, &chosen, &Err(e.clone())) {}
+    }
+
+    /// Stops sending, and fails all batches and later sends.
+    pub fn abandon(&mut self, e: crate::Error) {
+        self.senders.clear();
+        (0..self.queues.len()).for_each(|queue| self.fail(queue, |_| true, &e));
+        self.closed.get_or_insert(e);
     }
 
     /// Closes in on a record of the first batch that is to blame, and makes all small enough.
@@ -129,6 +133,7 @@ impl Buffer {
                 rest =
                     &rest[half.take_while(|r| part.add(&Message::from(*r), *bytes_max)).count()..];
                 self.held += part.size();
+                self.pending.insert((batch.id.0, first), queue);
                 batches.push_back(PendingBatch {
                     id: (batch.id.0, first),
                     records: part.seal(),

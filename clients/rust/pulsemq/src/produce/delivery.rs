@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use crate::waiting::Watched;
+use crate::waiting::{Ticket, Watched};
 use crate::{Result, Stored};
 
 /// What became of the records of one batch, which share it: ranges of them, each with the result of
@@ -13,21 +13,40 @@ use crate::{Result, Stored};
 pub type Outcome = Watched<Vec<(Range<usize>, Result<Stored>)>>;
 
 /// A future for the result of a buffered message. The message is sent whether or not you await it.
-#[derive(Clone)]
 pub struct Delivery {
-    pub(super) outcome: Arc<Outcome>,
-    pub(super) index: usize,
+    outcome: Arc<Outcome>,
+    index: usize,
+    ticket: Ticket,
+}
+
+impl Delivery {
+    pub(super) fn new(outcome: &Arc<Outcome>, index: usize) -> Self {
+        Self { outcome: outcome.clone(), index, ticket: Ticket::default() }
+    }
+}
+
+impl Clone for Delivery {
+    fn clone(&self) -> Self {
+        Self::new(&self.outcome, self.index)
+    }
+}
+
+impl Drop for Delivery {
+    fn drop(&mut self) {
+        self.outcome.cancel(&self.ticket);
+    }
 }
 
 impl Future for Delivery {
     type Output = Result<Stored>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let mut parts = self.outcome.lock();
-        let Some((range, first)) = parts.iter().find(|part| part.0.contains(&self.index)) else {
-            return parts.pending(cx);
+        let Self { outcome, index, ticket } = self.get_mut();
+        let mut parts = outcome.lock();
+        let Some((range, first)) = parts.iter().find(|part| part.0.contains(index)) else {
+            return parts.pending(ticket, cx);
         };
-        let (first, behind) = (first.clone()?, (self.index - range.start) as i64);
+        let (first, behind) = (first.clone()?, (*index - range.start) as i64);
         Poll::Ready(Ok(Stored { offset: first.offset.map(|base| base + behind), ..first }))
     }
 }

@@ -9,6 +9,18 @@ use crate::ProducerOptions;
 /// Batches of idle partitions linger while this many partitions are sending.
 const SLOTS: usize = 4;
 
+/// The broker's cost is per batch, so the default linger grows with the number of busy partitions.
+const LINGER_PER_PARTITION: Duration = Duration::from_micros(125);
+const LINGER_MIN: Duration = Duration::from_millis(1);
+const LINGER_MAX: Duration = Duration::from_millis(25);
+
+impl ProducerOptions {
+    /// The default `linger`. It stands for 0.125 ms for each partition that has a request in
+    /// flight, but at least 1 ms and at most 25 ms.
+    // The extra nanosecond distinguishes it from an application's own 1 ms.
+    pub const ADAPTIVE_LINGER: Duration = Duration::from_nanos(1_000_001);
+}
+
 /// A queue takes a slot while it has requests in flight. Batches that are due don't wait for one, so
 /// more than `SLOTS` queues can be busy.
 #[derive(Default)]
@@ -21,7 +33,12 @@ pub struct Gate {
 impl Buffer {
     /// Returns the rest of a batch's linger, or `None` if the batch is due.
     pub fn linger_left(&self, batch: &PendingBatch, options: &ProducerOptions) -> Option<Duration> {
-        let left = options.linger.saturating_sub(batch.opened.elapsed());
+        let linger = if options.linger == ProducerOptions::ADAPTIVE_LINGER {
+            (LINGER_PER_PARTITION * self.gate.busy.len() as u32).clamp(LINGER_MIN, LINGER_MAX)
+        } else {
+            options.linger
+        };
+        let left = linger.saturating_sub(batch.opened.elapsed());
         let fills = batch.records.is_open() && !batch.is_full(options);
         (fills && batch.id.0 > self.gate.flushed && !left.is_zero()).then_some(left)
     }
@@ -80,8 +97,10 @@ impl Buffer {
 
     /// Makes all batches due, and returns the number of the last one.
     pub fn end_lingers(&mut self) -> u64 {
+        for (_, queue) in self.pending.range((self.gate.flushed + 1, 0)..) {
+            self.queues[*queue].wake.notify_one();
+        }
         self.gate.flushed = self.last_batch;
-        self.queues.iter().filter(|q| !q.batches.is_empty()).for_each(|q| q.wake.notify_one());
         self.last_batch
     }
 }

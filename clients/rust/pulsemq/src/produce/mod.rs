@@ -7,6 +7,7 @@ mod producer;
 mod sender;
 #[cfg(test)]
 mod tests;
+mod timers;
 
 pub use delivery::Delivery;
 pub use producer::Producer;

@@ -1,18 +1,20 @@
 //! Taking records.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, SystemTime};
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use super::buffer::{Buffer, PendingBatch, Queue, Route};
-use super::{Delivery, sender};
+use super::{Delivery, sender, timers};
 use crate::error::require;
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
-use crate::net::Cluster;
+use crate::net::{Cluster, Topic};
 use crate::records::{Builder, Numbers, SCHEDULE_PREFIX, partition_for};
-use crate::waiting::{Watched, random, retry, unix_millis};
+use crate::waiting::{Ticket, Watched, random, retry, unix_millis};
 use crate::{ErrorKind, Message, ProducerOptions, Result, Stored};
 
 /// The records of a batch share the first one's deadline, so it takes others only for so long.
@@ -24,7 +26,13 @@ pub struct Shared {
     pub options: ProducerOptions,
     pub buffer: Watched<Buffer>,
     pub identity: tokio::sync::Mutex<Option<Numbers>>,
+    /// Notified when an empty buffer gets a batch.
+    pub busy: Notify,
+    /// Notified when a send starts to wait for room.
+    pub full: Notify,
 }
+
+type Partitioner = dyn Fn(&Message<'_>, u32) -> Option<u32> + Send + Sync;
 
 /// A producer that sends messages to topics. Within a partition, messages are stored in send order
 /// and without duplicates, even when the producer retries.
@@ -35,6 +43,7 @@ pub struct Shared {
 pub struct Producer {
     shared: Arc<Shared>,
     lifetime: Arc<Lifetime>,
+    partitioner: Option<Arc<Partitioner>>,
 }
 
 enum Attempt {
@@ -54,21 +63,42 @@ impl Producer {
         let limits = cluster.limits();
         options.batch_bytes = options.batch_bytes.min(limits.batch_bytes_max as usize);
         options.batch_records = options.batch_records.min(limits.batch_records_max as usize);
-        let (buffer, identity) = Default::default();
-        let shared = Arc::new(Shared { cluster: cluster.clone(), options, buffer, identity });
-        let ending = shared.clone();
-        let lifetime = Lifetime::new(cluster, |deadline, _| async move {
-            ending.buffer.update(|buffer| buffer.closed = true);
-            ending.buffer.lock().end_lingers();
-            _ = timeout_at(deadline, ending.buffer.until(|buffer| buffer.held == 0)).await;
-            let e =
-                ErrorKind::Closed.because("the producer was closed before the broker responded");
-            ending.buffer.update(|buffer| {
-                buffer.senders.clear();
-                (0..buffer.queues.len()).for_each(|queue| buffer.fail(queue, |_| true, &e));
-            });
+        cluster.expect_responses_within(options.delivery_timeout);
+        let (buffer, identity, busy, full) = Default::default();
+        let shared =
+            Arc::new(Shared { cluster: cluster.clone(), options, buffer, identity, busy, full });
+        let (ending, orphan) = (shared.clone(), shared.clone());
+        let timers = cluster.spawn(timers::run(shared.clone()));
+        let fail = move |e| {
+            let mut buffer = orphan.buffer.lock();
+            buffer.abandon(e);
+            buffer.wake_all();
+        };
+        let lifetime = Lifetime::new(cluster, fail, |deadline, _| async move {
+            let Shared { buffer, .. } = &*ending;
+            buffer.lock().closed = Some(ErrorKind::Closed.because("the producer is closed"));
+            buffer.lock().end_lingers();
+            buffer.lock().wake_all();
+            _ = timeout_at(deadline, buffer.until(|buffer| buffer.held == 0)).await;
+            let text = "the producer was closed before the broker responded";
+            buffer.update(|buffer| buffer.abandon(ErrorKind::Closed.because(text)));
+            drop(timers);
         });
-        Ok(Self { shared, lifetime: lifetime.into() })
+        Ok(Self { shared, lifetime: lifetime.into(), partitioner: None })
+    }
+
+    /// Sets the function that chooses the partition of messages that do not specify one. It gets the
+    /// message and the topic's partition count, and returns `None` to leave the choice to the
+    /// producer. A partition that does not exist fails the send with `INVALID_PARTITION`.
+    ///
+    /// The function runs once per message, on the task that sends it. Deduplication works within a
+    /// partition, so messages with the same ID must go to the same one.
+    #[must_use]
+    pub fn with_partitioner(
+        self,
+        partitioner: impl Fn(&Message<'_>, u32) -> Option<u32> + Send + Sync + 'static,
+    ) -> Self {
+        Self { partitioner: Some(Arc::new(partitioner)), ..self }
     }
 
     /// Sends a message and waits until it is stored. For higher throughput, use
@@ -81,6 +111,15 @@ impl Producer {
     /// while the buffer is full.
     pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
         message.keep_own_headers()?;
+        if let (Some(partitioner), None) = (&self.partitioner, message.partition) {
+            let cluster = &self.shared.cluster;
+            let topic = match cluster.known(message.topic).filter(|t| !cluster.is_outdated(t)) {
+                Some(topic) => topic,
+                None => Box::pin(self.look_up(&message)).await?,
+            };
+            message.partition = partitioner(&message, topic.partitions.len() as u32);
+            topic.partition(message.partition.unwrap_or(0))?;
+        }
         message.add_attributes()?;
         let cluster = &self.shared.cluster;
         let mut callbacks = Vec::new();
@@ -102,6 +141,7 @@ impl Producer {
 
     async fn admit(&self, message: &mut Message<'_>) -> Result<Delivery> {
         let Shared { buffer, options, .. } = &*self.shared;
+        let mut turn = buffer.enqueue();
         loop {
             match self.take(message)? {
                 Attempt::Taken { delivery, filled_batch } => {
@@ -110,16 +150,32 @@ impl Producer {
                     }
                     return Ok(delivery);
                 }
-                Attempt::LookUp => Box::pin(self.look_up(message)).await?,
+                Attempt::LookUp => {
+                    turn = buffer.enqueue(); // lets the next send go first
+                    Box::pin(self.look_up(message)).await?;
+                }
                 Attempt::Full if options.refuse_when_full => {
                     return Err(ErrorKind::BufferFull.because("the producer's buffer is full"));
                 }
-                Attempt::Full => buffer.until(|b| b.held < options.buffer_bytes || b.closed).await,
+                Attempt::Full => self.wait_for_room(&mut turn.ticket).await,
             }
         }
     }
 
-    async fn look_up(&self, message: &Message<'_>) -> Result<()> {
+    async fn wait_for_room(&self, ticket: &mut Ticket) {
+        let Shared { buffer, options, full, .. } = &*self.shared;
+        poll_fn(|cx| {
+            let mut buffer = buffer.lock();
+            if buffer.held < options.buffer_bytes || buffer.closed.is_some() {
+                return Poll::Ready(());
+            }
+            full.notify_one();
+            buffer.pending(ticket, cx)
+        })
+        .await;
+    }
+
+    async fn look_up(&self, message: &Message<'_>) -> Result<Arc<Topic>> {
         let Shared { cluster, options, buffer, .. } = &*self.shared;
         cluster.doubt(message.topic);
         let topic = match retry(options.delivery_timeout, || cluster.topic(message.topic)).await {
@@ -129,22 +185,23 @@ impl Producer {
             found => found,
         }?;
         topic.partition(message.partition.unwrap_or(0))?;
-        let new = Route { topic: topic.clone(), queues: Default::default(), sticky: None };
-        buffer.lock().routes.entry(new.topic.name.clone()).or_insert(new).topic = topic;
-        Ok(())
+        let new =
+            Route { topic: topic.clone(), queues: Default::default(), sticky: None, checked_ms: 0 };
+        buffer.lock().routes.entry(new.topic.name.clone()).or_insert(new).topic = topic.clone();
+        Ok(topic)
     }
 
     fn take(&self, m: &mut Message<'_>) -> Result<Attempt> {
         let (options, now) = (&self.shared.options, unix_millis(SystemTime::now()));
         require(*m.timestamp.get_or_insert(now) >= 0, "the timestamp must not be negative")?;
         let buffer = &mut *self.shared.buffer.lock();
-        if buffer.closed {
-            return Err(ErrorKind::Closed.because("the producer is closed"));
+        if let Some(e) = &buffer.closed {
+            return Err(e.clone());
         }
         if buffer.held >= options.buffer_bytes {
             return Ok(Attempt::Full);
         }
-        let Some(chosen) = self.choose(buffer, m) else { return Ok(Attempt::LookUp) };
+        let Some(chosen) = self.choose(buffer, m, now) else { return Ok(Attempt::LookUp) };
         let (queue, mut filled) = (&mut buffer.queues[chosen], 0);
         if let Some(open) = queue.batches.back_mut().filter(|batch| batch.records.is_open()) {
             let (index, before) = (open.records.count, open.records.size());
@@ -157,20 +214,27 @@ impl Producer {
                 if open.is_full(options) {
                     queue.wake.notify_one();
                 }
-                let delivery = Delivery { outcome: open.outcome.clone(), index };
+                let delivery = Delivery::new(&open.outcome, index);
                 return Ok(Attempt::Taken { delivery, filled_batch: false });
             }
             filled = open.records.seal().size();
         }
-        let mut records = Builder::with_capacity((filled * 2).min(queue.bytes_max));
+        // Unused capacity does not count against the buffer, so a guess is limited to a fair share.
+        let guess = (queue.last_bytes / 2 * 3).min(options.buffer_bytes / buffer.senders.len());
+        let mut records = Builder::with_capacity(guess.max(filled * 2).min(queue.bytes_max));
         records.add(m, queue.bytes_max);
         buffer.held += records.size();
         buffer.last_batch += 1;
-        let delivery = Delivery { outcome: Arc::default(), index: 0 };
+        if buffer.pending.is_empty() {
+            self.shared.busy.notify_one();
+        }
+        buffer.pending.insert((buffer.last_batch, 0), chosen);
+        let outcome = Arc::default();
+        let delivery = Delivery::new(&outcome, 0);
         queue.batches.push_back(PendingBatch {
             id: (buffer.last_batch, 0),
             records,
-            outcome: delivery.outcome.clone(),
+            outcome,
             opened: Instant::now(),
             opened_ms: now,
             numbers: None,
@@ -186,13 +250,16 @@ impl Producer {
     }
 
     /// Gives the queue of a record, unless its topic or partition is not known.
-    fn choose(&self, buffer: &mut Buffer, m: &Message<'_>) -> Option<usize> {
+    fn choose(&self, buffer: &mut Buffer, m: &Message<'_>, now_ms: i64) -> Option<usize> {
         let Buffer { routes, queues, senders, .. } = buffer;
         let route = routes.get_mut(m.topic)?;
         let partitions = &route.topic.partitions;
         let placed_by = m.key.or(m.id.map(str::as_bytes));
-        if placed_by.is_some() && self.shared.cluster.is_outdated(&route.topic) {
-            return None;
+        if placed_by.is_some() && route.checked_ms != now_ms {
+            if self.shared.cluster.is_outdated(&route.topic) {
+                return None;
+            }
+            route.checked_ms = now_ms;
         }
         let fixed = m.partition.or_else(|| Some(partition_for(placed_by?, partitions.len())));
         let open = |queue: usize| queues[queue].batches.back().is_some_and(|b| b.records.is_open());
@@ -200,11 +267,18 @@ impl Producer {
             return route.sticky;
         }
         let number = fixed.unwrap_or_else(|| {
+            let drawn = random() as usize % partitions.len().max(1);
+            if partitions.get(drawn).is_some_and(|p| p.leader != 0) {
+                return drawn as u32;
+            }
             let led: Vec<_> = (0..).zip(partitions).filter(|(_, p)| p.leader != 0).collect();
             led.get(random() as usize % led.len().max(1)).map_or(0, |(number, _)| *number)
         });
         partitions.get(number as usize)?;
-        let queue = *route.queues.entry(number).or_insert_with(|| {
+        if route.queues.len() < partitions.len() {
+            route.queues.resize(partitions.len(), None);
+        }
+        let queue = *route.queues[number as usize].get_or_insert_with(|| {
             let (place, wake, index) =
                 (route.topic.place(number), Arc::<Notify>::default(), queues.len());
             queues.push(Queue {
@@ -212,6 +286,7 @@ impl Producer {
                 batches: Default::default(),
                 bytes_max: self.shared.options.batch_bytes,
                 cause: None,
+                last_bytes: 0,
                 wake: wake.clone(),
                 waiting: None,
             });
@@ -233,11 +308,8 @@ impl Producer {
     /// many failed since the last flush.
     pub async fn flush(&self) -> usize {
         let last = self.shared.buffer.lock().end_lingers();
-        let done = |queue: &Queue| queue.batches.front().is_none_or(|batch| batch.id.0 > last);
-        self.shared
-            .buffer
-            .wait(|b| b.queues.iter().all(done).then(|| std::mem::take(&mut b.failed)))
-            .await
+        let done = |b: &Buffer| b.pending.keys().next().is_none_or(|oldest| oldest.0 > last);
+        self.shared.buffer.wait(|b| done(b).then(|| std::mem::take(&mut b.failed))).await
     }
 
     /// Stops accepting messages, flushes, and returns how many failed since the last flush.

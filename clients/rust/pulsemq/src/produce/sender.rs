@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::buffer::{BatchId, Buffer};
 use super::producer::Shared;
@@ -58,40 +58,7 @@ pub async fn run(shared: Arc<Shared>, queue: usize, place: Place, wake: Arc<Noti
         damaged: 0,
         backoff: Backoff::RETRY,
     };
-    // Sending goes on undisturbed by what expires, or it might never catch up.
-    tokio::join!(sender.run(), async {
-        loop {
-            sleep(shared.buffer.update(|b| expire(b, queue, shared.options.delivery_timeout)))
-                .await;
-        }
-    });
-}
-
-/// Fails what is out of time, and says when to look again.
-fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
-    let mut expired = false;
-    while let Some(head) = buffer.queues[queue].batches.front() {
-        if let Some(left) = timeout.checked_sub(head.opened.elapsed())
-            && !left.is_zero()
-        {
-            if expired && head.attempts == 0 {
-                buffer.free_slot(queue);
-            }
-            return left;
-        }
-        let (attempts, fate) =
-            (head.attempts, if head.unsure > 0 { "may have been" } else { "was not" });
-        let cause = buffer.queues[queue]
-            .cause
-            .as_ref()
-            .map_or("the broker did not respond".into(), Error::to_string);
-        let text = format!(
-            "{cause}; the send timed out; the message {fate} stored (attempts: {attempts})"
-        );
-        expired = buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
-    }
-    buffer.free_slot(queue);
-    timeout
+    sender.run().await;
 }
 
 /// Waits for a wakeup. `Duration::MAX` sets no timer.
@@ -178,8 +145,7 @@ impl Sender<'_> {
                     batch,
                     ..Default::default()
                 };
-                let unknown = records.has_attributes
-                    && live.hello().features.iter().all(|f| f != "attributes");
+                let unknown = records.has_attributes && !live.supports("attributes");
                 let answer = if unknown { Answer::refused(too_old()) } else { live.ask(&request) };
                 self.flight.push_back((id, answer));
             } else if let Next::Wait(limit) = next

@@ -143,3 +143,20 @@ async fn a_partition_that_is_connecting_takes_no_slot() {
     test.send(&[0, 1, 2, 3, 4]).await;
     test.expect(4, 0).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_the_default_linger_grows_with_the_busy_partitions() {
+    let default = ProducerOptions::default().linger;
+    for (linger, busy, ms) in [(default, 4, 1), (default, 80, 10), (default, 300, 25), (MS, 80, 1)]
+    {
+        let (fake, cluster) = Fake::start(busy as usize + 1).await;
+        let producer = Producer::new(&cluster, ProducerOptions { linger, ..options() }).unwrap();
+        let test = Test { fake, producer };
+        for partition in 0..busy {
+            test.send(&[partition]).await;
+            test.fake.next::<ProduceRequest>().await;
+        }
+        test.send(&[busy]).await;
+        test.expect(busy, ms).await;
+    }
+}

@@ -19,7 +19,7 @@ use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::Cluster;
 use crate::protocol::GroupKind;
-use crate::waiting::Watched;
+use crate::waiting::{Ticket, Watched};
 use crate::{Error, QueueOptions, Result};
 
 /// What a queue consumer has in common with its tasks and messages.
@@ -39,6 +39,7 @@ pub struct Shared {
 pub struct QueueConsumer {
     shared: Arc<Shared>,
     lifetime: Lifetime,
+    ticket: Ticket, // of the stream
 }
 
 impl QueueConsumer {
@@ -67,50 +68,29 @@ impl QueueConsumer {
             shared.clone(),
         )?;
         let (ending, keeper) = (shared.clone(), cluster.spawn(shared.clone().keep()));
-        let lifetime = Lifetime::new(cluster, |deadline, with_client| async move {
+        let orphan = shared.clone();
+        let fail = move |e| {
+            let mut leases = orphan.leases.lock();
+            *leases = Leases { closed: true, errors: [e].into(), ..Leases::default() };
+            leases.wake_all();
+        };
+        let lifetime = Lifetime::new(cluster, fail, |deadline, with_client| async move {
             ending.drain(if with_client { Instant::now() } else { deadline }, deadline).await;
             drop(keeper);
             member.close(deadline).await;
         });
-        Ok(Self { shared, lifetime })
+        Ok(Self { shared, lifetime, ticket: Ticket::default() })
     }
 
     /// Waits for the next job, or returns `None` once the worker is closed. This method is cancel
     /// safe.
     pub async fn recv(&self) -> Option<Result<QueueMessage>> {
-        poll_fn(|cx| self.poll_recv(cx)).await
+        let mut waiter = self.shared.leases.enqueue(); // every tick notifies again
+        poll_fn(|cx| self.shared.poll_recv(&mut waiter.ticket, cx)).await
     }
 
     pub(super) fn concurrency(&self) -> usize {
         self.shared.options.concurrency as usize
-    }
-
-    fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Option<Result<QueueMessage>>> {
-        let budget = ready!(tokio::task::coop::poll_proceed(cx));
-        let mut leases = self.shared.leases.lock();
-        if leases.closed || !leases.errors.is_empty() {
-            return Poll::Ready(leases.errors.pop_front().map(Err));
-        }
-        let Some((id, record)) = leases.ready.pop_first() else { return leases.pending(cx) };
-        let (queue, settler) =
-            (self.shared.clone(), leases.partitions[&id.partition].settler.clone());
-        let lease = leases.lease(id).expect("every ready job has a lease");
-        lease.begun = Some(Instant::now());
-        let (attempt, last) = (lease.attempt, lease.last);
-        drop(leases);
-        budget.made_progress();
-        let message = QueueMessage {
-            record,
-            attempt,
-            last,
-            id,
-            queue,
-            settler,
-            settled: false.into(),
-            reservation: Default::default(),
-        };
-        self.shared.cluster.received(&message, Some(&self.shared.group));
-        Poll::Ready(Some(Ok(message)))
     }
 
     /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
@@ -130,11 +110,45 @@ impl futures_core::Stream for QueueConsumer {
     type Item = Result<QueueMessage>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.poll_recv(cx)
+        let this = self.get_mut();
+        this.shared.poll_recv(&mut this.ticket, cx)
     }
 }
 
 impl Shared {
+    fn poll_recv(
+        self: &Arc<Self>,
+        ticket: &mut Ticket,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<QueueMessage>>> {
+        let budget = ready!(tokio::task::coop::poll_proceed(cx));
+        let mut leases = self.leases.lock();
+        if leases.closed || !leases.errors.is_empty() {
+            return Poll::Ready(leases.errors.pop_front().map(Err));
+        }
+        let Some((id, record)) = leases.ready.pop_first() else {
+            return leases.pending(ticket, cx);
+        };
+        let (queue, settler) = (self.clone(), leases.partitions[&id.partition].settler.clone());
+        let lease = leases.lease(id).expect("every ready job has a lease");
+        lease.begun = Some(Instant::now());
+        let (attempt, last) = (lease.attempt, lease.last);
+        drop(leases);
+        budget.made_progress();
+        let message = QueueMessage {
+            record,
+            attempt,
+            last,
+            id,
+            queue,
+            settler,
+            settled: false.into(),
+            reservation: Default::default(),
+        };
+        self.cluster.received(&message, Some(&self.group));
+        Poll::Ready(Some(Ok(message)))
+    }
+
     async fn keep(self: Arc<Self>) {
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -154,11 +168,14 @@ impl Shared {
 
     async fn drain(self: &Arc<Self>, work_ends: Instant, deadline: Instant) {
         // Holding the subscriptions keeps them open until they are closed below.
-        let subscriptions: Vec<_> = self.leases.update(|leases| {
+        let mut subscriptions: Vec<_> = self.leases.update(|leases| {
             leases.closed = true;
             leases.partitions.values().filter_map(|p| p.subscription.clone()).collect()
         });
+        subscriptions.sort_by_key(Arc::as_ptr);
+        subscriptions.dedup_by_key(|s| Arc::as_ptr(s));
         self.lose_all(None);
+        self.leases.lock().wake_all();
         let worked = |leases: &Leases| leases.partitions.values().all(|p| p.held.is_empty());
         _ = timeout_at(work_ends, self.leases.until(worked)).await;
         let busy_settler = || {

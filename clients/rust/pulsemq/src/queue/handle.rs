@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::task::{Id, JoinSet};
 
 use super::message::{REASON_BYTES_MAX, cut};
-use super::{QueueConsumer, QueueMessage, Scopes};
+use super::{JobError, QueueConsumer, QueueMessage, Scopes};
 use crate::protocol::Settlement;
 use crate::{Admin, Code, Deserializer, Error, Record, Result};
 
@@ -37,7 +37,7 @@ impl QueueConsumer {
     ///
     /// A job is acked if its handler returns `Ok`, and retried if it returns an error or panics.
     /// Canceling this call aborts the handlers and releases their jobs without counting an attempt.
-    /// To reject or snooze jobs, use [`recv`](Self::recv) instead.
+    /// To reject or snooze a job, return a [`JobError`].
     ///
     /// # Errors
     ///
@@ -51,7 +51,8 @@ impl QueueConsumer {
     }
 
     /// Like [`handle`](Self::handle), but passes the job itself, so that the handler can read its
-    /// attempt number or [ack it in a transaction](crate::Transaction::ack).
+    /// attempt number, notice a [lost lease](QueueMessage::lost) or
+    /// [ack it in a transaction](crate::Transaction::ack).
     ///
     /// If that transaction does not commit, the job is retried even if the handler returns `Ok`.
     pub async fn handle_jobs<F, E>(
@@ -96,7 +97,12 @@ impl QueueConsumer {
             }
             let scopes = Scopes::of(job.borrow());
             let work = scopes.report(scopes.call(|| start(job)))?;
-            Ok(async move { scopes.report(scopes.run(work).await) })
+            Ok(async move {
+                match describe::<F, E>(scopes.run(work).await) {
+                    snoozed @ Err(JobError::Snooze(_)) => snoozed,
+                    outcome => scopes.report(outcome),
+                }
+            })
         };
         let (mut running, mut tasks, mut ended) = (Running(HashMap::new()), JoinSet::new(), None);
         loop {
@@ -105,7 +111,7 @@ impl QueueConsumer {
                 next = self.recv(), if wanted => match next.map(|job| job.map(J::from)) {
                     Some(Ok(job)) => match catch_unwind(AssertUnwindSafe(|| start(&job))) {
                         Ok(Ok(work)) => {
-                            let task = tasks.spawn(async { describe::<F, E>(work.await) });
+                            let task = tasks.spawn(work);
                             running.0.insert(task.id(), job);
                         }
                         Ok(Err(e)) => _ = tokio::spawn(fail_undecodable(job, e)),
@@ -116,7 +122,7 @@ impl QueueConsumer {
                     None => ended = Some(Ok(())),
                 },
                 Some(done) = tasks.join_next_with_id() => {
-                    let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string())));
+                    let (id, outcome) = done.unwrap_or_else(|e| (e.id(), Err(e.to_string().into())));
                     finish(running.0.remove(&id).expect("every task has a job").borrow(), outcome);
                 }
                 else => return ended.unwrap_or(Ok(())),
@@ -125,42 +131,55 @@ impl QueueConsumer {
     }
 }
 
-/// Turns a handler's error into the reason for a nack, with its sources in place of a stack trace.
-fn describe<F, E>(outcome: Result<(), E>) -> Result<(), String>
+/// Converts a handler's error. The reason for a retry has its sources instead of a stack trace.
+fn describe<F, E>(outcome: Result<(), E>) -> Result<(), JobError>
 where
     F: Future<Output = Result<(), E>> + 'static,
     E: Display,
 {
     let Err(e) = &outcome else { return Ok(()) };
+    let first_source = match error::<F, JobError>(&outcome) {
+        Some(JobError::Reject(reason)) => return Err(JobError::Reject(reason.clone())),
+        Some(JobError::Snooze(delay)) => return Err(JobError::Snooze(*delay)),
+        Some(JobError::Retry(e)) => e.source(),
+        None => source::<F>(&outcome),
+    };
     // The alternate format makes anyhow and eyre print their sources.
     let mut reason = format!("{e:#}");
-    let sources = successors(source::<F>(&outcome), |&e| e.source());
+    let sources = successors(first_source, |&e| e.source());
     for (i, source) in sources.take(SOURCES_MAX).enumerate() {
         if i == 0 {
             reason = format!("{}\nStack trace:", cut(&reason, REASON_BYTES_MAX / 2));
         }
         reason += &format!("\nCaused by: {source}");
     }
-    Err(reason)
+    Err(reason.into())
+}
+
+/// Returns a handler's error if it has the type `E`.
+fn error<F: Future + 'static, E: 'static>(outcome: &F::Output) -> Option<&E> {
+    (outcome as &dyn Any).downcast_ref::<Result<(), E>>()?.as_ref().err()
 }
 
 /// Returns the source of an error. Handlers promise only `Display`, so this tries the usual types.
 fn source<F: Future + 'static>(outcome: &F::Output) -> Option<&(dyn StdError + 'static)> {
-    fn error<E: 'static>(outcome: &dyn Any) -> Option<&E> {
-        outcome.downcast_ref::<Result<(), E>>()?.as_ref().err()
-    }
-    (error::<Box<dyn StdError + Send + Sync>>(outcome).and_then(|e| e.source()))
-        .or_else(|| error::<Box<dyn StdError>>(outcome)?.source())
-        .or_else(|| error::<std::io::Error>(outcome)?.source())
+    (error::<F, Box<dyn StdError + Send + Sync>>(outcome).and_then(|e| e.source()))
+        .or_else(|| error::<F, Box<dyn StdError>>(outcome)?.source())
+        .or_else(|| error::<F, std::io::Error>(outcome)?.source())
 }
 
 /// Settles a job whose handler has ended.
-fn finish(job: &QueueMessage, outcome: Result<(), String>) {
-    match outcome.err().or_else(|| job.transaction_failure()) {
+fn finish(job: &QueueMessage, outcome: Result<(), JobError>) {
+    match outcome.err().or_else(|| job.transaction_failure().map(JobError::from)) {
         None => job.settle(Settlement::ACK, Duration::ZERO, ""),
-        Some(reason) => {
+        Some(JobError::Snooze(delay)) => job.postpone(delay),
+        Some(JobError::Reject(reason)) => {
+            log::warn!("a job of topic {:?} was rejected: {reason}", job.topic);
+            job.settle(Settlement::REJECT, Duration::ZERO, &reason)
+        }
+        Some(JobError::Retry(reason)) => {
             log::warn!("a job of topic {:?} failed: {reason}", job.topic);
-            job.settle(Settlement::NACK, Duration::ZERO, &reason)
+            job.settle(Settlement::NACK, Duration::ZERO, &reason.to_string())
         }
     };
 }

@@ -1,10 +1,10 @@
 //! All that is leased to a queue consumer, and how much more brokers may lease.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use super::leasing::Leasing;
@@ -45,8 +45,11 @@ pub struct Lease {
     pub length: Duration,
     arrived: Instant,
     pub renewed: Instant,
+    pub expires: Instant, // unless the broker confirms an extension
     pub begun: Option<Instant>,
     pub in_handler: bool,
+    /// Dropping this with the lease wakes the calls of `QueueMessage::lost`.
+    pub alive: Option<watch::Sender<()>>,
     extension: Option<oneshot::Receiver<Result<()>>>,
 }
 
@@ -62,6 +65,9 @@ impl Lease {
     fn found_lost(&mut self) -> bool {
         let Some(Ok(answer)) = self.extension.as_mut().map(|e| e.try_recv()) else { return false };
         self.extension = None;
+        if answer.is_ok() {
+            self.expires = self.renewed + self.length;
+        }
         answer.is_err_and(|e| e.code() == Code::LEASE_LOST)
     }
 }
@@ -79,6 +85,11 @@ pub struct Partition {
 }
 
 impl Partition {
+    /// Returns the node that the partition last leased from, unless it is stopped.
+    fn node(&self) -> Option<u32> {
+        self.task.as_ref().and(self.subscription.as_ref()).map(|s| s.live.hello().node_id)
+    }
+
     fn busy(&self) -> bool {
         !self.held.is_empty() || self.settler.state.lock().busy
     }
@@ -98,6 +109,10 @@ impl Partition {
 #[derive(Default)]
 pub struct Leases {
     pub partitions: BTreeMap<u64, Partition>,
+    /// The partitions that are stopped or may be busy. Ticks and grants visit only these.
+    pub active: BTreeSet<u64>,
+    /// The attached partitions of each node, except those that are stopped.
+    pub attached: BTreeMap<u32, BTreeSet<u64>>,
     pub ready: Ready,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
@@ -110,7 +125,18 @@ impl Leases {
         self.partitions.get_mut(&id.partition)?.held.get_mut(&id)
     }
 
+    /// Attaches or detaches a partition. Returns whether it was attached, or `None` if it is stopped.
+    pub fn set_attached(&mut self, id: u64, attached: bool) -> Option<bool> {
+        let p = self.partitions.get_mut(&id).filter(|p| p.task.is_some())?;
+        if let Some(node) = p.node() {
+            let ids = self.attached.entry(node).or_default();
+            _ = if attached { ids.insert(id) } else { ids.remove(&id) };
+        }
+        Some(std::mem::replace(&mut p.attached, attached))
+    }
+
     pub fn receive(&mut self, partition: u64, settler: &Arc<Settler>, push: &LeasedPush) {
+        self.active.insert(partition);
         let mut records = HashMap::new();
         let unpacked = Batch::split(push.batches.clone()).and_then(|batches| {
             for batch in batches {
@@ -143,9 +169,11 @@ impl Leases {
                                 last,
                                 length,
                                 arrived: renewed,
+                                expires: renewed + length,
                                 renewed,
                                 begun,
                                 in_handler: false,
+                                alive: None,
                                 extension,
                             },
                         );
@@ -178,25 +206,25 @@ impl Leases {
     pub fn grant(&mut self, options: &QueueOptions) {
         let wanted = self.wanted(options);
         let waited = self.oldest_arrival().map_or(Duration::ZERO, |at| at.elapsed());
-        let mut by_node: BTreeMap<u32, Vec<&mut Partition>> = BTreeMap::new();
-        for p in self.partitions.values_mut().filter(|p| p.task.is_some()) {
-            if let Some(subscription) = &p.subscription {
-                by_node.entry(subscription.live.hello().node_id).or_default().push(p);
-            }
-        }
-        for its in by_node.into_values() {
-            let held: usize = its.iter().map(|p| p.held.len()).sum();
+        self.active
+            .retain(|id| self.partitions.get(id).is_some_and(|p| p.task.is_none() || p.busy()));
+        for (&node, attached) in &self.attached {
+            let active = self.active.iter().map(|id| &self.partitions[id]);
+            let mut its = active.filter(|p| p.node() == Some(node));
+            let held: usize = its.clone().map(|p| p.held.len()).sum();
             if held > wanted && self.pace.hoarding(options.concurrency, held - wanted, waited) {
                 // It has become slow, and others may be idle.
                 let mut waiting: Vec<LeaseId> = self.ready.keys().copied().collect();
-                waiting.retain(|id| its.iter().any(|p| p.held.contains_key(id)));
+                waiting.retain(|id| self.partitions[&id.partition].node() == Some(node));
                 let newest = &waiting[waiting.len().saturating_sub(held - wanted)..];
-                for p in its {
-                    p.give_back(&mut self.ready, |id, _| newest.binary_search(id).is_ok());
+                for id in &self.active {
+                    self.partitions.entry(*id).and_modify(|p| {
+                        p.give_back(&mut self.ready, |id, _| newest.binary_search(id).is_ok());
+                    });
                 }
-            } else if its.iter().all(|p| p.attached || !p.busy())
+            } else if its.all(|p| p.attached)
                 && let Some(subscription) =
-                    its.iter().find(|p| p.attached).and_then(|p| p.subscription.as_ref())
+                    attached.first().and_then(|id| self.partitions.get(id)?.subscription.as_ref())
             {
                 // Credit goes in portions while there is something to do.
                 let least = if self.ready.is_empty() { 1 } else { wanted.div_ceil(4) };
@@ -209,12 +237,19 @@ impl Leases {
     pub fn tick(&mut self, options: &QueueOptions) {
         let now = Instant::now();
         let due = |lease: &Lease| now - lease.renewed > lease.length / 2;
-        self.partitions.retain(|_, p| p.task.is_some() || p.busy());
-        for p in self.partitions.values_mut() {
+        for id in &self.active {
+            let Some(p) = self.partitions.get_mut(id).filter(|p| p.task.is_some() || p.busy())
+            else {
+                self.partitions.remove(id);
+                continue;
+            };
             p.give_back(&mut self.ready, |_, lease| due(lease));
             let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
             p.held.retain(|id, lease| {
+                // Without a subscription, the broker may be unable to report the loss.
+                let unsubscribed = p.task.is_none() || !p.attached;
                 if lease.found_lost()
+                    || (unsubscribed && now > lease.expires)
                     || lease.begun.is_some_and(|at| now - at > options.handle_timeout)
                 {
                     self.ready.remove(id);
@@ -234,7 +269,9 @@ impl Leases {
     }
 
     pub fn stop(&mut self, mut chosen: impl FnMut(&Partition) -> bool) {
-        for p in self.partitions.values_mut().filter(|p| p.task.is_some() && chosen(p)) {
+        for (id, p) in self.partitions.iter_mut().filter(|(_, p)| p.task.is_some() && chosen(p)) {
+            self.active.insert(*id);
+            self.attached.values_mut().for_each(|ids| _ = ids.remove(id));
             p.task = None;
             if let Some(s) = &p.subscription {
                 // Before that is done, what is released would be leased to this member again.

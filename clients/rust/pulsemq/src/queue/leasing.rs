@@ -154,11 +154,11 @@ impl Subscriber {
                 cluster.with_leader(Role::Consume, place, |live| self.lease(live, start)).await
             };
             let Err(e) = attempt.await;
-            match self.partition(|p| std::mem::take(&mut p.attached)) {
+            match self.queue.leases.lock().set_attached(self.id, false) {
                 // A storage error follows a successful LEASE, and may last.
-                Ok(true) if e.code() != Code::STORAGE_ERROR => backoff.reset(),
-                Ok(_) => {}
-                Err(_) => return,
+                Some(true) if e.code() != Code::STORAGE_ERROR => backoff.reset(),
+                Some(_) => {}
+                None => return,
             }
             if e.code() == Code::OFFSET_OUT_OF_RANGE && begun {
                 begun = false; // the group has not begun in the partition
@@ -206,7 +206,7 @@ impl Subscriber {
         added.await?.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
         self.partition(|p| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
         settler.idle().await;
-        self.partition(|p| p.attached = true)?;
+        queue.leases.lock().set_attached(self.id, true);
         queue.room.notify_one();
         tokio::select! {
             Ok(e) = ended => Err(e),

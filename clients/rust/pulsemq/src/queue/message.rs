@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use super::consumer::Shared;
-use super::leases::{LeaseId, range};
+use super::leases::{Lease, LeaseId, range};
 use super::settler::Settler;
 use super::transaction::Reservation;
 use crate::protocol::{SettledRange, Settlement};
@@ -68,6 +68,17 @@ impl QueueMessage {
         !self.held_by_transaction() && self.queue.leases.lock().lease(self.id).is_none()
     }
 
+    /// Waits until the lease [is lost](Self::is_lost). Use it in `select!` to stop work that another
+    /// worker may be repeating. This method is cancel safe.
+    pub async fn lost(&self) {
+        let watch = |lease: &mut Lease| lease.alive.get_or_insert_default().subscribe();
+        let alive = self.queue.leases.lock().lease(self.id).map(watch);
+        if let Some(mut alive) = alive {
+            _ = alive.changed().await;
+        }
+        self.released_by_transaction().await;
+    }
+
     /// Acknowledges the job as done.
     pub fn ack(self) -> Settling {
         self.settle(Settlement::ACK, Duration::ZERO, "")
@@ -92,6 +103,10 @@ impl QueueMessage {
     /// Delivers the job again after a delay, without counting this attempt. The delay is clamped to
     /// between 1 ms and 7 days.
     pub fn snooze(self, delay: Duration) -> Settling {
+        self.postpone(delay)
+    }
+
+    pub(super) fn postpone(&self, delay: Duration) -> Settling {
         let rounded_up = delay.min(DAY * 7) + Duration::from_nanos(999_999);
         self.settle(Settlement::RELEASE, rounded_up.max(Duration::from_millis(1)), "")
     }
@@ -101,6 +116,7 @@ impl QueueMessage {
         let length = length.clamp(Duration::from_millis(100), DAY);
         if let Some(lease) = self.queue.leases.lock().lease(self.id) {
             (lease.length, lease.renewed) = (length, tokio::time::Instant::now());
+            lease.expires = lease.renewed + length;
         }
         self.send(Settlement::EXTEND, length, "")
     }

@@ -5,6 +5,7 @@ mod create;
 mod dead_letters;
 mod find;
 mod handle;
+mod job_error;
 mod leases;
 mod leasing;
 mod message;
@@ -14,6 +15,7 @@ mod settler;
 mod transaction;
 
 pub use consumer::QueueConsumer;
+pub use job_error::JobError;
 pub use message::{QueueMessage, Settling};
 pub use scopes::Scopes;
 pub use transaction::{ReservedJob, hold_jobs};

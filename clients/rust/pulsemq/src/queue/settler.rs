@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 use crate::error::check;
+use crate::lifetime::OnShutdown;
 use crate::net::{Answer, Cluster, Place, Role};
 use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
 use crate::waiting::{Watched, retry};
@@ -45,7 +46,17 @@ impl Settler {
         let (mut state, (done, answer)) = (self.state.lock(), oneshot::channel());
         state.waiting.push((range, done));
         if !std::mem::replace(&mut state.busy, true) {
-            self.cluster.runtime.spawn(self.clone().run());
+            drop(state);
+            let (settler, orphan) = (self.clone(), self.clone());
+            let shutdown = OnShutdown::new(move |e| {
+                for (_, done) in orphan.state.update(std::mem::take).waiting {
+                    _ = done.send(Err(e.clone()));
+                }
+            });
+            self.cluster.runtime.spawn(async move {
+                settler.run().await;
+                shutdown.disarm();
+            });
         }
         answer
     }

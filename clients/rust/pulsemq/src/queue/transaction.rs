@@ -76,6 +76,13 @@ impl QueueMessage {
         self.reservation.get().is_some_and(|reservation| reservation.lock().held)
     }
 
+    /// Waits until no transaction holds the job. A committed transaction holds it forever.
+    pub(super) async fn released_by_transaction(&self) {
+        if let Some(reservation) = self.reservation.get() {
+            reservation.until(|state| !state.held).await;
+        }
+    }
+
     /// Returns why the job's last transaction did not commit. Its handler has then failed.
     pub(super) fn transaction_failure(&self) -> Option<String> {
         self.reservation.get()?.lock().failure.clone()
