@@ -23,8 +23,8 @@ public record ConsumerOptions
     public bool SkipDamaged { get; init; }
 
     /// <summary>
-    /// Gets whether the broker pushes messages instead of waiting for fetches. Push is more
-    /// efficient for many low-traffic partitions.
+    /// Gets whether the broker also pushes a backlog, which lets one busy partition fill the
+    /// buffer. By default, a backlog is fetched and only new messages are pushed.
     /// </summary>
     public bool Push { get; init; }
 

@@ -19,10 +19,11 @@ public sealed class GroupConsumer : IGroupConsumer
     private readonly GroupOffsets offsets;
     private readonly Handout handout;
     private readonly StreamMember member;
+    private readonly bool autoMark;
 
     internal GroupConsumer(Cluster cluster, string group, string[] topics, GroupOptions options)
     {
-        (this.cluster, Group) = (cluster, group);
+        (this.cluster, Group, autoMark) = (cluster, group, options.AutoMark);
         var join = Membership.Request(
             GroupKind.Stream, group, topics, options.Pattern, options.SessionTimeout);
         join = join with
@@ -68,30 +69,17 @@ public sealed class GroupConsumer : IGroupConsumer
 
     /// <summary>
     /// Yields each message as it arrives, until the consumer is closed. If the loop exits early,
-    /// its last message is redelivered unless it was marked or committed.
+    /// its last message is redelivered unless it was marked or committed. With
+    /// <c>AutoMark</c>, <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail because they read ahead.
     /// </summary>
-    public async IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
-        CancellationToken cancellationToken = default)
-    {
-        Polling.Poll<ConsumerRecord> poll = PollAsync;
-        ConsumerRecord? atHand = null;
-        handout.Enumerating = true;
-        try
-        {
-            while (await Polling.Next(poll, cancellationToken).ConfigureAwait(false) is { } record)
-            {
-                yield return atHand = record;
-                atHand = null;
-            }
-        }
-        finally
-        {
-            lock (cluster.Loop.Gate)
-            {
-                handout.Leave(atHand);
-            }
-        }
-    }
+    public IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
+        CancellationToken cancellationToken = default) =>
+        autoMark
+            ? ReadAhead.Guard(
+                Read(cancellationToken),
+                "commit messages before they are processed. Use PollAsync, and finish each batch "
+                + "before the next poll.")
+            : Read(cancellationToken);
 
     /// <inheritdoc/>
     public async Task HandleAsync(
@@ -125,11 +113,12 @@ public sealed class GroupConsumer : IGroupConsumer
     public async Task CommitAsync(CancellationToken cancel = default)
     {
         bool owned;
-        List<Partition> blocked;
+        List<OwnedPartition> blocked;
         lock (cluster.Loop.Gate)
         {
             owned = handout.MarkAll();
-            blocked = offsets.Where(each => each.Committable.Offset < each.Processed.Offset);
+            blocked = offsets.Active()
+                .FindAll(each => each.Committable.Offset < each.Processed.Offset);
         }
 
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
@@ -143,7 +132,7 @@ public sealed class GroupConsumer : IGroupConsumer
             throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
         }
 
-        if (blocked is [var first, ..])
+        if (blocked is [{ Partition: var first }, ..])
         {
             throw new MqException(
                 Code.InvalidTransactionState,
@@ -188,6 +177,28 @@ public sealed class GroupConsumer : IGroupConsumer
 
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private async IAsyncEnumerator<ConsumerRecord> Read(CancellationToken cancel)
+    {
+        Polling.Poll<ConsumerRecord> poll = PollAsync;
+        ConsumerRecord? atHand = null;
+        handout.Enumerating = true;
+        try
+        {
+            while (await Polling.Next(poll, cancel).ConfigureAwait(false) is { } record)
+            {
+                yield return atHand = record;
+                atHand = null;
+            }
+        }
+        finally
+        {
+            lock (cluster.Loop.Gate)
+            {
+                handout.Leave(atHand);
+            }
+        }
+    }
 
     private Task<MqException?> Close(TimeSpan timeout) =>
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));

@@ -174,4 +174,7 @@ public sealed class PartitionException : MqException
     /// another offset.
     /// </summary>
     public bool Stopped { get; }
+
+    /// <summary>Where reading continues, if the partition is not stopped.</summary>
+    internal Place? Next { get; init; }
 }

@@ -20,9 +20,7 @@ public sealed class Producer : IProducer
         options.Validate();
         this.cluster = cluster;
         buffer = new(cluster, options);
-        cluster.Register(buffer, buffer.Close, options.DeliveryTimeout);
-        cluster.Loop.Start(buffer.Expire);
-        AppDomain.CurrentDomain.ProcessExit += buffer.FlushAtExit;
+        cluster.Producers.Open(options);
     }
 
     /// <inheritdoc/>

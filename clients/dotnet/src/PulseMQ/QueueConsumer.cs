@@ -39,28 +39,13 @@ public sealed class QueueConsumer : IQueueConsumer
     /// Yields each job as it arrives, until the consumer is closed. Unless you choose another
     /// outcome, a job is acked when the loop continues and nacked when the loop exits early. If
     /// it exits after the token was canceled, the job is released without counting an attempt.
+    /// <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail, because they read ahead.
     /// </summary>
-    public async IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
-        CancellationToken cancellationToken = default)
-    {
-        Polling.Poll<QueueMessage> poll = PollAsync;
-        while (await Polling.Next(poll, cancellationToken).ConfigureAwait(false) is { } message)
-        {
-            message.InLoop = true;
-            try
-            {
-                yield return message;
-                member.Inbox.Pass(message, Settlement.Ack);
-            }
-            finally
-            {
-                var (outcome, reason) = cancellationToken.IsCancellationRequested
-                    ? (Settlement.Release, "")
-                    : (Settlement.Nack, "the worker's loop exited before the job finished");
-                member.Inbox.Pass(message, outcome, reason);
-            }
-        }
-    }
+    public IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
+        CancellationToken cancellationToken = default) =>
+        ReadAhead.Guard(
+            Read(cancellationToken),
+            "ack jobs before they have run. Use HandleAsync with Concurrency, or PollAsync.");
 
     /// <inheritdoc/>
     public Task HandleAsync(
@@ -71,13 +56,7 @@ public sealed class QueueConsumer : IQueueConsumer
             MaxDegreeOfParallelism = concurrency,
             CancellationToken = cancel,
         };
-        return Parallel.ForAsync(0, concurrency, parallel, async (_, stop) =>
-        {
-            await foreach (var message in this.WithCancellation(stop))
-            {
-                await Process(message, () => handler(message, stop), stop);
-            }
-        });
+        return Parallel.ForAsync(0, concurrency, parallel, (_, stop) => Work(handler, stop));
     }
 
     /// <inheritdoc/>
@@ -123,26 +102,73 @@ public sealed class QueueConsumer : IQueueConsumer
     /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    private async Task Process(QueueMessage message, Func<Task> handler, CancellationToken stop)
+    private async IAsyncEnumerator<QueueMessage> Read(CancellationToken cancel)
     {
+        Polling.Poll<QueueMessage> poll = PollAsync;
+        while (await Polling.Next(poll, cancel).ConfigureAwait(false) is { } message)
+        {
+            message.InLoop = true;
+            try
+            {
+                yield return message;
+                member.Inbox.Pass(message, Settlement.Ack);
+            }
+            finally
+            {
+                var (outcome, reason) = cancel.IsCancellationRequested
+                    ? (Settlement.Release, "")
+                    : (Settlement.Nack, "the worker's loop exited before the job finished");
+                member.Inbox.Pass(message, outcome, reason);
+            }
+        }
+    }
+
+    private async ValueTask Work(
+        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken stop)
+    {
+        while (true)
+        {
+            try
+            {
+                await using var jobs = Read(stop);
+                while (await jobs.MoveNextAsync())
+                {
+                    await Process(jobs.Current, handler, stop);
+                }
+
+                return;
+            }
+            catch (PartitionException e) when (!e.Stopped)
+            {
+                cluster.Loop.Warn($"group {Group} could not read some jobs", e);
+            }
+        }
+    }
+
+    private async Task Process(
+        QueueMessage message,
+        Func<QueueMessage, CancellationToken, Task> handler,
+        CancellationToken stop)
+    {
+        using var work = CancellationTokenSource.CreateLinkedTokenSource(stop, message.LeaseLost);
         try
         {
-            await Telemetry.Process(message.Record, Group, handler);
+            await Telemetry.Process(message.Record, Group, () => handler(message, work.Token));
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (stop.IsCancellationRequested || message.IsLost)
         {
-            _ = message.ReleaseAsync();
+            member.Inbox.Pass(message, Settlement.Release);
         }
         catch (Exception e)
         {
             var failure = Failures.Printable(e);
             cluster.Loop.Warn($"the handler failed for {message.Record}", failure);
-            if (e is DeserializationException && message.IsLastAttempt)
+            if (e is DeserializationException && message is { IsLastAttempt: true, Outcome: null })
             {
                 await SnoozeUnlessDeadLettered(message);
             }
 
-            _ = message.NackAsync(reason: Failures.Reason(failure));
+            member.Inbox.Pass(message, Settlement.Nack, Failures.Reason(failure));
         }
     }
 

@@ -2,7 +2,8 @@ namespace PulseMQ;
 
 /// <summary>
 /// A job leased to this worker. The client extends the lease until you ack, nack, reject, snooze or
-/// release the job, and only the first of these calls counts.
+/// release the job. Repeating that outcome is harmless, but a different outcome fails with
+/// <see cref="InvalidOperationException"/>.
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
@@ -12,6 +13,7 @@ public sealed class QueueMessage
 {
     private readonly Inbox? inbox;
     private readonly ISerializer serializer;
+    private CancellationTokenSource? leaseLost;
 
     /// <summary>
     /// Creates a job for testing a handler. It has no broker, and only records its
@@ -50,6 +52,17 @@ public sealed class QueueMessage
     /// </summary>
     public Settlement? Outcome { get; internal set; }
 
+    /// <summary>
+    /// Gets a token that is canceled when this worker learns that it has lost the lease, so that
+    /// another worker may run the job. It also cancels the token that a handler receives.
+    /// </summary>
+    public CancellationToken LeaseLost => LeaseLostSource.Token;
+
+    internal bool IsLost => leaseLost is { IsCancellationRequested: true };
+
+    internal CancellationTokenSource LeaseLostSource =>
+        LazyInitializer.EnsureInitialized(ref leaseLost, () => new());
+
     internal Settler Settler { get; } = null!;
     internal TimeSpan ArrivedAt { get; set; }
     internal TimeSpan Lease { get; set; }
@@ -65,7 +78,7 @@ public sealed class QueueMessage
     /// <summary>Why the job's last transaction did not commit.</summary>
     internal string? AbortReason { get; set; }
 
-    /// <summary>Whether the worker's loop moved on while the transaction was open.</summary>
+    /// <summary>Whether the worker's loop moved on before the job had an outcome.</summary>
     internal bool Passed { get; set; }
 
     /// <summary>Whether a loop or handler has the job, and will settle it when it ends.</summary>
@@ -111,7 +124,27 @@ public sealed class QueueMessage
     public Task ExtendAsync(TimeSpan length)
     {
         Require.Lease(length, nameof(length));
-        return inbox?.Extend(this, length) ?? Task.CompletedTask;
+        return inbox?.Extend(this, length) ?? Conflict(Settlement.Extend) ?? Task.CompletedTask;
+    }
+
+    /// <summary>Returns a failed task if the job already has a different outcome.</summary>
+    internal Task? Conflict(Settlement outcome)
+    {
+        if (Outcome is null || Outcome == outcome)
+        {
+            return null;
+        }
+
+        var text = $"{outcome} has no effect on {Record}, which was already settled with {Outcome}";
+        if (Passed)
+        {
+            // The application may not await the result, and its loop is losing failed jobs.
+            text += " when its loop or handler moved on; finish each job before reading the next, "
+                + "or use HandleAsync with Concurrency";
+            inbox?.Loop.Warn(text);
+        }
+
+        return Loop.Failed(new InvalidOperationException(text));
     }
 
     private Task Settle(Settlement outcome, TimeSpan delay = default, string reason = "")
@@ -122,6 +155,6 @@ public sealed class QueueMessage
         }
 
         Outcome ??= outcome;
-        return Task.CompletedTask;
+        return Conflict(outcome) ?? Task.CompletedTask;
     }
 }

@@ -11,20 +11,20 @@ public sealed class ReplyException(string message) : Exception(message);
 /// <summary>Sends requests and receives their replies. It is thread-safe.</summary>
 public sealed class Requester : IRequester
 {
-    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord>> pending =
+    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord?>> pending =
         [];
     private readonly Producer producer;
     private readonly Consumer consumer;
     private readonly ISerializer serializer;
     private readonly Partition replies;
-    private readonly Task<MqException> ended;
+    private MqException? failure;
 
     internal Requester(
         Producer producer, Consumer consumer, ISerializer serializer, Partition replies)
     {
         (this.producer, this.consumer) = (producer, consumer);
         (this.serializer, this.replies) = (serializer, replies);
-        ended = Task.Run(Read);
+        _ = Task.Run(async () => End(await Read()));
     }
 
     /// <inheritdoc/>
@@ -55,19 +55,19 @@ public sealed class Requester : IRequester
         var duplicate = false;
         try
         {
-            if (!ended.IsCompleted)
+            ConsumerRecord? first = null;
+            if (Volatile.Read(ref failure) is null)
             {
                 var sent = producer.SendAsync(Addressed(record, id, timeout), limit.Token);
                 duplicate = (await sent.ConfigureAwait(false)).Duplicate;
+                first = await reply.Task.WaitAsync(limit.Token).ConfigureAwait(false);
             }
 
-            var replied = reply.Task.WaitAsync(limit.Token);
-            if (await Task.WhenAny(replied, ended).ConfigureAwait(false) == ended)
+            if (first is null)
             {
-                throw new MqException("cannot receive replies", await ended.ConfigureAwait(false));
+                throw new MqException("cannot receive replies", failure!);
             }
 
-            var first = await replied.ConfigureAwait(false);
             return first.Header(Responder.Error) is { } text
                 ? throw new ReplyException(text)
                 : first;
@@ -112,6 +112,16 @@ public sealed class Requester : IRequester
                 Header.Of(Responder.CorrelationId, id),
             ],
         };
+
+    /// <summary>Fails the pending requests, and all later ones.</summary>
+    private void End(MqException reason)
+    {
+        Volatile.Write(ref failure, reason);
+        foreach (var reply in pending.Values)
+        {
+            reply.TrySetResult(null);
+        }
+    }
 
     /// <summary>Returns the error that ended the reading.</summary>
     private async Task<MqException> Read()

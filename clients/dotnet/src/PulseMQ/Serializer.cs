@@ -20,13 +20,13 @@ public interface ISerializer
 
 /// <summary>
 /// A serializer that uses System.Text.Json. By default, it writes camelCase names, reads names in
-/// any case, and ignores unknown fields.
+/// any case or in snake_case, and ignores unknown fields. It rejects an object that has only
+/// unknown fields, unless all of the type's properties are optional. With your own options, only
+/// the rules of System.Text.Json apply.
 /// </summary>
 public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null) : ISerializer
 {
-    // Other languages do not always write a type discriminator first.
-    private static readonly JsonSerializerOptions Defaults =
-        new(JsonSerializerOptions.Web) { AllowOutOfOrderMetadataProperties = true };
+    private static readonly JsonSerializerOptions Defaults = CreateDefaults();
 
     private readonly JsonSerializerOptions options = options ?? Defaults;
 
@@ -38,14 +38,33 @@ public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null)
     {
         try
         {
-            return JsonSerializer.Deserialize<T>(data, options);
+            if (options != Defaults)
+            {
+                return JsonSerializer.Deserialize<T>(data, options);
+            }
+
+            var fields = JsonFields.Of(typeof(T), options);
+            return fields.IsUnrelated(data)
+                ? throw new DeserializationException("none of its fields match the type")
+                : JsonSerializer.Deserialize<T>(fields.Rename(data), options);
         }
         catch (JsonException e)
         {
             // The original text can quote the value.
             throw new DeserializationException(
-                $"it is not valid JSON or does not match the type at {e.Path}");
+                $"it is not valid JSON or does not match the type at {e.Path ?? "$"}");
         }
+    }
+
+    private static JsonSerializerOptions CreateDefaults()
+    {
+        // Other languages do not always write a type discriminator first.
+        JsonSerializerOptions defaults =
+            new(JsonSerializerOptions.Web) { AllowOutOfOrderMetadataProperties = true };
+
+        // Only read-only options cache their type information.
+        defaults.MakeReadOnly();
+        return defaults;
     }
 }
 

@@ -28,9 +28,12 @@ internal static class Adapter
 
     private static async Task Main(string[] args)
     {
-        if (args is [var brokers, var topic, var count, var size])
+        if (args is [var brokers, var topic, var count, var size, .. var rest])
         {
-            await Speed.Run(brokers, topic, int.Parse(count, null), int.Parse(size, null));
+            var (messages, bytes) = (int.Parse(count, null), int.Parse(size, null));
+            await (rest is [var mode]
+                ? WideSpeed.Run(brokers, topic, messages, bytes, mode)
+                : Speed.Run(brokers, topic, messages, bytes));
             return;
         }
 

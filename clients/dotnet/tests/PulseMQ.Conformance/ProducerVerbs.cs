@@ -13,6 +13,7 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
         Compression = Enum.Parse<Compression>(made["compression"] ?? "none", ignoreCase: true),
         BatchRecords = made.Count("batch_records") ?? Defaults.BatchRecords,
         BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
+        Linger = made.Time("linger") ?? Defaults.Linger,
         DeliveryTimeout = made.Time("delivery_timeout") ?? Defaults.DeliveryTimeout,
     });
 

@@ -41,4 +41,10 @@ internal sealed class Cursor(Partition partition, Guid topicId, Place place)
     public bool Queued { get; set; }
     public bool Warned { get; set; }
     public bool IsReading => !Obsolete && !Paused && Notice is null;
+
+    public void Recovered()
+    {
+        Backoff.Reset();
+        Warned = false;
+    }
 }

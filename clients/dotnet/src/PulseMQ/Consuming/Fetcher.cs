@@ -13,7 +13,9 @@ internal sealed class Fetcher
         options.Validate();
         (this.cluster, Options) = (cluster, options);
         Changed = new(cluster.Loop);
-        Transport = options.Push ? new PushTransport(cluster.Loop, this) : new PullTransport(this);
+        Transport = options.Push
+            ? new PushTransport(cluster.Loop, this)
+            : new PullTransport(cluster.Loop, this);
     }
 
     public ConsumerOptions Options { get; }
@@ -24,6 +26,7 @@ internal sealed class Fetcher
 
     public int Count => cursors.Count;
     public long Room => Options.BufferBytes - bytes;
+    public bool IsEmpty => bytes == 0;
 
     public bool Has(Partition partition) => cursors.ContainsKey(partition);
 
@@ -73,8 +76,7 @@ internal sealed class Fetcher
             Enqueue(cursor);
         }
 
-        cursor.Backoff.Reset();
-        cursor.Warned = false;
+        cursor.Recovered();
     }
 
     public void Tell(Cursor cursor, MqException failure, Place? next = null)
@@ -90,7 +92,7 @@ internal sealed class Fetcher
         cursor.Batches.Clear();
         cursor.Decoded.Clear();
         Transport.Halt(cursor);
-        Transport.Refill();
+        Transport.Refill(cursor);
     }
 
     /// <summary>
@@ -129,7 +131,10 @@ internal sealed class Fetcher
                     Seek(cursor.Partition, place);
                 }
 
-                throw new PartitionException(cursor.Partition, failure, stopped: next is null);
+                throw new PartitionException(cursor.Partition, failure, stopped: next is null)
+                {
+                    Next = next,
+                };
             }
         }
 
@@ -165,7 +170,7 @@ internal sealed class Fetcher
         try
         {
             batch.Records(cursor.Partition, cursor.Floor).ForEach(cursor.Decoded.Enqueue);
-            Transport.Refill();
+            Transport.Refill(cursor);
         }
         catch (MalformedException e)
         {

@@ -82,7 +82,7 @@ internal sealed class GroupAcks(Loop loop, Fetcher fetcher, GroupOffsets offsets
     /// </summary>
     public void RewindUnprocessed()
     {
-        foreach (var owned in offsets.Owned.Values)
+        foreach (var owned in offsets.Active())
         {
             if (owned is { Aborted: null, Staged: null, Lost: false }
                 && owned.Processed.Offset < owned.Given.Offset)

@@ -1,12 +1,12 @@
 namespace PulseMQ.Consuming;
 
 /// <summary>How far a partition that the member has taken over has come.</summary>
-internal sealed class OwnedPartition(Ownership ownership)
+internal sealed class OwnedPartition(Ownership ownership, GroupOffsets offsets)
 {
     public Ownership Ownership => ownership;
     public Partition Partition => ownership.Partition;
-    public Place Given { get; set; } = Place.Unknown;
-    public Place Processed { get; set; } = Place.Unknown;
+    public Place Given { get; set => field = Tracked(value); } = Place.Unknown;
+    public Place Processed { get; set => field = Tracked(value); } = Place.Unknown;
     public long Committed { get; set; } = -1;
 
     /// <summary>The offset at which the application's commit timed out, or -1.</summary>
@@ -26,7 +26,7 @@ internal sealed class OwnedPartition(Ownership ownership)
     public long AckFrom { get; set; } = -1;
 
     /// <summary>The offset of the open transaction, if there is one.</summary>
-    public StagedOffset? Staged { get; set; }
+    public StagedOffset? Staged { get; set => field = Tracked(value); }
 
     /// <summary>The last record of a transaction that did not commit, until the rewind.</summary>
     public long? Aborted { get; set; }
@@ -40,7 +40,34 @@ internal sealed class OwnedPartition(Ownership ownership)
     public Place Committable =>
         Staged is not null || OutcomeUnknown ? Place.Unknown : Aborted is null ? Processed : Resume;
 
+    /// <summary>Whether the partition is in the list of active partitions.</summary>
+    public bool Listed { get; set; }
+
+    /// <summary>Whether there is nothing to mark, commit or rewind.</summary>
+    public bool IsIdle =>
+        Given.Offset <= Processed.Offset
+            && Processed.Offset <= Committed
+            && this is { Staged: null, Aborted: null, OutcomeUnknown: false };
+
     public void MarkGiven() => Processed = Given.Offset >= 0 ? Given : Processed;
+
+    /// <summary>
+    /// Follows the reader over a gap, or back after a truncation. A gap counts as processed unless
+    /// an earlier record is still unprocessed.
+    /// </summary>
+    public void ContinueAt(Place next)
+    {
+        if (next.Offset < Processed.Offset)
+        {
+            (Processed, Committed) = (next, Math.Min(Committed, next.Offset));
+        }
+        else if (Given.Offset <= Processed.Offset)
+        {
+            Processed = next;
+        }
+
+        Given = next;
+    }
 
     /// <summary>Records a successful commit, which a seek may have overtaken.</summary>
     public void Confirm(Place place)
@@ -49,17 +76,46 @@ internal sealed class OwnedPartition(Ownership ownership)
         Committed = Math.Max(Committed, place.Offset);
         Resume = place.Offset > Resume.Offset && place.Offset <= Processed.Offset ? place : Resume;
     }
+
+    private T Tracked<T>(T value)
+    {
+        offsets.Activate(this);
+        return value;
+    }
 }
 
 /// <summary>Takes partitions over, and commits them.</summary>
 internal sealed class GroupOffsets(Cluster cluster, string group)
 {
+    private readonly List<OwnedPartition> active = [];
+
     public string Group => group;
 
     public Dictionary<Partition, OwnedPartition> Owned { get; } = [];
 
     public List<Partition> Where(Func<OwnedPartition, bool> condition) =>
         [.. Owned.Values.Where(condition).Select(each => each.Partition)];
+
+    public void Activate(OwnedPartition owned)
+    {
+        if (!owned.Listed)
+        {
+            owned.Listed = true;
+            active.Add(owned);
+        }
+    }
+
+    /// <summary>Returns the partitions that are not idle, so a commit needn't visit all.</summary>
+    public List<OwnedPartition> Active()
+    {
+        foreach (var owned in active)
+        {
+            owned.Listed = !owned.IsIdle && Owned.GetValueOrDefault(owned.Partition) == owned;
+        }
+
+        active.RemoveAll(owned => !owned.Listed);
+        return [.. active];
+    }
 
     /// <summary>Fences former owners, and finds where to read from.</summary>
     public async Task<OwnedPartition> TakeOver(Ownership ownership, Position start)
@@ -70,7 +126,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
         var place = found.Offset >= 0 || start == Position.Earliest
             ? found
             : new Place(await cluster.Offset(ownership.Partition, start));
-        return new(ownership)
+        return new(ownership, this)
         {
             Processed = place,
             Committed = found.Offset,
@@ -90,12 +146,19 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     }
 
     /// <summary>
+    /// Commits the offset after a gap before the gap is reported. Otherwise, a program that exits
+    /// on the error would get it again after every restart.
+    /// </summary>
+    public Task CommitGap(Partition partition) =>
+        Commit(each => each == partition, Deadline.After(cluster.Options.ConnectTimeout));
+
+    /// <summary>
     /// Commits for the application, which waits only once for an offline partition.
     /// </summary>
     public async Task CommitAndWait()
     {
         var deadline = Deadline.After(cluster.Options.RequestTimeout);
-        var due = Owned.Values.Select(each => (Owned: each, each.Committable.Offset)).ToList();
+        var due = Active().Select(each => (Owned: each, each.Committable.Offset)).ToList();
         var offline = OfflineAmongHealthy();
 
         // Even a single attempt would take seconds if it had to connect.
@@ -130,8 +193,8 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
     /// </summary>
     private HashSet<Partition> OfflineAmongHealthy()
     {
-        var down = Owned.Values.Where(each => each.Offline).Select(Leader).ToHashSet();
-        var anyHealthy = Owned.Values.Any(
+        var down = Active().Where(each => each.Offline).Select(Leader).ToHashSet();
+        var anyHealthy = down.Count > 0 && Owned.Values.Any(
             each => !each.Offline && (each.NeedsCommit || !down.Contains(Leader(each))));
         return anyHealthy ? [.. Where(each => each.Offline)] : [];
     }
@@ -154,7 +217,7 @@ internal sealed class GroupOffsets(Cluster cluster, string group)
 
     private async Task<bool> CommitOnce(Func<Partition, bool> selected, Pauses pauses)
     {
-        var due = Owned.Values.Where(each => each.NeedsCommit && selected(each.Partition));
+        var due = Active().Where(each => each.NeedsCommit && selected(each.Partition));
         await Task.WhenAll(due.GroupBy(Leader).Select(same => CommitAtLeader([.. same], pauses)));
         return true;
     }

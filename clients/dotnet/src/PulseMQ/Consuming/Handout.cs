@@ -54,6 +54,13 @@ internal sealed class Handout(
                 .ConfigureAwait(false);
             return records;
         }
+        catch (PartitionException gap) when (!gap.Stopped)
+        {
+            // If this commit fails, the periodic or final commit covers the gap.
+            await loop.Run(() => offsets.CommitGap(gap.Partition), cancel)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
         finally
         {
             lock (loop.Gate)
@@ -86,7 +93,7 @@ internal sealed class Handout(
     public bool MarkAll()
     {
         activeAt = Deadline.Now;
-        foreach (var owned in offsets.Owned.Values)
+        foreach (var owned in offsets.Active())
         {
             owned.MarkGiven();
         }
@@ -167,9 +174,17 @@ internal sealed class Handout(
             throw new MqException("cannot poll", end);
         }
 
-        if (Withheld || !Acks.Rewind() || !fetcher.Take(records, max))
+        try
         {
-            return false;
+            if (Withheld || !Acks.Rewind() || !fetcher.Take(records, max))
+            {
+                return false;
+            }
+        }
+        catch (PartitionException gap) when (gap.Next is { } next)
+        {
+            offsets.Owned[gap.Partition].ContinueAt(next);
+            throw;
         }
 
         foreach (var record in records)

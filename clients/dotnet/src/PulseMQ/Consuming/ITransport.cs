@@ -8,8 +8,8 @@ internal interface ITransport
 
     void Halt(Cursor cursor);
 
-    /// <summary>Says that the buffer has more room.</summary>
-    void Refill();
+    /// <summary>Reports that a cursor has freed some of the buffer.</summary>
+    void Refill(Cursor cursor);
 
     void Close();
 }

@@ -169,14 +169,14 @@ internal sealed class StreamMember(
         partitions.ForEach(fetcher.Remove);
         await fetcher.Changed.Until(() => !partitions.Any(IsInProgress), deadline);
         await Tell(options.OnRevoked, partitions);
-        var failure = await Commit(deadline, partitions);
+        var failure = await Commit(deadline, [.. partitions]);
         partitions.ForEach(Forget);
         return failure;
     }
 
     /// <summary>A rebalance waits for an open transaction, but closing does not.</summary>
     private bool IsInProgress(Partition partition) =>
-        handout.AtHand.Any(owned => owned.Partition == partition)
+        handout.AtHand.Contains(offsets.Owned[partition])
             || (closeBy is null && offsets.Owned[partition].Staged is not null);
 
     private bool IsAssigned(Ownership ownership) =>
@@ -201,7 +201,7 @@ internal sealed class StreamMember(
             {
                 if (!e.Retriable && e.Code is not (Code.UnknownTopic or Code.InvalidPartition))
                 {
-                    taken.Add((new(ownership), e));
+                    taken.Add((new(ownership, offsets), e));
                     break;
                 }
 
@@ -225,6 +225,7 @@ internal sealed class StreamMember(
                     owned.Ownership.TopicId,
                     owned.Processed) { Notice = failure is null ? null : (failure, null) };
                 fetcher.Add(cursor);
+                offsets.Activate(owned);
                 begun.Add(owned.Partition);
             }
         }
@@ -252,7 +253,7 @@ internal sealed class StreamMember(
         }
     }
 
-    private async Task<MqException?> Commit(Deadline deadline, List<Partition>? only = null)
+    private async Task<MqException?> Commit(Deadline deadline, HashSet<Partition>? only = null)
     {
         try
         {

@@ -23,7 +23,8 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
     /// Runs up to <c>Concurrency</c> handlers at a time until the consumer is closed. A job is
     /// acked when the handler returns and nacked when it throws, unless the handler already chose
     /// an outcome. A job whose handler is canceled through the token is released without counting
-    /// an attempt. To let running jobs finish instead, close the consumer.
+    /// an attempt. To let running jobs finish instead, close the consumer. A handler's token is
+    /// also canceled when its job's lease is lost, or when a close stops waiting for it.
     /// </summary>
     Task HandleAsync(
         Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default);

@@ -8,6 +8,9 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     private readonly Signal arrived = new(loop);
     private readonly LinkedList<QueueMessage> waiting = new();
     private readonly HashSet<QueueMessage> working = [];
+
+    // Jobs that have outlasted the handle timeout, until their last lease expires.
+    private readonly HashSet<QueueMessage> overdue = [];
     private readonly Dictionary<Partition, PartitionException> notices = [];
     private MqException? end;
     private long polled;
@@ -113,16 +116,18 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             if (message.Transaction is not null)
             {
-                var rejected = Task.FromException(new MqException(
+                return Loop.Failed(new MqException(
                     Code.InvalidTransactionState,
                     $"cannot settle {message.Record}: an open transaction has acknowledged it"));
-                Loop.Forget(rejected);
-                return rejected;
+            }
+
+            if (message.Conflict(outcome) is { } conflict)
+            {
+                return conflict;
             }
 
             Finish(message, outcome);
-            return message.Settled ??= message.Settler.Add(
-                message.Record.Offset, message.Attempt, outcome, delay, reason);
+            return message.Settled ??= Send(message, outcome, delay, reason);
         }
     }
 
@@ -131,11 +136,13 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         lock (loop.Gate)
         {
-            if (message.Transaction is not null)
+            message.Passed |= message.Outcome is null;
+            if (message.Transaction is not null || message.Outcome is not null)
             {
-                message.Passed = true;
+                return;
             }
-            else if (outcome == Settlement.Ack && message.AbortReason is { } aborted)
+
+            if (outcome == Settlement.Ack && message.AbortReason is { } aborted)
             {
                 Settle(message, Settlement.Nack, reason: aborted);
             }
@@ -168,9 +175,15 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     {
         lock (loop.Gate)
         {
+            if (message.Conflict(Settlement.Extend) is { } conflict)
+            {
+                return conflict;
+            }
+
             (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
-            return message.Renewal = message.Settler.Add(
-                message.Record.Offset, message.Attempt, Settlement.Extend, lease);
+            var renewal = message.Renewal = Send(message, Settlement.Extend, lease, "");
+            loop.Start(() => Watch(message, renewal));
+            return renewal;
         }
     }
 
@@ -194,9 +207,21 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
     public void Tick()
     {
         Release(message => message.RenewAt.Passed);
-        if (working.RemoveWhere(message => message.HandleBy.Passed) > 0)
+        foreach (var message in working.Where(m => m.HandleBy.Passed).ToList())
         {
+            working.Remove(message);
+            overdue.Add(message);
             Changed.Pulse();
+        }
+
+        foreach (var message in working.Where(m => m.Settler.Disconnected && HasExpired(m)))
+        {
+            Lose(message, "the client could not reconnect in time");
+        }
+
+        foreach (var message in overdue.Where(HasExpired).ToList())
+        {
+            Lose(message, $"it ran longer than HandleTimeout ({options.HandleTimeout})");
         }
 
         foreach (var message in working.Where(m => m.RenewAt.Passed && !m.Settler.Disconnected))
@@ -248,8 +273,55 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         }
     }
 
+    /// <summary>Cancels the jobs that are still running once the worker has closed.</summary>
+    public void LoseRunning() =>
+        working.Concat(overdue).ToList().ForEach(job => Lose(job, "the worker was closed"));
+
+    private static bool HasExpired(QueueMessage message) =>
+        message.RenewAt.At + (message.Lease / 2) <= Deadline.Now;
+
+    /// <summary>A canceled handler may return early, so a lost job must never be acked.</summary>
+    private static Task Send(QueueMessage job, Settlement outcome, TimeSpan delay, string reason) =>
+        job.IsLost
+            ? Loop.Failed(new MqException(Code.LeaseLost, $"the lease of {job.Record} has ended"))
+            : job.Settler.Add(job.Record.Offset, job.Attempt, outcome, delay, reason);
+
+    private async Task Watch(QueueMessage message, Task renewal)
+    {
+        try
+        {
+            await renewal;
+        }
+        catch (MqException e)
+        {
+            // A lease that ended with its connection may still be reclaimed.
+            if (e.Code is Code.LeaseLost or Code.StaleEpoch or Code.UnknownGroup or Code.UnknownTopic
+                && message.Renewal == renewal
+                && !message.Settler.Disconnected
+                && working.Contains(message))
+            {
+                Lose(message, e.Message);
+            }
+        }
+    }
+
+    private void Lose(QueueMessage message, string reason)
+    {
+        overdue.Remove(message);
+
+        // The broker holds a transaction's jobs without a lease, until the transaction ends.
+        if (message is { IsLost: false, Transaction: null })
+        {
+            loop.Warn($"lost the lease of {message.Record}, so it may run again: {reason}");
+
+            // CancelAsync runs the application's callbacks on another thread.
+            Loop.Forget(message.LeaseLostSource.CancelAsync());
+        }
+    }
+
     private void Finish(QueueMessage message, Settlement outcome)
     {
+        overdue.Remove(message);
         if (working.Remove(message))
         {
             Pace.Finished(message.Record.Value?.Length ?? 0, message.ArrivedAt, Deadline.Now);

@@ -39,6 +39,11 @@ internal sealed class QueueMember
 
     public async Task Close(Deadline deadline, bool waitForApplication)
     {
+        if (!closing)
+        {
+            AppDomain.CurrentDomain.ProcessExit += ReleaseAtExit;
+        }
+
         closing = true;
         Assigned(assignment);
         Inbox.End(MqException.Closed("consumer"));
@@ -46,6 +51,11 @@ internal sealed class QueueMember
             () => !waitForApplication || !Inbox.IsWorking || leaving is not null, deadline);
         await (leaving ??= Leave(deadline));
     }
+
+    /// <summary>Releases the running jobs if the process exits during a close.</summary>
+    private void ReleaseAtExit(object? sender, EventArgs e) =>
+        cluster.Loop.Run(() => Close(Deadline.After(Deadline.Grace), false))
+            .Wait(Deadline.ExitTimeout);
 
     private async Task Leave(Deadline deadline)
     {
@@ -57,7 +67,9 @@ internal sealed class QueueMember
         var release = !Inbox.HasAbandonedJobs;
         var closed = Task.WhenAll(sessions.ConvertAll(s => s.Close(release)));
         await Task.WhenAny(closed, Task.Delay(Deadline.Grace));
+        Inbox.LoseRunning();
         await membership.Leave(false, deadline);
+        AppDomain.CurrentDomain.ProcessExit -= ReleaseAtExit;
         cluster.Unregister(this);
     }
 
@@ -80,7 +92,7 @@ internal sealed class QueueMember
         while (leaving is null)
         {
             Inbox.Tick();
-            foreach (var source in sessions.SelectMany(session => session.Sources))
+            foreach (var source in sessions.SelectMany(session => session.Revoked))
             {
                 source.Tick();
             }

@@ -13,6 +13,9 @@ internal sealed class QueueSession(
     public string MemberId => memberId;
     public IEnumerable<LeaseSource> Sources => sources.Values;
 
+    /// <summary>The sources that no longer lease, but may still have running jobs.</summary>
+    public List<LeaseSource> Revoked { get; private set; } = [];
+
     public LeaseSource? SourceOf(LeasedPush push) =>
         sources.GetValueOrDefault((push.TopicId, push.Partition));
 
@@ -33,6 +36,8 @@ internal sealed class QueueSession(
         {
             source.Want(wanted.GetValueOrDefault(key));
         }
+
+        Revoked = [.. sources.Keys.Except(wanted.Keys).Select(key => sources[key])];
     }
 
     /// <summary>

@@ -82,14 +82,24 @@ internal sealed class Settler(
             try
             {
                 var answer = await Send([.. sent.Values.Select(each => each.Range)]);
+                var warned = false;
                 foreach (var (outcome, settled) in sent.Values.Zip(answer.Ranges))
                 {
                     Complete(outcome.Result, settled);
+
+                    // Nobody awaits an automatic ack, so its failure must be logged.
+                    if (!warned
+                        && settled.Error.Code != Code.None
+                        && outcome.Range.Outcome is not (Settlement.Extend or Settlement.Release))
+                    {
+                        warned = true;
+                        Warn(new(settled.Error));
+                    }
                 }
             }
             catch (MqException e)
             {
-                cluster.Loop.Warn($"jobs from {ownership.Partition} may be redelivered", e);
+                Warn(e);
                 foreach (var outcome in sent.Values)
                 {
                     Fail(outcome.Result, e);
@@ -100,6 +110,9 @@ internal sealed class Settler(
         IsBusy = false;
         idle.Pulse();
     }
+
+    private void Warn(MqException cause) =>
+        cluster.Loop.Warn($"jobs from {ownership.Partition} may be redelivered", cause);
 
     private void Complete(TaskCompletionSource result, SettledResult settled)
     {

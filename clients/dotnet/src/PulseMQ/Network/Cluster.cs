@@ -20,6 +20,7 @@ internal sealed class Cluster
         Pool = new(Loop, seeds, options);
         Metadata = new(Loop, Pool);
         TransactionNames = new(this);
+        Producers = new(this);
         Loop.Start(Pool.Supervise);
         Loop.Start(new Failover(Pool, Metadata).Watch);
     }
@@ -29,6 +30,7 @@ internal sealed class Cluster
     public ConnectionPool Pool { get; }
     public Metadata Metadata { get; }
     public TransactionNames TransactionNames { get; }
+    public ActiveProducers Producers { get; }
 
     /// <summary>Connects to the leader, or to its successor if that becomes known first.</summary>
     public async Task<(Guid TopicId, Connection Connection)> Leader(Partition partition, Lane lane)

@@ -52,6 +52,14 @@ internal sealed class Loop : TaskScheduler
     /// <summary>Sends a request whose answer does not matter.</summary>
     public static void Forget(Task task) => task.ContinueWith(done => done.Exception, Default);
 
+    /// <summary>Returns a failed task that the application doesn't have to await.</summary>
+    public static Task Failed(Exception failure)
+    {
+        var task = Task.FromException(failure);
+        Forget(task);
+        return task;
+    }
+
     public void Warn(string text, Exception? cause = null) => Task.Run(() => warn(text, cause));
 
     protected override void QueueTask(Task task) => tasks.Writer.TryWrite(task);

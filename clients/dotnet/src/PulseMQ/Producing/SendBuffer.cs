@@ -5,8 +5,6 @@ namespace PulseMQ.Producing;
 /// <summary>The records of a producer that have no result, within a bound.</summary>
 internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 {
-    private static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(5);
-
     private readonly Dictionary<string, TopicSender> topics = [];
 
     // Callers that wait for room, in order: their records must not overtake each other.
@@ -23,7 +21,9 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public Cluster Cluster => cluster;
     public ProducerOptions Options => options;
     public Linger Linger { get; } = new(options.Linger, () => Deadline.Now);
-    public bool Closed { get; private set; }
+    public long Failures => Interlocked.Read(ref failures);
+    public int Count => Volatile.Read(ref count);
+    public bool IsIdle => count == 0 && blocked.Count == 0 && warnings.IsCompleted;
 
     /// <summary>Null if the producer uses the default partitioner.</summary>
     public CustomPartitioner? Partitioner { get; } =
@@ -32,7 +32,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     /// <summary>False if there is no room.</summary>
     public bool TryAdd(PendingRecord record)
     {
-        if (closing)
+        if (closing || cluster.Producers.Closed)
         {
             Report(record, new(record.Topic, MqException.Closed("producer")));
         }
@@ -107,15 +107,11 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         return new(id.ProducerId, id.ProducerEpoch, 0);
     }
 
-    public async Task Expire()
+    public void Expire()
     {
         var late = $"the send timed out after {options.DeliveryTimeout}";
-        while (!Closed)
-        {
-            FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
-            AdmitBlocked();
-            await Task.Delay(100);
-        }
+        FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
+        AdmitBlocked();
 
         bool IsDue(PendingRecord record) => record.After(options.DeliveryTimeout).Passed;
     }
@@ -141,25 +137,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
             FailWhere(_ => true, _ => MqException.Closed("producer"), ErrorKind.Closed);
         }
 
-        Closed = true;
-        AppDomain.CurrentDomain.ProcessExit -= FlushAtExit;
-        cluster.Unregister(this);
         await Reported();
-    }
-
-    /// <summary>Flushes a producer that was never closed, and reports what is lost.</summary>
-    public void FlushAtExit(object? sender, EventArgs e)
-    {
-        var failedBefore = Interlocked.Read(ref failures);
-        cluster.Loop.Run(Flush).Wait(ExitTimeout);
-        var lost = Interlocked.Read(ref failures) - failedBefore + Volatile.Read(ref count);
-        if (lost > 0)
-        {
-            // The application's logger may be disposed already.
-            Console.Error.WriteLine(
-                "pulsemq: the process is exiting, and messages may not have been stored "
-                + $"(count: {lost}); dispose the client before exiting");
-        }
     }
 
     /// <summary>Fails a record. Records that fail together share one warning.</summary>
@@ -226,7 +204,11 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
 
         bytes += record.Body.Length;
-        count++;
+        if (count++ == 0)
+        {
+            cluster.Producers.Add(this);
+        }
+
         topic.Add(record);
     }
 }
