@@ -1,106 +1,91 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
-using System.Text;
 
 namespace PulseMQ.Testing;
 
 /// <summary>
 /// A small broker for tests. It runs as a separate process, with a free loopback port and a
-/// temporary data directory. The binary is <c>PULSEMQ_BIN</c> if that variable is set, or else
-/// <c>pulsemq</c> on the path.
+/// temporary data directory. The binary is <c>PULSEMQ_BIN</c> if that variable is set, then the
+/// one in this package, and then <c>pulsemq</c> on the path.
 /// </summary>
 public sealed class TestBroker : IDisposable
 {
-    private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(2);
-
-    private static readonly string[] Small =
-    [
-        "broker.shards=1",
-        "broker.reactors=1",
-        "broker.pin-threads=false",
-        "memory.limit=256MiB",
-        "storage.journal-size=16MiB",
-        "storage.journal-file-size=4MiB",
-        "kafka.port=off",
-    ];
+    private const int NodesMax = 7;
+    private const string AnyPort = "127.0.0.1:0";
 
     // A port looks free until its broker has bound it, and again while that broker is down.
     private static readonly ConcurrentDictionary<int, bool> UsedPorts = new();
 
     private readonly DirectoryInfo directory = Directory.CreateTempSubdirectory("pulsemq");
-    private readonly string[] settings;
-    private readonly string admin;
-    private Process? process;
+    private readonly BrokerProcess[] nodes;
 
-    private TestBroker(string admin, string[] settings)
+    private TestBroker(int count, string admin, string[] settings)
     {
-        this.admin = admin;
-        this.settings = [.. Small, .. settings];
+        nodes =
+        [
+            .. Memberships(count).Select((own, i) => new BrokerProcess(
+                Path.Join(directory.FullName, $"{i}"), FreeAddress(), admin, [.. own, .. settings])),
+        ];
         AppDomain.CurrentDomain.ProcessExit += DisposeAtExit;
     }
 
-    /// <summary>Gets the broker's address as <c>host:port</c>.</summary>
-    public string Address { get; } = FreeAddress();
+    /// <summary>
+    /// Gets the broker's address as <c>host:port</c>. Several nodes are separated by commas.
+    /// </summary>
+    public string Address => string.Join(',', nodes.Select(node => node.Address));
+
+    private AdminApi Api => new(nodes[0].AdminAddress);
 
     /// <summary>
     /// Starts a broker and waits until it is ready. Each setting is a <c>key=value</c> pair from
     /// docs/CONFIG.md.
     /// </summary>
-    public static Task<TestBroker> StartAsync(params string[] settings) =>
-        StartWithAdmin("127.0.0.1:0", settings);
+    public static Task<TestBroker> StartAsync(params string[] settings) => StartAsync(1, settings);
 
-    /// <summary>Starts a broker whose admin port has the given address.</summary>
-    internal static async Task<TestBroker> StartWithAdmin(string admin, params string[] settings)
+    /// <summary>Starts 1 to 7 nodes, for an application that asks for several replicas.</summary>
+    public static Task<TestBroker> StartAsync(int nodes, params string[] settings)
     {
-        var broker = new TestBroker(admin, settings);
-        try
-        {
-            await broker.RestartAsync().ConfigureAwait(false);
-            return broker;
-        }
-        catch (Exception)
-        {
-            broker.Dispose();
-            throw;
-        }
+        ArgumentOutOfRangeException.ThrowIfLessThan(nodes, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, NodesMax);
+        return new TestBroker(nodes, AnyPort, settings).Start();
     }
+
+    /// <summary>Creates topics with the broker's defaults.</summary>
+    public Task CreateTopicsAsync(params string[] names) =>
+        Task.Run(() => Task.WhenAll(names.Select(Api.CreateTopic)));
+
+    /// <summary>
+    /// Waits until a queue group has no job that is ready, running or being dead-lettered. Jobs
+    /// that are delayed or waiting for a retry don't count. A consumer group is idle when it has
+    /// no lag. It throws a <see cref="TimeoutException"/> after 30 seconds by default.
+    /// </summary>
+    public Task WaitUntilIdleAsync(string group, TimeSpan? timeout = null) =>
+        Task.Run(() => Api.WaitUntilIdle(group, timeout ?? TimeSpan.FromSeconds(30)));
+
+    /// <summary>
+    /// Ends the backoff of a queue group's failed jobs, and returns their number. Call
+    /// <see cref="WaitUntilIdleAsync"/> first, so that the broker knows about the failures.
+    /// </summary>
+    public Task<int> RetryNowAsync(string group) => Task.Run(() => Api.RetryNow(group));
+
+    /// <summary>
+    /// Reads a topic's messages, oldest first. This includes finished jobs and affects no group.
+    /// </summary>
+    public Task<IReadOnlyList<ConsumerRecord>> GetMessagesAsync(string topic) =>
+        Task.Run(() => Api.Messages(topic));
 
     /// <summary>
     /// Kills the broker if it is running, then starts it with the same data and address.
     /// </summary>
-    public async Task RestartAsync()
+    public Task RestartAsync()
     {
         Kill();
-        process = Launch();
-        var (output, log) = (process.StandardError, new StringBuilder());
-        using var timeout = new CancellationTokenSource(StartTimeout);
-        using (timeout.Token.Register(Kill))
-        {
-            while (await output.ReadLineAsync().ConfigureAwait(false) is { } line)
-            {
-                if (line.Contains("\"ready\"", StringComparison.Ordinal))
-                {
-                    // The broker would block on a full pipe.
-                    _ = output.BaseStream.CopyToAsync(Stream.Null);
-                    return;
-                }
-
-                log.AppendLine(line);
-            }
-        }
-
-        throw new InvalidOperationException($"The broker did not start:\n{log}");
+        return Task.WhenAll(nodes.Select(node => node.Start()));
     }
 
-    /// <summary>Kills the process, like <c>kill -9</c>, and keeps its data.</summary>
-    public void Kill()
-    {
-        process?.Kill();
-        process?.WaitForExit();
-    }
+    /// <summary>Kills every node, like <c>kill -9</c>, and keeps the data.</summary>
+    public void Kill() => Array.ForEach(nodes, node => node.Kill());
 
     /// <summary>Kills the broker and deletes its data. This also happens at process exit.</summary>
     public void Dispose()
@@ -112,6 +97,10 @@ public sealed class TestBroker : IDisposable
             directory.Delete(recursive: true);
         }
     }
+
+    /// <summary>Starts a broker whose admin port has the given address.</summary>
+    internal static Task<TestBroker> StartWithAdmin(string admin, params string[] settings) =>
+        new TestBroker(1, admin, settings).Start();
 
     /// <summary>Picks a port below the ephemeral range, so that a restart can reuse it.</summary>
     internal static string FreeAddress()
@@ -134,32 +123,42 @@ public sealed class TestBroker : IDisposable
         }
     }
 
-    private void DisposeAtExit(object? sender, EventArgs e) => Dispose();
-
-    private Process Launch()
+    /// <summary>Returns each node's cluster settings.</summary>
+    private static IEnumerable<string[]> Memberships(int count)
     {
-        string[] arguments =
-        [
-            "--data-dir=" + directory.FullName,
-            "--listen=" + Address,
-            "--admin=" + admin,
-            .. settings.Select(setting => "--set=" + setting),
-        ];
-        var program = Environment.GetEnvironmentVariable("PULSEMQ_BIN") ?? "pulsemq";
-        var start = new ProcessStartInfo(program, arguments) { RedirectStandardError = true };
+        if (count == 1)
+        {
+            return [[]];
+        }
 
-        // The broker would read these variables as settings.
-        start.Environment.Keys.Where(name => name.StartsWith("PULSEMQ_", StringComparison.Ordinal))
-            .ToList()
-            .ForEach(name => start.Environment.Remove(name));
+        string[] seeds = [.. Enumerable.Range(0, count).Select(_ => FreeAddress())];
+        return seeds.Select((own, i) => new[]
+        {
+            $"broker.node-id={i + 1}",
+            $"cluster.listen={own}",
+            $"cluster.seeds={string.Join(',', seeds)}",
+            $"replication.factor={Math.Min(3, count)}",
+        });
+    }
+
+    private async Task<TestBroker> Start()
+    {
         try
         {
-            return Process.Start(start)!;
+            await RestartAsync().ConfigureAwait(false);
+            if (nodes.Length >= 3)
+            {
+                await Api.WaitForVoters(BrokerProcess.StartTimeout).ConfigureAwait(false);
+            }
+
+            return this;
         }
-        catch (Win32Exception e)
+        catch (Exception)
         {
-            throw new InvalidOperationException(
-                $"Cannot run {program}: set PULSEMQ_BIN to the path of the pulsemq binary.", e);
+            Dispose();
+            throw;
         }
     }
+
+    private void DisposeAtExit(object? sender, EventArgs e) => Dispose();
 }

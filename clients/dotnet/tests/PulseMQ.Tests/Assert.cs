@@ -21,6 +21,15 @@ internal static class Assert
         }
     }
 
+    /// <summary>Polls for a state that has no event.</summary>
+    public static async Task Eventually(Func<bool> holds, string otherwise)
+    {
+        for (var deadline = Deadline.After(Patience / 2); !holds(); await Task.Delay(20))
+        {
+            True(!deadline.Passed, otherwise);
+        }
+    }
+
     public static T Throws<T>(Action action)
         where T : Exception
         {

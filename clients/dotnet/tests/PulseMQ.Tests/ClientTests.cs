@@ -209,7 +209,7 @@ internal static class ClientTests
     }
 
     /// <summary>Runs a test with a topic "t" that has so many partitions and records.</summary>
-    private static async Task With(int partitions, int records, Func<MqClient, Task> test)
+    internal static async Task With(int partitions, int records, Func<MqClient, Task> test)
     {
         using var broker = await TestBroker.StartAsync();
         await using var client = new MqClient(broker.Address);

@@ -32,6 +32,24 @@ internal static class EventTests
         }
     }
 
+    public static void SnakeCaseFieldsAreRead()
+    {
+        var cart = Decode<Cart>("""
+            {"order_id":7,"by_shop":{"order_id":[{"type":"taxed","net_price":1.10}]},"a_b":{}}
+            """);
+        Assert.Equal(new(7, new() { ["order_id"] = [new Taxed(1.10m)] }), cart);
+        Assert.Equal(1, Decode<Cart>("""{"orderId":1,"order_id":2}""").OrderId);
+    }
+
+    public static void AnUnrelatedObjectIsRejected()
+    {
+        const string Other = """{"user":{"id":1}}""";
+        Assert.Throws<DeserializationException>(() => Decode<Account>(Other));
+        Assert.Throws<DeserializationException>(() => Decode<Paid>(Other));
+        Assert.Equal(new(null), Decode<Patch>(Other));
+        Assert.Equal(new(0), Decode<Account>("{}")); // Go can omit all zero values.
+    }
+
     private static void Check<T>(string name, T wanted)
     {
         var bySdk = Written(name);
@@ -54,11 +72,18 @@ internal static class EventTests
     [JsonPolymorphic(TypeDiscriminatorPropertyName = "type")]
     [JsonDerivedType(typeof(Paid), "paid")]
     [JsonDerivedType(typeof(Refunded), "refunded")]
+    [JsonDerivedType(typeof(Taxed), "taxed")]
     private abstract record Event;
 
     private sealed record Paid(string Order) : Event;
 
     private sealed record Refunded(string Order, string Reason) : Event;
+
+    private sealed record Taxed(decimal NetPrice) : Event;
+
+    private sealed record Cart(long OrderId, Dictionary<string, Event[]> ByShop);
+
+    private sealed record Patch(string? Name, int Count = 0);
 
     private sealed record Invoice(decimal Total);
 

@@ -10,6 +10,12 @@ internal static class Program
 {
     private static async Task<int> Main(string[] args)
     {
+        if (args is [nameof(OutcomeTests.ExitWhileClosing), var address])
+        {
+            await OutcomeTests.ExitWhileClosing(address);
+            return 0;
+        }
+
         var tests =
             from type in typeof(Program).Assembly.GetTypes()
             where type.Name.EndsWith("Tests", StringComparison.Ordinal)

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace PulseMQ.Tests;
 
 /// <summary>The examples of the README: orders, a billing group, and emails with retries.</summary>
@@ -10,7 +12,8 @@ internal static class ShopTests
 
         await using var client = await MqClient.ConnectAsync(address);
         await client.Admin.CreateTopicAsync(new("orders", Partitions: 4));
-        await client.CreateProducer().SendAsync("orders", "2 books", key: "customer-7");
+        var producer = client.CreateProducer();
+        await producer.SendAsync("orders", "2 books", key: "customer-7");
 
         var billing = client.CreateGroupConsumer("billing", ["orders"]);
         await foreach (var order in billing)
@@ -35,13 +38,12 @@ internal static class ShopTests
         using var host = new CancellationTokenSource();
         var working = Work(broker.Address, host.Token);
 
-        await shop.CreateProducer<Email>("emails").SendAsync(new("ann"));
         var letter = await shop.CreateGroupConsumer("replay", ["emails.dead"]).FirstAsync();
         Assert.Equal("10", letter.Header("mq-attempts"));
         serverIsUp = true;
         await shop.CreateProducer().SendAsync(
             new(letter.Header("mq-topic")!, letter.Value) { Headers = letter.Headers });
-        Assert.Equal("ann", await sent.Task);
+        Assert.Equal("anna", await sent.Task);
         await host.CancelAsync();
         await working;
 
@@ -49,9 +51,12 @@ internal static class ShopTests
         {
             await using var client = new MqClient(address);
             await client.Admin.CreateQueueAsync(new("emails"), cancel: stopping);
+            var emails = client.CreateProducer<Email>("emails");
+            await emails.SendAsync(new("anna"), cancel: stopping);
+
             await using var worker =
                 client.CreateQueueConsumer("emails", ["emails"], new() { Concurrency = 16 });
-            using var stop = stopping.Register(() => worker.CloseAsync(TimeSpan.FromSeconds(30)));
+            using var stop = stopping.Register(() => worker.CloseAsync(TimeSpan.FromSeconds(25)));
             await worker.HandleAsync<Email>(
                 (email, job, cancel) => SendEmail(email, cancel), CancellationToken.None);
         }
@@ -88,12 +93,43 @@ internal static class ShopTests
         }
     }
 
+    public static async Task FailedJobsAreRetriedInATest()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateQueueAsync(
+            new("emails") { Settings = { ["queue.backoff.ms"] = "5m" } });
+
+        List<string> sent = [];
+        await using var worker = client.CreateQueueConsumer("emails", ["emails"]);
+        _ = worker.HandleAsync<Email>((email, job, cancel) =>
+        {
+            sent.Add(job.Attempt > 1 ? email.To : throw new IOException("the server is down"));
+            return Task.CompletedTask;
+        });
+
+        var emails = client.CreateProducer<Email>("emails");
+        await emails.SendAsync(new("anna"));
+        await broker.WaitUntilIdleAsync("emails");
+        Trace.Assert(sent is []);
+
+        Trace.Assert(await broker.RetryNowAsync("emails") == 1);
+        await broker.WaitUntilIdleAsync("emails");
+        Trace.Assert(sent is ["anna"]);
+    }
+
     public static void TheReadmeShowsThisCode()
     {
-        var source = Squeeze(File.ReadAllText("tests/PulseMQ.Tests/ShopTests.cs"));
+        var source = Squeeze(
+            File.ReadAllText("tests/PulseMQ.Tests/ShopTests.cs")
+            + File.ReadAllText("tests/PulseMQ.Tests/HostingTests.cs"));
         var blocks = File.ReadAllText("README.md").Split("```csharp")[1..];
-        Assert.Equal(
-            [true, true, true], blocks.Select(b => source.Contains(Squeeze(b.Split("```")[0]))));
+        Assert.Equal(5, blocks.Length);
+
+        // A complete program's directives, statements and types are in different places here.
+        var parts = blocks.SelectMany(block => block.Split("```")[0].Split("\n\n"))
+            .Where(part => !part.Contains("using PulseMQ;"));
+        Assert.Equal([], parts.Where(part => !source.Contains(Squeeze(part))));
 
         static string Squeeze(string text) => string.Concat(text.Split());
     }

@@ -1,0 +1,68 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace PulseMQ.Hosting;
+
+/// <summary>Adds PulseMQ to an application's services.</summary>
+public static partial class MqRegistration
+{
+    private const string Section = "PulseMQ";
+
+    /// <summary>
+    /// Registers <see cref="IMqClient"/> and <see cref="IProducer"/> as singletons. Their settings
+    /// come from the configuration section <c>PulseMQ</c>, and then from <c>configure</c>. An
+    /// unknown setting stops the host from starting.
+    /// </summary>
+    public static MqBuilder AddPulseMQ(
+        this IServiceCollection services, Action<MqOptions>? configure = null)
+    {
+        // Binding again would undo the changes of an earlier call.
+        if (!services.Any(each => each.ServiceType == typeof(MqHealthCheck)))
+        {
+            AddOptions(services);
+            services.AddSingleton<MqHealthCheck>();
+        }
+
+        services.Configure(configure ?? (_ => { }));
+        services.TryAddSingleton<IMqClient>(provider => provider.Options().CreateClient());
+        services.TryAddSingleton(
+            provider => provider.Client().CreateProducer(provider.Options().Producer));
+        return new(services);
+    }
+
+    /// <summary>
+    /// Adds a health check that fails if a hosted worker has failed, or if no broker responds
+    /// within the timeout. The default timeout is 5 seconds.
+    /// </summary>
+    public static IHealthChecksBuilder AddPulseMQ(
+        this IHealthChecksBuilder checks,
+        string name = "pulsemq",
+        IEnumerable<string>? tags = null,
+        TimeSpan? timeout = null) =>
+        checks.AddCheck<MqHealthCheck>(name, null, tags, timeout ?? TimeSpan.FromSeconds(5));
+
+    internal static IMqClient Client(this IServiceProvider provider) =>
+        provider.GetRequiredService<IMqClient>();
+
+    internal static MqOptions Options(this IServiceProvider provider) =>
+        provider.GetRequiredService<IOptions<MqOptions>>().Value;
+
+    private static void AddOptions(IServiceCollection services) =>
+        services.AddLogging()
+            .AddOptions<MqOptions>()
+            .BindConfiguration(Section, binder => binder.ErrorOnUnknownConfiguration = true)
+            .Configure<ILogger<MqClient>>((options, log) => options.Client =
+                options.Client with { OnWarning = (text, cause) => Warn(log, text, cause) })
+            .Validate(
+                options => !string.IsNullOrEmpty(options.Brokers),
+                $"Set {Section}:Brokers to an address such as mq://localhost:9090.")
+            .Validate(
+                each => string.IsNullOrEmpty(each.User) == string.IsNullOrEmpty(each.Password),
+                $"Set both {Section}:User and {Section}:Password, or neither.")
+            .ValidateOnStart();
+
+    [LoggerMessage(LogLevel.Warning, "{Warning}")]
+    private static partial void Warn(ILogger log, string warning, Exception? cause);
+}

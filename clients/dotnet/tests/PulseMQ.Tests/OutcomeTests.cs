@@ -1,0 +1,120 @@
+using System.Diagnostics;
+using static PulseMQ.Tests.ClientTests;
+
+namespace PulseMQ.Tests;
+
+/// <summary>Work that hasn't run is never acked or committed silently.</summary>
+internal static class OutcomeTests
+{
+    public static Task OperatorsThatReadAheadFail() => With(1, 4, async client =>
+    {
+        await Check(client.CreateQueueConsumer("q", ["t"]));
+        await Check(client.CreateGroupConsumer("g", ["t"]));
+        Assert.Equal([], (await client.Admin.GetGroupOffsetsAsync("g")).Where(o => o.Committed > 0));
+        var jobs = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Record.Offset);
+        Assert.Equal([0, 1, 2, 3], await jobs.Take(4).Order().ToListAsync());
+
+        static async Task Check<T>(IAsyncEnumerable<T> items)
+        {
+            await Assert.Fails<InvalidOperationException>(items.Chunk(2).FirstAsync().AsTask());
+            foreach (var source in new[] { items, items.Where(_ => true) })
+            {
+                await Assert.Fails<InvalidOperationException>(Parallel.ForEachAsync(
+                    source,
+                    new ParallelOptions { MaxDegreeOfParallelism = 2 },
+                    async (_, cancel) => await Task.Delay(Timeout.Infinite, cancel)));
+            }
+
+            await ((IAsyncDisposable)items).DisposeAsync();
+        }
+    });
+
+    public static Task SequentialLoopsWorkInsideParallel() => With(1, 4, async client =>
+    {
+        await Parallel.ForEachAsync(["a", "b"], async (group, cancel) =>
+            await client.CreateQueueConsumer(group, ["t"]).Take(4).CountAsync(cancel));
+        await Assert.Fails<IOException>(Parallel.ForEachAsync(
+            client.CreateGroupConsumer("g", ["t"]),
+            new ParallelOptions { MaxDegreeOfParallelism = 1 },
+            (record, _) => record.Offset == 3 ? throw new IOException() : default));
+    });
+
+    public static Task ANackAfterTheAutomaticAckFails() => With(1, 2, async client =>
+    {
+        var jobs = await client.CreateQueueConsumer("q", ["t"]).Take(2).ToListAsync();
+        await jobs[0].AckAsync();
+        await Assert.Fails<InvalidOperationException>(jobs[0].NackAsync());
+        await Assert.Fails<InvalidOperationException>(jobs[0].ExtendAsync(Assert.Patience));
+    });
+
+    public static Task AGapIsCommittedBeforeItIsReported() => With(1, 30, async client =>
+    {
+        await client.Admin.SeekGroupAsync("g", new("t", 0), Position.At(10));
+        await client.Admin.DeleteRecordsAsync(new("t", 0), 20);
+        var group = client.CreateGroupConsumer("g", ["t"], new() { CommitInterval = new(1, 0, 0) });
+        await Assert.Fails<PartitionException>(group.HandleAsync((_, _) => Task.CompletedTask));
+        Assert.Equal(20, (await client.Admin.GetGroupOffsetsAsync("g")).Single().Committed);
+        Assert.Equal(20, (await group.FirstAsync()).Offset);
+    });
+
+    public static Task AnOverdueHandlerIsCanceledAndNotAcked() => With(1, 1, async client =>
+    {
+        var brief = TimeSpan.FromSeconds(1);
+        var worker =
+            client.CreateQueueConsumer("q", ["t"], new() { AckTimeout = brief, HandleTimeout = brief });
+        var ack = new TaskCompletionSource<Task>();
+        _ = worker.HandleAsync(async (job, cancel) =>
+        {
+            await Task.WhenAny(Task.Delay(Timeout.Infinite, cancel));
+            ack.TrySetResult(job.AckAsync());
+        });
+        Assert.Equal(Code.LeaseLost, (await Assert.Fails<MqException>(await ack.Task)).Code);
+    });
+
+    public static Task ARejectedRenewalCancelsTheJob() => With(1, 1, async client =>
+    {
+        var job = (await client.CreateQueueConsumer("q", ["t"]).PollAsync(1, Assert.Patience))[0];
+
+        // Ends the lease at the broker, without the worker's knowledge.
+        await job.Inbox!.Loop.Run(() => job.Settler.Add(0, 1, Settlement.Nack, Assert.Patience));
+        await Assert.Fails<MqException>(job.ExtendAsync(Assert.Patience));
+        await Assert.Fails<OperationCanceledException>(Task.Delay(Timeout.Infinite, job.LeaseLost));
+    });
+
+    public static async Task AnOutageThatOutlastsTheLeaseCancelsTheJob()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await broker.CreateTopicsAsync("t");
+        var client = new MqClient(broker.Address);
+        await client.CreateProducer().SendAsync("t", "one");
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { AckTimeout = new(0, 0, 2) });
+        var job = (await worker.PollAsync(1, Assert.Patience))[0];
+        broker.Kill();
+        await Assert.Fails<OperationCanceledException>(Task.Delay(Timeout.Infinite, job.LeaseLost));
+        await client.CloseAsync(TimeSpan.Zero);
+    }
+
+    public static async Task AnExitReleasesJobsAndFlushesSends()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        using var child = Process.Start(
+            "dotnet", [typeof(Program).Assembly.Location, nameof(ExitWhileClosing), broker.Address]);
+        await child.WaitForExitAsync();
+        var attempts = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Attempt);
+        Assert.Equal([1, 1], await attempts.Take(2).ToListAsync());
+    }
+
+    /// <summary>Runs in a child process, which exits when this returns.</summary>
+    internal static async Task ExitWhileClosing(string address)
+    {
+        var client = new MqClient(address);
+        var (producer, worker) = (client.CreateProducer(), client.CreateQueueConsumer("q", ["t"]));
+        await producer.SendAsync("t", "running");
+        await worker.GetAsyncEnumerator().MoveNextAsync();
+        _ = worker.CloseAsync(Timeout.InfiniteTimeSpan);
+        await Assert.Fails<MqException>(worker.PollAsync(1, Assert.Patience).AsTask());
+        _ = client.CreateProducer().SendAsync("t", "buffered");
+    }
+}
