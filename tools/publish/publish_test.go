@@ -161,7 +161,8 @@ func TestNodeIsPublishedByATrustedPublisher(t *testing.T) {
 	f.publishNode()
 }
 
-// Empty crates stand in for the SDK, whose dependencies the mock doesn't have.
+// Empty crates stand in for the SDK, whose dependencies the mock doesn't have. The test broker's crates
+// are the release's own. Cargo looks up their dependencies in the mock, so a wrong order fails.
 func TestRust(t *testing.T) {
 	f := newFixture(t)
 	t.Setenv("CARGO_REGISTRY_DEFAULT", "mock")
@@ -169,13 +170,15 @@ func TestRust(t *testing.T) {
 	t.Setenv("CARGO_REGISTRIES_MOCK_TOKEN", "secret")
 	f.sh(`mkdir -p clients/rust && cd clients/rust && echo '[workspace]' >Cargo.toml
 		for crate in pulsemq-protocol pulsemq; do cargo new --lib --vcs none $crate; done
-		cargo generate-lockfile`)
+		sed -i "s/0.1.0/$1/" */Cargo.toml
+		cargo generate-lockfile`, core.Release)
+	f.sh(`mkdir .cargo && echo "$1" >.cargo/config.toml`, `source.crates-io.replace-with = "mock"`)
 	f.HandleFunc("GET /config.json", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"dl": %[1]q, "api": %[1]q}`, f.url)
 	})
 	f.HandleFunc("GET /pu/ls/{crate}", func(w http.ResponseWriter, r *http.Request) {
 		if crate := r.PathValue("crate"); slices.Contains(f.stored, crate) {
-			fmt.Fprintf(w, `{"name": %q, "vers": "0.1.0", "deps": [], "features": {}, "cksum": "%064d"}`, crate, 0)
+			fmt.Fprintf(w, `{"name": %q, "vers": %q, "deps": [], "features": {}, "cksum": "%064d"}`, crate, core.Release, 0)
 		} else {
 			http.NotFound(w, r)
 		}
@@ -187,7 +190,7 @@ func TestRust(t *testing.T) {
 		w.WriteHeader(f.store(crate.Name, crate.Name == "pulsemq"))
 		fmt.Fprint(w, "{}")
 	})
-	f.publish("rust", 2)
+	f.publish("rust", len(must(filepath.Glob(*release+"/rust/*.crate"))))
 }
 
 func TestDotnet(t *testing.T) {

@@ -29,7 +29,7 @@ func versionCopies(t *testing.T) map[string]string {
 		"clients/node/README.md":                    `(/pulsemq-)`,
 		"clients/rust/Cargo.toml":                   `(?m)^(version = ")`,
 		"clients/rust/Cargo.lock":                   `(name = "pulsemq[a-z-]*"\nversion = ")`,
-		"clients/rust/pulsemq/Cargo.toml":           `(pulsemq-protocol = \{ version = ")`,
+		"clients/rust/pulsemq/Cargo.toml":           `(pulsemq-[a-z-]+ = \{ version = "=?)`,
 		"clients/dotnet/Directory.Build.props":      `(<Version>)`,
 		"clients/dotnet/README.md":                  `(PulseMQ --version )`,
 		"clients/java/pom.xml":                      mavenVersion,
