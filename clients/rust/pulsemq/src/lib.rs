@@ -25,6 +25,7 @@ mod responder;
 mod scheduler;
 #[cfg(feature = "tracing")]
 mod spans;
+mod starts;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod transaction;

@@ -11,6 +11,7 @@ use crate::net::{Cluster, Place, follow_redirects};
 use crate::protocol::{
     GroupAssignment, GroupKind, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
 };
+use crate::starts::Starts;
 use crate::waiting::{Backoff, Task, Watched, millis, random, retry};
 use crate::{Admin, Code, Error, MemberOptions, Result, TopicPartition};
 
@@ -27,6 +28,8 @@ pub type Assignment = HashMap<Place, i64>;
 
 /// The consumer for which a member belongs to the group.
 pub trait Owner: Send + Sync + 'static {
+    fn starts(&self) -> &Starts;
+
     /// Gives up all but these partitions, and takes them.
     fn apply(&self, given: Assignment, member_id: &str) -> impl Future<Output = ()> + Send;
 
@@ -56,7 +59,7 @@ pub struct Member {
 }
 
 /// Each check for a missing topic is a request. The broker logs those further down a list.
-const CHECKED_TOPICS_MAX: usize = 100;
+pub const CHECKED_TOPICS_MAX: usize = 100;
 
 /// The broker waits for a topic to be created, but its name may be misspelled.
 async fn warn_if_missing(cluster: Arc<Cluster>, join: JoinGroupRequest) {
@@ -101,6 +104,7 @@ impl Member {
     }
 
     async fn belong(self: Arc<Self>, owner: impl Owner) {
+        owner.starts().look_up(&Admin(self.cluster.clone()), &self.join).await;
         loop {
             if let Err(e) = self.live(&owner).await
                 && !e.retriable()

@@ -11,7 +11,8 @@ use crate::{Compression, Header, Reader, Record, Result, Stored, TopicPartition}
 pub enum Start {
     /// The oldest retained message.
     Earliest,
-    /// The end of the partition, where the next message will be written.
+    /// The end of the partition, where the next message will be written. A partition that is
+    /// created after the consumer has started is read from its beginning.
     Latest,
     /// The first message at or after this time.
     Time(SystemTime),

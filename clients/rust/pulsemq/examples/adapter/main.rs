@@ -206,6 +206,10 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
         }
         (Object::Queue(client, queue, ..), "handle") => handlers::start(client, queue.clone(), f)?,
         (Object::Queue(_, queue, ..), "close") => queue.close_within(timeout).await,
+        // An outcome consumes its job, so a second one does not compile.
+        (Object::Queue(_, _, last, _), "settle") if last.lock().await.is_none() => {
+            return Ok(UNSUPPORTED.into());
+        }
         (Object::Queue(_, _, last, _), "settle") => settle(&mut *last.lock().await, f).await?,
         (Object::Queue(_, queue, last, transacted), _) => {
             let mut last = last.lock().await;

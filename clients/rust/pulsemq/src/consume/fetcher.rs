@@ -73,11 +73,16 @@ impl Fetcher<'_> {
             cluster.with_leader(Role::Consume, place, |live| self.take_over(live, group)).await?;
         }
         if self.next.offset < 0 {
-            self.next = at(cluster.offset(place, options.start).await?);
+            let start = self.shared.starts.of(place);
+            self.next = at(cluster.offset(place, start).await?);
             self.partition(|p| {
-                p.move_to(self.next, options.start == Start::Earliest);
+                p.move_to(self.next, start == Start::Earliest);
                 p.acks = Acks::starting_at(self.next.offset);
             })?;
+            // After a crash, the next member would choose a later start and skip messages.
+            if options.start != Start::Earliest && self.state()?.auto_commit {
+                self.try_commit(self.next.offset).await?;
+            }
         }
         self.backlog.until(|bytes| *bytes < options.fetch_bytes as usize).await;
         let read = move |live| async move {
@@ -212,23 +217,17 @@ impl Fetcher<'_> {
         self.push(Chunk { error, ..Chunk::default() })
     }
 
-    /// Commits the offset after a gap before the gap is reported, unless an earlier message is
-    /// uncommitted. A program that exits on the error would otherwise get it after every restart.
-    async fn commit_gap(&self, offset: i64, gap: &Error) -> Result<()> {
-        let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(()) };
+    /// Commits an offset once, unless an earlier message is uncommitted, and returns whether it did.
+    async fn try_commit(&self, offset: i64) -> Result<bool> {
+        let Shared { cluster, group: Some(group), .. } = self.shared else { return Ok(false) };
         let item = self.partition(|p| {
             let clean = p.resume_offset() >= self.next.offset && !p.acks.block_commits();
             clean.then(|| p.commit_item(at(offset)))
         })?;
-        // After a failure, the next start reports the gap again.
-        if let Some(item) = item
-            && send_commit(cluster, group, self.place, item).await.is_ok()
-        {
-            // The application may close the consumer before it receives the error.
-            log::warn!("{}", gap.clone().about(self.place.name.clone(), Some(offset)));
-            self.partition(|p| p.committed = p.committed.max(Some(offset)))?;
-        }
-        Ok(())
+        let Some(item) = item else { return Ok(false) };
+        let done = send_commit(cluster, group, self.place, item).await.is_ok();
+        self.partition(|p| p.committed = p.committed.max(done.then_some(offset)))?;
+        Ok(done)
     }
 
     /// Fails when reading does not go on.
@@ -247,7 +246,13 @@ impl Fetcher<'_> {
         let (offset, told) = match e.details() {
             _ if again => return Ok(()),
             Some(Failure { offsets: Some(kept), .. }) => match options.reset {
-                _ if from_earliest => (kept.earliest, false),
+                _ if from_earliest => {
+                    self.partition(|p| {
+                        p.move_to(at(kept.earliest), true);
+                        p.acks = Acks::starting_at(kept.earliest);
+                    })?;
+                    (kept.earliest, false)
+                }
                 Some(Reset::Earliest) => (kept.earliest, true),
                 Some(Reset::Latest) => (kept.latest, true),
                 _ => return Err(e.clone()),
@@ -264,8 +269,10 @@ impl Fetcher<'_> {
             }
             _ => return Err(e.clone()),
         };
-        if told && offset > self.next.offset {
-            self.commit_gap(offset, e).await?;
+        // Without a commit, a program that exits on the error would get it after every restart.
+        if told && offset > self.next.offset && self.try_commit(offset).await? {
+            // The application may close the consumer before it receives the error.
+            log::warn!("{}", e.clone().about(self.place.name.clone(), Some(offset)));
         }
         self.next = at(offset);
         if told { self.tell(e.clone(), Some(offset)) } else { Ok(()) }

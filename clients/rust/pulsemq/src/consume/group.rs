@@ -17,6 +17,7 @@ use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::{Cluster, Connection, Place, Role, follow_redirects};
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
+use crate::starts::Starts;
 use crate::waiting::{Ticket, Watched, retry};
 use crate::{
     Code, Error, ErrorKind, GroupOptions, Rebalance, Record, Reset, Result, TopicPartition,
@@ -28,8 +29,9 @@ use crate::{
 /// [`records`](Self::records), so that a message is redelivered if your loop exits early.
 ///
 /// As a `Stream`, the consumer also waits until you have dropped a message's value, for up to
-/// `poll_interval`. Combinators such as `buffered` can therefore read ahead, as long as each message
-/// stays alive until its work is done.
+/// `poll_interval`. Combinators such as `try_for_each_concurrent` can therefore read ahead, as long
+/// as each message stays alive until its work is done. With `buffered`, return the message together
+/// with its result, because a failure may wait behind earlier results.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
 /// and its [`Records`] closes it in the background.
@@ -109,6 +111,7 @@ impl GroupConsumer {
         )?;
         options.consumer.reset.get_or_insert(Reset::Earliest);
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
+        reader.0.state.lock().auto_commit = options.commit_interval.is_some();
         let group = Arc::new(Group {
             name: name.into(),
             reader: reader.clone(),
@@ -219,6 +222,10 @@ pub(super) async fn send_commit(
 }
 
 impl Owner for Arc<Group> {
+    fn starts(&self) -> &Starts {
+        &self.reader.0.starts
+    }
+
     async fn apply(&self, mut given: Assignment, _: &str) {
         let (_turn, limit) = (self.moving.lock().await, self.options.member.rebalance_timeout);
         let gone = self.state().lock().select(|p| given.get(&p.place) != Some(&p.owner_epoch));

@@ -14,6 +14,7 @@ use super::state::{Partition, PartitionId, State, at};
 use super::transaction::Acks;
 use crate::error::require;
 use crate::net::Cluster;
+use crate::starts::Starts;
 use crate::waiting::{Ticket, Watched};
 use crate::{ConsumerOptions, Error, ErrorKind, Record, Result, TopicPartition};
 
@@ -23,6 +24,7 @@ pub struct Shared {
     pub group: Option<String>,
     pub options: ConsumerOptions,
     pub state: Watched<State>,
+    pub starts: Starts,
     pub room: Room,
 }
 
@@ -37,8 +39,9 @@ impl Reader {
         group: Option<String>,
         options: ConsumerOptions,
     ) -> Result<Self> {
+        let starts = Starts::new(options.start);
         let (room, state) = (Room::new(&options)?, Watched::default());
-        Ok(Self(Arc::new(Shared { cluster: cluster.clone(), group, options, state, room })))
+        Ok(Self(Arc::new(Shared { cluster: cluster.clone(), group, options, state, starts, room })))
     }
 
     /// Waits for the next message, or returns `None` once the consumer is closed. This method is

@@ -88,6 +88,7 @@ pub struct State {
     /// Since when it is the application's turn; none while it waits for records.
     pub away_since: Option<Instant>,
     pub closed: bool,
+    pub auto_commit: bool,
     /// A transaction did not commit, so the next poll must rewind its partitions.
     pub rewinding: bool,
     pub subscriptions: HashMap<u32, Delivering>, // by node

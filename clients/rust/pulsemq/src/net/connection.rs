@@ -335,7 +335,7 @@ impl Connection {
     async fn watch(&self, keepalive: Keepalive) -> &'static str {
         loop {
             let keepalive = keepalive.interval();
-            let step = keepalive / 4;
+            let step = keepalive.min(self.request_timeout) / 4;
             tokio::time::sleep(step).await;
             let mut state = self.state.lock();
             state.silence += step;
@@ -354,7 +354,7 @@ impl Connection {
                 }
                 call.waited = call.waited.saturating_add(step);
             }
-            if state.silence > keepalive {
+            if state.silence > keepalive && self.hello.get().is_some() {
                 drop(state);
                 self.tell(&PingRequest::default());
             }

@@ -17,7 +17,8 @@ use crate::records::{Builder, Numbers, SCHEDULE_PREFIX, partition_for};
 use crate::waiting::{Ticket, Watched, random, retry, unix_millis};
 use crate::{ErrorKind, Message, ProducerOptions, Result, Stored};
 
-/// The records of a batch share the first one's deadline, so it takes others only for so long.
+/// The records of a batch share the first one's deadline, so it takes others only for this long,
+/// or for the linger if that is longer.
 const OPEN_MS_MAX: u64 = 100;
 
 /// What a producer has in common with its senders.
@@ -207,7 +208,7 @@ impl Producer {
             let (index, before) = (open.records.count, open.records.size());
             // The wall clock has already been read, but it can jump.
             let young = now.abs_diff(open.opened_ms) < OPEN_MS_MAX
-                || open.opened.elapsed() < Duration::from_millis(OPEN_MS_MAX);
+                || open.opened.elapsed() < options.linger.max(Duration::from_millis(OPEN_MS_MAX));
             let takes = index < options.batch_records && young;
             if takes && open.records.add(m, queue.bytes_max) {
                 buffer.held += open.records.size() - before;

@@ -70,6 +70,15 @@ async fn woken(wake: &Notify, limit: Duration) {
     }
 }
 
+/// Makes a rejection of INIT_PRODUCER retriable, unless the client lacks access.
+fn retriable(e: Error) -> Error {
+    match e.kind() {
+        ErrorKind::Refused(Code::NOT_ALLOWED | Code::UNAUTHENTICATED) => e,
+        ErrorKind::Refused(_) if !e.retriable() => ErrorKind::Unreachable.because(e),
+        _ => e,
+    }
+}
+
 fn too_old() -> Error {
     ErrorKind::Refused(Code::UNSUPPORTED_VERSION)
         .because("this broker does not support IDs, delays, TTLs or priorities: upgrade it")
@@ -115,8 +124,8 @@ impl Sender<'_> {
             let mut identity = identity.lock().await;
             // Under one producer id a partition is numbered once.
             if identity.is_none_or(|numbers| numbers.producer_id == self.producer_id) {
-                let given =
-                    cluster.any(Role::Produce).await?.ask(&InitProducerRequest::default()).await?;
+                let live = cluster.any(Role::Produce).await?;
+                let given = live.ask(&InitProducerRequest::default()).await.map_err(retriable)?;
                 let (producer_id, producer_epoch) = (given.producer_id, given.producer_epoch);
                 *identity = Some(Numbers { producer_id, producer_epoch, sequence: 0 });
             }

@@ -19,6 +19,7 @@ use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::Cluster;
 use crate::protocol::GroupKind;
+use crate::starts::Starts;
 use crate::waiting::{Ticket, Watched};
 use crate::{Error, QueueOptions, Result};
 
@@ -27,6 +28,7 @@ pub struct Shared {
     pub cluster: Arc<Cluster>,
     pub group: String,
     pub options: QueueOptions,
+    pub starts: Starts,
     pub leases: Watched<Leases>,
     pub subscriptions: Mutex<HashMap<(u32, String), Weak<Leasing>>>, // by node and member id
     /// There may be room for more leases.
@@ -54,6 +56,7 @@ impl QueueConsumer {
         let shared = Arc::new(Shared {
             cluster: cluster.clone(),
             group: group.into(),
+            starts: Starts::new(options.start),
             options,
             leases,
             subscriptions,
@@ -205,6 +208,10 @@ impl Shared {
 }
 
 impl Owner for Arc<Shared> {
+    fn starts(&self) -> &Starts {
+        &self.starts
+    }
+
     async fn apply(&self, mut given: Assignment, member_id: &str) {
         let mut leases = self.leases.lock();
         if leases.closed {

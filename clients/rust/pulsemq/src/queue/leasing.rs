@@ -149,7 +149,7 @@ impl Subscriber {
                 let start = if begun {
                     -1
                 } else {
-                    cluster.offset(place, self.queue.options.start).await?
+                    cluster.offset(place, self.queue.starts.of(place)).await?
                 };
                 cluster.with_leader(Role::Consume, place, |live| self.lease(live, start)).await
             };

@@ -9,7 +9,7 @@ use crate::lifetime::OnShutdown;
 use crate::net::{Answer, Cluster, Place, Role};
 use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
 use crate::waiting::{Watched, retry};
-use crate::{Code, Result};
+use crate::{Code, Error, Result};
 
 pub const RANGES_MAX: usize = 1024;
 
@@ -81,9 +81,7 @@ impl Settler {
                 ranges,
                 ..Default::default()
             };
-            let results =
-                retry(self.cluster.options().request_timeout, || self.send(&request)).await;
-            let results = results.unwrap_or_else(|e| vec![Err(e); waiters.len()]);
+            let results = self.settle(request).await;
             for (result, waiters) in results.into_iter().zip(waiters) {
                 let unheard =
                     waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
@@ -95,6 +93,26 @@ impl Settler {
                 }
             }
         }
+    }
+
+    /// Returns each range's result. One invalid range fails a whole request, so the ranges are then
+    /// sent one at a time.
+    async fn settle(&self, mut request: SettleRequest) -> Vec<Result<()>> {
+        let mut results = self.send_with_retries(&request).await;
+        let invalid = |e: &Error| matches!(e.code(), Code::INVALID_REQUEST | Code::INVALID_TIMEOUT);
+        if results.len() > 1 && results.iter().all(|result| result.as_ref().is_err_and(invalid)) {
+            results.clear();
+            for range in std::mem::take(&mut request.ranges) {
+                request.ranges = vec![range];
+                results.extend(self.send_with_retries(&request).await);
+            }
+        }
+        results
+    }
+
+    async fn send_with_retries(&self, request: &SettleRequest) -> Vec<Result<()>> {
+        let results = retry(self.cluster.options().request_timeout, || self.send(request)).await;
+        results.unwrap_or_else(|e| vec![Err(e); request.ranges.len()])
     }
 
     async fn send(&self, request: &SettleRequest) -> Result<Vec<Result<()>>> {

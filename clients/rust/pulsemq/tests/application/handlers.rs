@@ -46,3 +46,16 @@ async fn a_handler_learns_that_its_lease_has_expired_during_an_outage() -> Outco
     assert!(job.is_lost());
     Ok(())
 }
+
+#[tokio::test]
+async fn an_ack_after_close_succeeds_only_if_it_takes_effect() -> Outcome {
+    let (_broker, client) = start(1).await?;
+    client.producer(Default::default())?.send(Message::new("t", "v")).await?;
+    let worker = client.queue_consumer("t", &["t"], Default::default())?;
+    let job = worker.recv().await.unwrap()?;
+    worker.close_within(Duration::ZERO).await;
+    let acked = job.ack().await.is_ok();
+    let partitions = client.admin().describe_queue("t").await?;
+    assert_eq!(partitions.values().all(|p| p.low_offset == 1), acked);
+    Ok(())
+}
