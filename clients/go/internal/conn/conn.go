@@ -35,7 +35,7 @@ type Conn struct {
 	mu      sync.Mutex
 	waiting []*Request          // in order, not yet in the window
 	pending map[uint64]*Request // in flight, or being written
-	pushes  map[uint64]func(payload []byte)
+	pushes  map[uint64]pushHandler
 	window  window
 	control []byte // frames outside the window, which go first
 	writing bool   // the writer is writing
@@ -57,7 +57,7 @@ func newConn(nc net.Conn, address string, hello *proto.HelloResponse, o *Options
 		options:  o,
 		versions: hello.Commands,
 		pending:  map[uint64]*Request{},
-		pushes:   map[uint64]func([]byte){},
+		pushes:   map[uint64]pushHandler{},
 		window:   window{bytesMax: hello.WindowBytes, requestsMax: hello.WindowRequests},
 		nextID:   2, // HELLO had 1
 		wake:     make(chan struct{}, 1),
@@ -184,9 +184,8 @@ func (c *Conn) fail(err error) {
 	}
 }
 
-// disconnected wraps the error that ended the connection. An error code in it comes from local
-// decoding, so it is included as text only. Otherwise callers could mistake it for the broker's
-// response and give up on a retriable request.
+// disconnected wraps the error that ended the connection. An error code in it is included as text only.
+// Otherwise callers could mistake it for the broker's response and give up on a retriable request.
 func (c *Conn) disconnected(err error) error {
 	if _, coded := proto.CodeOf(err); coded {
 		return fmt.Errorf("%w: %s: %v", ErrDisconnected, c.Address, err)
