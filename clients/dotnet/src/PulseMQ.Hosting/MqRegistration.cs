@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
@@ -52,7 +53,7 @@ public static partial class MqRegistration
     private static void AddOptions(IServiceCollection services) =>
         services.AddLogging()
             .AddOptions<MqOptions>()
-            .BindConfiguration(Section, binder => binder.ErrorOnUnknownConfiguration = true)
+            .Configure<IConfiguration>((options, all) => Bind(options, all.GetSection(Section)))
             .Configure<ILogger<MqClient>>((options, log) => options.Client =
                 options.Client with { OnWarning = (text, cause) => Warn(log, text, cause) })
             .Validate(
@@ -62,6 +63,18 @@ public static partial class MqRegistration
                 each => string.IsNullOrEmpty(each.User) == string.IsNullOrEmpty(each.Password),
                 $"Set both {Section}:User and {Section}:Password, or neither.")
             .ValidateOnStart();
+
+    private static void Bind(MqOptions options, IConfigurationSection section)
+    {
+        var linger = options.Producer.FixedLinger;
+        section.Bind(options, binder => binder.ErrorOnUnknownConfiguration = true);
+
+        // The binder also writes back default values, which would turn off the adaptive linger.
+        if (section["Producer:Linger"] is null)
+        {
+            options.Producer = options.Producer with { FixedLinger = linger };
+        }
+    }
 
     [LoggerMessage(LogLevel.Warning, "{Warning}")]
     private static partial void Warn(ILogger log, string warning, Exception? cause);

@@ -27,9 +27,14 @@ public sealed record ProducerOptions
 
     /// <summary>
     /// Gets how long a message can wait for its batch to fill. A message waits only while its own
-    /// partition, or at least four others, have requests in flight. The default is 1 ms.
+    /// partition, or at least four others, have requests in flight. By default, the linger is
+    /// 0.125 ms for each such partition, from 1 to 25 ms, and this property returns the minimum.
     /// </summary>
-    public TimeSpan Linger { get; init; } = TimeSpan.FromMilliseconds(1);
+    public TimeSpan Linger
+    {
+        get => FixedLinger ?? Producing.Linger.DefaultMin;
+        init => FixedLinger = value;
+    }
 
     /// <summary>
     /// Gets the maximum batch size in bytes, before compression. A larger message is sent in its
@@ -61,6 +66,9 @@ public sealed record ProducerOptions
     /// wait, so that they stay in order.
     /// </summary>
     public Func<byte[], int, int> Partitioner { get; init; } = Murmur2.Partition;
+
+    /// <summary>The linger that the application has set, if any.</summary>
+    internal TimeSpan? FixedLinger { get; init; }
 
     internal void Validate()
     {

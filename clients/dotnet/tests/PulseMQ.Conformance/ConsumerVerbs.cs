@@ -41,7 +41,9 @@ internal static class ConsumerVerbs
             PollInterval = made.Time("poll_interval") ?? Defaults.PollInterval,
             CommitInterval = made.Time("commit_interval") ?? Defaults.CommitInterval,
             AutoMark = made["auto_commit"] != "false",
-            OnAssigned = (_, partitions) => Counted(assigned += partitions.Count),
+            OnAssigned = (_, partitions) => Task.WhenAll(
+                Counted(assigned += partitions.Count),
+                Task.Delay(made.Time("assign_delay") ?? default)),
             OnRevoked = (_, partitions) => Counted(revoked += partitions.Count),
             OnLost = (_, partitions) => Counted(lost += partitions.Count),
         };

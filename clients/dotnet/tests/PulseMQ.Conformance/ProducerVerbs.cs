@@ -8,12 +8,11 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
     private static readonly ProducerOptions Defaults = new();
 
     private readonly List<Task<string>> results = [];
-    private readonly Producer producer = client.CreateProducer(new()
+    private readonly Producer producer = client.CreateProducer(WithLinger(made) with
     {
         Compression = Enum.Parse<Compression>(made["compression"] ?? "none", ignoreCase: true),
         BatchRecords = made.Count("batch_records") ?? Defaults.BatchRecords,
         BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
-        Linger = made.Time("linger") ?? Defaults.Linger,
         DeliveryTimeout = made.Time("delivery_timeout") ?? Defaults.DeliveryTimeout,
     });
 
@@ -93,4 +92,7 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
         results.Clear();
         return "results=" + string.Join(',', all);
     }
+
+    private static ProducerOptions WithLinger(Request made) =>
+        made.Time("linger") is { } linger ? new() { Linger = linger } : Defaults;
 }

@@ -54,6 +54,7 @@ internal static class HostingTests
         var options = host.Services.GetRequiredService<IOptions<MqOptions>>().Value;
         Assert.Equal(["a,b", "ca"], new[] { options.Brokers, options.Client.Tls?.CaFile });
         Assert.Equal(Compression.Lz4, options.Producer.Compression);
+        Assert.Equal(null, options.Producer.FixedLinger);
         Assert.Equal(3, options.Workers["q"].Prefetch);
     }
 

@@ -19,6 +19,38 @@ internal static class LingerTests
         Assert.True(size >= 7, $"expected at least 7 messages per request, got {size}");
     }
 
+    public static void OnlyTheDefaultLingerGrowsWithTheBusyPartitions()
+    {
+        int[] counts = [0, 8, 128, 1000];
+        Assert.Equal([1, 1, 16, 25], counts.Select(busy => Milliseconds(new(), busy)));
+        Assert.Equal(1, Milliseconds(new() { Linger = Millisecond }, 1000));
+
+        static double Milliseconds(ProducerOptions options, int busy)
+        {
+            var linger = new Linger(options.FixedLinger, () => default);
+            for (var i = 0; i < busy; i++)
+            {
+                new Linger.Entry(linger, () => { }).SetBusy(true);
+            }
+
+            return linger.Length.TotalMilliseconds;
+        }
+    }
+
+    public static async Task BatchesAreSentAfterTheirLingerWithoutAnyResponse()
+    {
+        using var cluster = new FakeCluster();
+        var client = new MqClient(cluster.Address(1));
+        var producer = client.CreateProducer(new() { Linger = Length });
+        for (var i = 0; i < 16; i++)
+        {
+            _ = producer.SendAsync(new("t", [1]) { Partition = i % 8 });
+            await cluster.Next<ProduceRequest>();
+        }
+
+        await client.CloseAsync(TimeSpan.Zero);
+    }
+
     public static void APartitionWithoutALeaderPassesItsTurnOn()
     {
         var model = new Model();

@@ -11,11 +11,13 @@ internal sealed class Signal(Loop loop)
         next = null;
     }
 
+    /// <summary>Ends at the next pulse.</summary>
+    public Task Next() => (next ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+
     /// <summary>Ends at the next pulse, the deadline or the cancellation; it never fails.</summary>
-    public async Task Next(Deadline? deadline = null, CancellationToken cancel = default)
+    public async Task Next(Deadline? deadline, CancellationToken cancel = default)
     {
-        next ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await next.Task.WaitAsync(deadline?.Timeout ?? Timeout.InfiniteTimeSpan, cancel)
+        await Next().WaitAsync(deadline?.Timeout ?? Timeout.InfiniteTimeSpan, cancel)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 

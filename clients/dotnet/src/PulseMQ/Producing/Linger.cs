@@ -5,16 +5,38 @@ namespace PulseMQ.Producing;
 /// fewer than four partitions have requests in flight, and the oldest batch goes first. Without
 /// that limit, keyed messages would be spread too thinly to form batches.
 /// </summary>
-internal sealed class Linger(TimeSpan length, Func<TimeSpan> clock)
+internal sealed class Linger(TimeSpan? fixedLength, Func<TimeSpan> clock)
 {
+    public static readonly TimeSpan DefaultMin = TimeSpan.FromMilliseconds(1);
+
     private const int BusyMax = 4;
 
-    private readonly HashSet<Entry> waitingForAck = [];
-    private readonly SortedSet<Entry> waitingForTurn =
-        new(Comparer<Entry>.Create((a, b) => (a.Opened, a.Id).CompareTo((b.Opened, b.Id))));
+    // The broker's cost is per batch, so the default linger grows with the busy partitions.
+    private static readonly TimeSpan DefaultPerBusy = TimeSpan.FromMicroseconds(125);
+    private static readonly TimeSpan DefaultMax = TimeSpan.FromMilliseconds(25);
+
+    private static readonly Comparer<Entry> ByAge =
+        Comparer<Entry>.Create((a, b) => (a.Opened, a.Id).CompareTo((b.Opened, b.Id)));
+
+    private readonly SortedSet<Entry> waitingForAck = new(ByAge);
+    private readonly SortedSet<Entry> waitingForTurn = new(ByAge);
     private TimeSpan flushed = TimeSpan.MinValue;
     private int busyCount;
     private int entries;
+
+    public TimeSpan Length =>
+        fixedLength
+            ?? new(Math.Clamp(busyCount * DefaultPerBusy.Ticks, DefaultMin.Ticks, DefaultMax.Ticks));
+
+    /// <summary>When the oldest batch's linger ends, or null if no batch is waiting.</summary>
+    public TimeSpan? NextEnd
+    {
+        get
+        {
+            var (idle, busy) = (waitingForTurn.Min?.Opened, waitingForAck.Min?.Opened);
+            return (idle < busy ? idle : busy ?? idle) + Length;
+        }
+    }
 
     /// <summary>
     /// Sends the oldest batches while there is room. A partition that cannot send is skipped.
@@ -23,6 +45,11 @@ internal sealed class Linger(TimeSpan length, Func<TimeSpan> clock)
     public void SendOldest()
     {
         while (waitingForTurn.Min is { } oldest && (busyCount < BusyMax || HasEnded(oldest.Opened)))
+        {
+            oldest.Send();
+        }
+
+        while (waitingForAck.Min is { } oldest && HasEnded(oldest.Opened))
         {
             oldest.Send();
         }
@@ -35,7 +62,7 @@ internal sealed class Linger(TimeSpan length, Func<TimeSpan> clock)
         waitingForTurn.Concat(waitingForAck).ToList().ForEach(each => each.Send());
     }
 
-    private bool HasEnded(TimeSpan opened) => opened <= flushed || clock() - opened >= length;
+    private bool HasEnded(TimeSpan opened) => opened <= flushed || clock() - opened >= Length;
 
     private bool HasTurn(TimeSpan opened) =>
         busyCount < BusyMax && (waitingForTurn.Min is not { } oldest || opened <= oldest.Opened);
@@ -45,6 +72,7 @@ internal sealed class Linger(TimeSpan length, Func<TimeSpan> clock)
     /// </summary>
     internal sealed class Entry(Linger linger, Action send)
     {
+        private SortedSet<Entry>? waiting;
         private bool busy;
 
         public int Id { get; } = linger.entries++;
@@ -70,15 +98,15 @@ internal sealed class Linger(TimeSpan length, Func<TimeSpan> clock)
                 return true;
             }
 
-            ISet<Entry> waiting = idle ? linger.waitingForTurn : linger.waitingForAck;
+            waiting = idle ? linger.waitingForTurn : linger.waitingForAck;
             waiting.Add(this);
             return false;
         }
 
         public void StopWaiting()
         {
-            linger.waitingForTurn.Remove(this);
-            linger.waitingForAck.Remove(this);
+            waiting?.Remove(this);
+            waiting = null;
         }
 
         public void Send()

@@ -48,6 +48,8 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
 
     private Linger.Entry Linger => field ??= new(buffer.Linger, TakeTurn);
 
+    private bool HasInFlight => batches.Exists(batch => batch.InFlight);
+
     private bool HasFullBatch =>
         waitingBytes >= batchBytes || waiting.Count >= options.BatchRecords;
 
@@ -69,6 +71,11 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
 
     public void FailWhere(Func<PendingRecord, bool> due, Func<MqException?, MqException> failure)
     {
+        if (!running)
+        {
+            return;
+        }
+
         foreach (var batch in batches.Where(b => !b.Reported && due(b.Records[0])))
         {
             Report(batch, failure(lastFailure));
@@ -140,16 +147,16 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         connection = leader;
         while (ReportAnswered())
         {
-            var due = SendDue();
-            var lingering = due is not null && batches.Count == 0;
-            if (!lingering && !batches.Any(batch => batch.InFlight))
+            var lingering = SendDue() && batches.Count == 0;
+            if (!lingering && !HasInFlight)
             {
                 break;
             }
 
             // SendOldest may choose this partition, and its pulse must not be missed.
-            var woken = changed.Next(due);
+            var woken = changed.Next();
             buffer.Linger.SendOldest();
+            buffer.LingerTimer.Update();
             await woken;
         }
 
@@ -157,28 +164,34 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
         Linger.StopWaiting();
         Linger.SetBusy(false);
         buffer.Linger.SendOldest();
+        buffer.LingerTimer.Update();
     }
 
     private void TakeTurn()
     {
         SendDue();
-        changed.Pulse();
+
+        // With a request in flight, Pipeline has nothing to do until the response wakes it.
+        if (!HasInFlight)
+        {
+            changed.Pulse();
+        }
     }
 
-    /// <summary>Sends the batches that are due, and returns when the next one is.</summary>
-    private Deadline? SendDue()
+    /// <summary>Sends the batches that are due, and returns whether one is lingering.</summary>
+    private bool SendDue()
     {
         Linger.StopWaiting();
-        Linger.SetBusy(batches.Any(batch => batch.InFlight));
+        Linger.SetBusy(HasInFlight);
         if (connection is not { IsOpen: true } leader || batches.Any(b => b.Failure is not null))
         {
-            return null;
+            return false;
         }
 
         var limits = leader.Hello.Limits;
         var window =
             lastFailure is null ? Math.Min(InFlightMax, limits.ProducerBatchesInFlightMax) : 1;
-        var due = Gather(window, Math.Min(options.BatchRecords, limits.BatchRecordsMax));
+        var lingering = Gather(window, Math.Min(options.BatchRecords, limits.BatchRecordsMax));
         foreach (var batch in batches.Take(window))
         {
             if (batch is { InFlight: false, Answer: null, Reported: false })
@@ -187,18 +200,18 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             }
         }
 
-        return due;
+        return lingering;
     }
 
-    /// <summary>Makes the batches that are due, and says when the next one is.</summary>
-    private Deadline? Gather(int window, long countMax)
+    /// <summary>Makes the batches that are due, and returns whether one is lingering.</summary>
+    private bool Gather(int window, long countMax)
     {
         while (batches.Count < window && waiting.Count > 0 && !batches.Any(b => b.MaybeStored))
         {
             var oldest = waiting.Peek();
             if (!HasFullBatch && !Linger.IsDue(oldest.SentAt, idle: batches.Count == 0))
             {
-                return oldest.After(options.Linger);
+                return true;
             }
 
             List<PendingRecord> records = [];
@@ -215,7 +228,7 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             batches.Add(new(records));
         }
 
-        return null;
+        return false;
     }
 
     private async Task Transmit(PendingBatch batch, Connection leader)

@@ -20,7 +20,8 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public Cluster Cluster => cluster;
     public ProducerOptions Options => options;
-    public Linger Linger { get; } = new(options.Linger, () => Deadline.Now);
+    public Linger Linger { get; } = new(options.FixedLinger, () => Deadline.Now);
+    public LingerTimer LingerTimer => field ??= new(cluster.Loop, Linger);
     public long Failures => Interlocked.Read(ref failures);
     public int Count => Volatile.Read(ref count);
     public bool IsIdle => count == 0 && blocked.Count == 0 && warnings.IsCompleted;

@@ -18,6 +18,11 @@ internal static class SentHeaders
 
     public static Header[] Of(ProducerRecord record)
     {
+        if (record is { Headers.Count: 0, HasAttributes: false })
+        {
+            return [];
+        }
+
         Header[] own = [.. record.Headers.Where(h => !LeftOut.Contains(h.Name))];
         var reserved = Array.Find(own, h => h.Name.StartsWith("mq-", StringComparison.Ordinal));
         if (reserved.Name is { } name)
