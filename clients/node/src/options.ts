@@ -45,7 +45,10 @@ export interface ConnectOptions extends Abortable {
    * slow upload or download is making progress. Default: 30 s.
    */
   requestTimeout?: number;
-  /** How long a connection may be silent before the client pings the broker. Default: 3 s. */
+  /**
+   * How long a connection may be silent before the client pings the broker. Default: 3 s, or as
+   * little as 1 s if a delivery or session timeout is short.
+   */
   keepalive?: number;
   /** How long topic metadata is cached. Default: 1 min. */
   metadataAge?: number;
@@ -64,8 +67,9 @@ export interface ProducerOptions {
   compression?: Compression;
   /**
    * How long a batch may wait for more messages. A batch waits only while its own partition, or at
-   * least four others, have requests in flight. It accepts messages for at most 100 ms.
-   * Default: 1 ms.
+   * least four others, have requests in flight. It accepts messages for at most 100 ms, unless the
+   * event loop is too busy to send it. Default: 0.125 ms for each partition with a request in
+   * flight, from 1 ms to 25 ms.
    */
   linger?: number;
   /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */
@@ -98,7 +102,10 @@ export interface ConsumerOptions {
   start?: Start;
   /** What to do when the offset is out of range. Default: 'stop', or 'earliest' in a group. */
   reset?: 'stop' | 'earliest' | 'latest';
-  /** Whether to poll ('pull', the default) or subscribe ('push', best for many idle partitions). */
+  /**
+   * 'pull', the default, fetches each partition's backlog and waits for new messages in a
+   * subscription. 'push' only subscribes, so a busy partition can fill the whole buffer.
+   */
   mode?: 'pull' | 'push';
   /** Whether to report and skip messages that are corrupt on disk instead of stopping. */
   skipDamaged?: boolean;

@@ -1,7 +1,5 @@
 /** Sending the batches of one partition: "Producing" in docs/protocol/behaviour.md. */
 
-import { setImmediate } from 'node:timers/promises';
-
 import { type Code, PulseError } from '../errors.js';
 import type { Cluster, Place, Topic } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
@@ -14,9 +12,10 @@ import { Batch } from '../records/batch.js';
 import { Builder } from '../records/builder.js';
 import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
-import { Backoff, Condition } from '../waiting.js';
+import { Backoff, Condition, nextTurn } from '../waiting.js';
 import type { Outcome } from './delivery.js';
-import type { SendSlots, SlotRequest } from './send-slots.js';
+import { openMax, type SendSlots, type SlotRequest } from './send-slots.js';
+import type { Turns } from './turns.js';
 import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
@@ -24,8 +23,8 @@ const damagedRetries = 3;
 export const durabilities = ['none', 'batch', 'sync'] as const;
 const anonymous = { producerId: -1n, producerEpoch: -1 };
 
-/** A batch accepts records for this many ms, because they share the first one's deadline. */
-export const openMax = 100;
+/** A batch that waits for a busy event loop may stay open for this part of the delivery timeout. */
+const openShareMax = 1 / 32;
 
 /** Failures that leave open whether the batch is stored. */
 const unsure = new Set<Code>([
@@ -36,14 +35,20 @@ const unsure = new Set<Code>([
   'STORAGE_ERROR',
 ]);
 
+/** INIT_PRODUCER is retried after every error but these. */
+const forbidden = new Set<Code>(['NOT_ALLOWED', 'UNAUTHENTICATED', 'CLOSED']);
+
 /** What the senders of a producer have in common. */
-export interface Shared extends Required<ProducerOptions> {
+export interface Shared extends Required<Omit<ProducerOptions, 'linger'>> {
   cluster: Cluster;
   codec: Codec;
   held: number; // bytes without a result
   failed: number; // records, since the last flush
   changed: Condition;
   slots: SendSlots;
+  turns: Turns;
+  running: Set<Sender>;
+  onIdle(): void; // called when every batch has a result
   identity?: Promise<InitProducerResponse> | undefined;
 }
 
@@ -83,15 +88,16 @@ export class Sender {
   batches: PendingBatch[] = [];
   open: PendingBatch | undefined; // the last one, while it takes records
   bytesMax: number;
-  private openDue = 0; // when the open batch's linger ends
+  private lingering = false; // the open batch may wait for more records
   private slot: SlotRequest | undefined; // the latest request for a send slot
+  private awaitingTurn = false;
   private hasSlot = false;
   private flight: PendingBatch[] = [];
   private identified: Shared['identity'];
+  private awaitingIdentity = false; // the last attempt got no further than INIT_PRODUCER
   private identity = anonymous;
   private sequence = -1; // -1: it begins anew, under another identity
   private cause: PulseError | undefined; // of the last failure, until there is a success
-  private running = false;
   private timer: NodeJS.Timeout | undefined;
   private readonly backoff = new Backoff();
   private readonly changed = new Condition();
@@ -109,17 +115,34 @@ export class Sender {
     return topic.startsWith(schedulePrefix) ? topic.slice(schedulePrefix.length) : topic;
   }
 
+  /** For how many milliseconds the open batch accepts records. */
+  get openFor(): number {
+    return Math.max(openMax, this.awaitingTurn ? this.shared.deliveryTimeout * openShareMax : 0);
+  }
+
   enqueue(batch: PendingBatch): void {
     this.endLinger(); // the previous batch is full
     this.batches.push((this.open = batch));
-    this.openDue = batch.opened + this.shared.linger;
+    this.lingering = true;
+    if (!this.awaitingTurn) this.shared.turns.enqueue(this.takeTurn);
+    this.awaitingTurn = true;
     if (!this.timer) this.expire();
-    if (!this.running) void this.run();
+    if (!this.shared.running.has(this)) void this.run();
+  }
+
+  private readonly takeTurn = (): void => {
+    this.awaitingTurn = false;
+    this.changed.notify();
+  };
+
+  /** Returns whether a batch is still collecting messages until its turn of the event loop. */
+  private collecting(batch: PendingBatch): boolean {
+    return this.awaitingTurn && batch === this.open && this.lingering;
   }
 
   /** Sends the open batch as soon as possible. It accepts records until then. */
   endLinger(): void {
-    this.openDue = 0;
+    this.lingering = false;
     this.shared.slots.grant(this.slot);
     this.changed.notify();
   }
@@ -157,18 +180,21 @@ export class Sender {
 
   private async run(): Promise<void> {
     const { slots } = this.shared;
-    this.running = true;
-    await setImmediate(); // what is sent in this turn of the event loop goes together
+    this.shared.running.add(this);
     for (let head; (head = this.batches[0]); this.flight = []) {
-      const due = head === this.open ? Math.min(this.openDue, head.opened + openMax) : 0;
-      if (!slots.tryTake(due)) {
+      if (this.collecting(head)) {
+        await this.changed.wait();
+        continue;
+      }
+      const opened = head === this.open && this.lingering ? head.opened : -Infinity;
+      if (!slots.tryTake(opened)) {
         await new Promise<void>((wake) => {
-          slots.enqueue((this.slot = { due, wake }));
+          slots.enqueue((this.slot = { opened, wake }));
         });
       }
       this.hasSlot = true;
       // A sender that has to wait for metadata or a connection passes its slot on.
-      void setImmediate().then(() => {
+      void nextTurn().then(() => {
         this.releaseUnusedSlot();
       });
       try {
@@ -181,11 +207,14 @@ export class Sender {
         if (this.cause) await this.backoff.wait(this.cause);
       }
     }
-    this.running = false;
+    this.shared.running.delete(this);
+    clearTimeout(this.timer);
+    this.timer = undefined;
   }
 
   private async prepare(): Promise<Topic> {
     const { shared } = this;
+    this.awaitingIdentity = false;
     const topic = await shared.cluster.topic(this.place.topic);
     if (topic.topicId !== this.place.topicId) {
       this.place.topicId = topic.topicId;
@@ -199,7 +228,9 @@ export class Sender {
         shared.identity = shared.cluster.any().then((live) => live.ask(calls.initProducer, {}));
         shared.identity.catch(() => (shared.identity = undefined));
       }
+      this.awaitingIdentity = true;
       this.identity = await (this.identified = shared.identity);
+      this.awaitingIdentity = false;
       this.sequence = 0;
     }
     return topic;
@@ -210,7 +241,7 @@ export class Sender {
     if (this.batches[0]) this.send(live, this.batches[0]);
     for (let head; (head = this.flight[0]);) {
       const next = this.next(topic);
-      const now = performance.now();
+      const linger = next ? this.lingerLeft(next) : 0;
       if (head.answer instanceof PulseError) {
         await this.changed.until(() => this.flight.every((batch) => batch.answer));
         throw head.answer;
@@ -218,18 +249,23 @@ export class Sender {
         this.flight.shift();
         this.cause = undefined;
         this.backoff.reset();
-      } else if (!next) {
+      } else if (!next || this.collecting(next)) {
         await this.changed.wait();
-      } else if (next === this.open && now < this.openDue) {
+      } else if (linger > 0) {
         const timer = setTimeout(() => {
           this.changed.notify();
-        }, this.openDue - now);
+        }, linger);
         await this.changed.wait();
         clearTimeout(timer);
       } else {
         this.send(live, next);
       }
     }
+  }
+
+  private lingerLeft(batch: PendingBatch): number {
+    if (batch !== this.open || !this.lingering) return 0;
+    return batch.opened + this.shared.slots.linger - performance.now();
   }
 
   /** Gives the batch that may follow those in flight. */
@@ -272,7 +308,8 @@ export class Sender {
         'the broker does not support IDs, delays, TTLs or priorities; upgrade it',
       );
     const { topic, topicId, partition } = this.place;
-    const where = { topic: this.destination, partition, scheduled: topic !== this.destination };
+    const { destination } = this;
+    const scheduled = topic !== destination;
     const request = {
       topicId,
       partition,
@@ -285,19 +322,34 @@ export class Sender {
       const { baseOffset, durability, duplicate, dropped } = await live.ask(calls.produce, request);
       for (const known of dropped?.duplicates ?? [])
         pending.outcome.duplicates.set(pending.first + known.position, known.offset);
-      const offset = where.scheduled ? null : baseOffset;
-      return { ...where, offset, duplicate, durability: durabilities[durability] ?? 'none' };
+      const offset = scheduled ? null : baseOffset;
+      // Spreading the common fields would cost a tenth of a small batch's CPU time.
+      return {
+        topic: destination,
+        partition,
+        scheduled,
+        offset,
+        duplicate,
+        durability: durabilities[durability] ?? 'none',
+      };
     } catch (e) {
       const error = PulseError.from(e);
       if (error.code !== 'DUPLICATE_SEQUENCE') return error;
-      return { ...where, offset: null, duplicate: true, durability: 'none' };
+      return {
+        topic: destination,
+        partition,
+        scheduled,
+        offset: null,
+        duplicate: true,
+        durability: 'none',
+      };
     }
   }
 
   private recover(head: PendingBatch, e: PulseError): void {
     const repeated = this.cause?.code === e.code;
     this.cause = e;
-    if (e.retriable) return;
+    if (e.retriable || (this.awaitingIdentity && !forbidden.has(e.code))) return;
     switch (e.code) {
       case 'CORRUPT_BATCH':
         if (head.damaged++ < damagedRetries) return;
@@ -358,6 +410,7 @@ export class Sender {
     }
     batch.outcome.set(batch.first, batch.count, result);
     this.shared.held -= batch.size;
+    if (!this.shared.held) this.shared.onIdle();
     this.shared.changed.notify();
   }
 }
