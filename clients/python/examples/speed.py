@@ -1,13 +1,19 @@
 """Fill an empty topic, read it, work on it as a queue, and print the seconds of each phase.
 
-python examples/speed.py BROKERS TOPIC COUNT SIZE
+python examples/speed.py BROKERS TOPIC COUNT SIZE [keyed|latency]
+
+With keyed, it only sends messages with distinct keys. With latency, it prints the median time from
+a send to the consumer.
 """
 
 import asyncio
 import sys
+from statistics import median
 from time import perf_counter
 
 import pulsemq
+
+LATENCY_RATE = 200  # messages a second
 
 
 async def main(brokers: str, topic: str, count: int, size: int) -> None:
@@ -34,5 +40,39 @@ async def main(brokers: str, topic: str, count: int, size: int) -> None:
         print("work", perf_counter() - began)
 
 
+async def keyed(brokers: str, topic: str, count: int, size: int) -> None:
+    async with await pulsemq.connect(brokers) as client:
+        producer, value = client.producer(), bytes(size)
+        for keys in range(count // 4), range(count // 4, count // 4 + count):  # the first warms up
+            began = perf_counter()
+            for key in keys:
+                await producer.submit(topic, value, key=b"%d" % key)
+            if failed := await producer.flush():
+                sys.exit(f"{failed} messages were not stored")
+        print("keyed", perf_counter() - began)
+
+
+async def latency(brokers: str, topic: str, count: int, size: int) -> None:
+    async def send() -> None:
+        began = perf_counter()
+        for key in range(count):
+            await asyncio.sleep(began + key / LATENCY_RATE - perf_counter())
+            await producer.submit(topic, (b"%f" % perf_counter()).ljust(size), key=b"%d" % key)
+        if failed := await producer.flush():
+            sys.exit(f"{failed} messages were not stored")
+
+    async with await pulsemq.connect(brokers) as client:
+        producer, consumer, delays = client.producer(), client.consumer(topic), []
+        await producer.send(topic, bytes(size), key="first")
+        await anext(consumer)
+        sending = asyncio.create_task(send())
+        for _ in range(count):
+            record = await anext(consumer)
+            delays.append(perf_counter() - float(record.value or b""))
+        await sending
+        print("latency", median(delays[count // 2 :]))
+
+
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])))
+    run = {"keyed": keyed, "latency": latency}[sys.argv[5]] if sys.argv[5:] else main
+    asyncio.run(run(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])))

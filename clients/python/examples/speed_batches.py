@@ -1,6 +1,6 @@
 """Run the phases of speed.py with the batch calls.
 
-python examples/speed_batches.py asyncio|blocking BROKERS TOPIC COUNT SIZE
+python examples/speed_batches.py asyncio|blocking BROKERS TOPIC COUNT SIZE [keyed]
 """
 
 import asyncio
@@ -69,9 +69,45 @@ def blocking(brokers: str, topic: str, count: int, size: int) -> None:
         print("work", perf_counter() - began)
 
 
+def keyed_batches(keys: range, value: bytes) -> Iterator[list[pulsemq.Message[bytes]]]:
+    for start in range(0, len(keys), BATCH_SIZE):
+        yield [pulsemq.Message(value, key=b"%d" % key) for key in keys[start : start + BATCH_SIZE]]
+
+
+async def keyed_with_asyncio(brokers: str, topic: str, count: int, size: int) -> None:
+    async with await pulsemq.connect(brokers) as client:
+        producer = client.producer()
+        for keys in range(count // 4), range(count // 4, count // 4 + count):  # the first warms up
+            began = perf_counter()
+            for messages in keyed_batches(keys, bytes(size)):
+                await producer.submit_batch(topic, messages)
+            if failed := await producer.flush():
+                sys.exit(f"{failed} messages were not stored")
+        print("keyed", perf_counter() - began)
+
+
+def keyed_blocking(brokers: str, topic: str, count: int, size: int) -> None:
+    with pulsemq.sync.connect(brokers) as client:
+        producer = client.producer()
+        for keys in range(count // 4), range(count // 4, count // 4 + count):
+            began = perf_counter()
+            for messages in keyed_batches(keys, bytes(size)):
+                producer.submit_batch(topic, messages)
+            if failed := producer.flush():
+                sys.exit(f"{failed} messages were not stored")
+        print("keyed", perf_counter() - began)
+
+
 if __name__ == "__main__":
     arguments = sys.argv[2], sys.argv[3], int(sys.argv[4]), int(sys.argv[5])
-    if sys.argv[1] == "blocking":
-        blocking(*arguments)
-    else:
-        asyncio.run(with_asyncio(*arguments))
+    match sys.argv[1], *sys.argv[6:]:
+        case ["asyncio"]:
+            asyncio.run(with_asyncio(*arguments))
+        case ["blocking"]:
+            blocking(*arguments)
+        case ["asyncio", "keyed"]:
+            asyncio.run(keyed_with_asyncio(*arguments))
+        case ["blocking", "keyed"]:
+            keyed_blocking(*arguments)
+        case _:
+            sys.exit(__doc__)
