@@ -50,6 +50,7 @@ class Nodes:
         self.leaders, self.epoch = [1] * 128, 1
         self.down: set[int] = set()  # these nodes refuse connections
         self.gone: set[int] = set()  # attempts to connect to these nodes hang
+        self.features: list[str] = []
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
         self.handlers: dict[type, Callable[[int, Any], object]] = {
@@ -94,7 +95,8 @@ class _Connection:
         limits = SimpleNamespace(
             batch_bytes_max=1 << 20, batch_records_max=8192, producer_batches_in_flight_max=5
         )
-        self._nodes, self.hello = nodes, SimpleNamespace(node_id=node, limits=limits, features=[])
+        self._nodes = nodes
+        self.hello = SimpleNamespace(node_id=node, limits=limits, features=nodes.features)
         self._answers: list[asyncio.Future[object]] = []
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
@@ -117,7 +119,8 @@ class _Connection:
         loop.call_later(0.001, respond)
         return answer
 
-    def tell(self, _: object) -> None:
+    def tell(self, request: object) -> None:
+        self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
         self.silent_ticks = 0
 
     def end(self, failure: Error) -> None:

@@ -96,6 +96,7 @@ class Cluster:
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
+        self.on_move: set[Callable[[Topic, int], None]] = set()  # called for each new leader
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
         self._quiet_until: dict[int | None, float] = {}  # by error code, when to warn again
 
@@ -222,6 +223,8 @@ class Cluster:
             self.dialer.end_backoff(address)
         if moved := topic.moves.pop(number, None):
             moved.set()
+        for callback in self.on_move:
+            callback(topic, number)
 
     def _refresh_topics_led_by(self, node: int) -> None:
         """A node that closes a connection may have handed its partitions over."""

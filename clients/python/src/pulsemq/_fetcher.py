@@ -3,36 +3,36 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from functools import partial
 from typing import TYPE_CHECKING
 
 from pulsemq import _batch
 from pulsemq._backoff import Backoff, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._connection import Connection
-from pulsemq._protocol.credit import CreditRequest
-from pulsemq._protocol.deliver import DeliverPush
+from pulsemq._delivering import Delivering
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
-from pulsemq._protocol.shared import Failure, TopicPartition
-from pulsemq._protocol.subscribe import SubscribePartition, SubscribeRequest, SubscribeResponse
-from pulsemq._subscription import Subscription
+from pulsemq._protocol.shared import Failure
+from pulsemq._read_buffer import ReadBuffer
 from pulsemq._tasks import Signal, spawn
 from pulsemq._wire import Data, Malformed
-from pulsemq.errors import Error, PartitionError, Refused
+from pulsemq.errors import Code, Error, PartitionError, Refused
 from pulsemq.options import Mode, Reset, Start, require_one_of, require_start
 from pulsemq.record import Record
 
 if TYPE_CHECKING:
     from pulsemq._transaction_offsets import StagedOffset
 
-_FETCHES_MAX = 64
+# Long polls are used only with brokers that allow few subscriptions.
 _FETCH_WAIT_MS = 500
 _FETCH_WAIT_SHARED_MS = 25  # where partitions wait for their turn
+
 _REFETCHES_MAX = 3
+
+# A smaller chunk counts as this many bytes, because its Python objects need about that much.
+_CHUNK_BYTES_MIN = 1024
 
 
 @dataclass(slots=True, eq=False)
@@ -72,7 +72,10 @@ class Partition:
     refetches: int = 0
     backoff: Backoff = field(default_factory=Backoff)
     task: asyncio.Task[None] | None = None
-    subscription: _Delivering | None = None
+    subscription: Delivering | None = None
+    chunks: deque[Chunk] = field(default_factory=deque)  # its part of Fetcher.ready
+    buffered: int = 0  # the size of those chunks
+    drained: Signal = field(default_factory=Signal)  # one of them has been finished
     acks: Acks = field(default_factory=Acks)
 
     def resume_offset(self) -> int:
@@ -91,7 +94,8 @@ class Chunk:
 
     partition: Partition
     batches: deque[_batch.Batch]
-    release: Callable[[], None] = lambda: None  # gives its room back
+    size: int = 0  # bytes, as counted against the buffer
+    release: Callable[[], None] | None = None  # returns its credit in push mode
     error: PartitionError | None = None
     records: list[Record] = field(default_factory=list)  # of the open batch, the next one last
     epoch: int = -1  # of the open batch
@@ -118,13 +122,12 @@ class Fetcher:
         if not 0 < fetch_bytes <= buffer_bytes:
             raise ValueError("fetch_bytes must be positive and no larger than buffer_bytes")
         self._cluster, self._locate, self.start_at = cluster, locate, start
-        self._reset, self._mode, self._skip_damaged = reset, mode, skip_damaged
+        self._reset, self.mode, self._skip_damaged = reset, mode, skip_damaged
         self._fetch_bytes, self.buffer_bytes = fetch_bytes, buffer_bytes
-        # Answers that may be asked for or wait here.
-        self._room = asyncio.Semaphore(min(buffer_bytes // fetch_bytes, _FETCHES_MAX))
-        self._subscriptions: dict[int, _Delivering] = {}  # by node
-        self.ready: deque[Chunk] = deque()
-        self.arrived, self._taken = Signal(), Signal()
+        self._buffer = ReadBuffer(fetch_bytes, buffer_bytes)
+        self._subscriptions: dict[int, Delivering] = {}  # by node
+        self.ready: OrderedDict[Chunk, None] = OrderedDict()  # a queue with fast removal
+        self.arrived = Signal()
 
     def start(self, p: Partition) -> None:
         """Read on from its position."""
@@ -142,13 +145,20 @@ class Fetcher:
     def _drop(self, p: Partition) -> None:
         if p.subscription:
             p.subscription.remove(p)
-        for chunk in [chunk for chunk in self.ready if chunk.partition is p]:
-            self.finish(chunk)
+        while p.chunks:
+            self.finish(p)
 
-    def finish(self, chunk: Chunk) -> None:
-        self.ready.remove(chunk)
-        chunk.release()
-        self._taken.notify()
+    def finish(self, p: Partition) -> None:
+        """Discard a partition's oldest chunk."""
+        chunk = p.chunks.popleft()
+        del self.ready[chunk]
+        chunk.records.clear()
+        chunk.batches.clear()
+        p.buffered -= chunk.size
+        self._buffer.remove(chunk.size)
+        if chunk.release:
+            chunk.release()
+        p.drained.notify()
 
     def close(self) -> None:
         while self._subscriptions:
@@ -159,53 +169,87 @@ class Fetcher:
             try:
                 if not p.located:
                     await self._locate(p)
-                await (self._fetch(p) if self._mode == "pull" else self._subscribe(p))
+                await (self._pull(p) if self.mode == "pull" else self._push(p))
             except (Error, Malformed) as e:
-                if p.subscription:
-                    p.subscription.remove(p)
                 if not await self._recover(p, e):
                     self._tell(p, e, stopped=True)
                     return
                 self._cluster.warn_of_retry(p.place, e)
                 await p.backoff.wait(e)
 
-    async def _fetch(self, p: Partition) -> None:
+    async def _pull(self, p: Partition) -> None:
+        """Fetch once. If that reaches the end of the partition, wait in a subscription."""
+        # One response may arrive while the application reads another.
+        await p.drained.until(lambda: p.buffered < 2 * self._fetch_bytes)
         async with self._cluster.leader("consume", p.place) as live:
-            await self._room.acquire()
+            if not await self._fetch(p, live):
+                return
             try:
-                wait = _FETCH_WAIT_SHARED_MS if self._room.locked() else _FETCH_WAIT_MS
-                _, topic_id, number = p.place
-                request = FetchRequest(
-                    topic_id, number, -1, p.next, p.next_epoch, 1, wait, self._fetch_bytes, 0
-                )
-                answer = await live.ask(request, FetchResponse, wait / 1000)
-            except BaseException:
-                self._room.release()
-                raise
-        self.accept(p, answer.batches, self._room.release)
+                await self._subscription(live).follow(p)
+            except Refused as e:
+                if e.code != Code.TOO_MANY_SUBSCRIPTIONS:
+                    raise
+                await p.backoff.wait(e)
+        # Until then, the partition's next push would be dropped too.
+        await p.drained.until(lambda: p.buffered < self._fetch_bytes)
 
-    async def _subscribe(self, p: Partition) -> None:
-        # A new connection brings new credit, which must not come on top of what waits here.
-        await self._taken.until(lambda: all(chunk.partition is not p for chunk in self.ready))
-        async with self._cluster.leader("consume", p.place) as live:
-            found = self._subscriptions.get(live.hello.node_id)
-            if not found or found.broken:
-                found = self._subscriptions[live.hello.node_id] = _Delivering(self, live)
-            await found.follow(p)
-
-    def accept(self, p: Partition, data: Data, release: Callable[[], None]) -> None:
-        batches: deque[_batch.Batch] = deque()
+    async def _fetch(self, p: Partition, live: Connection) -> bool:
+        """Send one FETCH, and return whether the partition should now subscribe."""
+        long_poll = "many-subscriptions" not in live.hello.features
+        await self._buffer.begin_fetch(long_poll)
         try:
-            batches = deque(batch for batch in _batch.split(data) if batch.next > p.next)
+            wait = 0
+            if long_poll:
+                spare = self._buffer.can_fetch(long_poll)
+                wait = _FETCH_WAIT_MS if spare else _FETCH_WAIT_SHARED_MS
+            _, topic_id, number = p.place
+            request = FetchRequest(
+                topic_id, number, -1, p.next, p.next_epoch, 1, wait, self._fetch_bytes, 0
+            )
+            response = await live.ask(request, FetchResponse, wait / 1000)
+            chunk = self.accept(p, response.batches)
         finally:
-            if not batches:
-                release()
+            self._buffer.end_fetch()
+        if long_poll:
+            p.backoff.reset()
+            return False
+        return not chunk or p.next >= response.high_watermark
+
+    async def _push(self, p: Partition) -> None:
+        # A new connection brings new credit, which must not come on top of what waits here.
+        await p.drained.until(lambda: not p.chunks)
+        async with self._cluster.leader("consume", p.place) as live:
+            await self._subscription(live).follow(p)
+
+    def _subscription(self, live: Connection) -> Delivering:
+        found = self._subscriptions.get(live.hello.node_id)
+        if not found or found.closed:
+            found = self._subscriptions[live.hello.node_id] = Delivering(self._cluster, self, live)
+        return found
+
+    def can_accept(self, p: Partition, size: int) -> bool:
+        """Return whether there is room for a push. In push mode, the credit ensures that."""
+        if self.mode == "push":
+            return True
+        return p.buffered < self._fetch_bytes and self._buffer.can_accept(size)
+
+    def accept(self, p: Partition, data: Data) -> Chunk | None:
+        """Buffer the new batches of a response or push, if it has any."""
+        batches = deque([batch for batch in _batch.split(data) if batch.next > p.next])
+        if not batches:
+            return None
         p.backoff.reset()
-        if batches:
-            p.next, p.next_epoch = batches[-1].next, batches[-1].epoch
-            p.refetches, p.from_earliest = 0, False
-            self.ready.append(Chunk(p, batches, release))
-            self.arrived.notify()
+        p.next, p.next_epoch = batches[-1].next, batches[-1].epoch
+        p.refetches, p.from_earliest = 0, False
+        return self._enqueue(Chunk(p, batches, max(len(data), _CHUNK_BYTES_MIN)))
+
+    def _enqueue(self, chunk: Chunk) -> Chunk:
+        self.ready[chunk] = None
+        chunk.partition.chunks.append(chunk)
+        chunk.partition.buffered += chunk.size
+        self._buffer.add(chunk.size)
+        self.arrived.notify()
+        return chunk
 
     async def _recover(self, p: Partition, e: Error | Malformed) -> bool:
         """Say whether to go on."""
@@ -237,50 +281,4 @@ class Fetcher:
 
     def _tell(self, p: Partition, cause: Exception, stopped: bool) -> None:
         error = PartitionError(p.place.topic, p.place.number, p.next, stopped, cause)
-        self.ready.append(Chunk(p, deque(), error=error))
-        self.arrived.notify()
-
-
-class _Delivering(Subscription[Partition]):
-    """Has the consumer's buffer as its credit. Cookies tell pushes from those before a seek."""
-
-    def __init__(self, fetcher: Fetcher, live: Connection) -> None:
-        opening = SubscribeRequest(0, [], [], fetcher.buffer_bytes, False)
-        super().__init__(live, opening, SubscribeResponse)
-        self._fetcher, self._cookies = fetcher, itertools.count()
-        self._partitions: dict[tuple[bytes, int], tuple[int, Partition]] = {}
-
-    async def follow(self, p: Partition) -> None:
-        cookie, key = next(self._cookies) % 2**32, p.place[1:]
-        self._partitions[key], p.subscription = (cookie, p), self
-        added = SubscribePartition(*key, -1, p.next, p.next_epoch, cookie)
-        await (await self.add(p, SubscribeRequest(self.id, [added], [], 0, False)))
-
-    def remove(self, p: Partition) -> None:
-        p.subscription = None
-        self._ends.pop(p, None)
-        self._partitions.pop(p.place[1:], None)
-        self.change(SubscribeRequest(self.id, [], [TopicPartition(*p.place[1:])], 0, False))
-
-    def receive(self, payload: bytes) -> None:
-        push = DeliverPush.decode(payload)
-        key, release = (bytes(push.topic_id), push.partition), partial(self._credit, push.batches)
-        cookie, p = self._partitions.get(key, (-1, None))
-        if not p or cookie != push.cookie:
-            release()
-            return
-        try:
-            if push.error:
-                raise Refused(push.error)
-            self._fetcher.accept(p, push.batches, release)
-        except (Refused, Malformed) as e:
-            del self._partitions[key]  # what follows would leave a gap
-            self.end(p, e)
-
-    def _credit(self, taken: Data) -> None:
-        if taken:
-            self.live.tell(CreditRequest(self.id, len(taken)))
-
-    def close(self) -> None:
-        self.live.listeners.pop(self.id, None)
-        self.change(SubscribeRequest(self.id, [], [], 0, True))
+        self._enqueue(Chunk(p, deque(), error=error))

@@ -121,7 +121,7 @@ class LeasedPartition:
         queue, key = self._queue, self.place[1:]
         start = await queue._cluster.offset(self.place, queue._start) if new else -1
         async with queue._cluster.leader("consume", self.place) as live:
-            subscription = self.subscription = queue._subscription(live, self.member)
+            subscription = queue._subscribe(self, live)
             subscription.partitions[key] = self
             request = subscription.request()
             request.add = [LeasePartition(*key, -1, self.owner_epoch, start)]
@@ -137,6 +137,7 @@ class LeasedPartition:
 
     def receive(self, push: LeasedPush) -> None:
         topic, _, number = self.place
+        self._queue._active[self] = None
         absent, reason, records = Settlement.ACK, "", []  # compaction has taken it out
         try:
             batches = _batch.split(push.batches)
@@ -190,6 +191,7 @@ class LeasedPartition:
         if self.stopped:
             return
         self.stopped = True
+        self._queue._active[self] = None
         if len(self._queue._cluster.brokers) > 1:
             self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()

@@ -35,6 +35,8 @@ class Reading(Closing):
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
         self._at_hand: Partition | None = None  # of what was returned last, until more is asked for
+        self._chunk: Chunk | None = None  # where the last records came from
+        self._touched: set[Partition] = set()  # only these can have an offset to commit
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
         self._turn_ends = 0.0
@@ -52,6 +54,7 @@ class Reading(Closing):
             p.move(await self._cluster.offset(p.place, self._fetcher.start_at))
             p.from_earliest = self._fetcher.start_at == "earliest"
         p.located = True
+        self._touched.add(p)
 
     def __aiter__(self) -> Self:
         return self
@@ -62,9 +65,7 @@ class Reading(Closing):
         It raises a PartitionError when something is to be told about a partition; the loop may
         begin anew after it. It ends when the consumer is closed.
         """
-        ready = self._fetcher.ready
-        chunk = ready[0] if ready else None
-        p = self._at_hand
+        chunk, p = self._chunk, self._at_hand
         if chunk and chunk.partition is p and chunk.records and monotonic() < self._turn_ends:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         elif chunk := await self._next():
@@ -124,8 +125,8 @@ class Reading(Closing):
                     self._rewind()
                 if not self._fetcher.ready:
                     await self._fetcher.arrived.wait()
-                elif self._unpack(chunk := self._fetcher.ready[0]):
-                    self._at_hand = chunk.partition
+                elif self._unpack(chunk := next(iter(self._fetcher.ready))):
+                    self._chunk, self._at_hand = chunk, chunk.partition
                     return chunk
             return None
         finally:
@@ -152,11 +153,13 @@ class Reading(Closing):
     def _restart(self, p: Partition, offset: int, epoch: int = -1) -> None:
         self._fetcher.stop(p)
         p.move(offset, epoch)
+        self._touched.add(p)
         self._fetcher.start(p)
 
     def _unpack(self, chunk: Chunk) -> bool:
         """Open batches until the chunk has records; one that has none left is finished."""
         p = chunk.partition
+        self._touched.add(p)
         while not chunk.records and chunk.batches:
             batch = chunk.batches.popleft()
             try:
@@ -169,7 +172,7 @@ class Reading(Closing):
                 chunk.records.pop()
         if chunk.records:
             return True
-        self._fetcher.finish(chunk)
+        self._fetcher.finish(p)
         if not chunk.error:
             return False
         if not chunk.error.stopped:
@@ -204,6 +207,7 @@ class Reading(Closing):
         if self._group is None and (known := self._cluster.topics.get(topic)):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake
         p.move(offset)
+        self._touched.add(p)
         p.acks = Acks(began=offset)
         self._fetcher.start(p)
 

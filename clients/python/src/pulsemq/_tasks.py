@@ -48,20 +48,25 @@ class Signal:
     """Wakes those who wait for a state to change."""
 
     def __init__(self) -> None:
-        self.waiting: list[asyncio.Future[None]] = []
+        self._futures: dict[asyncio.Future[None], None] = {}  # of the tasks to wake, in order
+        self.waiting = 0  # includes the tasks that have been woken and have not run yet
 
     def notify(self) -> None:
-        for future in self.waiting:
-            if not future.done():
-                future.set_result(None)
+        if self._futures:
+            for future in self._futures:
+                if not future.done():
+                    future.set_result(None)
+            self._futures.clear()
 
     async def wait(self) -> None:
         future = asyncio.get_running_loop().create_future()
-        self.waiting.append(future)
+        self._futures[future] = None
+        self.waiting += 1
         try:
             await future
         finally:
-            self.waiting.remove(future)
+            self.waiting -= 1
+            self._futures.pop(future, None)
 
     async def until(self, holds: Callable[[], object]) -> None:
         while not holds():

@@ -81,6 +81,7 @@ def stage(staged: set[StagedOffset], consumer: GroupConsumer, record: Record) ->
     if p is None:
         raise rejection("the consumer does not own the partition", Code.STALE_EPOCH)
     consumer._heard, acks = monotonic(), p.acks
+    consumer._touched.add(p)
     if record.offset < max(acks.began, acks.acked):
         raise rejection("the consumer has already committed or skipped it")
     if record.offset >= p.position:
@@ -117,6 +118,7 @@ def rewind_unprocessed(consumer: GroupConsumer) -> None:
         done = p.processed if consumer._commit_interval else p.resume_offset()
         if p.located and not p.acks.blocked and p.position > done:
             _fail(p, -1)  # no record has failed, so any of them can be acked
+            consumer._touched.add(p)
             consumer._rewind_soon()
 
 

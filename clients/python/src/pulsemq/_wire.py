@@ -14,6 +14,9 @@ Data = bytes | bytearray | memoryview
 
 UVARINT_MAX = 2**31 - 1
 
+# A request lists at most this many partitions, which keeps it far below the size limit.
+ITEMS_MAX = 1024
+
 
 class Malformed(ValueError):
     """Bytes that do not follow the protocol."""

@@ -54,18 +54,20 @@ class Consumer(Reading):
         return places
 
     async def _add(self, name: str) -> None:
-        for place in self._select((await self._cluster.topic(name, refresh=True)).places):
-            if (name, place.number) in self._partitions:
-                continue
-            p = Partition(place)
-            if self._begun:  # the topic has gained it: all of its records are new
+        places = self._select((await self._cluster.topic(name, refresh=True)).places)
+        new = [Partition(place) for place in places if (name, place.number) not in self._partitions]
+        if self._begun:  # the topic has gained them, so all of their records are new
+            for p in new:
                 p.move(0)
                 p.from_earliest = True
-            await self._locate(p)
-            if not self._closed:
-                self._partitions[name, place.number] = p
+        errors = await asyncio.gather(*map(self._locate, new), return_exceptions=True)
+        for p in new:
+            if p.located and not self._closed:
+                self._partitions[name, p.place.number] = p
                 if self._begun:
                     self._fetcher.start(p)
+        for error in filter(None, errors):
+            raise error
 
     async def _grow(self) -> None:
         while not self._closed:

@@ -10,14 +10,11 @@ from typing import Self, Unpack
 
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
+from pulsemq._commit_requests import CommitRequests
 from pulsemq._fetcher import Partition
 from pulsemq._member import Member, time_to_close
 from pulsemq._poll_limit import PollLimit
-from pulsemq._protocol.commit_offset import (
-    CommitOffsetItem,
-    CommitOffsetRequest,
-    CommitOffsetResponse,
-)
+from pulsemq._protocol.commit_offset import CommitOffsetItem
 from pulsemq._protocol.fetch_offsets import (
     FetchOffsetsItem,
     FetchOffsetsRequest,
@@ -68,6 +65,7 @@ class GroupConsumer(Reading):
         self._rebalance_timeout = rebalance_timeout
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
         self._poll_limit = PollLimit(poll_interval)
+        self._commits = CommitRequests(group)
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
@@ -127,6 +125,7 @@ class GroupConsumer(Reading):
 
     def _forget(self, partitions: list[Partition]) -> list[Partition]:
         self._hold(partitions)
+        self._touched.difference_update(partitions)
         return [self._partitions.pop(_key(p)) for p in self._owned(partitions)]
 
     async def _lose_all(self, failure: Error | None) -> None:
@@ -174,7 +173,7 @@ class GroupConsumer(Reading):
         self._heard, p = monotonic(), self._at_hand
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
-        blocked = [_key(q) for q in self._partitions.values() if q.acks.blocked]
+        blocked = [_key(q) for q in self._uncommitted() if q.acks.blocked]
         for error in await self._commit_all():
             raise error
         for topic, number in blocked:
@@ -186,8 +185,20 @@ class GroupConsumer(Reading):
         if p and p.committed < p.processed and not self._owned([p]):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
+    def _uncommitted(self) -> list[Partition]:
+        """Return the partitions that may need a commit, without visiting the idle ones."""
+        pending = self._owned(
+            [
+                p
+                for p in self._touched
+                if p.processed > p.committed or p.acks.blocked or p is self._at_hand
+            ]
+        )
+        self._touched = set(pending)
+        return pending
+
     async def _commit_all(self) -> list[BaseException]:
-        commits = (follow_redirects(partial(self._commit, p)) for p in self._partitions.values())
+        commits = (follow_redirects(partial(self._commit, p)) for p in self._uncommitted())
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
     async def _commit(self, p: Partition) -> None:
@@ -197,8 +208,7 @@ class GroupConsumer(Reading):
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, p.processed_epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
-            request = CommitOffsetRequest(self._member.group, False, [item])
-            error = (await live.ask(request, CommitOffsetResponse)).items[0].error
+            error = await self._commits.commit(live, item)
             if error.code == Code.STALE_EPOCH:
                 await self._call(self._on_lost, self._forget([p]))
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it

@@ -108,7 +108,10 @@ class ConsumerOptions(TypedDict, total=False):
     reset: Reset
     """What to do when the offset is out of range. Default: "stop", or "earliest" in a group."""
     mode: Mode
-    """Whether to poll ("pull", the default) or subscribe ("push", best for many idle partitions).
+    """How partitions are read. Default: "pull".
+
+    "pull" fetches a backlog and then waits in a subscription, so that a busy partition cannot
+    starve the others. "push" only subscribes, and all partitions share the subscription's credit.
     """
     skip_damaged: bool
     """Whether to report and skip messages that are corrupt on disk instead of stopping."""

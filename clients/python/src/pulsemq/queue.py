@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from time import monotonic
@@ -77,7 +77,10 @@ class QueueConsumer(Closing):
         self._cluster, self._group, self._start, self._on_error = cluster, group, start, on_error
         self._concurrency, self._prefetch = concurrency, prefetch
         self._ack_timeout_ms, self._handle_timeout = round(ack_timeout * 1000), handle_timeout
-        self._partitions: list[LeasedPartition] = []
+        self._partitions: dict[LeasedPartition, None] = {}
+        self._active: dict[LeasedPartition, None] = {}  # those with jobs or outcomes, or stopping
+        # The partitions of each entry of _subscriptions.
+        self._subscribed: defaultdict[tuple[int, str], set[LeasedPartition]] = defaultdict(set)
         self._subscriptions: dict[tuple[int, str], Leasing] = {}  # by node and member id
         self._prefetched: deque[QueueMessage] = deque()
         self._stale = False  # some prefetched jobs have been released or lost
@@ -338,19 +341,27 @@ class QueueConsumer(Closing):
                 p.stop()
         if not self._ending:
             new = given.keys() - {p.place for p in self._partitions if not p.stopped}
-            self._partitions += [LeasedPartition(self, place, given[place]) for place in new]
+            for place in new:
+                self._partitions[LeasedPartition(self, place, given[place])] = None
 
     async def _lose_all(self, failure: Error | None) -> None:
         await self._apply({})
         self._failure = failure
         self._arrived.notify()
 
-    def _subscription(self, live: Connection, member: str) -> Leasing:
-        found = self._subscriptions.get((live.hello.node_id, member))
+    def _subscribe(self, p: LeasedPartition, live: Connection) -> Leasing:
+        found = self._subscriptions.get((live.hello.node_id, p.member))
         if not found or found.broken:
-            found = Leasing(live, self._group, member, self._pace)
+            found = Leasing(live, self._group, p.member, self._pace)
             self._subscriptions[found.key] = found
+        self._unsubscribe(p)
+        self._subscribed[found.key].add(p)
+        p.subscription = found
         return found
+
+    def _unsubscribe(self, p: LeasedPartition) -> None:
+        if p.subscription and (subscribed := self._subscribed.get(p.subscription.key)):
+            subscribed.discard(p)
 
     def _forget(self, message: QueueMessage) -> None:
         if message._begun is None:
@@ -376,17 +387,21 @@ class QueueConsumer(Closing):
 
     def _grant(self) -> None:
         self._granting, self._refill_at = False, self._wanted() // 2
+        self._active = {p: None for p in self._active if p.busy or p.stopped}
         for key, subscription in list(self._subscriptions.items()):
-            its = [p for p in self._partitions if p.subscription and p.subscription.key == key]
-            active = [p for p in its if not p.stopped]
-            room = self._wanted() - sum(len(p.held) for p in its)
-            if not its:
+            subscribed = self._subscribed[key]
+            active = [p for p in self._active if p in subscribed]
+            room = self._wanted() - sum(len(p.held) for p in active)
+            if not subscribed:
                 if not self._ending:  # _end closes it, and waits for the response
+                    del self._subscribed[key]
                     self._subscriptions.pop(key).close(release=True)
             elif room < 0 and self._hoarding(-room):  # it has become slow; others may be idle
-                held = {m for p in its for m in p.held}
+                held = {m for p in active for m in p.held}
                 give_back([m for m in self._ready if m in held][room:])
-            elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
+            elif all(p.attached or p.stopped for p in active) and any(
+                p.attached and not p.stopped for p in subscribed
+            ):
                 subscription.grant(room)
 
     def _hoarding(self, excess: int) -> bool:
@@ -396,9 +411,13 @@ class QueueConsumer(Closing):
     async def _tick(self) -> None:
         while True:
             await asyncio.sleep(_TICK)
-            self._partitions = [p for p in self._partitions if not p.stopped or p.busy]
-            for p in self._partitions:
-                p.tick(monotonic())
+            for p in list(self._active):
+                if p.stopped and not p.busy:
+                    del self._active[p]
+                    self._partitions.pop(p, None)
+                    self._unsubscribe(p)
+                else:
+                    p.tick(monotonic())
             if ready := self._ready:
                 self._pace.waiting(ready[0]._arrived_at, monotonic())
             self._grant()
@@ -458,6 +477,8 @@ class QueueConsumer(Closing):
         unfinished = {p.subscription for p in self._partitions if not running.issuperset(p.held)}
         closings = [s.close(release=s not in unfinished) for s in self._subscriptions.values()]
         self._partitions.clear()
+        self._active.clear()
+        self._subscribed.clear()
         self._subscriptions.clear()
         await within(CLOSE_LEAST, asyncio.gather(*closings, return_exceptions=True))
         await self._member.close(deadline)
