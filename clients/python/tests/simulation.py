@@ -119,6 +119,9 @@ class _Connection:
         loop.call_later(0.001, respond)
         return answer
 
+    def flush(self) -> None:
+        pass
+
     def tell(self, request: object) -> None:
         self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
         self.silent_ticks = 0

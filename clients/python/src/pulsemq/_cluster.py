@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from datetime import datetime
 from time import monotonic
 from typing import NamedTuple
+from weakref import WeakSet
 
 from pulsemq import _address
 from pulsemq._address import Address
@@ -95,7 +96,8 @@ class Cluster:
         self._next_refresh: dict[int, float] = {}  # by lost node, the earliest time
         self._process, self._loop = os.getpid(), asyncio.get_running_loop()
         self.topics: dict[str, Topic] = {}
-        self.users: set[Closing] = set()  # producers and consumers that are open
+        # The open producers and consumers. Tasks and timers keep those alive that have work.
+        self.users: WeakSet[Closing] = WeakSet()
         self.on_move: set[Callable[[Topic, int], None]] = set()  # called for each new leader
         self.warned_of_header = False  # a transaction has logged a dropped reserved header
         self._quiet_until: dict[int | None, float] = {}  # by error code, when to warn again
@@ -256,19 +258,31 @@ class Cluster:
                 )
             epoch = topic.epochs[place.number]
             yield await self._connect_to_leader(role, topic, place)
-        except Disconnected as e:
-            own = Disconnected(*e.args)  # all of the connection's partitions share the original
-            self._learn(place, epoch, own)
-            raise own from e.__cause__
         except Error as e:
-            self._learn(place, epoch, e)
-            raise
+            raise self.failed(place, epoch, e) from e.__cause__
+
+    def connected_leader(self, role: Role, place: Place) -> Connection | None:
+        """Return the connection to a partition's leader, unless that would require waiting."""
+        topic = self.topics.get(place.topic)
+        if not topic or topic.id != place.topic_id or monotonic() >= topic.fresh_until:
+            return None
+        node = topic.leaders[place.number] if place.number < len(topic.leaders) else 0
+        live = self.dialer.connected(role, self.brokers[node]) if node in self.brokers else None
+        return live if live and live.hello.node_id == node else None
+
+    def failed(self, place: Place, epoch: int, error: Error) -> Error:
+        """Learn from a failure at the leader with this epoch, and return the error to handle."""
+        if isinstance(error, Disconnected):  # all of the connection's partitions share the original
+            cause, error = error.__cause__, Disconnected(*error.args)
+            error.__cause__ = cause
+        self._learn(place, epoch, error)
+        return error
 
     async def _connect_to_leader(self, role: Role, topic: Topic, place: Place) -> Connection:
         """Stop waiting if the leader is replaced, because a stopped host may never respond."""
         node = topic.leaders[place.number]
         address = self.brokers.get(node)
-        if not address or len(self.brokers) < 2 or self.dialer.is_connected(role, address):
+        if not address or len(self.brokers) < 2 or self.dialer.connected(role, address):
             return await self.node(role, node)
         connecting, moved = shared(self.node(role, node)), shared(topic.moves[place.number].wait())
         timer = self._loop.call_later(_SLOW_CONNECT, self._refresh, place.topic)

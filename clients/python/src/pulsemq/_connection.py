@@ -90,10 +90,13 @@ class Connection(asyncio.Protocol):
         if self.hello.magic != _MAGIC:
             raise Malformed(f"not a PulseMQ broker: its magic number is {self.hello.magic:#x}")
 
-    def ask(self, request: Message, kind: type[M], wait: float = 0) -> asyncio.Future[M]:
+    def ask(
+        self, request: Message, kind: type[M], wait: float = 0, flush: bool = True
+    ) -> asyncio.Future[M]:
         """Send a request as soon as the window has room, whether its answer is awaited or not.
 
-        wait is what the broker may take on top of the request timeout, as a long poll does.
+        wait is what the broker may take on top of the request timeout, as a long poll does. Without
+        flush, the request waits for the next flush, so that several share a system call.
         """
         answer: asyncio.Future[M] = self._loop.create_future()
         self.last_id += 1
@@ -106,7 +109,8 @@ class Connection(asyncio.Protocol):
         else:
             call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait)
             self._backlog.append((self.last_id, frame, call))
-            self._flush()
+            if flush:
+                self.flush()
         return answer
 
     def tell(self, request: Message) -> None:
@@ -115,17 +119,21 @@ class Connection(asyncio.Protocol):
             self.last_id += 1
             self._transport.write(_frame(self.last_id, request))
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
+        """Write the waiting requests that fit in the window."""
+        frames = []
         while self._backlog and not self._transport.is_closing():
             request_id, frame, call = self._backlog[0]
             full = self._unanswered_bytes + call.size > self._window_bytes
             if self._calls and (full or len(self._calls) >= self._window_requests):
-                return  # a request alone may be larger than the window
+                break  # a request alone may be larger than the window
             self._backlog.popleft()
             self._calls[request_id] = call
             call.traffic_start = self._traffic
             self._unanswered_bytes += call.size
-            self._transport.write(frame)
+            frames.append(frame)
+        if frames:
+            self._transport.write(frames[0] if len(frames) == 1 else b"".join(frames))
 
     def data_received(self, data: bytes) -> None:
         self._silence = self.silent_ticks = 0
@@ -150,7 +158,7 @@ class Connection(asyncio.Protocol):
         except (Malformed, Refused) as e:
             self.connection_lost(e)
         self._input = [bytes(rest)] if rest else []
-        self._flush()
+        self.flush()
 
     def _receive(self, command: int, request_id: int, payload: Data) -> None:
         self._traffic += len(payload)

@@ -86,9 +86,9 @@ class Dialer:
         link = self._links.get((role, self.answered[node])) if node in self.answered else None
         return link is not None and link.down and link.retry_at > 0
 
-    def is_connected(self, role: Role, address: Address) -> bool:
+    def connected(self, role: Role, address: Address) -> Connection | None:
         link = self._links.get((role, address))
-        return bool(link and link.live and not link.live.failure)
+        return link.live if link and link.live and not link.live.failure else None
 
     def end_backoff(self, address: Address) -> None:
         """Allow an immediate reconnect to a node that is known to be up again."""

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import deque
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from pulsemq import _attributes, _batch
 from pulsemq._backoff import Backoff
-from pulsemq._cluster import Place, Topic
+from pulsemq._cluster import Place
 from pulsemq._connection import Connection
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
-from pulsemq._tasks import Signal, fail, spawn, within
+from pulsemq._tasks import fail, spawn
 from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
 from pulsemq.record import Result
@@ -24,9 +25,6 @@ if TYPE_CHECKING:
 DURABILITY = {0: "none", 1: "batch", 2: "sync"}
 _IN_FLIGHT_MAX = 5
 _DAMAGED_RETRIES = 3
-
-# A batch accepts records for this many seconds, because they share the first one's deadline.
-OPEN_MAX = 0.1
 
 # Failures that leave open whether the batch is stored. None is a connection that has ended.
 _UNSURE = {None, Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR}
@@ -55,53 +53,66 @@ class Batch(_batch.Builder):
 
 
 class Sender:
-    """Has a task for as long as it has batches. Numbered ones come before the others."""
+    """Sends a partition's batches in order. Numbered ones come before the others.
 
-    _blamed: Batch  # what the failure of a round is about
+    It has a task only while it backs off or waits for metadata, a producer ID or a connection.
+    """
+
+    _live: Connection  # carries all requests in flight
+    _epoch: int  # the leader epoch of those requests
 
     def __init__(self, producer: Producer, place: Place) -> None:
         self._producer, self._cluster, self.place = producer, producer._cluster, place
+        self._queue = producer._send_queue
         self.batches: deque[Batch] = deque()
         self.open: Batch | None = None  # the last one, while it takes records
         self._open_due = 0.0  # when the open batch's linger ends
-        self._slot: asyncio.Future[None] | None = None  # the latest request for a send slot
-        self._has_slot = False
         self.bytes_max = producer._batch_bytes
         self._flight: deque[tuple[Batch, asyncio.Future[ProduceResponse]]] = deque()
         self._identity: InitProducerResponse | None = None
         self._sequence: int | None = None  # None: it begins anew, under another identity
+        self._failure: tuple[Batch, Error] | None = None  # handled once nothing is in flight
         self._cause: Error | None = None  # of the last failure, until there is a success
-        self._backoff, self._changed = Backoff(), Signal()
-        self._timer: asyncio.Handle | None = None
+        self._backoff = Backoff()
+        self._timer: asyncio.Handle | None = None  # ends a linger that exceeds LINGER_MAX
         self._task: asyncio.Task[None] | None = None
 
     def enqueue(self, batch: Batch) -> None:
-        self.end_linger()  # the previous batch is full
+        if self.open:  # it is full
+            self.end_linger()
+            self._seal()
         self.open, self._open_due = batch, batch.opened + self._producer._linger
         self.batches.append(batch)
-        self._task = self._task or spawn(self._run())
-        if not self._timer:
-            self._timer = asyncio.get_running_loop().call_soon(self._expire)
+        self._queue.add(self, batch.opened)
+        self._producer._pending.add(self)
 
     def end_linger(self) -> None:
         """Send the open batch as soon as possible. It accepts records until then."""
         self._open_due = 0.0
-        self._producer._slots.grant(self._slot)
-        self._changed.notify()
+        self._queue.lingering.pop(self, None)
+        self._queue.wake(self)
+
+    def _seal(self) -> None:
+        """Stop adding records to the open batch."""
+        self.open = None
+        self._queue.lingering.pop(self, None)
+        if self._timer:
+            self._timer.cancel()
+            self._timer = None
 
     def fail_all(self, error: Exception) -> None:
         while self.batches:
             self._finish(self.batches[0], error)
 
-    def _expire(self) -> None:
-        """Fail what is out of time. Sending goes on undisturbed, or it might never catch up."""
-        self._timer = None
+    def expire(self, opened_by: float) -> float:
+        """Fail the batches that were opened by then, and return when the next one was opened.
+
+        Sending continues undisturbed, or it might never catch up.
+        """
         while self.batches:
             head = self.batches[0]
-            left = head.opened + self._producer._delivery_timeout - monotonic()
-            if left > 0:
-                self._timer = asyncio.get_running_loop().call_later(left, self._expire)
-                return
+            if head.opened > opened_by:
+                return head.opened
             fate = "may have been stored" if head.unsure else "was not stored"
             late = DeliveryTimeout(
                 f"{self._cause or 'the broker did not respond'}: delivery timed out, and "
@@ -109,79 +120,95 @@ class Sender:
             )
             late.__cause__ = self._cause
             self._finish(head, late)
-            self._release_unused_slot()
+            if all(batch.done for batch, _ in self._flight):
+                self._queue.release(self)
+        return math.inf
 
-    def _release_unused_slot(self) -> None:
-        if all(batch.done for batch, _ in self._flight):
-            self._release_slot()
-
-    def _release_slot(self) -> None:
-        if self._has_slot:
-            self._has_slot = False
-            self._producer._slots.release()
-
-    async def _run(self) -> None:
-        slots = self._producer._slots
-        while self.batches:
-            self._blamed, failure = self.batches[0], None
-            due = min(self._open_due, self._blamed.opened + OPEN_MAX)
-            self._slot = slots.request(due if self._blamed is self.open else 0.0)
-            if self._slot:
-                await self._slot
-            self._has_slot = True
-            # A round that has to wait for metadata or a connection passes its slot on.
-            asyncio.get_running_loop().call_soon(self._release_unused_slot)
-            try:
-                await self._round()
-            except Error as e:
-                self._recover(self._blamed, e)
-                failure = self._cause
-            except Exception as e:  # a bug here must not leave anybody waiting
-                self.fail_all(e)
-            self._release_slot()
-            if failure:
-                await self._backoff.wait(failure)
-        self._task = None
-
-    async def _round(self) -> None:
-        """Send over one connection until nothing is left or a batch fails."""
-        topic = await self._cluster.topic(self.place.topic)
-        if topic.id != self.place.topic_id:  # a namesake knows none of the numbers
-            self.place, self._cause = self.place._replace(topic_id=topic.id), None
-            self._renumber()
-        if self._sequence is None:
-            self._identity = await self._producer._identify(self._identity)
-            self._sequence = 0
-        async with self._cluster.leader("produce", self.place) as live:
-            if self.batches:
-                self._send(live, self.batches[0])
-            while self._flight:
-                if self._flight[0][1].done():
-                    await self._receive()
-                elif not (batch := self._next(topic)):
-                    await self._changed.wait()
-                elif batch is self.open and (left := self._open_due - monotonic()) > 0:
-                    await within(left, self._changed.wait())
+    def advance(self) -> None:
+        """Send every batch that may be sent now. The send queue flushes the requests."""
+        try:
+            while not self._task and (batch := self._next()):
+                live = self._cluster.connected_leader("produce", self.place)
+                if self._flight:
+                    if live is not self._live:
+                        return
+                elif live and self._has_identity():
+                    self._live = live
+                    self._epoch = self._cluster.topics[self.place.topic].epochs[self.place.number]
                 else:
-                    self._send(live, batch)
+                    self._task = spawn(self._resume(None))
+                    return
+                self._send(batch)
+                if batch is self.batches[-1]:
+                    return
+        except Exception as e:  # a bug here must not leave anybody waiting
+            self.fail_all(e)
 
-    def _next(self, topic: Topic) -> Batch | None:
-        """Give the batch that may follow those in flight."""
+    def _has_identity(self) -> bool:
+        if self._sequence is None and self._producer._identity is not self._identity:
+            self._identity, self._sequence = self._producer._identity, 0
+        return self._sequence is not None
+
+    async def _resume(self, failure: Error | None) -> None:
+        """Back off after a failure, and retry until the first batch is in flight."""
+        try:
+            while self.batches and not self._flight:
+                if failure:
+                    await self._backoff.wait(failure)
+                failure = await self._connect_and_send() if self.batches else None
+        except Exception as e:
+            self.fail_all(e)
+        finally:
+            self._task = None
+        self.advance()
+        self._queue.flush()
+
+    async def _connect_and_send(self) -> Error | None:
+        head = self.batches[0]
+        try:
+            topic = await self._cluster.topic(self.place.topic)
+            if topic.id != self.place.topic_id:  # a recreated topic knows none of the sequences
+                self.place, self._cause = self.place._replace(topic_id=topic.id), None
+                self._renumber()
+            if self._sequence is None:
+                self._identity = await self._producer._identify(self._identity)
+                self._sequence = 0
+            async with self._cluster.leader("produce", self.place) as live:
+                if self.batches:
+                    self._live, self._epoch = live, topic.epochs[self.place.number]
+                    self._send(self.batches[0])
+        except Error as e:
+            self._recover(head, e)
+            return self._cause
+        return None
+
+    def _next(self) -> Batch | None:
+        """Return the batch that may follow those in flight."""
+        flight = self._flight
+        sent = sum(not batch.done for batch, _ in flight) if flight else 0
+        if self._failure or sent == len(self.batches):
+            return None
+        batch = self.batches[sent]
+        if batch is self.open and self in self._queue.lingering:
+            return None
+        if not flight:
+            return batch
         most = min(_IN_FLIGHT_MAX, self._cluster.limits.producer_batches_in_flight_max)
-        sent = sum(not batch.done for batch, _ in self._flight)
-        if self._cause or len(self._flight) >= most or sent == len(self.batches):
+        if self._cause or len(flight) >= most:
             return None
         # The broker remembers five batches: new ones would push out one that is repeated.
-        if not self.batches[sent].packed and any(batch.unsure > 1 for batch, _ in self._flight):
+        if not batch.packed and any(earlier.unsure > 1 for earlier, _ in flight):
             return None
-        return self.batches[sent] if monotonic() < topic.fresh_until else None
+        if batch is self.open and (left := self._open_due - monotonic()) > 0:
+            loop = asyncio.get_running_loop()
+            self._timer = self._timer or loop.call_later(left, self.end_linger)
+            return None
+        return batch
 
-    def _send(self, live: Connection, batch: Batch) -> None:
-        if not self._has_slot:
-            self._has_slot = True
-            self._producer._slots.take()
+    def _send(self, batch: Batch) -> None:
+        live = self._live
         if batch is self.open:
-            self.open = None
+            self._seal()
         if batch.packed is None:
             assert self._identity
             assert self._sequence is not None
@@ -193,28 +220,39 @@ class Sender:
         _, topic_id, partition = self.place
         request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch=batch.packed)
         if not batch.has_attributes or "attributes" in live.hello.features:
-            answer = live.ask(request, ProduceResponse)
+            answer = live.ask(request, ProduceResponse, 0, False)
+            self._queue.unflushed.add(live)
         else:
             answer = asyncio.Future()
             text = "the broker does not support IDs, delays, TTLs or priorities; upgrade it"
             fail(answer, Refused.of(Code.UNSUPPORTED_VERSION, text))
-        answer.add_done_callback(lambda _: self._changed.notify())
+        answer.add_done_callback(self._receive)
         self._flight.append((batch, answer))
+        self._queue.busy.add(self)
 
-    async def _receive(self) -> None:
-        self._blamed = self._flight[0][0]
-        if failure := await self._answer():
-            while self._flight:  # what fails behind it goes again behind it
-                await self._answer()
-            raise failure
-        self._cause = None
-        self._backoff.reset()
+    def _receive(self, _: object) -> None:
+        """Handle the responses in order. Batches after a failed one are resent after it."""
+        flight = self._flight
+        while flight and flight[0][1].done():
+            batch, answer = flight.popleft()
+            if error := self._complete(batch, answer):
+                self._failure = self._failure or (batch, error)
+            elif not self._failure:
+                self._cause = None
+                self._backoff.reset()
+        if not flight:
+            self._queue.release(self)
+            if self._failure:
+                (batch, error), self._failure = self._failure, None
+                self._recover(batch, self._cluster.failed(self.place, self._epoch, error))
+                self._task = spawn(self._resume(self._cause))
+        if self.batches and (self.batches[0] is not self.open or self not in self._queue.lingering):
+            self._queue.wake(self)
 
-    async def _answer(self) -> Error | None:
-        batch, answer = self._flight.popleft()
+    def _complete(self, batch: Batch, answer: asyncio.Future[ProduceResponse]) -> Error | None:
         offset, durability, duplicate = None, "none", True
         try:
-            stored = await answer
+            stored = answer.result()
             offset, durability = stored.base_offset, DURABILITY.get(stored.durability, "none")
             duplicate = stored.duplicate
             for known in stored.dropped.duplicates if stored.dropped else ():
@@ -266,7 +304,8 @@ class Sender:
         if isinstance(e, Refused) and e.code == Code.BATCH_TOO_LARGE and e.details.limit:
             self.bytes_max = min(self.bytes_max, e.details.limit)
         self._renumber()
-        old, self.batches, self.open, self._cause = self.batches, deque(), None, None
+        self._seal()
+        old, self.batches, self._cause = self.batches, deque(), None
         for batch in old:
             parts = [batch]
             if batch is old[0] or batch.size > self.bytes_max:
@@ -280,7 +319,9 @@ class Sender:
         batch.done = True
         self.batches.remove(batch)
         if batch is self.open:
-            self.open = None
+            self._seal()
+        if not self.batches:
+            self._producer._pending.remove(self)
         if isinstance(result, Exception):
             self._producer._count_failures(self.place.topic, batch.count, result)
         batch.outcome.set(range(batch.first, batch.first + batch.count), result)

@@ -20,10 +20,11 @@ from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
 from pulsemq._partitioner import partition_for
+from pulsemq._pending_senders import PendingSenders
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._reply import Reply
-from pulsemq._send_slots import SendSlots
-from pulsemq._sender import OPEN_MAX, Batch, Sender
+from pulsemq._send_queue import LINGER_MAX, SendQueue
+from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq.delivery import BatchDelivery, Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
@@ -60,7 +61,10 @@ class Producer(Closing):
         require_positive(batch_bytes=batch_bytes, batch_records=batch_records)
         require_positive(buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
         self._cluster, self._compression = cluster, compression
-        self._linger, self._slots = linger, SendSlots()
+        self._linger, self._send_queue = linger, SendQueue(linger)
+        self._pending = PendingSenders(delivery_timeout)
+        # A batch accepts records for this many seconds, because they share its deadline.
+        self._open_max = max(LINGER_MAX, delivery_timeout / 100)
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
         # A batch's last record takes the slow path, which ends the linger.
@@ -188,7 +192,7 @@ class Producer(Closing):
 
         # This is not a method of its own, since calls are what sending costs.
         batch, size = sender.open, 0
-        if batch and batch.count < self._batch_records and now - batch.opened < OPEN_MAX:
+        if batch and batch.count < self._batch_records and now - batch.opened < self._open_max:
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
         if not batch or not size:
             self._cluster.check()
@@ -327,7 +331,8 @@ class Producer(Closing):
         try:
             async with self._admission:
                 if monotonic() > self._turn_ends and self._held:
-                    for _ in range(_BACKLOG_YIELDS if self._held > self._batch_bytes else 1):
+                    backlog = self._held > self._batch_bytes and not self._send_queue.behind
+                    for _ in range(_BACKLOG_YIELDS if backlog else 1):
                         await asyncio.sleep(0)
                 self._turn_ends = monotonic() + _TURN_MAX
                 if has_id and partition is None and not self._closed:
@@ -396,20 +401,20 @@ class Producer(Closing):
         return failed
 
     def _end_lingers(self) -> None:
-        for sender in self._senders.values():
+        for sender in self._pending.senders:
             if sender.open:
                 sender.end_linger()
 
     async def _drain(self) -> None:
         self._end_lingers()
         began = monotonic()
-        for sender in list(self._senders.values()):
+        for sender in list(self._pending.senders):
             while sender.batches and sender.batches[0].opened <= began:
                 self._cluster.check_loop()
-                await self._changed.wait()
+                await sender.batches[0].outcome.changed.wait()
 
     def _unacknowledged(self) -> int:
-        return sum(batch.count for sender in self._senders.values() for batch in sender.batches)
+        return sum(batch.count for sender in self._pending.senders for batch in sender.batches)
 
     async def close(self, timeout: float = 30.0) -> int:
         """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""
@@ -417,7 +422,7 @@ class Producer(Closing):
         self._end_lingers()
         self._changed.notify()
         await within(timeout, self._changed.until(lambda: self._held == 0))
-        for sender in self._senders.values():
+        for sender in list(self._pending.senders):
             sender.fail_all(Closed("the producer was closed before the message was acknowledged"))
         self._cluster.users.discard(self)
         return await self.flush()

@@ -1,0 +1,102 @@
+"""Deciding when a producer's partitions send: "Linger" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from pulsemq._connection import Connection
+
+if TYPE_CHECKING:
+    from pulsemq._sender import Sender
+
+# Batches linger once this many partitions are sending. With fewer, a stalled partition would delay
+# the others. With no limit, keyed messages would be sent almost one at a time.
+_SLOTS = 4
+
+# The longest linger of a partition that has no request in flight, in seconds.
+LINGER_MAX = 0.1
+
+# A request costs as much CPU time as dozens of messages, and shares a thread with the application.
+# One iteration of the event loop therefore ends only a few lingers, and the other batches keep
+# filling. An idle loop gets through all of them at once, and a busy one this many a second.
+_BUSY_BATCHES_PER_SECOND = 4000
+
+
+class SendQueue:
+    """Lets partitions send, oldest batch first, and combines their requests into one write."""
+
+    def __init__(self, linger: float) -> None:
+        self._linger = min(linger, LINGER_MAX)
+        self.lingering: OrderedDict[Sender, float] = OrderedDict()  # to when its batch was opened
+        self.busy: set[Sender] = set()  # those with a request in flight
+        self.unflushed: set[Connection] = set()
+        self.behind = False  # batches are waiting although their linger has ended
+        self._woken: dict[Sender, None] = {}
+        self._scheduled_at: float | None = None
+        self._timer: asyncio.TimerHandle | None = None
+
+    def add(self, sender: Sender, opened: float) -> None:
+        """Start the linger of a partition's open batch."""
+        self.lingering[sender] = opened
+        if len(self.busy) < _SLOTS or not self._timer:
+            self._dispatch_soon()
+
+    def wake(self, sender: Sender) -> None:
+        """Let a partition send the batches that are not lingering."""
+        self._woken[sender] = None
+        self._dispatch_soon()
+
+    def release(self, sender: Sender) -> None:
+        """Record that a partition no longer has a request in flight."""
+        self.busy.discard(sender)
+        if self.lingering and len(self.busy) < _SLOTS:
+            self._dispatch_soon()
+
+    def _dispatch_soon(self) -> None:
+        if self._scheduled_at is None:
+            self._scheduled_at = monotonic()
+            asyncio.get_running_loop().call_soon(self._dispatch, self._scheduled_at)
+
+    def _dispatch(self, since: float) -> None:
+        self._scheduled_at, now, lingering = None, monotonic(), self.lingering
+        woken, self._woken = self._woken, {}
+        for sender in woken:
+            sender.advance()
+        for _ in range(max(_SLOTS, int((now - since) * _BUSY_BATCHES_PER_SECOND))):
+            if not lingering or self._first_due() > now:
+                break
+            lingering.popitem(last=False)[0].advance()
+        while lingering and len(self.busy) < _SLOTS:
+            idle = next((sender for sender in lingering if sender not in self.busy), None)
+            if idle is None:
+                break
+            del lingering[idle]
+            idle.advance()
+        self.flush()
+        self._schedule(now)
+
+    def flush(self) -> None:
+        while self.unflushed:
+            self.unflushed.pop().flush()
+
+    def _first_due(self) -> float:
+        return next(iter(self.lingering.values())) + self._linger
+
+    def _schedule(self, now: float) -> None:
+        self.behind = bool(self.lingering) and self._first_due() <= now
+        if self.behind:
+            self._dispatch_soon()
+        elif self.lingering and not self._timer:
+            due = self._first_due()
+            self._timer = asyncio.get_running_loop().call_later(due - now, self._expire, due)
+        elif self._timer and not self.lingering:
+            self._timer.cancel()
+            self._timer = None
+
+    def _expire(self, due: float) -> None:
+        self._timer = None
+        if self._scheduled_at is None:
+            self._dispatch(due)
