@@ -126,13 +126,15 @@ class Builder:
             tail = _varint(len(pairs)) + b"".join(pairs)
         # Calls are what costs here, so the usual numbers are looked up in place.
         delta, size = timestamp - self._base_time, -1 if value is None else len(value)
+        key_size = -1 if key is None else len(key)
         time_delta = _VARINTS[delta] if 0 <= delta < _SMALL else _varint(delta)
         body = b"".join(
             (
                 b"\0",
                 time_delta,
                 _VARINTS[count] if count < _SMALL else _varint(count),
-                b"\1" if key is None else _sized(key),
+                _VARINTS[key_size] if key_size < _SMALL else _varint(key_size),
+                key or b"",
                 _VARINTS[size] if size < _SMALL else _varint(size),
                 value or b"",
                 tail,
