@@ -17,7 +17,7 @@ import pulsemq
 
 Fields = dict[str, Any]
 
-TIMES = ("timeout", "interval", "keepalive", "delay", "ttl")
+TIMES = ("timeout", "interval", "keepalive", "delay", "ttl", "linger")
 NUMBERS = (
     "bytes",
     "records",
@@ -159,7 +159,11 @@ class Queue:
             self.handling = asyncio.create_task(self.sdk.handle(handler))
             return None
         if verb == "next":
-            self.last = await anext(self.loop)
+            try:
+                self.last = await anext(self.loop)
+            except pulsemq.Error:
+                self.loop = aiter(self.sdk)  # the exception has ended the loop
+                raise
             return record(self.last.record) | {"attempt": self.last.attempt}
         how = f.pop("as")
         await (self.last.extend(f["delay"]) if how == "extend" else getattr(self.last, how)(**f))
@@ -303,11 +307,14 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
             await objects[name].sdk.begin()
         case "group":
             throws, decodes = f.pop("callbacks", False), f.pop("decode", False)
+            delay = f.pop("assign_delay", 0)
             if f.pop("auto_commit", None) == "false":
                 f["commit_interval"] = None
 
-            def count(event: str, places: list[tuple[str, int]]) -> None:
+            async def count(event: str, places: list[tuple[str, int]]) -> None:
                 told[event] += len(places)
+                if event == "on_assigned" and delay:
+                    await asyncio.sleep(delay)
                 if throws:
                     raise RuntimeError("refused")
 

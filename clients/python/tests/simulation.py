@@ -122,6 +122,9 @@ class _Connection:
     def flush(self) -> None:
         pass
 
+    def set_keepalive(self, seconds: float) -> None:
+        self.keepalive = seconds
+
     def tell(self, request: object) -> None:
         self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
         self.silent_ticks = 0

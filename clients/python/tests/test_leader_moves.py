@@ -61,7 +61,7 @@ def serve_group(nodes: Nodes, partitions: int = 1) -> None:
     assignment = SimpleNamespace(version=1, topics=[topic])
     items = [SimpleNamespace(error=OK, committed=0, last_epoch=-1)]
     nodes.handlers |= {
-        DescribeTopicRequest: lambda *_: OK,
+        DescribeTopicRequest: lambda *_: topic,
         JoinGroupRequest: lambda *_: SimpleNamespace(member_epoch=1, assignment=assignment),
         HeartbeatRequest: lambda *_: None,
         LeaveGroupRequest: lambda *_: OK,

@@ -31,7 +31,7 @@ async def submit(producer: Producer, *partitions: int) -> None:
 
 async def requests(nodes: Nodes) -> list[tuple[int, int]]:
     """Return the millisecond and partition of each request."""
-    await asyncio.sleep(0.2)
+    await asyncio.sleep(1.2)
     return [(sent.ms, sent.request.partition) for sent in nodes.sent(ProduceRequest)]
 
 
@@ -50,7 +50,7 @@ def test_keyed_messages_batch() -> None:
 
 @pytest.mark.parametrize(
     ("stalled", "linger", "ms"),
-    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 60, 100)],
+    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 60, 1000)],
 )
 def test_a_message_waits_only_behind_four_partitions(stalled: int, linger: float, ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:

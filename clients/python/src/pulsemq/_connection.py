@@ -25,6 +25,7 @@ _MAGIC = 0x504D5131
 _HEADER = Struct(">IBBQ")
 _LENGTH_MIN = 10
 _ANSWER = 0x80
+_READ_BYTES = 256 << 10
 _FRAME_BYTES_MAX = 64 << 20  # no broker sends more in one frame
 # How much traffic a request may wait behind. Without a limit, a request that the broker has lost
 # would never time out on a busy connection.
@@ -54,7 +55,7 @@ class _Call:
     chunks: list[Data] = field(default_factory=list)  # of an answer in several frames
 
 
-class Connection(asyncio.Protocol):
+class Connection(asyncio.BufferedProtocol):
     """Sends requests in the order of their asking. It ends once, and tells every request why."""
 
     hello: HelloResponse
@@ -67,6 +68,7 @@ class Connection(asyncio.Protocol):
         self._backlog: deque[tuple[int, bytearray, _Call]] = deque()  # waits for the window
         self._window_bytes, self._window_requests, self._unanswered_bytes = 0, 1, 0
         self._request_bytes_max = _FRAME_BYTES_MAX
+        self._read_buffer = memoryview(bytearray(_READ_BYTES))
         self._input: list[bytes] = []  # the pieces of an incomplete frame
         self._missing = 0  # bytes, until that frame is complete
         self._silence = 0.0
@@ -82,13 +84,13 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        self._watch()
 
     async def greet(self, name: str) -> None:
         commands = [CommandRange(*served) for served in SERVED]
         self.hello = await self.ask(HelloRequest(_MAGIC, name, VERSION, commands), HelloResponse)
         if self.hello.magic != _MAGIC:
             raise Malformed(f"not a PulseMQ broker: its magic number is {self.hello.magic:#x}")
+        self._watch()  # until now, only the connect timeout applies
 
     def ask(
         self, request: Message, kind: type[M], wait: float = 0, flush: bool = True
@@ -134,6 +136,13 @@ class Connection(asyncio.Protocol):
             frames.append(frame)
         if frames:
             self._transport.write(frames[0] if len(frames) == 1 else b"".join(frames))
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        """Reuse one buffer. A plain Protocol would map and unmap memory for every read."""
+        return self._read_buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self.data_received(bytes(self._read_buffer[:nbytes]))
 
     def data_received(self, data: bytes) -> None:
         self._silence = self.silent_ticks = 0
@@ -203,6 +212,10 @@ class Connection(asyncio.Protocol):
         self._traffic += call.size
         return call.answer
 
+    def set_keepalive(self, seconds: float) -> None:
+        """Change the keepalive. The broker still gets two intervals to respond to a PING."""
+        self._keepalive, self._silence = seconds, min(self._silence, seconds)
+
     def _note_progress(self) -> None:
         """Restart the timeouts during a slow transfer, because any request may be behind it."""
         if self._uploading or (self._input and not self._silence):
@@ -214,7 +227,7 @@ class Connection(asyncio.Protocol):
     def _watch(self) -> None:
         self._note_progress()
         # Time is counted in steps: an event loop that was blocked is not the broker's fault.
-        step = self._keepalive / 4
+        step = min(self._keepalive, self._request_timeout) / 4
         if self._silence >= 3 * self._keepalive:
             self.end(Disconnected(f"no data received from {self._peer}"))
         elif any(call.waited > call.timeout for call in self._calls.values()):

@@ -25,6 +25,8 @@ from pulsemq.options import Token
 # A fetched megabyte must not stand in front of acknowledgements, nor a batch before a heartbeat.
 Role = Literal["produce", "consume", "coordinate"]
 
+_KEEPALIVE_MIN = 1.0  # seconds; with less, packet loss would look like a dead broker
+
 
 @dataclass(repr=False)  # it has secrets
 class Settings:
@@ -76,6 +78,18 @@ class Dialer:
         self._links: dict[tuple[Role, Address], _Link] = {}
         self.answered: dict[int, Address] = {}  # where each node was found last
         self.closed = False
+        self.keepalive_fixed = False  # the application has chosen it
+
+    def expect_responses_within(self, seconds: float) -> None:
+        """Shorten the default keepalive, so that three attempts fit in a timeout.
+
+        Each attempt can take three keepalives to fail, and one more is left for reconnecting.
+        """
+        keepalive = max(seconds / 10, _KEEPALIVE_MIN)
+        if keepalive < self._settings.keepalive and not self.keepalive_fixed:
+            self._settings.keepalive = keepalive
+            for live in self.connections():
+                live.set_keepalive(keepalive)
 
     def connections(self, role: Role | None = None) -> list[Connection]:
         links = (link for (its, _), link in self._links.items() if role in (its, None))
@@ -123,6 +137,7 @@ class Dialer:
             link.down = False
             log.info("reconnected to %s", peer)
         link.backoff.reset()
+        link.live.set_keepalive(self._settings.keepalive)  # it may have been shortened meanwhile
         link.live.on_end = partial(self._on_lost, link.live.hello.node_id)
         self.answered[link.live.hello.node_id] = address
         return link.live

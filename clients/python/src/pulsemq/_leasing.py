@@ -119,7 +119,8 @@ class LeasedPartition:
 
     async def _lease(self, new: bool, backoff: Backoff) -> None:
         queue, key = self._queue, self.place[1:]
-        start = await queue._cluster.offset(self.place, queue._start) if new else -1
+        at = queue._member.start_of(self.place, queue._start)
+        start = await queue._cluster.offset(self.place, at) if new else -1
         async with queue._cluster.leader("consume", self.place) as live:
             subscription = queue._subscribe(self, live)
             subscription.partitions[key] = self

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import uuid
 from time import monotonic
 from typing import Protocol
@@ -19,7 +20,7 @@ from pulsemq._protocol.shared import GroupAssignment
 from pulsemq._tasks import Signal, log, shared, spawn, within
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error
-from pulsemq.options import require_positive
+from pulsemq.options import Start, require_positive
 
 # A member that does not leave keeps its partitions from others for a session time-out: it has so
 # many seconds for its last outcomes, and again for leaving, whatever its deadline is.
@@ -62,6 +63,7 @@ class Member:
         if not topics and not pattern:
             raise ValueError("no topic or pattern was given")
         require_positive(session_timeout=session, rebalance_timeout=rebalance)
+        cluster.dialer.expect_responses_within(session)
         self._cluster, self._owner, self._session = cluster, owner, session
         # How long heartbeats may fail before the member gives up its ID. None leaves that to the
         # coordinator, which is safe only for a queue group, because the broker checks each lease.
@@ -74,22 +76,30 @@ class Member:
         self._joining: asyncio.Task[JoinGroupResponse] | None = None  # until it is removed
         self._task: asyncio.Task[None] | None = None
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
+        self._widths: dict[str, int] = {}  # each named topic's partition count at the start
         self._changed = Signal()
 
     def start(self) -> None:
         if not self._task:
             self._task = spawn(self._belong())
-            spawn(self._warn_of_missing_topics())
+            spawn(self._check_topics())
 
-    async def _warn_of_missing_topics(self) -> None:
+    async def _check_topics(self) -> None:
         # Unlike METADATA, DESCRIBE_TOPIC never creates the topic.
         for name in self._join.topics[:_CHECKED_TOPICS_MAX]:
             try:
                 live = await self._cluster.any("coordinate")
-                await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)
+                found = await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)
+                self._widths[name] = len(found.partitions)
             except Error as e:
                 if e.code == Code.UNKNOWN_TOPIC:
+                    self._widths[name] = 0
                     log.warning("topic %r does not exist; group %r is waiting", name, self.group)
+
+    def start_of(self, place: Place, start: Start) -> Start:
+        """Return where to start. A partition created after this member has only new records."""
+        added = place.number >= self._widths.get(place.topic, math.inf)
+        return "earliest" if start == "latest" and added else start
 
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)

@@ -16,7 +16,7 @@ from pulsemq._tasks import Closing, Signal
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
 from pulsemq.interceptor import notify_received
-from pulsemq.options import ConsumerOptions, require_positive
+from pulsemq.options import ConsumerOptions, Start, require_positive
 from pulsemq.record import Record
 
 # A loop that always finds a record lets the event loop run after so many seconds: for heartbeats.
@@ -49,10 +49,14 @@ class Reading(Closing):
         """Begin to read; the first record that is asked for does so, too."""
         raise NotImplementedError
 
+    def _start_of(self, p: Partition) -> Start:
+        return self._fetcher.start_at
+
     async def _locate(self, p: Partition) -> None:
         if p.position < 0:
-            p.move(await self._cluster.offset(p.place, self._fetcher.start_at))
-            p.from_earliest = self._fetcher.start_at == "earliest"
+            start = self._start_of(p)
+            p.move(await self._cluster.offset(p.place, start))
+            p.from_earliest = start == "earliest"
         p.located = True
         self._touched.add(p)
 
@@ -125,7 +129,12 @@ class Reading(Closing):
                     self._rewind()
                 if not self._fetcher.ready:
                     await self._fetcher.arrived.wait()
-                elif self._unpack(chunk := next(iter(self._fetcher.ready))):
+                elif error := (chunk := next(iter(self._fetcher.ready))).error:
+                    self._fetcher.finish(chunk.partition)
+                    self._errors.append(error)
+                    if not error.stopped:
+                        await self._continue_at(chunk.partition, error.offset)
+                elif self._unpack(chunk):
                     self._chunk, self._at_hand = chunk, chunk.partition
                     return chunk
             return None
@@ -173,15 +182,16 @@ class Reading(Closing):
         if chunk.records:
             return True
         self._fetcher.finish(p)
-        if not chunk.error:
-            return False
-        if not chunk.error.stopped:
-            p.position = p.processed = chunk.error.offset
-            p.position_epoch = p.processed_epoch = -1
-            p.committed = min(p.committed, p.position)
-            p.acks.began = min(p.acks.began, p.position)
-            p.acks.acked = min(p.acks.acked, p.position)
-        raise chunk.error
+        return False
+
+    async def _continue_at(self, p: Partition, offset: int) -> None:
+        """Move past a gap or back to a truncation, just before the application learns of it."""
+        p.position = p.processed = offset
+        p.position_epoch = p.processed_epoch = -1
+        p.committed = min(p.committed, offset)
+        p.acks.began = min(p.acks.began, offset)
+        p.acks.acked = min(p.acks.acked, offset)
+        self._touched.add(p)
 
     def _raise_later(self, error: Exception) -> None:
         self._errors.append(error)

@@ -16,24 +16,26 @@ if TYPE_CHECKING:
 # the others. With no limit, keyed messages would be sent almost one at a time.
 _SLOTS = 4
 
-# The longest linger of a partition that has no request in flight, in seconds.
-LINGER_MAX = 0.1
+# The default linger grows with the number of sending partitions, within these bounds in seconds.
+_LINGER_PER_PARTITION = 0.000125
+_DEFAULT_MIN, _DEFAULT_MAX = 0.001, 0.025
 
 # A request costs as much CPU time as dozens of messages, and shares a thread with the application.
 # One iteration of the event loop therefore ends only a few lingers, and the other batches keep
 # filling. An idle loop gets through all of them at once, and a busy one this many a second.
-_BUSY_BATCHES_PER_SECOND = 4000
+_BUSY_BATCHES_PER_SECOND = 2000
 
 
 class SendQueue:
     """Lets partitions send, oldest batch first, and combines their requests into one write."""
 
-    def __init__(self, linger: float) -> None:
-        self._linger = min(linger, LINGER_MAX)
+    def __init__(self, linger: float | None) -> None:
+        self._linger = linger
         self.lingering: OrderedDict[Sender, float] = OrderedDict()  # to when its batch was opened
         self.busy: set[Sender] = set()  # those with a request in flight
         self.unflushed: set[Connection] = set()
         self.behind = False  # batches are waiting although their linger has ended
+        self._shared_until = 0.0
         self._woken: dict[Sender, None] = {}
         self._scheduled_at: float | None = None
         self._timer: asyncio.TimerHandle | None = None
@@ -54,6 +56,10 @@ class SendQueue:
         self.busy.discard(sender)
         if self.lingering and len(self.busy) < _SLOTS:
             self._dispatch_soon()
+
+    def share_cpu(self) -> None:
+        """Count the loop as busy for a while, because another thread is preparing messages."""
+        self._shared_until = monotonic() + _DEFAULT_MAX
 
     def _dispatch_soon(self) -> None:
         if self._scheduled_at is None:
@@ -83,14 +89,17 @@ class SendQueue:
             self.unflushed.pop().flush()
 
     def _first_due(self) -> float:
-        return next(iter(self.lingering.values())) + self._linger
+        linger = self._linger
+        if linger is None:
+            linger = min(max(_LINGER_PER_PARTITION * len(self.busy), _DEFAULT_MIN), _DEFAULT_MAX)
+        return next(iter(self.lingering.values())) + linger
 
     def _schedule(self, now: float) -> None:
         self.behind = bool(self.lingering) and self._first_due() <= now
-        if self.behind:
+        if self.behind and now >= self._shared_until:
             self._dispatch_soon()
         elif self.lingering and not self._timer:
-            due = self._first_due()
+            due = now + _SLOTS / _BUSY_BATCHES_PER_SECOND if self.behind else self._first_due()
             self._timer = asyncio.get_running_loop().call_later(due - now, self._expire, due)
         elif self._timer and not self.lingering:
             self._timer.cancel()

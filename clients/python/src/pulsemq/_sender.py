@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from pulsemq import _attributes, _batch
@@ -43,6 +42,7 @@ class Batch(_batch.Builder):
         self.plain_until = 0.0  # when the millisecond of the last record's timestamp ends
 
     def split(self, bytes_max: int, records_max: int) -> list[Batch]:
+        self.outcome.split = True
         parts = [Batch(self.outcome, self.first, self.opened)]
         for index, r in enumerate(self.records(), self.first):
             record = (r.timestamp, r.key, r.value, r.headers)
@@ -66,7 +66,6 @@ class Sender:
         self._queue = producer._send_queue
         self.batches: deque[Batch] = deque()
         self.open: Batch | None = None  # the last one, while it takes records
-        self._open_due = 0.0  # when the open batch's linger ends
         self.bytes_max = producer._batch_bytes
         self._flight: deque[tuple[Batch, asyncio.Future[ProduceResponse]]] = deque()
         self._identity: InitProducerResponse | None = None
@@ -74,21 +73,18 @@ class Sender:
         self._failure: tuple[Batch, Error] | None = None  # handled once nothing is in flight
         self._cause: Error | None = None  # of the last failure, until there is a success
         self._backoff = Backoff()
-        self._timer: asyncio.Handle | None = None  # ends a linger that exceeds LINGER_MAX
         self._task: asyncio.Task[None] | None = None
 
     def enqueue(self, batch: Batch) -> None:
         if self.open:  # it is full
             self.end_linger()
-            self._seal()
-        self.open, self._open_due = batch, batch.opened + self._producer._linger
+        self.open = batch
         self.batches.append(batch)
         self._queue.add(self, batch.opened)
         self._producer._pending.add(self)
 
     def end_linger(self) -> None:
         """Send the open batch as soon as possible. It accepts records until then."""
-        self._open_due = 0.0
         self._queue.lingering.pop(self, None)
         self._queue.wake(self)
 
@@ -96,9 +92,6 @@ class Sender:
         """Stop adding records to the open batch."""
         self.open = None
         self._queue.lingering.pop(self, None)
-        if self._timer:
-            self._timer.cancel()
-            self._timer = None
 
     def fail_all(self, error: Exception) -> None:
         while self.batches:
@@ -171,7 +164,13 @@ class Sender:
                 self.place, self._cause = self.place._replace(topic_id=topic.id), None
                 self._renumber()
             if self._sequence is None:
-                self._identity = await self._producer._identify(self._identity)
+                try:
+                    self._identity = await self._producer._identify(self._identity)
+                except Refused as e:
+                    if e.code in (Code.UNAUTHENTICATED, Code.NOT_ALLOWED):
+                        raise
+                    self._cause = e
+                    return e
                 self._sequence = 0
             async with self._cluster.leader("produce", self.place) as live:
                 if self.batches:
@@ -198,10 +197,6 @@ class Sender:
             return None
         # The broker remembers five batches: new ones would push out one that is repeated.
         if not batch.packed and any(earlier.unsure > 1 for earlier, _ in flight):
-            return None
-        if batch is self.open and (left := self._open_due - monotonic()) > 0:
-            loop = asyncio.get_running_loop()
-            self._timer = self._timer or loop.call_later(left, self.end_linger)
             return None
         return batch
 

@@ -19,6 +19,9 @@ RANGES_MAX = 1024
 # After these the outcomes go again, to whoever leads then, as after a connection that has ended.
 _AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE, Code.SHUTTING_DOWN)
 
+# After these, no outcome was applied. Sent one at a time, only the invalid one fails.
+_ONE_INVALID = (Code.INVALID_REQUEST, Code.INVALID_TIMEOUT)
+
 What = tuple[int, int, int, str]  # attempt, settlement, delay in milliseconds, reason
 Done = Callable[[Error | None], None]
 
@@ -46,10 +49,7 @@ class Settler:
             if self.after:
                 await asyncio.wait([self.after])
             ranges, runs = self._take()
-            try:
-                errors = await retry(partial(self._send, ranges), self.timeout)
-            except Error as e:
-                errors = [e] * len(runs)
+            errors = await self._settle(ranges)
             for run, error in zip(runs, errors, strict=False):
                 for done in run:
                     done(error)
@@ -74,6 +74,12 @@ class Settler:
                 runs.append([done])
         return ranges, runs
 
+    async def _settle(self, ranges: list[SettledRange]) -> list[Error | None]:
+        try:
+            return await retry(partial(self._send, ranges), self.timeout)
+        except Error as e:
+            return [e] * len(ranges)
+
     async def _send(self, ranges: list[SettledRange]) -> list[Error | None]:
         request = SettleRequest(*self._who, *self._place[1:], ranges)
         try:
@@ -82,5 +88,7 @@ class Settler:
         except Refused as e:
             if e.code in _AGAIN:
                 raise
+            if e.code in _ONE_INVALID and len(ranges) > 1:
+                return [(await self._settle([one]))[0] for one in ranges]
             return [e] * len(ranges)
         return [Refused(r.error) if r.error.code else None for r in answer.ranges]

@@ -59,6 +59,8 @@ class Client(Closing):
                 "close it before the event loop ends",
                 count,
             )
+            for producer in self._producers():
+                producer._fail_all("the client stopped")
 
     def _producers(self) -> list[Producer]:
         return [user for user in self._cluster.users if isinstance(user, Producer)]
@@ -153,6 +155,7 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     if brokers.lower().startswith("mqs://"):
         s.tls = s.tls or ssl.create_default_context()
     cluster = Cluster(seeds, s)
+    cluster.dialer.keepalive_fixed = "keepalive" in options
     brokers_alone = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     try:
         await retry(lambda: cluster.metadata(brokers_alone), s.timeout, brokers)

@@ -34,12 +34,12 @@ class Consumer(Reading):
         """Resolve the start offsets now. Otherwise this happens on the first read."""
         # The task outlives a poll that times out, so even the shortest polls make progress.
         starting = self._starting = self._starting or shared(self._start())
-        try:
-            await asyncio.shield(starting)
-        except Exception:
-            if self._starting is starting:
+        if not starting.done():
+            await asyncio.wait([starting])
+        if not self._closed:
+            if self._starting is starting and starting.exception():
                 self._starting = None
-            raise
+            starting.result()
 
     async def _start(self) -> None:
         for name in self._topics:
@@ -78,7 +78,7 @@ class Consumer(Reading):
 
     async def close(self, timeout: float = 0) -> None:
         """Stop reading immediately and end any loop over the consumer."""
-        if self._growing:
-            self._growing.cancel()
+        for task in filter(None, (self._starting, self._growing)):
+            task.cancel()
         self._stop_reading()
         self._cluster.users.discard(self)

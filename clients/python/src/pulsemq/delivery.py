@@ -20,7 +20,7 @@ class Outcome:
         self._parts: list[tuple[range, Result | Exception]] = []
         self.callbacks: list[tuple[int, Callable[[Result | Exception], None]]] = []
         self.duplicates: dict[int, int] = {}  # by index: the offset of the first with its id
-        self.has_errors = False
+        self.has_errors = self.split = False
         self.changed = Signal()
 
     def set(self, indexes: range, first: Result | Exception) -> None:
@@ -111,6 +111,8 @@ class BatchDelivery:
     async def _wait(self) -> BatchFailed | None:
         failed = False
         for outcome, indexes in self._runs:
+            if outcome._parts and not (outcome.split or outcome.has_errors):
+                continue
             while not outcome.has_all(indexes):
                 await outcome.changed.wait()
             if outcome.has_errors:  # they may belong to another call's messages

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from functools import partial
 from time import monotonic
@@ -22,9 +23,9 @@ from pulsemq._protocol.fetch_offsets import (
 )
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._reading import Reading
-from pulsemq._tasks import log, spawn, within
+from pulsemq._tasks import log, shared, spawn, within
 from pulsemq.errors import Code, Error, Refused
-from pulsemq.options import Callback, ConsumerOptions, require_positive
+from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
 
 # Refusals of a commit after which the next assignment tells more.
 _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
@@ -143,6 +144,9 @@ class GroupConsumer(Reading):
         except Exception as e:  # the application's own: its loop gets it
             self._raise_later(e)
 
+    def _start_of(self, p: Partition) -> Start:
+        return self._member.start_of(p.place, self._fetcher.start_at)
+
     async def _locate(self, p: Partition) -> None:
         """Learn how far a partition was read, which ends the right of its former owner."""
         item = FetchOffsetsItem(p.place.topic_id, p.place.number, p.owner_epoch)
@@ -150,10 +154,12 @@ class GroupConsumer(Reading):
             request = FetchOffsetsRequest(self._member.group, False, [item])
             found = (await live.ask(request, FetchOffsetsResponse)).items[0]
             if found.error.code == Code.STALE_EPOCH:
-                await asyncio.Future()  # until the next assignment takes it away
+                spawn(self._call(self._on_lost, self._forget([p])))
+                await asyncio.Future()  # _forget has canceled this task
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
+        new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
         if p.acks.unknown is not None:  # the broker has waited for that transaction to end
@@ -163,6 +169,18 @@ class GroupConsumer(Reading):
         await super()._locate(p)
         if p.acks.began < 0:
             p.acks.began = p.position
+        if new and self._fetcher.start_at == "latest":
+            # Otherwise, the next owner would skip the messages that arrive until then.
+            shared(retry(partial(self._commit, p), self._rebalance_timeout))
+
+    async def _continue_at(self, p: Partition, offset: int) -> None:
+        """Commit the offset after a gap, so that a program that exits on the error can restart."""
+        awaits_commit = not self._commit_interval and p.processed > max(p.committed, p.acks.began)
+        await super()._continue_at(p, offset)
+        if not awaits_commit:
+            committing = shared(follow_redirects(partial(self._commit, p)))
+            with contextlib.suppress(Error):  # a restart then reports the gap again
+                await within(self._rebalance_timeout / 4, asyncio.shield(committing))
 
     async def commit(self) -> None:
         """Commit every message returned so far, including the current one, and wait until the

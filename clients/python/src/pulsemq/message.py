@@ -21,7 +21,9 @@ class Message(Generic[T_co]):
 
 
 Messages = Iterable[bytes | str | Message[bytes | str | None] | None]
-_Encoded = list[bytes | Message[bytes | None] | None]
+# A message whose only option is its key is encoded as (key, value).
+_EncodedMessage = bytes | tuple[bytes, bytes | None] | Message[bytes | None] | None
+_Encoded = list[_EncodedMessage]
 
 
 def _to_value(value: object) -> bytes | None:
@@ -38,10 +40,17 @@ def _encode(
             "or use send for a single one"
         )
 
-    def encode(item: object) -> bytes | Message[bytes | None] | None:
-        value = item.value if isinstance(item, Message) else item
-        data = _to_value(serialize(value) if serialize else value)
-        return Message(data, **item.options) if isinstance(item, Message) else data
+    def encode(item: object) -> _EncodedMessage:
+        if not isinstance(item, Message):
+            return _to_value(serialize(item) if serialize else item)
+        value, options = serialize(item.value) if serialize else item.value, item.options
+        data = value if type(value) is bytes else _to_value(value)
+        key = options.get("key") if len(options) == 1 else None
+        if type(key) is bytes:
+            return key, data
+        if type(key) is str and key.isascii():  # any other key may be invalid, and fails alone
+            return key.encode(), data
+        return Message(data, **options)
 
     if serialize:
         return [encode(m) for m in messages]

@@ -32,7 +32,8 @@ class ConnectOptions(TypedDict, total=False):
     """How long to wait for a response before closing the connection. The timeout restarts while a
     slow upload or download is making progress. Default: 30."""
     keepalive: float
-    """How long a connection may be silent before the client pings the broker. Default: 3."""
+    """How long a connection may be silent before the client pings the broker. Default: 3, or
+    as little as 1 if a delivery or session timeout is under 30 seconds."""
     metadata_age: float
     """How long topic metadata is cached. Default: 60."""
     tls: SSLContext | None
@@ -49,10 +50,11 @@ class ProducerOptions(TypedDict, total=False):
     compression: Compression
     """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
     linger: float
-    """How long a batch may wait for more messages. Default: 0.001.
+    """How long a batch may wait for more messages.
 
     A batch waits only while its own partition, or at least four others, have requests in flight.
-    It accepts messages for at most 0.1 seconds.
+    The default is 0.125 ms for each partition with a request in flight, from 1 ms to 25 ms. The
+    limit is a thirtieth of delivery_timeout. Batches wait longer while the event loop is busy.
     """
     batch_bytes: int
     """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""

@@ -7,7 +7,7 @@ import contextlib
 import inspect
 import random
 from bisect import bisect_right
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from itertools import accumulate
 from time import monotonic, time_ns
@@ -19,11 +19,11 @@ from pulsemq._backoff import retry
 from pulsemq._batch import HEADER_BYTES, PLAIN_MAX, PLAIN_OVERHEAD
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
-from pulsemq._partitioner import partition_for
+from pulsemq._partitioner import HASH_BITS, murmur2, murmur2_all, partition_for
 from pulsemq._pending_senders import PendingSenders
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._reply import Reply
-from pulsemq._send_queue import LINGER_MAX, SendQueue
+from pulsemq._send_queue import SendQueue
 from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq.delivery import BatchDelivery, Delivery, Outcome
@@ -39,6 +39,9 @@ _TURN_MAX = 0.002
 # The event loop needs this many iterations to get from a response to sending the next batch.
 _BACKLOG_YIELDS = 4
 
+# A batch call checks the time after this many keyed messages.
+_KEYED_RUN_MAX = 512
+
 
 class Producer(Closing):
     """Sends messages. Within a partition, they are stored once and in the order they were sent."""
@@ -48,7 +51,7 @@ class Producer(Closing):
         cluster: Cluster,
         *,
         compression: _codec.Compression = "none",
-        linger: float = 0.001,
+        linger: float | None = None,
         batch_bytes: int = 256 << 10,
         batch_records: int = 8192,
         buffer_bytes: int = 64 << 20,
@@ -61,10 +64,10 @@ class Producer(Closing):
         require_positive(batch_bytes=batch_bytes, batch_records=batch_records)
         require_positive(buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
         self._cluster, self._compression = cluster, compression
-        self._linger, self._send_queue = linger, SendQueue(linger)
         self._pending = PendingSenders(delivery_timeout)
         # A batch accepts records for this many seconds, because they share its deadline.
-        self._open_max = max(LINGER_MAX, delivery_timeout / 100)
+        self._open_max = delivery_timeout / 30
+        self._send_queue = SendQueue(None if linger is None else min(linger, self._open_max))
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
         # A batch's last record takes the slow path, which ends the linger.
@@ -81,6 +84,7 @@ class Producer(Closing):
         self._changed = Signal()
         self._turn_ends = 0.0
         self._closed = self._warned = False
+        cluster.dialer.expect_responses_within(delivery_timeout)
         cluster.users.add(self)
 
     async def send(
@@ -150,7 +154,33 @@ class Producer(Closing):
             return delivery
 
         if key is not None and type(key) is not bytes:
-            key = to_bytes("key", key)
+            key = key.encode() if type(key) is str else to_bytes("key", key)
+
+        # This is the fast path for a keyed record whose partition has an open batch.
+        if (
+            key is not None
+            and partition is None
+            and timestamp is None
+            and not (headers or attributes or self._queued or self._closed or self._interceptors)
+            and (now := monotonic()) < self._turn_ends
+            and self._held < self._buffer_bytes
+            and (found := self._cluster.topics.get(topic))
+        ):
+            width = len(found.leaders)
+            partition = (murmur2(key) & HASH_BITS) % width if width > 1 else 0
+            if (
+                (sender := self._senders.get((topic, partition)))
+                and (batch := sender.open)
+                and (index := batch.count) < self._plain_records
+                and now - batch.opened < self._open_max
+                and (size := batch.add(time_ns() // 1_000_000, key, value, (), sender.bytes_max))
+            ):
+                batch.plain_until = 0.0
+                self._held += size
+                delivery = Delivery()
+                delivery._outcome, delivery._index = batch.outcome, index
+                return delivery
+
         if partition is not None:
             partition = to_int("partition", partition, "the partition number")
         if timestamp is not None:
@@ -166,6 +196,8 @@ class Producer(Closing):
                     listed.append(("mq-deliver-partition", b"%d" % partition))
                 topic, partition = _attributes.SCHEDULE_PREFIX + topic, 0
         found, now = self._cluster.topics.get(topic), monotonic()
+        if not self._held and not attributes:  # an idle producer has no reason to yield
+            self._turn_ends = now + _TURN_MAX
         if (
             found is None
             or self._queued
@@ -237,12 +269,16 @@ class Producer(Closing):
             for m in messages
         ]
         totals = list(accumulate(sizes, initial=0))
-        delivery, at = BatchDelivery(), 0
+        keys = [m[0] for m in messages if type(m) is tuple] if totals[-1] >= full else []
+        delivery, at, hashes = BatchDelivery(), 0, iter(murmur2_all(keys))
         while at < len(messages):
             message, count = messages[at], 1
             try:
                 if isinstance(message, Message):
                     first = await self.submit(topic, message.value, **message.options)
+                elif isinstance(message, tuple):
+                    next(hashes)
+                    first = await self.submit(topic, message[1], key=message[0])
                 else:
                     first = await self.submit(topic, message)
                     count += self._fill(topic, first, messages, totals, at + 1)
@@ -257,8 +293,42 @@ class Producer(Closing):
                 refused.set(range(count), e)
                 delivery._add(refused, 0, count)
                 self._count_failures(topic, count, e)
+            else:
+                if isinstance(message, tuple) and not (self._interceptors or self._queued):
+                    count += self._fill_keyed(topic, delivery, messages, hashes, at + 1)
             at += count
         return delivery
+
+    def _fill_keyed(
+        self, name: str, into: BatchDelivery, messages: _Encoded, hashes: Iterator[int], start: int
+    ) -> int:
+        """Add the keyed records after one that submit has admitted, and return their number."""
+        topic, runs = self._cluster.topics.get(name), into._runs
+        if not topic:
+            return 0
+        before, width = len(runs), len(topic.leaders)
+        now, timestamp = monotonic(), time_ns() // 1_000_000
+        oldest, senders = now - self._open_max, self._senders
+        for at in range(start, min(start + _KEYED_RUN_MAX, len(messages))):
+            if type(message := messages[at]) is not tuple or self._held >= self._buffer_bytes:
+                break
+            (key, value), number = message, (next(hashes) & HASH_BITS) % width
+            sender = senders.get((name, number)) or self._choose(name, topic, None, number)
+            if not (
+                (batch := sender.open)
+                and batch.count < self._batch_records
+                and batch.opened > oldest
+                and (size := batch.add(timestamp, key, value, (), sender.bytes_max))
+            ):
+                batch = Batch(Outcome(), 0, now)
+                size = batch.add(timestamp, key, value, (), sender.bytes_max)
+                sender.enqueue(batch)
+            if (count := batch.count) == self._batch_records:
+                sender.end_linger()
+            batch.plain_until = 0.0
+            self._held += size
+            runs.append((batch.outcome, range(count - 1, count)))
+        return len(runs) - before
 
     def _fill(
         self, topic: str, after: Delivery, messages: _Encoded, totals: list[int], start: int
@@ -396,7 +466,12 @@ class Producer(Closing):
 
     async def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""
+        if self._failed:  # the end of the event loop may be the cause
+            self._cluster.check_loop()
         await self._drain()
+        return self._take_failures()
+
+    def _take_failures(self) -> int:
         failed, self._failed = self._failed, 0
         return failed
 
@@ -422,7 +497,10 @@ class Producer(Closing):
         self._end_lingers()
         self._changed.notify()
         await within(timeout, self._changed.until(lambda: self._held == 0))
-        for sender in list(self._pending.senders):
-            sender.fail_all(Closed("the producer was closed before the message was acknowledged"))
+        self._fail_all("the producer was closed")
         self._cluster.users.discard(self)
-        return await self.flush()
+        return self._take_failures()
+
+    def _fail_all(self, cause: str) -> None:
+        for sender in list(self._pending.senders):
+            sender.fail_all(Closed(f"{cause} before the message was acknowledged"))

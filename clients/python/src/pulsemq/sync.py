@@ -160,6 +160,7 @@ class Producer(_Closing):
                 finish(await future._delivery._wait() or [])
 
             future._delivery = await self._inner._submit_encoded(topic, messages)
+            self._inner._send_queue.share_cpu()
             spawn(report())
 
         return self._start(future, submit)
@@ -346,6 +347,11 @@ class QueueMessage(_Blocking, LazyRecord):
             wrapper._row, wrapper.key, wrapper.value = job._row, job.key, job.value
             wrapper.attempt, wrapper.last = job.attempt, job.last
         return wrappers
+
+    @property
+    def lost(self) -> bool:
+        """Whether the lease was lost, in which case another worker may have the job."""
+        return self._inner.lost
 
     @overload
     def decode(self, kind: type[T] | Serializer[T]) -> T: ...
