@@ -97,7 +97,7 @@ class _Connection:
         )
         self._nodes = nodes
         self.hello = SimpleNamespace(node_id=node, limits=limits, features=nodes.features)
-        self._answers: list[asyncio.Future[object]] = []
+        self._answers: dict[asyncio.Future[object], None] = {}  # the pending ones
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
         self.on_end: Callable[[], None] = lambda: None
@@ -106,7 +106,9 @@ class _Connection:
     def ask(self, request: object, *_: object) -> asyncio.Future[object]:
         nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
         self.last_id += 1
-        self._answers.append(answer := loop.create_future())
+        answer = loop.create_future()
+        self._answers[answer] = None
+        answer.add_done_callback(self._answers.pop)
         nodes.log.append(Sent(nodes.ms, node, request))
         response = self.failure or nodes.handlers[type(request)](node, request)
 
@@ -123,7 +125,7 @@ class _Connection:
         pass
 
     def set_keepalive(self, seconds: float) -> None:
-        self.keepalive = seconds
+        pass
 
     def tell(self, request: object) -> None:
         self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))

@@ -1,15 +1,20 @@
-"""Closing after a loop has failed while its generator is still referenced."""
+"""Closing while loops, reads and callbacks are still active."""
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 from contextlib import closing, nullcontext, suppress
 from typing import Any
 
 import pytest
+from simulation import Nodes, simulate
+from test_leader_moves import serve_group
 
 import pulsemq
 import pulsemq.sync
+from pulsemq._protocol.metadata import MetadataRequest
+from pulsemq._protocol.produce import ProduceRequest
 from pulsemq.testing import Broker
 
 
@@ -57,3 +62,29 @@ async def test_blocking_exception_counts(
 def test_default_flush_timeout(api: Any) -> None:
     for kind in (api.Client, api.Producer, api.TypedProducer):
         assert inspect.signature(kind.close).parameters["timeout"].default == 30
+
+
+def test_a_revoke_callback_can_send_while_the_client_closes() -> None:
+    async def test(client: pulsemq.Client, nodes: Nodes) -> None:
+        async def send(_: object) -> None:
+            await producer.submit("t", "state")
+
+        serve_group(nodes)
+        producer = client.producer()
+        await client.group_consumer("g", "t", on_revoked=send).poll()
+        await client.close()
+        assert len(nodes.sent(ProduceRequest)) == 1
+
+    simulate(test)
+
+
+def test_close_ends_a_read_that_is_still_starting() -> None:
+    async def test(client: pulsemq.Client, nodes: Nodes) -> None:
+        nodes.handlers[MetadataRequest] = lambda *_: None
+        consumer = client.consumer("t")
+        polling = asyncio.create_task(consumer.poll())
+        await asyncio.sleep(1)
+        await consumer.close()
+        assert await polling == []
+
+    simulate(test)

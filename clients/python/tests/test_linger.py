@@ -127,3 +127,32 @@ def test_a_long_linger_applies_while_the_partition_has_a_request_in_flight() -> 
         assert await requests(nodes) == [(150, 100)]
 
     simulate(test)
+
+
+@pytest.mark.parametrize(("stalled", "ms"), [(4, 1), (80, 10), (400, 25)])
+def test_the_default_linger_grows_with_the_sending_partitions(stalled: int, ms: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.leaders = [1] * 500
+        producer = await stall(client.producer(), nodes, stalled)
+        await asyncio.sleep(0.1)
+        nodes.reset_log()
+        await submit(producer, 0)
+        assert await requests(nodes) == [(ms, 0)]
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("busy", [False, True])
+def test_batches_keep_filling_only_while_the_loop_is_busy(busy: bool) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        producer = await stall(client.producer(linger=0), nodes, 0)
+        for _ in range(100):
+            for partition in range(100):
+                await producer.submit("t", "v", partition=partition)
+            if busy:
+                nodes._clock.now += 0.002
+            await asyncio.sleep(0 if busy else 0.002)
+        sent = len(nodes.sent(ProduceRequest))
+        assert 390 <= sent <= 1000 if busy else sent == 10_000
+
+    simulate(test)

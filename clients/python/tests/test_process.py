@@ -110,6 +110,15 @@ def test_event_loop_ends(shared_broker: Broker, topic: str, logged: Logged) -> N
         asyncio.run(asyncio.wait_for(producer.send(topic, "v", key="k"), 60))
 
 
+def test_a_delivery_fails_when_its_event_loop_ends(shared_broker: Broker, topic: str) -> None:
+    async def submit() -> pulsemq.Delivery:
+        return await (await pulsemq.connect(shared_broker.address)).producer().submit(topic, "v")
+
+    delivery = asyncio.run(submit())
+    with pytest.raises(pulsemq.Closed, match="the client stopped"):
+        asyncio.run(asyncio.wait_for(delivery, 60))
+
+
 def test_missing_topic_and_lost_broker_are_logged(broker: Broker, logged: Logged) -> None:
     with pulsemq.sync.connect(broker.address) as client:
         client.group_consumer("g", "odrers").begin()

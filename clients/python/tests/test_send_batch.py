@@ -12,6 +12,7 @@ import pytest
 import pulsemq
 import pulsemq.sync
 from pulsemq import BatchFailed, Message, Result
+from pulsemq._partitioner import murmur2, murmur2_all, partition_for
 from pulsemq.options import ProducerOptions
 from pulsemq.testing import Broker
 
@@ -44,6 +45,37 @@ async def test_each_result_points_to_its_message(
     for partition in range(3):
         offsets = [r.offset for r in results if r.partition == partition]
         assert offsets == list(range(len(offsets)))
+    assert producer._held == 0
+
+
+def test_keys_have_the_same_hash_together_and_alone() -> None:
+    rng = random.Random(1)
+    keys = [rng.randbytes(rng.choice([*range(14), 255, 256, 301])) for _ in range(1000)]
+    keys += [b"\xff" * 23] * 20 + [bytes(99)]
+    assert murmur2_all(keys) == [murmur2(key) for key in keys]
+
+
+@pytest.mark.parametrize(
+    "options", [{}, {"batch_records": 70}, {"batch_bytes": 3000}, {"buffer_bytes": 5000}]
+)
+async def test_keyed_messages_keep_their_partition_and_order(
+    client: pulsemq.Client, topic: str, options: ProducerOptions
+) -> None:
+    await client.admin.create_topic(topic := topic + ".wide", 5)
+    producer = client.producer(**options)
+    keys = [None if i % 701 == 0 else "é" if i % 997 == 0 else str(i) for i in range(2000)]
+    messages = [Message(str(i), key=key) if key else str(i) for i, key in enumerate(keys)]
+    together = await producer.submit_batch(topic, messages)
+    alone = [await producer.submit(topic, str(i), key=key) for i, key in enumerate(keys, 2000)]
+    results = await together + [await delivery for delivery in alone]
+    stored = {(r.partition, r.offset): r for r in await read(client, topic, 4000)}
+    ends = [0] * 5
+    for i, (key, result) in enumerate(zip(keys * 2, results, strict=True)):
+        record = stored[result.partition, ends[result.partition]]
+        ends[result.partition] += 1
+        assert (record.offset, record.value) == (result.offset, b"%d" % i)
+        if key:
+            assert (record.key, record.partition) == (key.encode(), partition_for(key.encode(), 5))
     assert producer._held == 0
 
 

@@ -51,7 +51,7 @@ def give_back(messages: Iterable[QueueMessage]) -> None:
         message._settle(Settlement.RELEASE, _ignore)
 
 
-def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
+def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool = False) -> int:
     """Ack the jobs that have no outcome yet, and return the number of ranges.
 
     done is called once for each range. A transaction decides the outcome of its own jobs.
@@ -62,7 +62,7 @@ def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
         if job.settled or job._transaction or job._uncommitted:
             job._settle(Settlement.ACK, job._source._queue._report)
             continue
-        job.settled, offset = True, job._row[OFFSET]
+        job.settled, job._passed, offset = True, automatic, job._row[OFFSET]
         if offset != end or job._source is not source or job.attempt != attempt:
             source, attempt = job._source, job.attempt
             runs.append([])

@@ -129,11 +129,11 @@ class Client(Closing):
         abort, and those that are committing raise OutcomeUnknown.
         """
         self._before_close(asyncio.current_task(), sys.exception())
-        users = self._cluster.users
         try:
-            await asyncio.gather(
-                *[u.close(timeout if isinstance(u, Producer) else 0) for u in users]
-            )
+            # Consumers close first, because a rebalance callback may still send messages.
+            consumers = [user for user in self._cluster.users if not isinstance(user, Producer)]
+            await asyncio.gather(*(consumer.close(0) for consumer in consumers))
+            await asyncio.gather(*(p.close(timeout) for p in self._producers()))
         finally:
             self._failover.cancel()
             self._cluster.dialer.close()

@@ -12,7 +12,7 @@ from typing import Self, Unpack
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
 from pulsemq._commit_requests import CommitRequests
-from pulsemq._fetcher import Partition
+from pulsemq._fetcher import Chunk, Partition
 from pulsemq._member import Member, time_to_close
 from pulsemq._poll_limit import PollLimit
 from pulsemq._protocol.commit_offset import CommitOffsetItem
@@ -67,6 +67,7 @@ class GroupConsumer(Reading):
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
         self._poll_limit = PollLimit(poll_interval)
         self._commits = CommitRequests(group)
+        self._reads = 0  # calls that are waiting for a record
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
@@ -87,6 +88,19 @@ class GroupConsumer(Reading):
         if (p := self._at_hand) and p.position != p.processed:
             self._restart(p, p.processed, p.processed_epoch)
         return self
+
+    async def _next(self, yielding: bool = True) -> Chunk | None:
+        other = self._reader if self._reads else None
+        if other and not other.cancelling() and self._commit_interval and not self._closed:
+            raise Error(
+                "another task or thread is reading from this consumer, and its message would be "
+                "committed before it is processed; create one group consumer for each"
+            )
+        self._reads += 1
+        try:
+            return await super()._next(yielding)
+        finally:
+            self._reads -= 1
 
     def _stuck(self) -> bool:
         away = monotonic() - max(self._heard, self._turn_ends)

@@ -25,7 +25,7 @@ from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopic
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import reason_for
-from pulsemq._tasks import Closing, Signal, fail, log, spawn, within
+from pulsemq._tasks import Closing, Signal, log, spawn, within
 from pulsemq.errors import Code, Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
@@ -90,7 +90,7 @@ class QueueConsumer(Closing):
         self._pace = Pace(concurrency)
         self._batch_size = 1  # of the latest poll
         self._running: dict[object, list[QueueMessage]] = {}  # by a loop's task or thread ID
-        self._closed_by_exception = False
+        self._closed_by_exception = self._warned_read_ahead = False
         self._granting = False
         self._refill_at = 0  # ask for more jobs when no more than this many are ready
         self._turn_ends = 0.0
@@ -177,7 +177,7 @@ class QueueConsumer(Closing):
             self._running[task] = [message]
             try:
                 yield message
-                message._settle(Settlement.ACK, self._report)
+                message._ack_automatically()
             except BaseException:
                 self._abandon([message], task)
                 raise
@@ -217,7 +217,7 @@ class QueueConsumer(Closing):
                 return
             if failures := [e for e in errors if e]:
                 # Any other error comes before LEASE_LOST, which implies that the other acks worked.
-                fail(answer, min(failures, key=lambda e: e.code == Code.LEASE_LOST))
+                answer.set_exception(min(failures, key=lambda e: e.code == Code.LEASE_LOST))
             else:
                 answer.set_result(None)
 
@@ -229,7 +229,7 @@ class QueueConsumer(Closing):
         return answer
 
     def _ack(self, jobs: list[QueueMessage]) -> None:
-        ack_unsettled(jobs, self._report)
+        ack_unsettled(jobs, self._report, automatic=True)
 
     def _abandon(self, jobs: list[QueueMessage], task: asyncio.Task[Any] | None) -> None:
         for job in jobs:

@@ -14,8 +14,9 @@ from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reason import cut
 from pulsemq._row import KEY, OFFSET, VALUE, LazyRecord, Row
-from pulsemq._tasks import fail
+from pulsemq._tasks import log
 from pulsemq.errors import Code, Error
+from pulsemq.record import Record
 from pulsemq.serializer import Serializer
 
 if TYPE_CHECKING:
@@ -25,6 +26,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _DAY = 86400
+
+_READ_AHEAD = (
+    "it was acked when its loop or handler moved on; finish each job there, or use poll and ack"
+)
 
 
 class QueueMessage(LazyRecord):
@@ -53,6 +58,7 @@ class QueueMessage(LazyRecord):
     # Most jobs never change these, and defaults in the class make a job cheaper to create.
     lost = False
     _extending = False
+    _passed = False  # its loop or handler has moved on and acked it
     _transaction: Transaction | None = None  # the open one that acks it
     _holding = False  # the broker may hold it for that transaction, so renewals can fail
     _deferred: Callable[[], None] | None = None  # the outcome of a loop that has moved on
@@ -86,7 +92,15 @@ class QueueMessage(LazyRecord):
         Raises Undecodable. In a handler, that fails the job. After its final attempt, the job is
         dead-lettered, or snoozed for a minute if the topic has no dead-letter topic.
         """
-        return self.record.decode(kind)
+        return self._decode(self.record, kind)
+
+    def _decode(self, record: Record, kind: Any) -> Any:
+        if self._passed and not (queue := self._source._queue)._warned_read_ahead:
+            queue._warned_read_ahead = True
+            log.warning(
+                "group %r decoded a job that can't be retried: %s", queue._group, _READ_AHEAD
+            )
+        return record.decode(kind)
 
     def ack(self) -> asyncio.Future[None]:
         """Mark the job as done."""
@@ -117,6 +131,8 @@ class QueueMessage(LazyRecord):
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
 
     def _require_unsettled(self) -> None:
+        if self._passed:
+            raise Error(f"the message was already settled: {_READ_AHEAD}")
         if self.settled:
             raise Error("the message was already settled")
         if self._transaction:
@@ -140,9 +156,11 @@ class QueueMessage(LazyRecord):
         answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
         def done(error: Error | None) -> None:
-            if error:
-                fail(answer, error)
-            elif not answer.done():
+            if answer.done():
+                self._source._queue._report(error)
+            elif error:
+                answer.set_exception(error)  # asyncio logs it unless it is awaited
+            else:
                 answer.set_result(None)
 
         self._settle(how, done, delay, reason)
@@ -167,6 +185,10 @@ class QueueMessage(LazyRecord):
             reason = cut(reason)
         what = (self.attempt, how, round(delay * 1000) if delay else 0, reason)
         self._source.settler.add(self._row[OFFSET], what, done)
+
+    def _ack_automatically(self) -> None:
+        self._passed = not (self.settled or self._transaction or self._uncommitted)
+        self._settle(Settlement.ACK, self._source._queue._report)
 
     def _keep(self) -> None:
         """Extend the lease on the application's behalf."""

@@ -361,7 +361,7 @@ class QueueMessage(_Blocking, LazyRecord):
 
     def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type."""
-        return self.record.decode(kind)
+        return self._inner._decode(self.record, kind)
 
 
 class QueueConsumer(_Closing):
@@ -419,12 +419,14 @@ class QueueConsumer(_Closing):
         with self._in_loop() as current:
             while message := self.poll():
                 current[:] = [message._inner]
-                how = Settlement.NACK
+                settle: Callable[[], None] = partial(
+                    message._inner._settle, Settlement.NACK, self._consumer._report
+                )
                 try:
                     yield message
-                    how = Settlement.ACK
+                    settle = message._inner._ack_automatically
                 finally:
-                    self._loop.post(partial(message._inner._settle, how, self._consumer._report))
+                    self._loop.post(settle)
 
     @contextmanager
     def _in_loop(self) -> Iterator[list[pulsemq.QueueMessage]]:
