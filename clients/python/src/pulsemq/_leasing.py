@@ -51,7 +51,7 @@ def give_back(messages: Iterable[QueueMessage]) -> None:
         message._settle(Settlement.RELEASE, _ignore)
 
 
-def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
+def ack_unsettled(jobs: Iterable[QueueMessage], done: Done, *, automatic: bool = False) -> int:
     """Ack the jobs that have no outcome yet, and return the number of ranges.
 
     done is called once for each range. A transaction decides the outcome of its own jobs.
@@ -62,7 +62,7 @@ def ack_unsettled(jobs: Iterable[QueueMessage], done: Done) -> int:
         if job.settled or job._transaction or job._uncommitted:
             job._settle(Settlement.ACK, job._source._queue._report)
             continue
-        job.settled, offset = True, job._row[OFFSET]
+        job.settled, job._passed, offset = True, automatic, job._row[OFFSET]
         if offset != end or job._source is not source or job.attempt != attempt:
             source, attempt = job._source, job.attempt
             runs.append([])
@@ -119,9 +119,10 @@ class LeasedPartition:
 
     async def _lease(self, new: bool, backoff: Backoff) -> None:
         queue, key = self._queue, self.place[1:]
-        start = await queue._cluster.offset(self.place, queue._start) if new else -1
+        at = queue._member.start_of(self.place, queue._start)
+        start = await queue._cluster.offset(self.place, at) if new else -1
         async with queue._cluster.leader("consume", self.place) as live:
-            subscription = self.subscription = queue._subscription(live, self.member)
+            subscription = queue._subscribe(self, live)
             subscription.partitions[key] = self
             request = subscription.request()
             request.add = [LeasePartition(*key, -1, self.owner_epoch, start)]
@@ -137,6 +138,7 @@ class LeasedPartition:
 
     def receive(self, push: LeasedPush) -> None:
         topic, _, number = self.place
+        self._queue._active[self] = None
         absent, reason, records = Settlement.ACK, "", []  # compaction has taken it out
         try:
             batches = _batch.split(push.batches)
@@ -190,6 +192,7 @@ class LeasedPartition:
         if self.stopped:
             return
         self.stopped = True
+        self._queue._active[self] = None
         if len(self._queue._cluster.brokers) > 1:
             self._renew_all_at = monotonic() + _STOPPED_RENEWAL
         self._task.cancel()

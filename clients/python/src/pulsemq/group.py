@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from functools import partial
 from time import monotonic
@@ -10,14 +11,11 @@ from typing import Self, Unpack
 
 from pulsemq._backoff import follow_redirects, retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
-from pulsemq._fetcher import Partition
+from pulsemq._commit_requests import CommitRequests
+from pulsemq._fetcher import Chunk, Partition
 from pulsemq._member import Member, time_to_close
 from pulsemq._poll_limit import PollLimit
-from pulsemq._protocol.commit_offset import (
-    CommitOffsetItem,
-    CommitOffsetRequest,
-    CommitOffsetResponse,
-)
+from pulsemq._protocol.commit_offset import CommitOffsetItem
 from pulsemq._protocol.fetch_offsets import (
     FetchOffsetsItem,
     FetchOffsetsRequest,
@@ -25,9 +23,9 @@ from pulsemq._protocol.fetch_offsets import (
 )
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._reading import Reading
-from pulsemq._tasks import log, spawn, within
+from pulsemq._tasks import log, shared, spawn, within
 from pulsemq.errors import Code, Error, Refused
-from pulsemq.options import Callback, ConsumerOptions, require_positive
+from pulsemq.options import Callback, ConsumerOptions, Start, require_positive
 
 # Refusals of a commit after which the next assignment tells more.
 _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
@@ -68,6 +66,8 @@ class GroupConsumer(Reading):
         self._rebalance_timeout = rebalance_timeout
         self._poll_interval, self._commit_interval = poll_interval, commit_interval
         self._poll_limit = PollLimit(poll_interval)
+        self._commits = CommitRequests(group)
+        self._reads = 0  # calls that are waiting for a record
         self._warned_late_ack = False
         self._on_assigned, self._on_revoked, self._on_lost = on_assigned, on_revoked, on_lost
         self._heard = 0.0  # when the application has begun or committed last
@@ -88,6 +88,19 @@ class GroupConsumer(Reading):
         if (p := self._at_hand) and p.position != p.processed:
             self._restart(p, p.processed, p.processed_epoch)
         return self
+
+    async def _next(self, yielding: bool = True) -> Chunk | None:
+        other = self._reader if self._reads else None
+        if other and not other.cancelling() and self._commit_interval and not self._closed:
+            raise Error(
+                "another task or thread is reading from this consumer, and its message would be "
+                "committed before it is processed; create one group consumer for each"
+            )
+        self._reads += 1
+        try:
+            return await super()._next(yielding)
+        finally:
+            self._reads -= 1
 
     def _stuck(self) -> bool:
         away = monotonic() - max(self._heard, self._turn_ends)
@@ -127,6 +140,7 @@ class GroupConsumer(Reading):
 
     def _forget(self, partitions: list[Partition]) -> list[Partition]:
         self._hold(partitions)
+        self._touched.difference_update(partitions)
         return [self._partitions.pop(_key(p)) for p in self._owned(partitions)]
 
     async def _lose_all(self, failure: Error | None) -> None:
@@ -144,6 +158,9 @@ class GroupConsumer(Reading):
         except Exception as e:  # the application's own: its loop gets it
             self._raise_later(e)
 
+    def _start_of(self, p: Partition) -> Start:
+        return self._member.start_of(p.place, self._fetcher.start_at)
+
     async def _locate(self, p: Partition) -> None:
         """Learn how far a partition was read, which ends the right of its former owner."""
         item = FetchOffsetsItem(p.place.topic_id, p.place.number, p.owner_epoch)
@@ -151,10 +168,12 @@ class GroupConsumer(Reading):
             request = FetchOffsetsRequest(self._member.group, False, [item])
             found = (await live.ask(request, FetchOffsetsResponse)).items[0]
             if found.error.code == Code.STALE_EPOCH:
-                await asyncio.Future()  # until the next assignment takes it away
+                spawn(self._call(self._on_lost, self._forget([p])))
+                await asyncio.Future()  # _forget has canceled this task
             if found.error.code != Code.OFFSET_OUT_OF_RANGE:
                 Refused.check(found.error)
         p.committed = found.committed
+        new = found.committed < 0 and p.position < 0
         if p.position < 0:  # else the application has sought
             p.move(found.committed, found.last_epoch)
         if p.acks.unknown is not None:  # the broker has waited for that transaction to end
@@ -164,6 +183,18 @@ class GroupConsumer(Reading):
         await super()._locate(p)
         if p.acks.began < 0:
             p.acks.began = p.position
+        if new and self._fetcher.start_at == "latest":
+            # Otherwise, the next owner would skip the messages that arrive until then.
+            shared(retry(partial(self._commit, p), self._rebalance_timeout))
+
+    async def _continue_at(self, p: Partition, offset: int) -> None:
+        """Commit the offset after a gap, so that a program that exits on the error can restart."""
+        awaits_commit = not self._commit_interval and p.processed > max(p.committed, p.acks.began)
+        await super()._continue_at(p, offset)
+        if not awaits_commit:
+            committing = shared(follow_redirects(partial(self._commit, p)))
+            with contextlib.suppress(Error):  # a restart then reports the gap again
+                await within(self._rebalance_timeout / 4, asyncio.shield(committing))
 
     async def commit(self) -> None:
         """Commit every message returned so far, including the current one, and wait until the
@@ -174,7 +205,7 @@ class GroupConsumer(Reading):
         self._heard, p = monotonic(), self._at_hand
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
-        blocked = [_key(q) for q in self._partitions.values() if q.acks.blocked]
+        blocked = [_key(q) for q in self._uncommitted() if q.acks.blocked]
         for error in await self._commit_all():
             raise error
         for topic, number in blocked:
@@ -186,8 +217,20 @@ class GroupConsumer(Reading):
         if p and p.committed < p.processed and not self._owned([p]):
             raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
+    def _uncommitted(self) -> list[Partition]:
+        """Return the partitions that may need a commit, without visiting the idle ones."""
+        pending = self._owned(
+            [
+                p
+                for p in self._touched
+                if p.processed > p.committed or p.acks.blocked or p is self._at_hand
+            ]
+        )
+        self._touched = set(pending)
+        return pending
+
     async def _commit_all(self) -> list[BaseException]:
-        commits = (follow_redirects(partial(self._commit, p)) for p in self._partitions.values())
+        commits = (follow_redirects(partial(self._commit, p)) for p in self._uncommitted())
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
     async def _commit(self, p: Partition) -> None:
@@ -197,8 +240,7 @@ class GroupConsumer(Reading):
         item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, p.processed_epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
-            request = CommitOffsetRequest(self._member.group, False, [item])
-            error = (await live.ask(request, CommitOffsetResponse)).items[0].error
+            error = await self._commits.commit(live, item)
             if error.code == Code.STALE_EPOCH:
                 await self._call(self._on_lost, self._forget([p]))
             if not error.offsets or offset >= error.offsets.earliest:  # else nothing is before it

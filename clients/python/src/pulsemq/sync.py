@@ -160,6 +160,7 @@ class Producer(_Closing):
                 finish(await future._delivery._wait() or [])
 
             future._delivery = await self._inner._submit_encoded(topic, messages)
+            self._inner._send_queue.share_cpu()
             spawn(report())
 
         return self._start(future, submit)
@@ -347,6 +348,11 @@ class QueueMessage(_Blocking, LazyRecord):
             wrapper.attempt, wrapper.last = job.attempt, job.last
         return wrappers
 
+    @property
+    def lost(self) -> bool:
+        """Whether the lease was lost, in which case another worker may have the job."""
+        return self._inner.lost
+
     @overload
     def decode(self, kind: type[T] | Serializer[T]) -> T: ...
 
@@ -355,7 +361,7 @@ class QueueMessage(_Blocking, LazyRecord):
 
     def decode(self, kind: Any) -> Any:
         """Deserialize the value with a serializer, or as JSON if kind is a type."""
-        return self.record.decode(kind)
+        return self._inner._decode(self.record, kind)
 
 
 class QueueConsumer(_Closing):
@@ -413,12 +419,14 @@ class QueueConsumer(_Closing):
         with self._in_loop() as current:
             while message := self.poll():
                 current[:] = [message._inner]
-                how = Settlement.NACK
+                settle: Callable[[], None] = partial(
+                    message._inner._settle, Settlement.NACK, self._consumer._report
+                )
                 try:
                     yield message
-                    how = Settlement.ACK
+                    settle = message._inner._ack_automatically
                 finally:
-                    self._loop.post(partial(message._inner._settle, how, self._consumer._report))
+                    self._loop.post(settle)
 
     @contextmanager
     def _in_loop(self) -> Iterator[list[pulsemq.QueueMessage]]:
