@@ -50,6 +50,7 @@ class Nodes:
         self.leaders, self.epoch = [1] * 128, 1
         self.down: set[int] = set()  # these nodes refuse connections
         self.gone: set[int] = set()  # attempts to connect to these nodes hang
+        self.features: list[str] = []
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
         self.handlers: dict[type, Callable[[int, Any], object]] = {
@@ -94,8 +95,9 @@ class _Connection:
         limits = SimpleNamespace(
             batch_bytes_max=1 << 20, batch_records_max=8192, producer_batches_in_flight_max=5
         )
-        self._nodes, self.hello = nodes, SimpleNamespace(node_id=node, limits=limits, features=[])
-        self._answers: list[asyncio.Future[object]] = []
+        self._nodes = nodes
+        self.hello = SimpleNamespace(node_id=node, limits=limits, features=nodes.features)
+        self._answers: dict[asyncio.Future[object], None] = {}  # the pending ones
         self.failure: Error | None = None
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
         self.on_end: Callable[[], None] = lambda: None
@@ -104,7 +106,9 @@ class _Connection:
     def ask(self, request: object, *_: object) -> asyncio.Future[object]:
         nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
         self.last_id += 1
-        self._answers.append(answer := loop.create_future())
+        answer = loop.create_future()
+        self._answers[answer] = None
+        answer.add_done_callback(self._answers.pop)
         nodes.log.append(Sent(nodes.ms, node, request))
         response = self.failure or nodes.handlers[type(request)](node, request)
 
@@ -117,7 +121,14 @@ class _Connection:
         loop.call_later(0.001, respond)
         return answer
 
-    def tell(self, _: object) -> None:
+    def flush(self) -> None:
+        pass
+
+    def set_keepalive(self, seconds: float) -> None:
+        pass
+
+    def tell(self, request: object) -> None:
+        self._nodes.log.append(Sent(self._nodes.ms, self.hello.node_id, request))
         self.silent_ticks = 0
 
     def end(self, failure: Error) -> None:

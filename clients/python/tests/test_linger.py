@@ -31,7 +31,7 @@ async def submit(producer: Producer, *partitions: int) -> None:
 
 async def requests(nodes: Nodes) -> list[tuple[int, int]]:
     """Return the millisecond and partition of each request."""
-    await asyncio.sleep(0.2)
+    await asyncio.sleep(1.2)
     return [(sent.ms, sent.request.partition) for sent in nodes.sent(ProduceRequest)]
 
 
@@ -50,7 +50,7 @@ def test_keyed_messages_batch() -> None:
 
 @pytest.mark.parametrize(
     ("stalled", "linger", "ms"),
-    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 60, 100)],
+    [(0, 0.01, 0), (3, 0.01, 0), (4, 0.01, 10), (4, 0, 0), (4, 60, 1000)],
 )
 def test_a_message_waits_only_behind_four_partitions(stalled: int, linger: float, ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
@@ -125,5 +125,34 @@ def test_a_long_linger_applies_while_the_partition_has_a_request_in_flight() -> 
     async def test(client: Client, nodes: Nodes) -> None:
         await submit(await stall(client.producer(linger=0.15), nodes, 1), 100)
         assert await requests(nodes) == [(150, 100)]
+
+    simulate(test)
+
+
+@pytest.mark.parametrize(("stalled", "ms"), [(4, 1), (80, 10), (400, 25)])
+def test_the_default_linger_grows_with_the_sending_partitions(stalled: int, ms: int) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        nodes.leaders = [1] * 500
+        producer = await stall(client.producer(), nodes, stalled)
+        await asyncio.sleep(0.1)
+        nodes.reset_log()
+        await submit(producer, 0)
+        assert await requests(nodes) == [(ms, 0)]
+
+    simulate(test)
+
+
+@pytest.mark.parametrize("busy", [False, True])
+def test_batches_keep_filling_only_while_the_loop_is_busy(busy: bool) -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        producer = await stall(client.producer(linger=0), nodes, 0)
+        for _ in range(100):
+            for partition in range(100):
+                await producer.submit("t", "v", partition=partition)
+            if busy:
+                nodes._clock.now += 0.002
+            await asyncio.sleep(0 if busy else 0.002)
+        sent = len(nodes.sent(ProduceRequest))
+        assert 390 <= sent <= 1000 if busy else sent == 10_000
 
     simulate(test)

@@ -16,7 +16,7 @@ from pulsemq._tasks import Closing, Signal
 from pulsemq._wire import Malformed
 from pulsemq.errors import Error, PartitionError
 from pulsemq.interceptor import notify_received
-from pulsemq.options import ConsumerOptions, require_positive
+from pulsemq.options import ConsumerOptions, Start, require_positive
 from pulsemq.record import Record
 
 # A loop that always finds a record lets the event loop run after so many seconds: for heartbeats.
@@ -35,6 +35,8 @@ class Reading(Closing):
         self._errors: deque[Exception] = deque()  # to be raised once each
         self._failure: Exception | None = None  # to be raised from now on
         self._at_hand: Partition | None = None  # of what was returned last, until more is asked for
+        self._chunk: Chunk | None = None  # where the last records came from
+        self._touched: set[Partition] = set()  # only these can have an offset to commit
         self._reader: asyncio.Task[Any] | None = None  # who asks
         self._asked = Signal()
         self._turn_ends = 0.0
@@ -47,11 +49,16 @@ class Reading(Closing):
         """Begin to read; the first record that is asked for does so, too."""
         raise NotImplementedError
 
+    def _start_of(self, p: Partition) -> Start:
+        return self._fetcher.start_at
+
     async def _locate(self, p: Partition) -> None:
         if p.position < 0:
-            p.move(await self._cluster.offset(p.place, self._fetcher.start_at))
-            p.from_earliest = self._fetcher.start_at == "earliest"
+            start = self._start_of(p)
+            p.move(await self._cluster.offset(p.place, start))
+            p.from_earliest = start == "earliest"
         p.located = True
+        self._touched.add(p)
 
     def __aiter__(self) -> Self:
         return self
@@ -62,9 +69,7 @@ class Reading(Closing):
         It raises a PartitionError when something is to be told about a partition; the loop may
         begin anew after it. It ends when the consumer is closed.
         """
-        ready = self._fetcher.ready
-        chunk = ready[0] if ready else None
-        p = self._at_hand
+        chunk, p = self._chunk, self._at_hand
         if chunk and chunk.partition is p and chunk.records and monotonic() < self._turn_ends:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         elif chunk := await self._next():
@@ -124,8 +129,13 @@ class Reading(Closing):
                     self._rewind()
                 if not self._fetcher.ready:
                     await self._fetcher.arrived.wait()
-                elif self._unpack(chunk := self._fetcher.ready[0]):
-                    self._at_hand = chunk.partition
+                elif error := (chunk := next(iter(self._fetcher.ready))).error:
+                    self._fetcher.finish(chunk.partition)
+                    self._errors.append(error)
+                    if not error.stopped:
+                        await self._continue_at(chunk.partition, error.offset)
+                elif self._unpack(chunk):
+                    self._chunk, self._at_hand = chunk, chunk.partition
                     return chunk
             return None
         finally:
@@ -152,11 +162,13 @@ class Reading(Closing):
     def _restart(self, p: Partition, offset: int, epoch: int = -1) -> None:
         self._fetcher.stop(p)
         p.move(offset, epoch)
+        self._touched.add(p)
         self._fetcher.start(p)
 
     def _unpack(self, chunk: Chunk) -> bool:
         """Open batches until the chunk has records; one that has none left is finished."""
         p = chunk.partition
+        self._touched.add(p)
         while not chunk.records and chunk.batches:
             batch = chunk.batches.popleft()
             try:
@@ -169,16 +181,17 @@ class Reading(Closing):
                 chunk.records.pop()
         if chunk.records:
             return True
-        self._fetcher.finish(chunk)
-        if not chunk.error:
-            return False
-        if not chunk.error.stopped:
-            p.position = p.processed = chunk.error.offset
-            p.position_epoch = p.processed_epoch = -1
-            p.committed = min(p.committed, p.position)
-            p.acks.began = min(p.acks.began, p.position)
-            p.acks.acked = min(p.acks.acked, p.position)
-        raise chunk.error
+        self._fetcher.finish(p)
+        return False
+
+    async def _continue_at(self, p: Partition, offset: int) -> None:
+        """Move past a gap or back to a truncation, just before the application learns of it."""
+        p.position = p.processed = offset
+        p.position_epoch = p.processed_epoch = -1
+        p.committed = min(p.committed, offset)
+        p.acks.began = min(p.acks.began, offset)
+        p.acks.acked = min(p.acks.acked, offset)
+        self._touched.add(p)
 
     def _raise_later(self, error: Exception) -> None:
         self._errors.append(error)
@@ -204,6 +217,7 @@ class Reading(Closing):
         if self._group is None and (known := self._cluster.topics.get(topic)):
             p.place = p.place._replace(topic_id=known.id)  # it may have stopped at a namesake
         p.move(offset)
+        self._touched.add(p)
         p.acks = Acks(began=offset)
         self._fetcher.start(p)
 

@@ -59,6 +59,8 @@ class Client(Closing):
                 "close it before the event loop ends",
                 count,
             )
+            for producer in self._producers():
+                producer._fail_all("the client stopped")
 
     def _producers(self) -> list[Producer]:
         return [user for user in self._cluster.users if isinstance(user, Producer)]
@@ -127,11 +129,11 @@ class Client(Closing):
         abort, and those that are committing raise OutcomeUnknown.
         """
         self._before_close(asyncio.current_task(), sys.exception())
-        users = self._cluster.users
         try:
-            await asyncio.gather(
-                *[u.close(timeout if isinstance(u, Producer) else 0) for u in users]
-            )
+            # Consumers close first, because a rebalance callback may still send messages.
+            consumers = [user for user in self._cluster.users if not isinstance(user, Producer)]
+            await asyncio.gather(*(consumer.close(0) for consumer in consumers))
+            await asyncio.gather(*(p.close(timeout) for p in self._producers()))
         finally:
             self._failover.cancel()
             self._cluster.dialer.close()
@@ -153,6 +155,7 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     if brokers.lower().startswith("mqs://"):
         s.tls = s.tls or ssl.create_default_context()
     cluster = Cluster(seeds, s)
+    cluster.dialer.keepalive_fixed = "keepalive" in options
     brokers_alone = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     try:
         await retry(lambda: cluster.metadata(brokers_alone), s.timeout, brokers)

@@ -11,7 +11,8 @@ use crate::{Compression, Header, Reader, Record, Result, Stored, TopicPartition}
 pub enum Start {
     /// The oldest retained message.
     Earliest,
-    /// The end of the partition, where the next message will be written.
+    /// The end of the partition, where the next message will be written. A partition that is
+    /// created after the consumer has started is read from its beginning.
     Latest,
     /// The first message at or after this time.
     Time(SystemTime),
@@ -108,7 +109,8 @@ options! {
         /// while a slow upload or download is making progress.
         request_timeout: Duration = Duration::from_secs(30),
         /// How long a connection can be idle before the client pings the broker. The connection is
-        /// closed after three such intervals without a response.
+        /// closed after three such intervals without a response. A delivery or session timeout
+        /// under 30 seconds shortens the default, down to 1 second.
         keepalive: Duration = Duration::from_secs(3),
         /// The interval between refreshes of topic metadata.
         metadata_age: Duration = Duration::from_secs(60),
@@ -130,7 +132,8 @@ options! {
         compression: Compression = Compression::None,
         /// How long a message can wait for its batch to fill. It waits only while its partition, or
         /// at least four others, have requests in flight, so a lone message is sent immediately.
-        linger: Duration = Duration::from_millis(1),
+        /// A value that you set is exact, unlike [`ADAPTIVE_LINGER`](Self::ADAPTIVE_LINGER).
+        linger: Duration = ProducerOptions::ADAPTIVE_LINGER,
         /// The maximum batch size in bytes, before compression. A larger message is sent in its own
         /// batch.
         batch_bytes: usize = 256 << 10,
@@ -153,8 +156,8 @@ options! {
         /// What to do when an offset is out of range. If unset, a group consumer continues at the
         /// earliest message, and a plain consumer stops the partition.
         reset: Option<Reset> = None,
-        /// Whether the broker pushes messages instead of waiting for fetches. Push is more
-        /// efficient for many low-traffic partitions.
+        /// Whether the broker pushes all messages. By default, a consumer fetches its backlog and
+        /// receives only new messages as pushes, so that a busy partition cannot starve the others.
         push: bool = false,
         /// Whether to report and skip corrupt messages instead of stopping the partition.
         skip_damaged: bool = false,

@@ -206,6 +206,10 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
         }
         (Object::Queue(client, queue, ..), "handle") => handlers::start(client, queue.clone(), f)?,
         (Object::Queue(_, queue, ..), "close") => queue.close_within(timeout).await,
+        // An outcome consumes its job, so a second one does not compile.
+        (Object::Queue(_, _, last, _), "settle") if last.lock().await.is_none() => {
+            return Ok(UNSUPPORTED.into());
+        }
         (Object::Queue(_, _, last, _), "settle") => settle(&mut *last.lock().await, f).await?,
         (Object::Queue(_, queue, last, transacted), _) => {
             let mut last = last.lock().await;
@@ -245,8 +249,12 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
         "group" => {
             let told = Arc::new(Mutex::new([0; 3]));
             let (counts, throws) = (told.clone(), f.text("callbacks") == "throw");
+            let assign_delay = f.time("assign_delay").unwrap_or_default();
             let options = f.group(Arc::new(move |what, all, _| {
                 counts.lock().unwrap()[what as usize] += all.len();
+                if what == Rebalance::Assigned {
+                    std::thread::sleep(assign_delay);
+                }
                 assert!(!throws, "refused");
             }));
             Object::Group(client().group_consumer(group, topics, options)?, told, None.into())
