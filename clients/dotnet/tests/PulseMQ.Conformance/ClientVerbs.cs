@@ -17,7 +17,7 @@ internal sealed class ClientVerbs(MqClient client)
         var token = r["token"] is { } text ? Credentials.Token(_ => Task.FromResult(text)) : null;
         var options = new ClientOptions
         {
-            ConnectTimeout = r.Timeout,
+            ConnectTimeout = r.Time("timeout") ?? new ClientOptions().ConnectTimeout,
             Keepalive = r.Time("keepalive") ?? new ClientOptions().Keepalive,
             RequestTimeout = r.Time("request_timeout") ?? new ClientOptions().RequestTimeout,
             Tls = tls.CaFile is null ? null : tls,

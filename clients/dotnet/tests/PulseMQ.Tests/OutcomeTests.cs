@@ -57,6 +57,33 @@ internal static class OutcomeTests
         Assert.Equal(20, (await group.FirstAsync()).Offset);
     });
 
+    public static Task ARevokeCallbackCanSendWhileTheClientCloses() => With(1, 1, async client =>
+    {
+        var producer = client.CreateProducer();
+        Task<SendResult>? sent = null;
+        var options = new GroupOptions { OnRevoked = (_, _) => sent = producer.SendAsync("t", "") };
+        await client.CreateGroupConsumer("g", ["t"], options).FirstAsync();
+        await client.CloseAsync(Assert.Patience);
+        Assert.Equal(1, (await sent!).Offset);
+    });
+
+    public static async Task LatestReadsAllOfATopicThatIsCreatedLater()
+    {
+        using var broker = await TestBroker.StartAsync();
+        var missing = new TaskCompletionSource();
+        await using var client = new MqClient(broker.Address, new()
+        {
+            OnWarning = (text, cause) => _ = text.Contains("not exist") && missing.TrySetResult(),
+        });
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.Latest });
+        await missing.Task;
+        worker.Pause();
+        await broker.CreateTopicsAsync("t");
+        await client.CreateProducer().SendAsync("t", "first");
+        worker.Resume();
+        Assert.Equal("first", (await worker.FirstAsync()).Record.Text);
+    }
+
     public static Task AnOverdueHandlerIsCanceledAndNotAcked() => With(1, 1, async client =>
     {
         var brief = TimeSpan.FromSeconds(1);

@@ -78,7 +78,9 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
                 await Task.Delay(cursor.Backoff.Next(failure));
                 break;
             case Code.OffsetOutOfRange when cursor.Given.Offset < 0:
-                fetcher.Seek(partition, Place.Unknown);
+                fetcher.DropReadAhead(cursor);
+                cursor.Floor = failure.Details.Offsets?.Earliest ?? -1;
+                cursor.Received = new(cursor.Floor);
                 break;
             case Code.OffsetOutOfRange when fetcher.Options.Reset is { } reset:
                 fetcher.Tell(cursor, failure, new(await cluster.Offset(partition, reset)));

@@ -20,6 +20,7 @@ internal sealed class StreamMember(
     private readonly TaskCompletionSource<MqException?> ended = new();
     private readonly HashSet<Ownership> takingOver = [];
     private readonly List<(OwnedPartition Owned, MqException? Failure)> taken = [];
+    private readonly StartPositions starts = new(cluster, options.Start);
     private Membership? membership;
     private Assignment? assignment;
     private Deadline? closeBy;
@@ -36,8 +37,12 @@ internal sealed class StreamMember(
                 await FollowApplication();
                 await DropLost();
                 var applied = await Apply();
+
+                // A new start position is committed at once, because "latest" keeps moving.
+                var newStart =
+                    options.Start.Kind is not null && taken.Exists(each => each.Owned.NeedsCommit);
                 await BeginTaken();
-                if (nextCommit.Passed)
+                if (nextCommit.Passed || newStart)
                 {
                     nextCommit = Deadline.After(options.CommitInterval);
                     committing = committing.IsCompleted ? Commit(Deadline.Never) : committing;
@@ -109,7 +114,7 @@ internal sealed class StreamMember(
         var absent = handout.Absence > options.PollInterval;
         if (membership is null && !absent)
         {
-            membership = new(cluster, join, Assigned, handout.End);
+            membership = new(cluster, join, starts, Assigned, handout.End);
             cluster.Loop.Start(membership.Run);
         }
         else if (membership is not null && absent)
@@ -189,7 +194,7 @@ internal sealed class StreamMember(
         {
             try
             {
-                var owned = await offsets.TakeOver(ownership, options.Start);
+                var owned = await offsets.TakeOver(ownership, await starts.Of(ownership));
                 taken.Add((owned, null));
                 break;
             }

@@ -9,6 +9,7 @@ internal sealed class QueueMember
     private readonly Cluster cluster;
     private readonly QueueOptions options;
     private readonly string group;
+    private readonly StartPositions starts;
     private readonly Membership membership;
     private readonly List<QueueSession> sessions = [];
     private Assignment? assignment;
@@ -20,7 +21,8 @@ internal sealed class QueueMember
     {
         (this.cluster, this.options, group) = (cluster, options, join.Group);
         Inbox = new(cluster.Loop, options);
-        membership = new(cluster, join, Assigned, Inbox.End);
+        starts = new(cluster, options.Start);
+        membership = new(cluster, join, starts, Assigned, Inbox.End);
         cluster.Register(this, deadline => Close(deadline, false), options.SessionTimeout);
         cluster.Loop.Start(membership.Run);
         cluster.Loop.Start(Tick);
@@ -79,7 +81,7 @@ internal sealed class QueueMember
         var active = paused || closing ? null : next;
         if (active is not null && !sessions.Any(session => session.MemberId == active.MemberId))
         {
-            sessions.Add(new(cluster, options, Inbox, group, active.MemberId));
+            sessions.Add(new(cluster, options, starts, Inbox, group, active.MemberId));
         }
 
         sessions.ForEach(s => s.Want(s.MemberId == active?.MemberId ? active.Partitions : []));

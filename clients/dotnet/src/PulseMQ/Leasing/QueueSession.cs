@@ -2,12 +2,18 @@ namespace PulseMQ.Leasing;
 
 /// <summary>The partitions and subscriptions of one member id.</summary>
 internal sealed class QueueSession(
-    Cluster cluster, QueueOptions options, Inbox inbox, string group, string memberId)
+    Cluster cluster,
+    QueueOptions options,
+    StartPositions starts,
+    Inbox inbox,
+    string group,
+    string memberId)
 {
     private readonly Dictionary<(Guid TopicId, uint Partition), LeaseSource> sources = [];
     private readonly Dictionary<uint, LeaseSubscription> byNode = [];
 
     public QueueOptions Options => options;
+    public StartPositions Starts => starts;
     public Inbox Inbox => inbox;
     public string Group => group;
     public string MemberId => memberId;

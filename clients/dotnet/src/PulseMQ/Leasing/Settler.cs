@@ -79,36 +79,50 @@ internal sealed class Settler(
                 gathered.Dequeue();
             }
 
-            try
-            {
-                var answer = await Send([.. sent.Values.Select(each => each.Range)]);
-                var warned = false;
-                foreach (var (outcome, settled) in sent.Values.Zip(answer.Ranges))
-                {
-                    Complete(outcome.Result, settled);
-
-                    // Nobody awaits an automatic ack, so its failure must be logged.
-                    if (!warned
-                        && settled.Error.Code != Code.None
-                        && outcome.Range.Outcome is not (Settlement.Extend or Settlement.Release))
-                    {
-                        warned = true;
-                        Warn(new(settled.Error));
-                    }
-                }
-            }
-            catch (MqException e)
-            {
-                Warn(e);
-                foreach (var outcome in sent.Values)
-                {
-                    Fail(outcome.Result, e);
-                }
-            }
+            await Settle(sent.Values);
         }
 
         IsBusy = false;
         idle.Pulse();
+    }
+
+    private async Task Settle(IList<(SettledRange Range, TaskCompletionSource Result)> outcomes)
+    {
+        try
+        {
+            var answer = await Send([.. outcomes.Select(each => each.Range)]);
+            var warned = false;
+            foreach (var (outcome, settled) in outcomes.Zip(answer.Ranges))
+            {
+                Complete(outcome.Result, settled);
+
+                // Nobody awaits an automatic ack, so its failure must be logged.
+                if (!warned
+                    && settled.Error.Code != Code.None
+                    && outcome.Range.Outcome is not (Settlement.Extend or Settlement.Release))
+                {
+                    warned = true;
+                    Warn(new(settled.Error));
+                }
+            }
+        }
+        catch (MqException e)
+            when (e.Code is Code.InvalidRequest or Code.InvalidTimeout && outcomes.Count > 1)
+        {
+            // One invalid outcome rejects the whole request, and must not fail the others.
+            foreach (var outcome in outcomes)
+            {
+                await Settle([outcome]);
+            }
+        }
+        catch (MqException e)
+        {
+            Warn(e);
+            foreach (var outcome in outcomes)
+            {
+                Fail(outcome.Result, e);
+            }
+        }
     }
 
     private void Warn(MqException cause) =>

@@ -243,7 +243,10 @@ internal sealed class Cluster
         closed = true;
         try
         {
+            // Producers close last, because a consumer's callbacks may still send.
+            children.Remove(Producers);
             await Task.WhenAll(children.Values.ToList().Select(close => close(deadline)));
+            await Producers.Close(deadline);
         }
         finally
         {

@@ -19,6 +19,7 @@ internal sealed record Assignment(string MemberId, HashSet<Ownership> Partitions
 internal sealed class Membership(
     Cluster cluster,
     JoinGroupRequest join,
+    StartPositions starts,
     Action<Assignment?> assigned,
     Action<MqException> failed)
 {
@@ -131,6 +132,7 @@ internal sealed class Membership(
             }
             catch (MqException e) when (e.Code == Code.UnknownTopic)
             {
+                starts.TopicIsMissing(topic);
                 cluster.Loop.Warn(
                     $"topic '{topic}' does not exist; group '{join.Group}' is waiting for it");
             }

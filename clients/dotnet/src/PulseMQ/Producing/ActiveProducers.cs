@@ -45,7 +45,7 @@ internal sealed class ActiveProducers(Cluster cluster)
         }
     }
 
-    private async Task Close(Deadline deadline)
+    public async Task Close(Deadline deadline)
     {
         Closed = true;
         await Task.WhenAll(buffers.ToList().Select(buffer => buffer.Close(deadline)));
