@@ -24,11 +24,12 @@ internal sealed class JsonFields
     {
         this.type = type;
         var keepsUnknown = type.Properties.Any(property => property.IsExtensionData);
+        var blank = type.Properties.Count > 0 ? type.CreateObject?.Invoke() : null;
         foreach (var property in keepsUnknown ? [] : type.Properties)
         {
             properties[property.Name] = property;
             properties.TryAdd(JsonNamingPolicy.SnakeCaseLower.ConvertName(property.Name), property);
-            needsFields |= type.PolymorphismOptions is null && !IsOptional(property);
+            needsFields |= type.PolymorphismOptions is null && !IsOptional(property, blank);
         }
     }
 
@@ -74,10 +75,28 @@ internal sealed class JsonFields
         return renamed.WrittenSpan;
     }
 
-    private static bool IsOptional(JsonPropertyInfo property) =>
+    private static bool IsOptional(JsonPropertyInfo property, object? blank) =>
         property.AssociatedParameter is { } parameter
             ? parameter.HasDefaultValue || parameter.IsNullable
-            : property.Set is null || property.IsSetNullable;
+            : property.Set is null || property.IsSetNullable || HasDefault(property, blank);
+
+    /// <summary>An empty string only satisfies the compiler, so it is not a default.</summary>
+    private static bool HasDefault(JsonPropertyInfo property, object? blank)
+    {
+        try
+        {
+            return (blank is null ? null : property.Get?.Invoke(blank)) switch
+            {
+                null or "" => false,
+                ValueType value => !value.Equals(Activator.CreateInstance(value.GetType())),
+                _ => true,
+            };
+        }
+        catch (Exception)
+        {
+            return false; // The getter throws until the property is set.
+        }
+    }
 
     private static bool HasSnakeCase(ReadOnlySpan<byte> json)
     {

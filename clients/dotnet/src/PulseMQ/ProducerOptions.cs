@@ -28,7 +28,8 @@ public sealed record ProducerOptions
     /// <summary>
     /// Gets how long a message can wait for its batch to fill. A message waits only while its own
     /// partition, or at least four others, have requests in flight. By default, the linger is
-    /// 0.125 ms for each such partition, from 1 to 25 ms, and this property returns the minimum.
+    /// 1 ms, and up to 25 ms while thousands of messages are pending on many partitions. A value
+    /// that you set is exact.
     /// </summary>
     public TimeSpan Linger
     {

@@ -2,8 +2,8 @@ namespace PulseMQ;
 
 /// <summary>
 /// A job leased to this worker. The client extends the lease until you ack, nack, reject, snooze or
-/// release the job. Repeating that outcome is harmless, but a different outcome fails with
-/// <see cref="InvalidOperationException"/>.
+/// release the job. You can repeat your outcome, or follow it with a release in a <c>finally</c>
+/// block. Any other second outcome fails with <see cref="InvalidOperationException"/>.
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
@@ -128,9 +128,10 @@ public sealed class QueueMessage
     }
 
     /// <summary>Returns a failed task if the job already has a different outcome.</summary>
-    internal Task? Conflict(Settlement outcome)
+    internal Task? Conflict(Settlement outcome, TimeSpan delay = default)
     {
-        if (Outcome is null || Outcome == outcome)
+        var cleansUp = outcome == Settlement.Release && delay == default && !Passed;
+        if (Outcome is null || Outcome == outcome || cleansUp)
         {
             return null;
         }
@@ -155,6 +156,6 @@ public sealed class QueueMessage
         }
 
         Outcome ??= outcome;
-        return Conflict(outcome) ?? Task.CompletedTask;
+        return Conflict(outcome, delay) ?? Task.CompletedTask;
     }
 }

@@ -12,6 +12,7 @@ internal static class ApplicationTests
         Assert.Equal(new Order("a", 0), job.ValueAs<Order>());
         Assert.Throws<ArgumentOutOfRangeException>(() => job.SnoozeAsync(TimeSpan.Zero));
         await job.RejectAsync("no");
+        await job.ReleaseAsync();
         await Assert.Fails<InvalidOperationException>(job.AckAsync());
         Assert.Equal(Settlement.Reject, job.Outcome);
     }

@@ -46,6 +46,7 @@ internal static class EventTests
         const string Other = """{"user":{"id":1}}""";
         Assert.Throws<DeserializationException>(() => Decode<Account>(Other));
         Assert.Throws<DeserializationException>(() => Decode<Paid>(Other));
+        Assert.Equal(3, Decode<Policy>(Other).Retries);
         Assert.Equal(new(null), Decode<Patch>(Other));
         Assert.Equal(new(0), Decode<Account>("{}")); // Go can omit all zero values.
     }
@@ -82,6 +83,11 @@ internal static class EventTests
     private sealed record Taxed(decimal NetPrice) : Event;
 
     private sealed record Cart(long OrderId, Dictionary<string, Event[]> ByShop);
+
+    private sealed record Policy
+    {
+        public int Retries { get; set; } = 3;
+    }
 
     private sealed record Patch(string? Name, int Count = 0);
 

@@ -24,10 +24,11 @@ internal static class LingerTests
         int[] counts = [0, 8, 128, 1000];
         Assert.Equal([1, 1, 16, 25], counts.Select(busy => Milliseconds(new(), busy)));
         Assert.Equal(1, Milliseconds(new() { Linger = Millisecond }, 1000));
+        Assert.Equal(2, Milliseconds(new(), 128, messages: 500));
 
-        static double Milliseconds(ProducerOptions options, int busy)
+        static double Milliseconds(ProducerOptions options, int busy, int messages = 100_000)
         {
-            var linger = new Linger(options.FixedLinger, () => default);
+            var linger = new Linger(options.FixedLinger, () => default, () => messages);
             for (var i = 0; i < busy; i++)
             {
                 new Linger.Entry(linger, () => { }).SetBusy(true);
@@ -117,7 +118,7 @@ internal static class LingerTests
     {
         public Model()
         {
-            Linger = new(Length, () => Now);
+            Linger = new(Length, () => Now, () => 0);
             Senders = [.. Enumerable.Range(0, 128).Select(_ => new Sender(this))];
         }
 

@@ -44,6 +44,7 @@ internal static class OutcomeTests
         var jobs = await client.CreateQueueConsumer("q", ["t"]).Take(2).ToListAsync();
         await jobs[0].AckAsync();
         await Assert.Fails<InvalidOperationException>(jobs[0].NackAsync());
+        await Assert.Fails<InvalidOperationException>(jobs[0].ReleaseAsync());
         await Assert.Fails<InvalidOperationException>(jobs[0].ExtendAsync(Assert.Patience));
     });
 
@@ -65,6 +66,22 @@ internal static class OutcomeTests
         await client.CreateGroupConsumer("g", ["t"], options).FirstAsync();
         await client.CloseAsync(Assert.Patience);
         Assert.Equal(1, (await sent!).Offset);
+    });
+
+    public static Task LatestReadsAllOfAnIdleMembersNewPartition() => With(1, 0, async client =>
+    {
+        await client.Admin.CreateQueueAsync(new("t"), "q");
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.Latest });
+        worker.Pause();
+        while ((await client.Admin.DescribeGroupAsync("q")).Members.Count == 0)
+        {
+            await Task.Delay(20);
+        }
+
+        await client.Admin.AlterTopicAsync("t", partitions: 2);
+        await client.CreateProducer().SendAsync(new("t", []) { Partition = 1 });
+        worker.Resume();
+        Assert.Equal("t/1@0", $"{(await worker.FirstAsync()).Record}");
     });
 
     public static async Task LatestReadsAllOfATopicThatIsCreatedLater()

@@ -8,9 +8,26 @@ internal sealed class StartPositions(Cluster cluster, Position start)
 {
     private readonly Dictionary<string, (Guid Id, int Partitions)> firstSeen = [];
 
-    public void TopicIsMissing(string name) => firstSeen.TryAdd(name, default);
+    /// <summary>Notes which partitions exist, before the member first joins.</summary>
+    public async Task Survey(IEnumerable<string> topics)
+    {
+        foreach (var name in start == Position.Latest ? topics.Except([.. firstSeen.Keys]) : [])
+        {
+            try
+            {
+                // Unlike METADATA, this request never creates the topic.
+                var request = new DescribeTopicRequest { Name = name, TopicId = Guid.Empty };
+                var topic = await cluster.CallAny<DescribeTopicResponse>(request.Write);
+                firstSeen.TryAdd(name, (topic.TopicId, topic.Partitions.Count));
+            }
+            catch (MqException e) when (e.Code == Code.UnknownTopic)
+            {
+                firstSeen.TryAdd(name, default);
+            }
+        }
+    }
 
-    /// <summary>Call this for every assigned partition, so that each topic is seen early.</summary>
+    /// <summary>A topic that matches a pattern is first seen when it is assigned.</summary>
     public async ValueTask<Position> Of(Ownership ownership)
     {
         if (start != Position.Latest)

@@ -32,6 +32,7 @@ internal sealed class StreamMember(
         {
             var (committing, nextCommit) =
                 (Task.CompletedTask, Deadline.After(options.CommitInterval));
+            var newStart = false;
             while (closeBy is null)
             {
                 await FollowApplication();
@@ -39,11 +40,12 @@ internal sealed class StreamMember(
                 var applied = await Apply();
 
                 // A new start position is committed at once, because "latest" keeps moving.
-                var newStart =
+                newStart |=
                     options.Start.Kind is not null && taken.Exists(each => each.Owned.NeedsCommit);
                 await BeginTaken();
                 if (nextCommit.Passed || newStart)
                 {
+                    newStart &= !committing.IsCompleted;
                     nextCommit = Deadline.After(options.CommitInterval);
                     committing = committing.IsCompleted ? Commit(Deadline.Never) : committing;
                 }

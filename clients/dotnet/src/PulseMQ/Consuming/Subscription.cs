@@ -150,7 +150,7 @@ internal sealed class Subscription
         {
             // The removals have failed too, so the other partitions move to a new subscription.
             added.Values.ToList().ForEach(flow => End(flow, e));
-            Close(null);
+            Close(e.Retriable ? e : null);
         }
     }
 

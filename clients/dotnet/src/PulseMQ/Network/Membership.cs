@@ -132,7 +132,6 @@ internal sealed class Membership(
             }
             catch (MqException e) when (e.Code == Code.UnknownTopic)
             {
-                starts.TopicIsMissing(topic);
                 cluster.Loop.Warn(
                     $"topic '{topic}' does not exist; group '{join.Group}' is waiting for it");
             }
@@ -151,6 +150,12 @@ internal sealed class Membership(
         {
             try
             {
+                await starts.Survey(join.Topics);
+                if (left)
+                {
+                    break;
+                }
+
                 var joined = cluster.CallCoordinator<JoinGroupResponse>(join.Group, request.Write);
                 session = (memberId, joined);
                 return await joined;

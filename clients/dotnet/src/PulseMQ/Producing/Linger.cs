@@ -5,14 +5,16 @@ namespace PulseMQ.Producing;
 /// fewer than four partitions have requests in flight, and the oldest batch goes first. Without
 /// that limit, keyed messages would be spread too thinly to form batches.
 /// </summary>
-internal sealed class Linger(TimeSpan? fixedLength, Func<TimeSpan> clock)
+internal sealed class Linger(TimeSpan? fixedLength, Func<TimeSpan> clock, Func<int> buffered)
 {
     public static readonly TimeSpan DefaultMin = TimeSpan.FromMilliseconds(1);
 
     private const int BusyMax = 4;
 
-    // The broker's cost is per batch, so the default linger grows with the busy partitions.
+    // The broker's cost is per batch, so the default linger grows with the busy partitions. With
+    // few messages it stays short, because their callers may be waiting to send the next ones.
     private static readonly TimeSpan DefaultPerBusy = TimeSpan.FromMicroseconds(125);
+    private static readonly TimeSpan DefaultPerMessage = TimeSpan.FromMicroseconds(4);
     private static readonly TimeSpan DefaultMax = TimeSpan.FromMilliseconds(25);
 
     private static readonly Comparer<Entry> ByAge =
@@ -24,9 +26,10 @@ internal sealed class Linger(TimeSpan? fixedLength, Func<TimeSpan> clock)
     private int busyCount;
     private int entries;
 
-    public TimeSpan Length =>
-        fixedLength
-            ?? new(Math.Clamp(busyCount * DefaultPerBusy.Ticks, DefaultMin.Ticks, DefaultMax.Ticks));
+    public TimeSpan Length => fixedLength ?? new(Math.Clamp(
+        Math.Min(busyCount * DefaultPerBusy.Ticks, buffered() * DefaultPerMessage.Ticks),
+        DefaultMin.Ticks,
+        DefaultMax.Ticks));
 
     /// <summary>When the oldest batch's linger ends, or null if no batch is waiting.</summary>
     public TimeSpan? NextEnd
