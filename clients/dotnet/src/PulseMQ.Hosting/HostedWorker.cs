@@ -62,7 +62,7 @@ internal sealed class HostedWorker(
         }
     }
 
-    private static TimeSpan CloseTimeout(TimeSpan shutdown) => shutdown == Timeout.InfiniteTimeSpan
+    internal static TimeSpan CloseTimeout(TimeSpan shutdown) => shutdown == Timeout.InfiniteTimeSpan
         ? shutdown
         : shutdown - (shutdown > 2 * Reserve ? Reserve : shutdown / 2);
 

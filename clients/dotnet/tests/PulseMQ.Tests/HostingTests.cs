@@ -71,6 +71,12 @@ internal static class HostingTests
         }
     }
 
+    public static void WorkersCloseBeforeTheHostsTimeout()
+    {
+        Assert.Equal(25, HostedWorker.CloseTimeout(new HostOptions().ShutdownTimeout).TotalSeconds);
+        Assert.Equal(2, HostedWorker.CloseTimeout(TimeSpan.FromSeconds(4)).TotalSeconds);
+    }
+
     public static async Task ShutdownReleasesTheJobsOfAllWorkers()
     {
         using var broker = await TestBroker.StartAsync();
@@ -88,6 +94,8 @@ internal static class HostingTests
         await host.StartAsync();
         var handlers = await begun.Reader.ReadAllAsync().Take(2).ToListAsync();
         Assert.True(handlers[0] != handlers[1], "expected a handler for each job");
+
+        // The close continues even if the host times out, because the client is still open.
         await host.StopAsync();
         foreach (var group in (string[])["a", "b"])
         {

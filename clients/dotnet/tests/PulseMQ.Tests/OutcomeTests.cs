@@ -153,6 +153,7 @@ internal static class OutcomeTests
     /// <summary>Runs in a child process, which exits when this returns.</summary>
     internal static async Task ExitWhileClosing(string address)
     {
+        Deadline.ExitTimeout = Assert.Patience;
         var client = new MqClient(address);
         var (producer, worker) = (client.CreateProducer(), client.CreateQueueConsumer("q", ["t"]));
         await producer.SendAsync("t", "running");

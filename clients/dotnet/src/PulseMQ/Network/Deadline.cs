@@ -7,13 +7,13 @@ internal readonly record struct Deadline(TimeSpan At)
 {
     public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a hook may delay the exit of the process.</summary>
-    public static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(5);
-
     /// <summary>For committing, settling or leaving when the time of a close has run out.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
 
     public static readonly Deadline Never = new(TimeSpan.MaxValue);
+
+    /// <summary>How long a hook may delay the exit of the process. Only tests set it.</summary>
+    public static TimeSpan ExitTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
     public static TimeSpan Now => Stopwatch.GetElapsedTime(0);
 
