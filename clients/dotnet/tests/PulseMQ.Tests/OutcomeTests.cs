@@ -44,6 +44,7 @@ internal static class OutcomeTests
         var jobs = await client.CreateQueueConsumer("q", ["t"]).Take(2).ToListAsync();
         await jobs[0].AckAsync();
         await Assert.Fails<InvalidOperationException>(jobs[0].NackAsync());
+        await Assert.Fails<InvalidOperationException>(jobs[0].ReleaseAsync());
         await Assert.Fails<InvalidOperationException>(jobs[0].ExtendAsync(Assert.Patience));
     });
 
@@ -56,6 +57,49 @@ internal static class OutcomeTests
         Assert.Equal(20, (await client.Admin.GetGroupOffsetsAsync("g")).Single().Committed);
         Assert.Equal(20, (await group.FirstAsync()).Offset);
     });
+
+    public static Task ARevokeCallbackCanSendWhileTheClientCloses() => With(1, 1, async client =>
+    {
+        var producer = client.CreateProducer();
+        Task<SendResult>? sent = null;
+        var options = new GroupOptions { OnRevoked = (_, _) => sent = producer.SendAsync("t", "") };
+        await client.CreateGroupConsumer("g", ["t"], options).FirstAsync();
+        await client.CloseAsync(Assert.Patience);
+        Assert.Equal(1, (await sent!).Offset);
+    });
+
+    public static Task LatestReadsAllOfAnIdleMembersNewPartition() => With(1, 0, async client =>
+    {
+        await client.Admin.CreateQueueAsync(new("t"), "q");
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.Latest });
+        worker.Pause();
+        while ((await client.Admin.DescribeGroupAsync("q")).Members.Count == 0)
+        {
+            await Task.Delay(20);
+        }
+
+        await client.Admin.AlterTopicAsync("t", partitions: 2);
+        await client.CreateProducer().SendAsync(new("t", []) { Partition = 1 });
+        worker.Resume();
+        Assert.Equal("t/1@0", $"{(await worker.FirstAsync()).Record}");
+    });
+
+    public static async Task LatestReadsAllOfATopicThatIsCreatedLater()
+    {
+        using var broker = await TestBroker.StartAsync();
+        var missing = new TaskCompletionSource();
+        await using var client = new MqClient(broker.Address, new()
+        {
+            OnWarning = (text, cause) => _ = text.Contains("not exist") && missing.TrySetResult(),
+        });
+        var worker = client.CreateQueueConsumer("q", ["t"], new() { Start = Position.Latest });
+        await missing.Task;
+        worker.Pause();
+        await broker.CreateTopicsAsync("t");
+        await client.CreateProducer().SendAsync("t", "first");
+        worker.Resume();
+        Assert.Equal("first", (await worker.FirstAsync()).Record.Text);
+    }
 
     public static Task AnOverdueHandlerIsCanceledAndNotAcked() => With(1, 1, async client =>
     {
@@ -109,6 +153,7 @@ internal static class OutcomeTests
     /// <summary>Runs in a child process, which exits when this returns.</summary>
     internal static async Task ExitWhileClosing(string address)
     {
+        Deadline.ExitTimeout = Assert.Patience;
         var client = new MqClient(address);
         var (producer, worker) = (client.CreateProducer(), client.CreateQueueConsumer("q", ["t"]));
         await producer.SendAsync("t", "running");

@@ -19,6 +19,7 @@ internal sealed record Assignment(string MemberId, HashSet<Ownership> Partitions
 internal sealed class Membership(
     Cluster cluster,
     JoinGroupRequest join,
+    StartPositions starts,
     Action<Assignment?> assigned,
     Action<MqException> failed)
 {
@@ -149,6 +150,12 @@ internal sealed class Membership(
         {
             try
             {
+                await starts.Survey(join.Topics);
+                if (left)
+                {
+                    break;
+                }
+
                 var joined = cluster.CallCoordinator<JoinGroupResponse>(join.Group, request.Write);
                 session = (memberId, joined);
                 return await joined;
