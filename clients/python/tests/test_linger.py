@@ -8,7 +8,7 @@ import random
 import pytest
 from simulation import STORED, Nodes, simulate
 
-from pulsemq import Client, Producer
+from pulsemq import Client, Message, Producer
 from pulsemq._protocol.produce import ProduceRequest
 from pulsemq.errors import Code, Disconnected, Error, Refused
 
@@ -129,11 +129,14 @@ def test_a_long_linger_applies_while_the_partition_has_a_request_in_flight() -> 
     simulate(test)
 
 
-@pytest.mark.parametrize(("stalled", "ms"), [(4, 1), (80, 10), (400, 25)])
-def test_the_default_linger_grows_with_the_sending_partitions(stalled: int, ms: int) -> None:
+@pytest.mark.parametrize(
+    ("stalled", "messages", "ms"), [(4, 9000, 1), (80, 9000, 10), (400, 9000, 25), (200, 0, 1)]
+)
+def test_the_default_linger_grows_with_the_load(stalled: int, messages: int, ms: int) -> None:
     async def test(client: Client, nodes: Nodes) -> None:
         nodes.leaders = [1] * 500
         producer = await stall(client.producer(), nodes, stalled)
+        await producer.submit_batch("t", [Message("v", partition=100)] * messages)
         await asyncio.sleep(0.1)
         nodes.reset_log()
         await submit(producer, 0)

@@ -19,6 +19,7 @@ from pulsemq._protocol.commit_offset import CommitOffsetRequest
 from pulsemq._protocol.credit import CreditRequest
 from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.fetch import FetchRequest
+from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest
 from pulsemq._protocol.list_offsets import ListOffsetsRequest
 from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.subscribe import SubscribeRequest
@@ -225,6 +226,23 @@ def test_a_group_commits_in_one_request_and_refreshes_its_metadata() -> None:
         nodes.reset_log()
         await asyncio.sleep(60)
         assert [(s.node, s.request.partition) for s in nodes.sent(FetchRequest)] == [(2, 3)]
+
+    simulate(test)
+
+
+def test_a_retried_commit_of_the_start_includes_no_records() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        serve_group(nodes)
+        logs, unset = Logs(nodes, 1), SimpleNamespace(error=OK, committed=-1, last_epoch=-1)
+        nodes.handlers[FetchOffsetsRequest] = lambda *_: SimpleNamespace(items=[unset])
+        nodes.handlers[CommitOffsetRequest] = lambda *_: Refused.of(Code.OVERLOADED, "")
+        consumer = client.group_consumer("g", "t", start="latest", commit_interval=None)
+        for _ in range(2):
+            logs.append(0)
+            await consumer.poll()
+        nodes.reset_log()
+        await asyncio.sleep(2)
+        assert {sent.request.items[0].offset for sent in nodes.sent(CommitOffsetRequest)} == {0}
 
     simulate(test)
 

@@ -26,6 +26,7 @@ _HEADER = Struct(">IBBQ")
 _LENGTH_MIN = 10
 _ANSWER = 0x80
 _READ_BYTES = 256 << 10
+_WRITE_BYTES = 64 << 10  # beyond this, joining frames costs more than another system call
 _FRAME_BYTES_MAX = 64 << 20  # no broker sends more in one frame
 # How much traffic a request may wait behind. Without a limit, a request that the broker has lost
 # would never time out on a busy connection.
@@ -123,7 +124,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def flush(self) -> None:
         """Write the waiting requests that fit in the window."""
-        frames = []
+        pending = bytearray()
         while self._backlog and not self._transport.is_closing():
             request_id, frame, call = self._backlog[0]
             full = self._unanswered_bytes + call.size > self._window_bytes
@@ -133,9 +134,15 @@ class Connection(asyncio.BufferedProtocol):
             self._calls[request_id] = call
             call.traffic_start = self._traffic
             self._unanswered_bytes += call.size
-            frames.append(frame)
-        if frames:
-            self._transport.write(frames[0] if len(frames) == 1 else b"".join(frames))
+            if len(pending) >= _WRITE_BYTES:
+                self._transport.write(pending)
+                pending = frame
+            elif pending:
+                pending += frame
+            else:
+                pending = frame
+        if pending:
+            self._transport.write(pending)
 
     def get_buffer(self, sizehint: int) -> memoryview:
         """Reuse one buffer. A plain Protocol would map and unmap memory for every read."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
+from collections.abc import Callable
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -16,8 +17,9 @@ if TYPE_CHECKING:
 # the others. With no limit, keyed messages would be sent almost one at a time.
 _SLOTS = 4
 
-# The default linger grows with the number of sending partitions, within these bounds in seconds.
+# The default linger grows with the sending partitions and pending messages. These are seconds.
 _LINGER_PER_PARTITION = 0.000125
+_LINGER_PER_MESSAGE = 0.000004
 _DEFAULT_MIN, _DEFAULT_MAX = 0.001, 0.025
 
 # A request costs as much CPU time as dozens of messages, and shares a thread with the application.
@@ -29,8 +31,10 @@ _BUSY_BATCHES_PER_SECOND = 2000
 class SendQueue:
     """Lets partitions send, oldest batch first, and combines their requests into one write."""
 
-    def __init__(self, linger: float | None) -> None:
-        self._linger = linger
+    def __init__(self, linger: float | None, held_bytes: Callable[[], int]) -> None:
+        self._linger, self._held_bytes = linger, held_bytes
+        # The average in the latest request. Counting messages would slow down every send.
+        self.message_bytes = 1.0
         self.lingering: OrderedDict[Sender, float] = OrderedDict()  # to when its batch was opened
         self.busy: set[Sender] = set()  # those with a request in flight
         self.unflushed: set[Connection] = set()
@@ -91,7 +95,9 @@ class SendQueue:
     def _first_due(self) -> float:
         linger = self._linger
         if linger is None:
-            linger = min(max(_LINGER_PER_PARTITION * len(self.busy), _DEFAULT_MIN), _DEFAULT_MAX)
+            messages = self._held_bytes() / self.message_bytes
+            linger = min(_LINGER_PER_PARTITION * len(self.busy), _LINGER_PER_MESSAGE * messages)
+            linger = min(max(linger, _DEFAULT_MIN), _DEFAULT_MAX)
         return next(iter(self.lingering.values())) + linger
 
     def _schedule(self, now: float) -> None:

@@ -224,6 +224,7 @@ class Sender:
         answer.add_done_callback(self._receive)
         self._flight.append((batch, answer))
         self._queue.busy.add(self)
+        self._queue.message_bytes = batch.size / batch.count
 
     def _receive(self, _: object) -> None:
         """Handle the responses in order. Batches after a failed one are resent after it."""

@@ -132,8 +132,11 @@ class Client(Closing):
         try:
             # Consumers close first, because a rebalance callback may still send messages.
             consumers = [user for user in self._cluster.users if not isinstance(user, Producer)]
-            await asyncio.gather(*(consumer.close(0) for consumer in consumers))
+            errors = await asyncio.gather(*(c.close(0) for c in consumers), return_exceptions=True)
             await asyncio.gather(*(p.close(timeout) for p in self._producers()))
+            for error in errors:
+                if isinstance(error, BaseException):
+                    raise error
         finally:
             self._failover.cancel()
             self._cluster.dialer.close()

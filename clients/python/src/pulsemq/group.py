@@ -185,14 +185,14 @@ class GroupConsumer(Reading):
             p.acks.began = p.position
         if new and self._fetcher.start_at == "latest":
             # Otherwise, the next owner would skip the messages that arrive until then.
-            shared(retry(partial(self._commit, p), self._rebalance_timeout))
+            shared(retry(partial(self._commit, p, p.position), self._rebalance_timeout))
 
     async def _continue_at(self, p: Partition, offset: int) -> None:
         """Commit the offset after a gap, so that a program that exits on the error can restart."""
         awaits_commit = not self._commit_interval and p.processed > max(p.committed, p.acks.began)
         await super()._continue_at(p, offset)
         if not awaits_commit:
-            committing = shared(follow_redirects(partial(self._commit, p)))
+            committing = shared(follow_redirects(partial(self._commit, p, offset)))
             with contextlib.suppress(Error):  # a restart then reports the gap again
                 await within(self._rebalance_timeout / 4, asyncio.shield(committing))
 
@@ -233,11 +233,12 @@ class GroupConsumer(Reading):
         commits = (follow_redirects(partial(self._commit, p)) for p in self._uncommitted())
         return [error for error in await asyncio.gather(*commits, return_exceptions=True) if error]
 
-    async def _commit(self, p: Partition) -> None:
-        offset = p.processed
+    async def _commit(self, p: Partition, start: int | None = None) -> None:
+        """Commit the processed offset, or else the offset where reading starts."""
+        offset, epoch = (p.processed, p.processed_epoch) if start is None else (start, -1)
         if not p.located or offset <= p.committed or p.acks.blocked:
             return
-        item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, p.processed_epoch, "")
+        item = CommitOffsetItem(*p.place[1:], p.owner_epoch, offset, epoch, "")
         await self._cluster.fail_if_down("consume", p.place)  # waiting would delay the others
         async with self._cluster.leader("consume", p.place) as live:
             error = await self._commits.commit(live, item)

@@ -53,8 +53,8 @@ class ProducerOptions(TypedDict, total=False):
     """How long a batch may wait for more messages.
 
     A batch waits only while its own partition, or at least four others, have requests in flight.
-    The default is 0.125 ms for each partition with a request in flight, from 1 ms to 25 ms. The
-    limit is a thirtieth of delivery_timeout. Batches wait longer while the event loop is busy.
+    The default is 1 ms, and up to 25 ms while thousands of messages are pending on many partitions.
+    The limit is a thirtieth of delivery_timeout. Batches wait longer while the event loop is busy.
     """
     batch_bytes: int
     """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""

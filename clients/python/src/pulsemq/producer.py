@@ -67,7 +67,8 @@ class Producer(Closing):
         self._pending = PendingSenders(delivery_timeout)
         # A batch accepts records for this many seconds, because they share its deadline.
         self._open_max = delivery_timeout / 30
-        self._send_queue = SendQueue(None if linger is None else min(linger, self._open_max))
+        linger = None if linger is None else min(linger, self._open_max)
+        self._send_queue = SendQueue(linger, lambda: self._held)
         self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
         self._batch_records = min(batch_records, cluster.limits.batch_records_max)
         # A batch's last record takes the slow path, which ends the linger.
