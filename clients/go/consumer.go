@@ -414,7 +414,7 @@ func (k *Consumer) refresh() {
 			}
 			k.mu.Unlock()
 			for topic := range topics {
-				k.client.cluster.Cached(topic)
+				k.client.cluster.RefreshLater(topic)
 			}
 		}
 	}

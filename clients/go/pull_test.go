@@ -41,3 +41,22 @@ func TestRefusedSubscriptionsBackOffAndLeaveNothingBehind(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleConsumerFindsANewPartitionWithinTheMetadataAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := fakebroker.NewPiped()
+		t.Cleanup(c.Close)
+		c.Create("t", 1)
+		client := connect(t, c, ClientDial(c.Node(1).DialPipe))
+		k := consumer(t, client)
+		time.Sleep(time.Second) // so that the metadata is not quite due at the consumer's first refresh
+		if err := k.AssignTopic(t.Context(), "t", StartEarliest()); err != nil {
+			t.Fatal(err)
+		}
+		c.Grow("t", 2)
+		time.Sleep(client.config.metadataAge)
+		if got := k.Positions(); len(got) != 2 {
+			t.Errorf("the consumer reads %v, want two partitions", got)
+		}
+	})
+}
