@@ -170,3 +170,14 @@ async fn short_lived_producers_leave_no_tasks_or_memory() {
         assert_eq!((tasks().await, Arc::strong_count(&cluster)), before);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_send_does_not_overtake_waiting_sends() {
+    let producer = small_producer().await;
+    let submit = || Box::pin(producer.submit(Message::new("t", &[0; 1000])));
+    let first = submit().await.unwrap();
+    let mut waiting: Vec<_> = (0..10).map(|_| submit()).collect();
+    waiting.iter_mut().for_each(|send| _ = Wakeups::start(send));
+    first.await.unwrap();
+    Wakeups::start(&mut submit());
+}

@@ -113,6 +113,11 @@ impl<T> Guard<'_, T> {
         self.notify();
     }
 
+    /// Returns whether a wait that has not queued yet would overtake others.
+    pub fn would_overtake(&self, ticket: &Ticket) -> bool {
+        ticket.number == 0 && self.has_queued()
+    }
+
     pub fn has_queued(&self) -> bool {
         !self.0.1.queued.is_empty()
     }

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ use crate::{
 /// with its result, because a failure may wait behind earlier results.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
-/// and its [`Records`] closes it in the background.
+/// closes it in the background.
 pub struct GroupConsumer {
     reader: Reader,
     pub(super) group: Arc<Group>,
@@ -55,7 +55,7 @@ impl futures_core::Stream for GroupConsumer {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        this.reader.poll_recv(&mut this.ticket, Some(this.group.options.poll_interval), cx)
+        this.reader.poll_recv(&mut this.ticket, true, cx)
     }
 }
 
@@ -64,12 +64,18 @@ impl futures_core::Stream for GroupConsumer {
 /// therefore skips nothing.
 pub struct Records {
     reader: Reader,
-    _open: Arc<Lifetime>,
+    /// The consumer, until the first `recv` has checked that it still exists.
+    consumer: Option<Weak<Lifetime>>,
 }
 
 impl Records {
     /// Marks the current message as processed and waits for the next one, like [`Reader::recv`].
+    /// The first call fails if the consumer has already been dropped.
     pub async fn recv(&mut self) -> Option<Result<Record>> {
+        if self.consumer.take().is_some_and(|consumer| consumer.strong_count() == 0) {
+            let text = "the consumer was dropped before its first read; keep it in a variable";
+            return Some(Err(ErrorKind::Closed.because(text)));
+        }
         self.reader.recv().await
     }
 }
@@ -143,7 +149,7 @@ impl GroupConsumer {
     /// Starts a loop that redelivers its current message if it exits early. Calling `recv` on the
     /// consumer itself does not: it always treats the previous message as processed.
     pub fn records(&self) -> Records {
-        Records { reader: self.reader.clone(), _open: self.lifetime.clone() }
+        Records { reader: self.reader.clone(), consumer: Some(Arc::downgrade(&self.lifetime)) }
     }
 
     /// Commits every message returned so far, including the current one, and waits until the commit
@@ -320,6 +326,13 @@ impl Group {
         {
             log::warn!("{e}; group {:?} will receive some messages again", self.name);
         }
+        if self.options.commit_interval.is_some() && self.state().lock().loans_delay(gone) {
+            log::warn!(
+                "group {:?} will receive messages again, because they were unfinished or still in \
+                 use; if you keep finished messages, copy their values or call commit",
+                self.name
+            );
+        }
         self.forget(gone);
     }
 
@@ -364,6 +377,7 @@ impl Group {
         while let Some(interval) = self.options.commit_interval {
             sleep(interval).await;
             let ids = self.state().lock().unsettled();
+            self.state().lock().expire_loans(&ids, self.options.poll_interval);
             if let Err(e) = self.commit(&ids).await
                 && !e.retriable()
                 && told.insert(e.code())

@@ -56,27 +56,43 @@ impl Drop for Payload {
 }
 
 impl State {
-    /// Lends the record that was just taken. Its partition's loans that are older than `limit` end,
-    /// because a program that caches payloads must still commit.
-    pub fn lend(&mut self, record: &mut Record, limit: Duration) -> Option<()> {
+    /// Lends the record that was just taken.
+    pub fn lend(&mut self, record: &mut Record) -> Option<()> {
         let (id, lender, since) = (self.at_hand?, &mut self.lender, Instant::now());
         let loans = &mut self.partitions.get_mut(&id)?.loans;
-        while let Some(old) = loans.first_entry().filter(|loan| since - loan.get().since > limit) {
-            old.remove();
-            if !std::mem::replace(&mut lender.warned, true) {
-                log::warn!(
-                    "a message of topic {:?} is still in use after poll_interval ({limit:?}) and \
-                     now counts as processed; copy the values that you keep",
-                    record.topic
-                );
-            }
-        }
         let payload = record.value.as_mut().or(record.key.as_mut())?;
         lender.last_loan += 1;
         loans.insert(lender.last_loan, Loan { offset: record.offset, since });
         let (loan, returns) = ((id, lender.last_loan), lender.returns.clone());
         *payload = Bytes::from_owner(Payload { bytes: std::mem::take(payload), loan, returns });
         Some(())
+    }
+
+    /// Ends the loans of payloads that have been kept for longer than `limit`, because a program
+    /// that caches them must still commit.
+    pub fn expire_loans(&mut self, ids: &[PartitionId], limit: Duration) {
+        for id in ids {
+            let Some(p) = self.partitions.get_mut(id) else { continue };
+            while let Some(old) = p.loans.first_entry()
+                && old.get().since.elapsed() > limit
+                && !self.lender.returns.lock().loans.contains(&(*id, *old.key()))
+            {
+                let delayed = old.remove().offset < p.processed.offset;
+                if delayed && !std::mem::replace(&mut self.lender.warned, true) {
+                    log::warn!(
+                        "a message of topic {:?} is still in use after poll_interval ({limit:?}) \
+                         and now counts as processed; copy the values that you keep",
+                        p.place.name.topic
+                    );
+                }
+            }
+        }
+    }
+
+    /// Returns whether a loan is delaying the commit of one of these partitions.
+    pub fn loans_delay(&self, ids: &[PartitionId]) -> bool {
+        let mut partitions = ids.iter().filter_map(|id| self.partitions.get(id));
+        partitions.any(|p| p.committable().offset < p.processed.offset)
     }
 
     /// Ends the loans whose payloads have been dropped. The next drop wakes a waiting reader.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -51,14 +50,14 @@ impl Reader {
     /// reading.
     pub async fn recv(&self) -> Option<Result<Record>> {
         let mut waiter = self.0.state.watch();
-        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, None, cx)).await
+        poll_fn(|cx| self.poll_recv(&mut waiter.ticket, false, cx)).await
     }
 
-    /// With a `loan` time, the record is [lent](super::loans) for at most that long.
+    /// With `lend`, the record is [on loan](super::loans).
     pub(super) fn poll_recv(
         &self,
         ticket: &mut Ticket,
-        loan: Option<Duration>,
+        lend: bool,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Record>>> {
         let budget = ready!(tokio::task::coop::poll_proceed(cx));
@@ -70,8 +69,8 @@ impl Reader {
         let before = (state.at_hand.take(), state.ready.len());
         let mut item = state.errors.pop_front().map(Err).or_else(|| state.take());
         state.end_returned_loans(item.is_none().then(|| cx.waker()));
-        if let (Some(Ok(record)), Some(limit)) = (&mut item, loan) {
-            state.lend(record, limit);
+        if lend && let Some(Ok(record)) = &mut item {
+            state.lend(record);
         }
         if before != (state.at_hand, state.ready.len()) {
             state.notify();

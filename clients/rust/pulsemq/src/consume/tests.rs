@@ -230,7 +230,6 @@ async fn a_cached_message_delays_commits_only_for_the_poll_interval() {
     let (fake, mut group) =
         member(2, GroupOptions { poll_interval: SECOND, ..Default::default() }).await;
     let _first = next(&mut group).await;
-    sleep(2 * SECOND).await;
     let _second = next(&mut group).await;
     assert_eq!(committed(&fake).await, 1);
     assert_eq!(tokio::join!(group.commit(), committed(&fake)).1, 2);
@@ -238,12 +237,13 @@ async fn a_cached_message_delays_commits_only_for_the_poll_interval() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn records_keeps_its_consumer_open() {
+async fn records_of_a_dropped_consumer_fail_and_then_end() {
     let (_fake, group) = member(1, Default::default()).await;
     let mut records = group.records();
     drop(group);
     sleep(SECOND).await;
-    assert_eq!(records.recv().await.unwrap().unwrap().offset, 0);
+    assert!(records.recv().await.unwrap().unwrap_err().to_string().contains("dropped"));
+    assert!(records.recv().await.is_none());
 }
 
 #[tokio::test(start_paused = true)]

@@ -64,6 +64,7 @@ pub struct Buffer {
     pub queues: Vec<Queue>,
     pub senders: Vec<Task>,
     pub gate: Gate,
+    pub messages: usize,
     pub last_batch: u64,
     pub held: usize,   // bytes
     pub failed: usize, // records, since the last flush
@@ -95,6 +96,7 @@ impl Buffer {
             self.failed += count;
         }
         *last_bytes = batch.records.size();
+        self.messages -= count;
         self.pending.remove(&batch.id);
         self.held -= batch.records.size();
         batch.outcome.update(|parts| parts.push((first..first + count, result.clone())));

@@ -11,12 +11,14 @@ const SLOTS: usize = 4;
 
 /// The broker's cost is per batch, so the default linger grows with the number of busy partitions.
 const LINGER_PER_PARTITION: Duration = Duration::from_micros(125);
+/// Waiting batches nothing for a few callers that each await their own send.
+const LINGER_PER_MESSAGE: Duration = Duration::from_micros(4);
 const LINGER_MIN: Duration = Duration::from_millis(1);
 const LINGER_MAX: Duration = Duration::from_millis(25);
 
 impl ProducerOptions {
-    /// The default `linger`. It stands for 0.125 ms for each partition that has a request in
-    /// flight, but at least 1 ms and at most 25 ms.
+    /// The default `linger`. It stands for 1 ms, and up to 25 ms while thousands of messages are
+    /// pending on many partitions.
     // The extra nanosecond distinguishes it from an application's own 1 ms.
     pub const ADAPTIVE_LINGER: Duration = Duration::from_nanos(1_000_001);
 }
@@ -34,7 +36,9 @@ impl Buffer {
     /// Returns the rest of a batch's linger, or `None` if the batch is due.
     pub fn linger_left(&self, batch: &PendingBatch, options: &ProducerOptions) -> Option<Duration> {
         let linger = if options.linger == ProducerOptions::ADAPTIVE_LINGER {
-            (LINGER_PER_PARTITION * self.gate.busy.len() as u32).clamp(LINGER_MIN, LINGER_MAX)
+            (LINGER_PER_PARTITION * self.gate.busy.len() as u32)
+                .min(LINGER_PER_MESSAGE * self.messages as u32)
+                .clamp(LINGER_MIN, LINGER_MAX)
         } else {
             options.linger
         };

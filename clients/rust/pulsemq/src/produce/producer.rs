@@ -144,17 +144,14 @@ impl Producer {
         let Shared { buffer, options, .. } = &*self.shared;
         let mut turn = buffer.enqueue();
         loop {
-            match self.take(message)? {
+            match self.take(message, &turn.ticket)? {
                 Attempt::Taken { delivery, filled_batch } => {
                     if filled_batch {
                         tokio::task::yield_now().await; // its sender may need this thread
                     }
                     return Ok(delivery);
                 }
-                Attempt::LookUp => {
-                    turn = buffer.enqueue(); // lets the next send go first
-                    Box::pin(self.look_up(message)).await?;
-                }
+                Attempt::LookUp => _ = Box::pin(self.look_up(message)).await?,
                 Attempt::Full if options.refuse_when_full => {
                     return Err(ErrorKind::BufferFull.because("the producer's buffer is full"));
                 }
@@ -167,7 +164,8 @@ impl Producer {
         let Shared { buffer, options, full, .. } = &*self.shared;
         poll_fn(|cx| {
             let mut buffer = buffer.lock();
-            if buffer.held < options.buffer_bytes || buffer.closed.is_some() {
+            let room = buffer.held < options.buffer_bytes && !buffer.would_overtake(ticket);
+            if room || buffer.closed.is_some() {
                 return Poll::Ready(());
             }
             full.notify_one();
@@ -192,17 +190,19 @@ impl Producer {
         Ok(topic)
     }
 
-    fn take(&self, m: &mut Message<'_>) -> Result<Attempt> {
+    fn take(&self, m: &mut Message<'_>, ticket: &Ticket) -> Result<Attempt> {
         let (options, now) = (&self.shared.options, unix_millis(SystemTime::now()));
         require(*m.timestamp.get_or_insert(now) >= 0, "the timestamp must not be negative")?;
-        let buffer = &mut *self.shared.buffer.lock();
+        let mut guard = self.shared.buffer.lock();
+        let (overtakes, buffer) = (guard.would_overtake(ticket), &mut *guard);
         if let Some(e) = &buffer.closed {
             return Err(e.clone());
         }
-        if buffer.held >= options.buffer_bytes {
+        if buffer.held >= options.buffer_bytes || overtakes {
             return Ok(Attempt::Full);
         }
         let Some(chosen) = self.choose(buffer, m, now) else { return Ok(Attempt::LookUp) };
+        buffer.messages += 1;
         let (queue, mut filled) = (&mut buffer.queues[chosen], 0);
         if let Some(open) = queue.batches.back_mut().filter(|batch| batch.records.is_open()) {
             let (index, before) = (open.records.count, open.records.size());

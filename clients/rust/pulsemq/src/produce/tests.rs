@@ -147,13 +147,21 @@ async fn a_partition_that_is_connecting_takes_no_slot() {
 #[tokio::test(start_paused = true)]
 async fn only_the_default_linger_grows_with_the_busy_partitions() {
     let default = ProducerOptions::default().linger;
-    for (linger, busy, ms) in [(default, 4, 1), (default, 80, 10), (default, 300, 25), (MS, 80, 1)]
-    {
+    for (linger, busy, each, ms) in [
+        (default, 4, 1000, 1),
+        (default, 80, 1, 1),
+        (default, 80, 40, 10),
+        (default, 300, 30, 25),
+        (MS, 80, 40, 1),
+    ] {
         let (fake, cluster) = Fake::start(busy as usize + 1).await;
         let producer = Producer::new(&cluster, ProducerOptions { linger, ..options() }).unwrap();
         let test = Test { fake, producer };
         for partition in 0..busy {
-            test.send(&[partition]).await;
+            for _ in 0..each {
+                let message = Message { partition: Some(partition), ..Message::new("t", "") };
+                drop(test.producer.submit(message).await.unwrap());
+            }
             test.fake.next::<ProduceRequest>().await;
         }
         test.send(&[busy]).await;

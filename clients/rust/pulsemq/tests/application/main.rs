@@ -107,8 +107,8 @@ async fn the_test_broker_keeps_its_data_across_a_restart() -> Outcome {
     assert!(broker.messages("missing").await.is_err());
     let late = broker.wait_until_idle_within("g", Duration::ZERO).await.unwrap_err();
     assert_eq!(late.kind(), std::io::ErrorKind::TimedOut, "{late}");
-    let mut records = client.group_consumer("g", &["t"], Default::default())?.records();
-    tokio::spawn(async move { while records.recv().await.is_some() {} });
+    let group = client.group_consumer("g", &["t"], Default::default())?;
+    tokio::spawn(async move { while group.recv().await.is_some() {} });
     Ok(broker.wait_until_idle_within("g", PATIENCE).await?)
 }
 
