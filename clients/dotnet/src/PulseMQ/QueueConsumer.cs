@@ -45,7 +45,8 @@ public sealed class QueueConsumer : IQueueConsumer
         CancellationToken cancellationToken = default) =>
         ReadAhead.Guard(
             Read(cancellationToken),
-            "ack jobs before they have run. Use HandleAsync with Concurrency, or PollAsync.");
+            "ack jobs before they have run. Use HandleAsync with Concurrency, or PollAsync.",
+            job => member.Inbox.Pass(job, Settlement.Release));
 
     /// <inheritdoc/>
     public Task HandleAsync(

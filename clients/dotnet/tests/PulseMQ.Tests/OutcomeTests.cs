@@ -11,8 +11,8 @@ internal static class OutcomeTests
         await Check(client.CreateQueueConsumer("q", ["t"]));
         await Check(client.CreateGroupConsumer("g", ["t"]));
         Assert.Equal([], (await client.Admin.GetGroupOffsetsAsync("g")).Where(o => o.Committed > 0));
-        var jobs = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Record.Offset);
-        Assert.Equal([0, 1, 2, 3], await jobs.Take(4).Order().ToListAsync());
+        var jobs = client.CreateQueueConsumer("q", ["t"]).Select(job => job.Attempt);
+        Assert.Equal([1, 1, 1, 1], await jobs.Take(4).ToListAsync());
 
         static async Task Check<T>(IAsyncEnumerable<T> items)
         {

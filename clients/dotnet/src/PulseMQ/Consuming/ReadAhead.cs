@@ -11,8 +11,12 @@ internal static class ReadAhead
 {
     private const StringComparison Exact = StringComparison.Ordinal;
 
-    /// <summary>"harm" completes the error message after "it would".</summary>
-    public static IAsyncEnumerator<T> Guard<T>(IAsyncEnumerator<T> items, string harm)
+    /// <summary>
+    /// "harm" completes the error message after "it would". "takeBack" gets the item that the
+    /// failing loop has already received.
+    /// </summary>
+    public static IAsyncEnumerator<T> Guard<T>(
+        IAsyncEnumerator<T> items, string harm, Action<T>? takeBack = null)
     {
         foreach (var caller in LibraryCallers())
         {
@@ -24,7 +28,7 @@ internal static class ReadAhead
             if (caller.StartsWith("System.Threading.Tasks.Parallel", Exact))
             {
                 return new SingleReader<T>(
-                    items, $"Parallel.ForEachAsync reads ahead, so it would {harm}");
+                    items, takeBack, $"Parallel.ForEachAsync reads ahead, so it would {harm}");
             }
         }
 
@@ -40,8 +44,8 @@ internal static class ReadAhead
             .TakeWhile(name => name.StartsWith("System.", Exact));
 
     /// <summary>Fails when a second task reads. A parallelism of 1 is safe and allowed.</summary>
-    private sealed class SingleReader<T>(IAsyncEnumerator<T> items, string error)
-        : IAsyncEnumerator<T>
+    private sealed class SingleReader<T>(
+        IAsyncEnumerator<T> items, Action<T>? takeBack, string error) : IAsyncEnumerator<T>
     {
         private readonly AsyncLocal<long> lastReadOfTask = new();
         private long reads;
@@ -53,6 +57,11 @@ internal static class ReadAhead
         {
             if (lastReadOfTask.Value != reads)
             {
+                if (items.Current is { } received)
+                {
+                    takeBack?.Invoke(received);
+                }
+
                 throw new InvalidOperationException(error);
             }
 
