@@ -191,7 +191,7 @@ var ErrLeft = errors.New("this node has left the cluster")
 
 // retire stops a node that is no longer a member. That is expected, unless the node is still starting.
 func (rn *raftNode) retire(reason string) {
-	if rn.service.ready {
+	if rn.service.started {
 		rn.service.host.Fail(fmt.Errorf("%w: %s", ErrLeft, reason))
 	} else {
 		rn.service.host.Fail(fmt.Errorf("the cluster refused this node: %s", reason))

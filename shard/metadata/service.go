@@ -53,6 +53,7 @@ type Service struct {
 	replayErr error
 	opened    bool // Open has finished, so replays no longer change the state
 	ready     bool // the node is registered and a view is published
+	started   bool // it has been ready, although it may have applied its own removal since
 }
 
 // Status describes a cluster node's current startup. It is zero on a single broker.
@@ -152,6 +153,7 @@ func (s *Service) publish(state *cluster.Metadata) {
 	view := state.View()
 	wasReady := s.ready
 	if s.ready = len(view.Brokers()) > 0 && s.decider.mayServe(); s.ready && !wasReady {
+		s.started = true
 		s.decider.reportWaiting() // now, because the broker can finish starting before the next tick
 	}
 	s.shard.Ports.Out.Publish(view)
