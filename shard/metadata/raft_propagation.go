@@ -22,14 +22,12 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 	f.Await(peerTimeout, func(bool) { rn.complete(c) })
 }
 
-// mayHaveClients reports whether another node may be serving. Right after either node has started, clients
+// mayHaveClients reports whether another node may be serving. Right after it has started, clients
 // can arrive before the first heartbeat does.
 func (rn *raftNode) mayHaveClients(node core.NodeID) bool {
-	recent := func(times map[core.NodeID]int64, node core.NodeID) bool {
+	recent := func(times map[core.NodeID]int64) bool {
 		at, known := times[node]
 		return known && rn.shard.Now-at < int64(peerTimeout)
 	}
-	self := rn.shard.Options.Rules.Node
-	return node != self && (recent(rn.lastHeard, node) || recent(rn.startedAt, node) ||
-		recent(rn.startedAt, self) && !rn.exited[node])
+	return node != rn.shard.Options.Rules.Node && (recent(rn.lastHeard) || recent(rn.startedAt))
 }

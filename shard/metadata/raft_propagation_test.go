@@ -17,7 +17,7 @@ func TestChangeWaitsForANodeBeforeItsFirstHeartbeat(t *testing.T) {
 		"it was heard":               {heard: times{2: now}, want: true},
 		"it has just joined":         {started: times{2: now}, want: true},
 		"it has just restarted":      {started: times{2: now}, exited: true, want: true},
-		"this node has just started": {started: times{1: now}, want: true},
+		"only this node has started": {started: times{1: now}},
 		"it has exited":              {started: times{1: now}, exited: true},
 		"it is silent":               {heard: times{2: 0}, started: times{1: 0, 2: 0}},
 	} {
