@@ -27,7 +27,7 @@ func TestQueueResumesWithTheNewLeader(t *testing.T) {
 			message: &QueueMessage{consumer: q, until: time.Now().Add(time.Hour)}})
 	begin := func(node uint32) *leasing {
 		return newLeasing(q, subscription{subscriber: &q.subscriber, node: node,
-			conn: m.lease.conn, id: 1 << 40, asking: true,
+			conn: m.lease.conn, id: 1 << 40, asking: true, done: make(chan struct{}),
 			parts: map[proto.TopicPartition]readPartition{}})
 	}
 	old, now := begin(8), begin(9)
@@ -60,7 +60,7 @@ func TestQueuePartitionRemovedBeforeItResumes(t *testing.T) {
 	q := &QueueConsumer{pace: pace{credit: 1, least: 1}}
 	part := &queuePart{partitionBase: partitionBase{topic: "jobs", id: [16]byte{1}}}
 	q.setAdrift(part.topicPartition(), &QueueOutcome{consumer: q})
-	l := newLeasing(q, subscription{asking: true,
+	l := newLeasing(q, subscription{asking: true, done: make(chan struct{}),
 		parts: map[proto.TopicPartition]readPartition{}})
 	l.lease(part)
 	if l.credit() != 0 {
@@ -74,7 +74,7 @@ func TestQueuePartitionRemovedBeforeItResumes(t *testing.T) {
 
 // idleLeasing returns a subscription that sends nothing, because its earlier requests are pending.
 func idleLeasing(q *QueueConsumer, tp proto.TopicPartition) *leasing {
-	l := newLeasing(q, subscription{asking: true, parts: map[proto.TopicPartition]readPartition{}})
+	l := newLeasing(q, subscription{asking: true, done: make(chan struct{}), parts: map[proto.TopicPartition]readPartition{}})
 	l.settlers[tp] = &settler{leasing: l, partition: tp, sent: []*QueueOutcome{{}}}
 	return l
 }
