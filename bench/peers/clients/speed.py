@@ -99,7 +99,7 @@ def latency(_call: str, brokers: str, topic: str, count: int, size: int) -> None
         record = consumer.poll(60)
         if record is None or record.error():
             sys.exit("no message arrived" if record is None else str(record.error()))
-        return record.value()
+        return bytes(record.value())
 
     producer = checked_producer(brokers, {"linger.ms": 0})
     # The library requires a group ID, but assign does not join the group.

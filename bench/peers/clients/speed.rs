@@ -94,7 +94,10 @@ fn keyed(brokers: &str, topic: &str, count: usize, value: Vec<u8>) -> Result {
     for keys in [0..count / 4, count / 4..count / 4 + count] {
         began = Instant::now();
         for key in keys {
-            send(&producer, BaseRecord::to(topic).key(&*key.to_string()).payload(&value))?;
+            send(
+                &producer,
+                BaseRecord::to(topic).key(&*key.to_string()).payload(&value),
+            )?;
         }
         flush(&producer)?;
     }
@@ -104,7 +107,9 @@ fn keyed(brokers: &str, topic: &str, count: usize, value: Vec<u8>) -> Result {
 
 fn latency(brokers: &str, topic: &str, count: usize, mut value: Vec<u8>) -> Result {
     let consumer = consumer(brokers, topic)?;
-    let producer = producer_config(brokers).set("linger.ms", "0").create_with_context(Strict)?;
+    let producer = producer_config(brokers)
+        .set("linger.ms", "0")
+        .create_with_context(Strict)?;
     send(&producer, BaseRecord::to(topic).payload(&value))?;
     consumer.poll(TIMEOUT).ok_or("no record arrived")??;
     let began = Instant::now();
@@ -121,7 +126,10 @@ fn latency(brokers: &str, topic: &str, count: usize, mut value: Vec<u8>) -> Resu
     for key in 0..count as u64 {
         std::thread::sleep(Duration::from_millis(5 * key).saturating_sub(began.elapsed()));
         value[..8].copy_from_slice(&began.elapsed().as_secs_f64().to_be_bytes());
-        send(&producer, BaseRecord::to(topic).key(&*key.to_string()).payload(&value))?;
+        send(
+            &producer,
+            BaseRecord::to(topic).key(&*key.to_string()).payload(&value),
+        )?;
     }
     flush(&producer)?;
     let mut times = receiving.join().map_err(|_| "the consumer panicked")??;
