@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.junit.jupiter.api.AfterEach;
@@ -59,6 +60,49 @@ class ReadAheadTest {
     QueueMessage job = client.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0);
     assertThat(job.nack()).isSameAs(job.nack()).isSameAs(job.release());
     assertThatThrownBy(job.ack()::join).hasMessageContaining("already");
+  }
+
+  @Test
+  void repeatingAnOutcomeSucceeds() {
+    client.producer(topic).send("d").join();
+    var jobs = client.queueConsumer(topic, topic).iterator();
+    List<Function<QueueMessage, CompletableFuture<Void>>> outcomes =
+        List.of(
+            job -> job.nack(Duration.ofHours(1), "busy"),
+            job -> job.snooze(Duration.ofHours(1)),
+            job -> job.reject("broken"),
+            QueueMessage::ack);
+    for (var outcome : outcomes) {
+      QueueMessage job = jobs.next();
+      assertThat(outcome.apply(job)).succeedsWithin(TIMEOUT);
+      assertThat(outcome.apply(job)).isCompleted();
+    }
+  }
+
+  @Test
+  void aLoopKeepsAnExplicitNack() {
+    var jobs = client.queueConsumer(topic, topic).iterator();
+    jobs.next().nack();
+    assertThat(Stream.generate(jobs::next).limit(3).map(job -> job.record().text()))
+        .containsExactlyInAnyOrder("a", "b", "c");
+  }
+
+  @Test
+  void aHandlerKeepsAnExplicitNack() {
+    var worker = client.queueConsumer(topic, topic);
+    var retried = new CompletableFuture<Integer>();
+    Handler<QueueMessage> handler =
+        job -> {
+          if (job.attempt() == 1) {
+            job.nack();
+          } else {
+            retried.complete(job.attempt());
+          }
+        };
+    var running = CompletableFuture.runAsync(() -> worker.handle(handler));
+    assertThat(retried).succeedsWithin(TIMEOUT).isEqualTo(2);
+    worker.close();
+    assertThat(running).succeedsWithin(TIMEOUT);
   }
 
   @Test

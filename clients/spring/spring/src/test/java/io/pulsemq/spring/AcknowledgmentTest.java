@@ -7,6 +7,7 @@ import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.spring.listener.MqListenerContainer;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -73,6 +74,29 @@ class AcknowledgmentTest extends BrokerFixture {
     var nacked = (Acknowledgment) take(1).get(0);
     nacked.nack(Duration.ofHours(1));
     nacked.acknowledge(); // Listeners do this in a finally block.
+  }
+
+  @ParameterizedTest
+  @CsvSource({"RECORD", "BATCH", "MANUAL_IMMEDIATE"})
+  void repeatedOutcomesAndLateAcksAreHarmless(AckMode mode) {
+    properties.setAckMode(mode);
+    send("a");
+    var calls = new AtomicInteger();
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", queue = true)
+          void on(Acknowledgment ack) {
+            int call = calls.incrementAndGet();
+            if (call == 1) {
+              ack.nack(Duration.ZERO);
+              ack.nack(Duration.ZERO);
+            }
+            ack.acknowledge();
+            ack.acknowledge();
+            seen.add(call);
+          }
+        });
+    assertThat(take(2)).isEqualTo(List.of(1, 2));
   }
 
   @Test
