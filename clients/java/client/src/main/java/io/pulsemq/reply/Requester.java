@@ -12,6 +12,7 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Declarations;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.PayloadConverter;
 import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
 import io.pulsemq.producer.Producer;
@@ -59,9 +60,13 @@ public class Requester implements AutoCloseable {
   /** Sends an object and reads the reply as the given type, using the client's serializer. */
   public <T> CompletableFuture<T> request(
       String topic, @Nullable Object payload, Class<T> replyType, Duration timeout) {
-    var reply = request(ProducerRecord.of(topic, payloads.encodeWithConverter(payload)), timeout);
-    var result = reply.thenApply(record -> payloads.decodeWithConverter(record, replyType));
-    return endWith(result, reply);
+    if (payloads.serializer() instanceof PayloadConverter converter
+        && converter.convertsRequest(topic, payload, replyType)) {
+      var reply = request(ProducerRecord.of(topic, payloads.encodeWithConverter(payload)), timeout);
+      return endWith(reply.thenApply(each -> payloads.decodeWithConverter(each, replyType)), reply);
+    }
+    var reply = request(producer.toRecord(topic, payload), timeout);
+    return endWith(reply.thenApply(each -> payloads.decode(each, replyType)), reply);
   }
 
   /** Stops waiting for a reply if the application cancels or completes the result first. */

@@ -14,4 +14,13 @@ public interface MqMessageConverter {
    * failure, which is not retried by default.
    */
   @Nullable Object fromRecord(ConsumerRecord record, Type type);
+
+  /**
+   * Returns whether the responders on a topic use this format, so that Spring Boot's {@code
+   * Requester} must use it too. Override it for responders in other applications. A request that
+   * matches one of this application's own {@code @SendTo} listeners is always converted.
+   */
+  default boolean convertsRequestsTo(String topic) {
+    return false;
+  }
 }

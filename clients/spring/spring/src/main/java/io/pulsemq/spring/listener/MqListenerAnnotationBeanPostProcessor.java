@@ -204,7 +204,17 @@ public class MqListenerAnnotationBeanPostProcessor
                 callback));
     new ListenerSettings(listener, attributes, container).apply(beans, targets);
     targets.forEach(target -> AsyncCallTracker.markThreads(target, container.inAsyncCall));
+    targets.stream()
+        .filter(target -> target.hasResult() && sendTo(target) != null)
+        .forEach(target -> factory.addResponder(container.getEndpoint().topics(), target));
     return container;
+  }
+
+  private static @Nullable SendTo sendTo(ListenerMethod target) {
+    SendTo onMethod = target.getMethodAnnotation(SendTo.class);
+    return onMethod != null
+        ? onMethod
+        : AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
   }
 
   private static void requireOneAckStyle(List<ListenerMethod> handlers) {
@@ -280,10 +290,7 @@ public class MqListenerAnnotationBeanPostProcessor
       boolean batch,
       ListenerAttributes attributes,
       ContainerProperties defaults) {
-    SendTo sendTo = target.getMethodAnnotation(SendTo.class);
-    if (sendTo == null) {
-      sendTo = AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
-    }
+    SendTo sendTo = sendTo(target);
     if (!target.hasResult() || (sendTo == null && target.returnsFuture())) {
       Assert.isTrue(
           !ListenerResults.containsMessages(target.resultType()),

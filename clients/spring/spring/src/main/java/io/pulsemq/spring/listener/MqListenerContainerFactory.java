@@ -1,7 +1,9 @@
 package io.pulsemq.spring.listener;
 
 import io.pulsemq.MqClient;
+import io.pulsemq.internal.PayloadConverter;
 import io.pulsemq.spring.convert.MqMessageConverter;
+import java.util.List;
 
 /** A factory for containers that share a client, a converter and default settings. */
 public class MqListenerContainerFactory {
@@ -21,6 +23,19 @@ public class MqListenerContainerFactory {
   /** Returns the settings that new containers copy. */
   public ContainerProperties getContainerProperties() {
     return properties;
+  }
+
+  /** Tells requesters that a {@code @SendTo} method expects the converter's format. */
+  void addResponder(List<String> topics, ListenerMethod method) {
+    // The payload class is Object if the method reads the record itself. A separate reply template
+    // may write another format.
+    if (method.payloadClass() != Object.class
+        && properties.replyTemplate == null
+        && client.admin().payloads().serializer() instanceof PayloadConverter shared) {
+      for (String topic : topics) {
+        shared.addResponder(topic, method.payloadClass(), method.resultType().toClass(), converter);
+      }
+    }
   }
 
   /** Creates a container without starting it. */

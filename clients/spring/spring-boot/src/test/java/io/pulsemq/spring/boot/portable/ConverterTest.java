@@ -8,9 +8,12 @@ import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.reply.Requester;
+import io.pulsemq.reply.Responder;
 import io.pulsemq.spring.MqListener;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import java.lang.reflect.Type;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.springframework.context.annotation.Bean;
 import org.springframework.messaging.handler.annotation.SendTo;
@@ -100,6 +103,68 @@ class ConverterTest extends BootFixture {
               var reply = requester.request("copies", new Invoice("o-1"), Invoice.class, TIMEOUT);
               BROKER.restart();
               assertThat(reply.join()).isEqualTo(new Invoice("copy of o-1"));
+            });
+  }
+
+  static class HouseRequests extends HouseFormat {
+    @Override
+    public boolean convertsRequestsTo(String topic) {
+      return topic.equals("house");
+    }
+  }
+
+  @Test
+  void anotherResponderGetsJsonUnlessTheConverterOptsIn() {
+    assertThat(echo(HouseFormat.class, "plain")).isEqualTo("{\"order\":\"o-1\"}");
+    assertThat(echo(HouseRequests.class, "house")).isEqualTo("v1|o-1");
+  }
+
+  /** Sends an invoice to a responder outside Spring, and returns the text that it received. */
+  private String echo(Class<?> converter, String topic) {
+    String replies = topic + ".replies";
+    var received = new AtomicReference<String>();
+    try (MqClient other = MqClient.connect(BROKER.address())) {
+      other.admin().createTopic(topic, 1);
+      other.admin().createTopic(replies, 1);
+      var responder =
+          new Responder(other.producer(replies), List.of(replies), job -> job.record().value());
+      runner
+          .withUserConfiguration(converter)
+          .run(
+              context -> {
+                try (var requester = context.getBean(MqClient.class).requester(replies)) {
+                  var reply = requester.request(topic, new Invoice("o-1"), Invoice.class, TIMEOUT);
+                  var job = other.queueConsumer(topic, topic).poll(1, TIMEOUT).get(0);
+                  received.set(job.record().text());
+                  responder.handle(job);
+                  job.ack().join();
+                  assertThat(reply.join()).isEqualTo(new Invoice("o-1"));
+                }
+              });
+    }
+    return received.get();
+  }
+
+  static class RawEcho {
+    @MqListener(topic = "raw", group = "raw", queue = true)
+    @SendTo("raw.replies")
+    String echo(ConsumerRecord request) {
+      return request.text();
+    }
+  }
+
+  @Test
+  void aListenerThatReadsTheRecordItselfGetsJson() {
+    runner
+        .withUserConfiguration(HouseFormat.class, RawEcho.class)
+        .withBean("requests", NewTopic.class, () -> new NewTopic("raw", 1))
+        .withBean("replies", NewTopic.class, () -> new NewTopic("raw.replies", 1))
+        .run(
+            context -> {
+              try (var requester = context.getBean(MqClient.class).requester("raw.replies")) {
+                var reply = requester.request("raw", new Invoice("o-1"), String.class, TIMEOUT);
+                assertThat(reply.join()).isEqualTo("v1|{\"order\":\"o-1\"}");
+              }
             });
   }
 
