@@ -101,6 +101,11 @@ export class Connection {
     }, times.keepalive.tick).unref();
   }
 
+  /** Whether no request or subscription is waiting for the broker. */
+  get idle(): boolean {
+    return !this.pending.size && !this.listeners.size;
+  }
+
   async greet(clientName: string): Promise<void> {
     const known = Object.values(commands).map((c) => ({ ...c, command: c.number }));
     this.hello = await this.ask(calls.hello, { magic, clientName, clientVersion, commands: known });

@@ -6,6 +6,7 @@ import { PulseError } from '../errors.js';
 import { calls } from '../protocol/tables.js';
 import { ignore, limited, race } from '../waiting.js';
 import type { Cluster } from './cluster.js';
+import type { Connection } from './connection.js';
 
 const tickMs = 250;
 const pingTicks = 3;
@@ -15,11 +16,7 @@ const answerWait = 1000;
 /** Counts silence in ticks: an event loop that was blocked is not the broker's fault. */
 export async function watchLeaders(cluster: Cluster): Promise<void> {
   while (!cluster.dialer.closed) {
-    const stalled = new Set<number>();
-    for (const live of cluster.brokers.size > 1 ? cluster.dialer.connections() : []) {
-      if (++live.silentTicks === pingTicks) live.tell(calls.ping, { opaque: 0n });
-      if (live.silentTicks >= stalledTicks) stalled.add(live.hello.nodeId);
-    }
+    const stalled = cluster.brokers.size > 1 ? probe(cluster.dialer.connections()) : [];
     for (const node of stalled) {
       // After a failure another broker is drawn at the next tick.
       const left = leaveIfDeposed(cluster, node);
@@ -27,6 +24,24 @@ export async function watchLeaders(cluster: Cluster): Promise<void> {
     }
     await setTimeout(tickMs, undefined, { ref: false });
   }
+}
+
+/**
+ * Counts one tick, pings the silent connections and returns the stalled nodes. Traffic from a
+ * broker also counts for its idle connections. Those are pinged a tick later, so another one's
+ * response can spare them.
+ */
+export function probe(open: Connection[]): Set<number> {
+  const heard = new Set(open.filter((live) => !live.silentTicks).map((live) => live.hello.nodeId));
+  const stalled = new Set<number>();
+  for (const live of open) {
+    if (live.idle && heard.has(live.hello.nodeId)) live.silentTicks = 0;
+    const ticks = ++live.silentTicks;
+    if (ticks === pingTicks + 1 || (ticks === pingTicks && !live.idle))
+      live.tell(calls.ping, { opaque: 0n });
+    if (ticks >= stalledTicks) stalled.add(live.hello.nodeId);
+  }
+  return stalled;
 }
 
 async function leaveIfDeposed(cluster: Cluster, node: number): Promise<void> {

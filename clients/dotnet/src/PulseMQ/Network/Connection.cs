@@ -60,7 +60,10 @@ internal sealed class Connection
 
     public bool IsOpen => !Ended.IsCompleted;
 
-    /// <summary>How often CountSilence was called since the last byte came.</summary>
+    /// <summary>Whether no request or subscription is waiting for the broker.</summary>
+    public bool IsIdle => pending.Count == 0 && subscriptions.Count == 0;
+
+    /// <summary>How often CountSilence was called since the broker was last heard.</summary>
     public int SilentTicks => Volatile.Read(ref silentTicks);
 
     /// <summary>
@@ -132,6 +135,8 @@ internal sealed class Connection
         outgoing.Writer.TryWrite(Frame.Of(CreditRequest.Command, ++ids, credit.Write));
 
     public int CountSilence() => Interlocked.Increment(ref silentTicks);
+
+    public void ResetSilence() => Volatile.Write(ref silentTicks, 0);
 
     public Task Ping() => Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
 
@@ -243,7 +248,7 @@ internal sealed class Connection
         Action alive = () =>
         {
             Volatile.Write(ref heard, Environment.TickCount64);
-            Volatile.Write(ref silentTicks, 0);
+            ResetSilence();
             Volatile.Write(ref downloading, true);
         };
         while (IsOpen)

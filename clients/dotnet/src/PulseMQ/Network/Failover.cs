@@ -13,16 +13,38 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
     private IEnumerable<Connection> Stalled => pool.Open.Where(c => c.SilentTicks >= StalledTicks);
 
+    /// <summary>
+    /// Counts one tick and pings the silent connections. Traffic from a broker also counts for its
+    /// idle connections. Those are pinged a tick later, so another one's response can spare them.
+    /// </summary>
+    public static Task Probe(List<Connection> open)
+    {
+        var heard = open.Where(c => c.SilentTicks == 0).Select(c => c.Hello.NodeId).ToHashSet();
+        List<Task> pings = [];
+        foreach (var connection in open)
+        {
+            if (connection.IsIdle && heard.Contains(connection.Hello.NodeId))
+            {
+                connection.ResetSilence();
+            }
+
+            var ticks = connection.CountSilence();
+            if (ticks == PingTicks + 1 || (ticks == PingTicks && !connection.IsIdle))
+            {
+                pings.Add(connection.Ping());
+            }
+        }
+
+        return Task.WhenAll(pings);
+    }
+
     public async Task Watch()
     {
         while (!pool.Closed)
         {
-            foreach (var connection in pool.Advertised.Count > 1 ? pool.Open : [])
+            if (pool.Advertised.Count > 1)
             {
-                if (connection.CountSilence() == PingTicks)
-                {
-                    Loop.Forget(connection.Ping());
-                }
+                Loop.Forget(Probe(pool.Open));
             }
 
             foreach (var node in Stalled.Select(each => each.Hello.NodeId).Distinct())
