@@ -186,7 +186,7 @@ public sealed partial class Admin : IAdmin
         Partition partition, Func<Task<T>> call, CancellationToken cancel) =>
         cluster.Loop.Run(() => cluster.Retry(partition, call), cancel);
 
-    private async Task<List<MetadataTopic>> Topics(string[]? names)
+    internal async Task<List<MetadataTopic>> Topics(string[]? names)
     {
         List<MetadataTopic> topics = [];
         ReadOnlyMemory<byte> cursor = default;

@@ -70,7 +70,7 @@ public sealed class GroupConsumer : IGroupConsumer
     /// <summary>
     /// Yields each message as it arrives, until the consumer is closed. If the loop exits early,
     /// its last message is redelivered unless it was marked or committed. With
-    /// <c>AutoMark</c>, <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail because they read ahead.
+    /// <c>AutoMark</c>, <c>Parallel.ForEachAsync</c> and <c>Chunk</c> fail if they read ahead.
     /// </summary>
     public IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
         CancellationToken cancellationToken = default) =>
@@ -78,7 +78,8 @@ public sealed class GroupConsumer : IGroupConsumer
             ? ReadAhead.Guard(
                 Read(cancellationToken),
                 "commit messages before they are processed. Use PollAsync, and finish each batch "
-                + "before the next poll.")
+                + "before the next poll.",
+                handout.IsMarked)
             : Read(cancellationToken);
 
     /// <inheritdoc/>

@@ -16,9 +16,10 @@ internal static class OutcomeTests
 
         static async Task Check<T>(IAsyncEnumerable<T> items)
         {
-            await Assert.Fails<InvalidOperationException>(items.Chunk(2).FirstAsync().AsTask());
-            foreach (var source in new[] { items, items.Where(_ => true) })
+            var unchunked = items.Chunk(1).Select(chunk => chunk[0]);
+            foreach (var source in new[] { items, items.Where(_ => true), unchunked })
             {
+                await Assert.Fails<InvalidOperationException>(source.Chunk(2).FirstAsync().AsTask());
                 await Assert.Fails<InvalidOperationException>(Parallel.ForEachAsync(
                     source,
                     new ParallelOptions { MaxDegreeOfParallelism = 2 },
@@ -37,6 +38,52 @@ internal static class OutcomeTests
             client.CreateGroupConsumer("g", ["t"]),
             new ParallelOptions { MaxDegreeOfParallelism = 1 },
             (record, _) => record.Offset == 3 ? throw new IOException() : default));
+    });
+
+    public static Task OperatorsThatReadOneAtATimeWork() => With(1, 4, async client =>
+    {
+        await Check(name => client.CreateQueueConsumer("q" + name, ["t"]), (_, job) => job.AckAsync());
+        await Check(name => client.CreateGroupConsumer("g" + name, ["t"]),
+            (group, _) => ((GroupConsumer)group).CommitAsync());
+
+        static async Task Check<T>(
+            Func<string, IAsyncEnumerable<T>> create, Func<object, T, Task> finish)
+        {
+            Assert.Equal(4, await create("chunk").Chunk(1).Take(4).CountAsync());
+            var (one, count) = (new ParallelOptions { MaxDegreeOfParallelism = 1 }, 0);
+            await Assert.Fails<IOException>(Parallel.ForEachAsync(create("one"), one, async (_, _) =>
+            {
+                await Task.Yield();
+                count = count < 3 ? count + 1 : throw new IOException();
+            }));
+
+            var items = create("manual");
+            await Parallel.ForEachAsync(items.Take(2), one, (item, _) => new(finish(items, item)));
+            await foreach (var chunk in items.Take(2).Chunk(1))
+            {
+                await finish(items, chunk[0]);
+            }
+        }
+    });
+
+    public static Task LatestWithAPatternReadsAllOfNewPartitions() => With(1, 1, async client =>
+    {
+        await client.Admin.CreateQueueAsync(new("other"), "q");
+        var worker =
+            client.CreateQueueConsumer("q", [], new() { Start = Position.Latest, Pattern = "t|u" });
+        worker.Pause();
+        while ((await client.Admin.DescribeGroupAsync("q")).Members.Count == 0)
+        {
+            await Task.Delay(20);
+        }
+
+        await client.Admin.AlterTopicAsync("t", partitions: 2);
+        await client.Admin.CreateTopicAsync(new("u", 1));
+        await client.CreateProducer().SendAsync(new("t", []) { Partition = 1 });
+        await client.CreateProducer().SendAsync("u", "first");
+        worker.Resume();
+        var received = worker.Take(2).Select(job => $"{job.Record}");
+        Assert.Equal(["t/1@0", "u/0@0"], await received.Order().ToListAsync());
     });
 
     public static Task ANackAfterTheAutomaticAckFails() => With(1, 2, async client =>

@@ -89,6 +89,14 @@ internal sealed class Handout(
         }
     }
 
+    public bool IsMarked(ConsumerRecord record)
+    {
+        lock (loop.Gate)
+        {
+            return Unprocessed(record) is null;
+        }
+    }
+
     /// <summary>Marks all that was handed out; false if some that is at hand has moved.</summary>
     public bool MarkAll()
     {

@@ -12,27 +12,38 @@ internal static class ReadAhead
     private const StringComparison Exact = StringComparison.Ordinal;
 
     /// <summary>
-    /// "harm" completes the error message after "it would". "takeBack" gets the item that the
-    /// failing loop has already received.
+    /// "harm" completes the error message after "it could". "finished" reports whether the
+    /// application has settled or marked an item itself, which makes the next read safe.
+    /// "takeBack" gets the item that the failing loop has already received.
     /// </summary>
     public static IAsyncEnumerator<T> Guard<T>(
-        IAsyncEnumerator<T> items, string harm, Action<T>? takeBack = null)
+        IAsyncEnumerator<T> items, string harm, Func<T, bool> finished, Action<T>? takeBack = null)
     {
-        foreach (var caller in LibraryCallers())
+        List<string> callers = [.. LibraryCallers()];
+        var operators = callers.FindAll(
+            name => name.StartsWith("System.Linq.", Exact) && name.EndsWith(".MoveNext", Exact));
+        var chunk = operators.FindLastIndex(name => name.Contains("Chunk", Exact));
+        var parallel =
+            callers.Exists(name => name.StartsWith("System.Threading.Tasks.Parallel", Exact));
+        if (chunk < 0 && !parallel)
         {
-            if (caller.StartsWith("System.Linq.", Exact) && caller.Contains("Chunk", Exact))
-            {
-                throw new InvalidOperationException($"Chunk reads ahead, so it would {harm}");
-            }
-
-            if (caller.StartsWith("System.Threading.Tasks.Parallel", Exact))
-            {
-                return new SingleReader<T>(
-                    items, takeBack, $"Parallel.ForEachAsync reads ahead, so it would {harm}");
-            }
+            return items;
         }
 
-        return items;
+        // With a parallelism of 1, one async call makes every read. Chunk(1) yields after each
+        // read, so it never makes two in one call. An operator in between hides both patterns.
+        bool IsSequential(bool sameCall) =>
+            parallel ? sameCall && chunk < 0 : !sameCall && chunk == 0;
+
+        return new Checked<T>(items, (previous, sameCall) =>
+        {
+            if (!IsSequential(sameCall) && !finished(previous))
+            {
+                takeBack?.Invoke(previous);
+                var name = parallel ? "Parallel.ForEachAsync" : "Chunk";
+                throw new InvalidOperationException($"{name} can read ahead, so it could {harm}");
+            }
+        });
     }
 
     /// <summary>Lists the methods between the consumer and the application's own code.</summary>
@@ -43,11 +54,14 @@ internal static class ReadAhead
             .Select(each => $"{each?.DeclaringTypeName}.{each?.Name}")
             .TakeWhile(name => name.StartsWith("System.", Exact));
 
-    /// <summary>Fails when a second task reads. A parallelism of 1 is safe and allowed.</summary>
-    private sealed class SingleReader<T>(
-        IAsyncEnumerator<T> items, Action<T>? takeBack, string error) : IAsyncEnumerator<T>
+    /// <summary>
+    /// Calls "check" before each read but the first. It passes the previous item, and whether the
+    /// same call of an async method requested that item.
+    /// </summary>
+    private sealed class Checked<T>(IAsyncEnumerator<T> items, Action<T, bool> check)
+        : IAsyncEnumerator<T>
     {
-        private readonly AsyncLocal<long> lastReadOfTask = new();
+        private readonly AsyncLocal<long> lastReadOfCall = new();
         private long reads;
 
         public T Current => items.Current;
@@ -55,17 +69,12 @@ internal static class ReadAhead
         // This method is not async, so that its caller keeps the AsyncLocal's new value.
         public ValueTask<bool> MoveNextAsync()
         {
-            if (lastReadOfTask.Value != reads)
+            if (items.Current is { } previous)
             {
-                if (items.Current is { } received)
-                {
-                    takeBack?.Invoke(received);
-                }
-
-                throw new InvalidOperationException(error);
+                check(previous, lastReadOfCall.Value == reads);
             }
 
-            lastReadOfTask.Value = ++reads;
+            lastReadOfCall.Value = ++reads;
             return items.MoveNextAsync();
         }
 

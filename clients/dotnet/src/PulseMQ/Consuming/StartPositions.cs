@@ -7,11 +7,33 @@ namespace PulseMQ.Consuming;
 internal sealed class StartPositions(Cluster cluster, Position start)
 {
     private readonly Dictionary<string, (Guid Id, int Partitions)> firstSeen = [];
+    private bool surveyed;
 
     /// <summary>Notes which partitions exist, before the member first joins.</summary>
-    public async Task Survey(IEnumerable<string> topics)
+    public async Task Survey(JoinGroupRequest join)
     {
-        foreach (var name in start == Position.Latest ? topics.Except([.. firstSeen.Keys]) : [])
+        if (start == Position.Latest && !surveyed)
+        {
+            await SurveyNamed(join.Topics);
+            foreach (var topic in join.Pattern == "" ? [] : await new Admin(cluster).Topics(null))
+            {
+                firstSeen.TryAdd(topic.Name, (topic.TopicId, topic.Partitions.Count));
+            }
+
+            surveyed = true;
+        }
+    }
+
+    public Position Of(Ownership ownership)
+    {
+        var (id, partitions) = firstSeen.GetValueOrDefault(ownership.Partition.Topic);
+        var existed = id == ownership.TopicId && ownership.Partition.Number < partitions;
+        return start == Position.Latest && !existed ? Position.Earliest : start;
+    }
+
+    private async Task SurveyNamed(IEnumerable<string> topics)
+    {
+        foreach (var name in topics.Except([.. firstSeen.Keys]))
         {
             try
             {
@@ -25,24 +47,5 @@ internal sealed class StartPositions(Cluster cluster, Position start)
                 firstSeen.TryAdd(name, default);
             }
         }
-    }
-
-    /// <summary>A topic that matches a pattern is first seen when it is assigned.</summary>
-    public async ValueTask<Position> Of(Ownership ownership)
-    {
-        if (start != Position.Latest)
-        {
-            return start;
-        }
-
-        var (name, number) = ownership.Partition;
-        if (!firstSeen.ContainsKey(name))
-        {
-            var topic = await cluster.Metadata.Refresh(name);
-            firstSeen.TryAdd(name, (topic.Id, topic.Leaders.Length));
-        }
-
-        var (id, partitions) = firstSeen[name];
-        return id == ownership.TopicId && number < partitions ? start : Position.Earliest;
     }
 }

@@ -196,7 +196,7 @@ internal sealed class StreamMember(
         {
             try
             {
-                var owned = await offsets.TakeOver(ownership, await starts.Of(ownership));
+                var owned = await offsets.TakeOver(ownership, starts.Of(ownership));
                 taken.Add((owned, null));
                 break;
             }

@@ -114,7 +114,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
         {
             try
             {
-                start = await session.Starts.Of(ownership);
+                start = session.Starts.Of(ownership);
                 await Lease(ownership, begun ? -1 : await cluster.Offset(partition, start));
             }
             catch (MqException e) when (e.Code == Code.OffsetOutOfRange && begun)

@@ -150,7 +150,7 @@ internal sealed class Membership(
         {
             try
             {
-                await starts.Survey(join.Topics);
+                await starts.Survey(join);
                 if (left)
                 {
                     break;
