@@ -4,8 +4,9 @@ import { randomUUID } from 'node:crypto';
 
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
+import { KnownTopics, topicLookupsMax } from './known-topics.js';
 import { type Cluster, idOf, type Place } from './net/cluster.js';
-import type { MemberOptions } from './options.js';
+import type { MemberOptions, Start } from './options.js';
 import type { HeartbeatResponse } from './protocol/heartbeat.js';
 import type { JoinGroupRequest, JoinGroupResponse } from './protocol/join-group.js';
 import type { GroupAssignment } from './protocol/shared.js';
@@ -18,9 +19,6 @@ import { Backoff, Condition, followRedirects, ignore, limited, race, retry } fro
  */
 export const timeToClose = (deadline: number): number =>
   Math.max(deadline - performance.now(), 1000);
-
-/** Each check for a missing topic is a request. The broker logs those further down a list. */
-const checkedTopicsMax = 100;
 
 /** Partitions with their owner epochs, by idOf. */
 export type Assignment = Map<string, Place & { ownerEpoch: bigint }>;
@@ -37,8 +35,7 @@ export interface Owner {
 
 export class Member {
   readonly join: JoinGroupRequest;
-  /** How many partitions each topic had when the member first looked, or 0 if it was missing. */
-  readonly firstWidths = new Map<string, number>();
+  readonly known: KnownTopics;
   private joining: Promise<JoinGroupResponse> | undefined; // the last attempt, until it is removed
   private newest: GroupAssignment = { version: -1n, settled: false, topics: [] };
   private applied = -1n;
@@ -48,7 +45,7 @@ export class Member {
   constructor(
     private readonly cluster: Cluster,
     who: Pick<JoinGroupRequest, 'group' | 'kind' | 'topics'>,
-    options: MemberOptions,
+    private readonly options: MemberOptions & { start?: Start | undefined },
     private readonly owner: Owner,
   ) {
     const o = withDefaults(options, {
@@ -68,20 +65,19 @@ export class Member {
       rebalanceTimeoutMs: o.rebalanceTimeout,
       pattern: o.pattern,
     };
+    this.known = new KnownTopics(cluster);
     void this.belong(this.closing.signal);
-    void this.inspectTopics();
+    void this.warnOfMissingTopics();
   }
 
-  /** Notes the widths, and warns of missing topics. Unlike METADATA, this never creates one. */
-  private async inspectTopics(): Promise<void> {
-    for (const name of this.join.topics.slice(0, checkedTopicsMax)) {
+  /** Unlike METADATA, this never creates a topic. The broker logs those further down the list. */
+  private async warnOfMissingTopics(): Promise<void> {
+    for (const name of this.join.topics.slice(0, topicLookupsMax)) {
       try {
         const live = await this.cluster.any('coordinate');
-        const found = await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });
-        this.firstWidths.set(name, found.partitions.length);
+        await live.ask(calls.describeTopic, { name, topicId: '0'.repeat(32) });
       } catch (e) {
         if (PulseError.from(e).code !== 'UNKNOWN_TOPIC') continue;
-        this.firstWidths.set(name, 0);
         const text = `topic "${name}" does not exist; group "${this.join.group}" is waiting`;
         process.emitWarning(text, { code: 'PULSEMQ_UNKNOWN_TOPIC' });
       }
@@ -96,6 +92,8 @@ export class Member {
       // A join that nobody answered may have been heard: it is repeated under the same id.
       this.join.memberId = randomUUID();
       try {
+        if (this.options.start === 'latest')
+          await retry(() => this.known.survey(this.join), Infinity, signal);
         await this.live(await retry(join, Infinity, signal), signal);
       } catch (thrown) {
         if (closed()) return;

@@ -1,5 +1,7 @@
 /** Detects code that asks for a message before the previous one has been processed. */
 
+import { Downstream } from './downstream.js';
+
 /** Matches the stack frames of `Readable.from` and `pipeline`, which both buffer messages. */
 const streamFrame = /node:internal\/streams\/(from|pipeline)/;
 
@@ -8,13 +10,20 @@ export interface Reads {
   pending: number;
 }
 
+/** A stream whose reader may still be working on the last message. */
+export interface Unfinished<T> {
+  last: T;
+  downstream: Downstream;
+}
+
 /**
- * Calls `onReadAhead` before a loop advances for a Node stream, or while another read is pending.
- * If that throws, the read rejects and the loop stays where it is.
+ * Makes a Node stream's read wait until the previous message has been processed. It calls
+ * `onReadAhead` if that can't be observed, or if another read is pending. If `onReadAhead` throws,
+ * the read rejects and the loop doesn't advance.
  */
 export function watchReadAhead<T>(
   loop: AsyncGenerator<T, void>,
-  onReadAhead: () => void,
+  onReadAhead: (stream?: Unfinished<T>) => void,
   reads: Reads = { pending: 0 },
 ): AsyncGenerator<T, void> {
   const advance = loop.next.bind(loop);
@@ -32,9 +41,27 @@ export function watchReadAhead<T>(
     onReadAhead();
     return read();
   };
+  const downstream = new Downstream();
+  let last: T | undefined;
+  const readForStream = async (): Promise<IteratorResult<T, void>> => {
+    try {
+      if (last) {
+        const outcome = await downstream.outcome();
+        if (outcome === 'failed') return await loop.return();
+        if (outcome === 'unknown') onReadAhead({ last, downstream });
+      }
+      const step = await (reads.pending ? readAhead() : read());
+      if (!step.done) downstream.follow((last = step.value));
+      return step;
+    } catch (e) {
+      await loop.return(); // pipeline doesn't close an iterator that has thrown
+      throw e;
+    }
+  };
   loop.next = function next() {
     streamed ??= isCalledByStream(next);
-    return streamed || reads.pending ? readAhead() : read();
+    if (streamed) return readForStream();
+    return reads.pending ? readAhead() : read();
   };
   return loop;
 }

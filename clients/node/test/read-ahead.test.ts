@@ -1,8 +1,10 @@
 // Code that reads ahead must not ack or commit messages that it has not processed.
 import assert from 'node:assert/strict';
-import { Readable, Writable } from 'node:stream';
+import { once } from 'node:events';
+import { PassThrough, Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { after, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 
 import { connect, type ConsumerRecord, type QueueMessage } from 'pulsemq';
 
@@ -19,23 +21,93 @@ const readAhead = { name: 'TypeError', code: 'PULSEMQ_READ_AHEAD' };
 
 for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
   void test(`${kind} fails instead of reading ahead`, async () => {
-    await using consumer = client[kind](kind, 't');
+    let consumer = client[kind](kind, 't');
     const iterate = (): AsyncGenerator<QueueMessage | ConsumerRecord, void> =>
       'messages' in consumer ? consumer.messages() : consumer.records();
-    const sink = (): Writable =>
-      new Writable({ objectMode: true, write: () => assert.fail('expected no message') });
-    await assert.rejects(Readable.from(consumer).take(1).toArray(), readAhead);
-    await assert.rejects(Readable.from(iterate()).take(1).toArray(), readAhead);
-    await assert.rejects(pipeline(iterate(), sink()), readAhead);
+    await assert.rejects(Readable.from(consumer).toArray(), readAhead);
+    await assert.rejects(Readable.from(iterate()).toArray(), readAhead);
+    await assert.rejects(pipeline(iterate(), new WritableStream() as never), readAhead);
+    // eslint-disable-next-line @typescript-eslint/no-misused-promises -- this is the mistake under test
+    const listened = Readable.from(consumer).on('data', async () => setImmediate());
+    await assert.rejects(once(listened, 'end'), readAhead);
+    await consumer.close();
 
+    consumer = client[kind](kind, 't');
     const loop = iterate();
     const [{ value }] = await Promise.all([loop.next(), assert.rejects(loop.next(), readAhead)]);
     assert.ok(value);
     assert.equal(('record' in value ? value.record : value).offset, 0n);
     if ('record' in value) assert.ok(!value.settled);
     await loop.return();
+    await consumer.close();
   });
 }
+
+type Message = QueueMessage | ConsumerRecord;
+const offsetOf = (m: Message): number => Number(('record' in m ? m.record : m).offset);
+
+const pipelines: Record<string, (from: AsyncIterable<Message>, to: Writable) => Promise<unknown>> =
+  {
+    direct: (from, to) => pipeline(from, to),
+    piped: (from, to) => once(Readable.from(from).pipe(to), 'finish'),
+    transformed: (from, to) =>
+      pipeline(Readable.from(from), new PassThrough({ objectMode: true }), to),
+  };
+
+for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
+  for (const [name, run] of Object.entries(pipelines)) {
+    for (const sync of [true, false]) {
+      const group = `${kind}-${name}-${sync ? 'sync' : 'async'}`;
+      void test(`a pipeline finishes only the messages that its sink has: ${group}`, async () => {
+        const sink = new Writable({
+          objectMode: true,
+          write(message: Message, _, done) {
+            const error = offsetOf(message) === 1 ? new Error('the sink failed') : null;
+            if (sync) done(error);
+            else setTimeout(done, 5, error);
+          },
+        });
+        const first = client[kind](group, 't');
+        await assert.rejects(run(first, sink), /the sink failed/);
+        await first.close();
+
+        const second = client[kind](group, 't');
+        const left: number[] = [];
+        const stream = Readable.from(second).on('data', (message: Message) => {
+          if (left.push(offsetOf(message)) === 2) void second.close();
+        });
+        await once(stream, 'end');
+        await second.close();
+        assert.deepEqual(left.sort(), [1, 2]);
+        assert.notEqual(Readable.prototype.push.name, 'wrapper');
+      });
+    }
+  }
+}
+
+void test('a loop can read from a stream that has no buffer', async () => {
+  const worker = client.queueConsumer('unbuffered', 't');
+  const jobs: AsyncIterable<QueueMessage> = Readable.from(worker, { highWaterMark: 0 });
+  for await (const job of jobs) {
+    await setImmediate();
+    assert.ok(!job.settled);
+    if (offsetOf(job) === 2) void worker.close();
+  }
+});
+
+void test('commit() fails until a stream that has ended is drained', async () => {
+  await using consumer = client.groupConsumer('ended', 't', { commitInterval: false });
+  const stop = new AbortController();
+  const stream = Readable.from(consumer.records({ signal: stop.signal }), { highWaterMark: 16 });
+  stream.on('readable', () => undefined);
+  while (stream.readableLength < 3) await setImmediate();
+  stop.abort();
+  await once(stream, 'readable'); // the end of the stream
+  await assert.rejects(consumer.commit(), readAhead);
+  await stream.toArray();
+  await consumer.commit();
+  assert.equal((await client.admin.groupOffsets('ended'))[0]?.committed, 3n);
+});
 
 void test('two loops cannot read from one group consumer at once', async () => {
   await using consumer = client.groupConsumer('shared', 't');
@@ -72,11 +144,11 @@ void test('a stream without automatic acks retries its failed jobs', async () =>
 void test('a stream commits only the records that it names', async () => {
   const consumer = client.groupConsumer('named', 't', { commitInterval: false });
   const records: ConsumerRecord[] = [];
-  await new Promise<void>((resolve) =>
-    Readable.from(consumer).on('data', (record: ConsumerRecord) => {
+  await new Promise<void>((resolve) => {
+    void Readable.from(consumer).forEach((record: ConsumerRecord) => {
       if (records.push(record) === 3) resolve();
-    }),
-  );
+    });
+  });
   assert.ok(records[0] && records[1]);
   await assert.rejects(consumer.commit(), readAhead);
   await consumer.commitRecord(records[0]);

@@ -6,6 +6,7 @@ import { Budget } from '../src/consume/budget.js';
 import type { Reading } from '../src/consume/reading.js';
 import { PulseError } from '../src/errors.js';
 import { Connection } from '../src/net/connection.js';
+import { probe } from '../src/net/failover.js';
 import type { GroupOptions } from '../src/options.js';
 import { writeDeliverPush } from '../src/protocol/deliver.js';
 import type { Failure } from '../src/protocol/shared.js';
@@ -213,7 +214,7 @@ void test('a group commits the partitions that have moved in one request', async
 void test('a member that starts at the latest message recognizes its first partition as new', async (t) => {
   const [nodes] = await start(t, 2);
   const uncommitted = { error: ok, committed: -1n, lastEpoch: -1, logStartOffset: 0n };
-  nodes.on(calls.describeTopic, () => ({ partitions: [{}] })); // before the topic grew
+  nodes.on(calls.describeTopic, () => ({ topicId, partitions: [{}] })); // before the topic grew
   nodes.on(calls.fetchOffsets, () => ({ items: [uncommitted] }));
   nodes.on(calls.listOffsets, ({ items }) => ({
     items: items.map(() => ({ error: ok, offset: 5n })),
@@ -224,4 +225,55 @@ void test('a member that starts at the latest message recognizes its first parti
     consumer.positions().map((p) => p.offset),
     [5n, 0n],
   );
+});
+
+void test('a pattern that starts at the latest message reads all of a new partition', async (t) => {
+  const [nodes] = await start(t, 2);
+  await nodes.finish(Promise.all(['t', '__groups'].map((name) => nodes.cluster.topic(name))));
+  const metadata = nodes.cluster.metadata.bind(nodes.cluster);
+  const beforeGrowth = { topics: [{ topicId, partitions: [{}] }], cursor: [] };
+  t.mock.method(nodes.cluster, 'metadata', (request: { names?: string[] }) =>
+    request.names ? metadata(request) : beforeGrowth,
+  );
+  const uncommitted = { error: ok, committed: -1n, lastEpoch: -1, logStartOffset: 0n };
+  nodes.on(calls.fetchOffsets, () => ({ items: [uncommitted] }));
+  t.mock.method(nodes.cluster, 'offset', (_: unknown, at: unknown) => (at === 'latest' ? 5n : 0n));
+  const leased: bigint[] = [];
+  nodes.on(calls.lease, ({ add }) => {
+    if (add.some((p) => p.startOffset < 0)) return new PulseError('OFFSET_OUT_OF_RANGE', '');
+    for (const p of add) leased[p.partition] = p.startOffset;
+    return { errors: [] };
+  });
+  const options = { start: 'latest', pattern: 't' } as const;
+  const consumer = nodes.client.groupConsumer('g', [], options);
+  nodes.client.queueConsumer('q', [], options);
+  await nodes.run(50);
+  assert.deepEqual(
+    consumer.positions().map((p) => p.offset),
+    [5n, 0n],
+  );
+  assert.deepEqual(leased, [5n, 0n]);
+});
+
+void test("idle connections share a busy one's pings, and stall with it", async (t) => {
+  const [nodes] = await start(t, 1);
+  nodes.client.groupConsumer('g', 't');
+  await nodes.run(50);
+  const roles = ['consume', 'produce'] as const;
+  const open = await nodes.finish(Promise.all(roles.map((role) => nodes.cluster.node(role, 1))));
+  let responding = true;
+  const pings = open.map((live) =>
+    t.mock.method(live, 'tell', () => {
+      if (responding) live.silentTicks = 0;
+    }),
+  );
+  for (let tick = 0; tick < 12; tick++) probe(open);
+  assert.deepEqual(
+    pings.map(({ mock }) => mock.callCount()),
+    [4, 0],
+  );
+  responding = false;
+  for (let tick = 0; tick < 7; tick++) assert.equal(probe(open).size, 0);
+  assert.deepEqual([...probe(open)], [1]);
+  assert.equal(open[1]?.silentTicks, 8);
 });

@@ -3,13 +3,14 @@
 import { setTimeout } from 'node:timers/promises';
 
 import { type Filled, withDefaults } from '../defaults.js';
+import type { Downstream } from '../downstream.js';
 import { type Code, PulseError } from '../errors.js';
 import { type Assignment, Member, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
 import type { Abortable, GroupOptions, PartitionCallback } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { calls, codes } from '../protocol/tables.js';
-import { readAheadError, watchReadAhead } from '../read-ahead.js';
+import { readAheadError, type Unfinished, watchReadAhead } from '../read-ahead.js';
 import type { ConsumerRecord, TopicPartition } from '../records/record.js';
 import { Condition, followRedirects, ignore, limited, race, retry } from '../waiting.js';
 import { awaitedRetry, type RecordOwner, resumeOffset, type StagedOffset } from './acks.js';
@@ -37,6 +38,7 @@ export class GroupConsumer extends Reading {
   private warnedLateAck = false;
   private readonly reads = { pending: 0 }; // of all loops, because they share the current message
   private readingAhead = false; // until all loops have run to their end
+  private downstream: Downstream | undefined; // of the last stream that read ahead
   private readonly member: Member;
   private readonly owner: RecordOwner;
   private readonly commits: Commits;
@@ -169,7 +171,7 @@ export class GroupConsumer extends Reading {
       const answer = await live.ask(calls.fetchOffsets, request);
       return PulseError.check(answer.items[0], 'OFFSET_OUT_OF_RANGE', 'STALE_EPOCH');
     });
-    const isNew = this.options.start === 'latest' && (await this.wasAdded(p));
+    const isNew = this.member.known.isNew(p.place);
     signal.throwIfAborted();
     if (found.error.code === codes.STALE_EPOCH.number) this.owner.lose(p); // aborts the signal
     signal.throwIfAborted();
@@ -189,15 +191,6 @@ export class GroupConsumer extends Reading {
       this.commitOne(p).catch(ignore);
   }
 
-  /** Returns whether a partition was created after this member first saw its topic. */
-  private async wasAdded({ place }: Partition): Promise<boolean> {
-    const width = this.member.firstWidths.get(place.topic);
-    if (width !== undefined) return place.partition >= width;
-    const { partitions } = await this.cluster.topic(place.topic, true);
-    this.member.firstWidths.set(place.topic, partitions.length);
-    return false;
-  }
-
   /** Commits a gap before it is reported, or an application that exits on errors never passes it. */
   protected override async continueAt(p: Partition, offset: bigint): Promise<void> {
     const awaitsManualCommit = !this.options.commitInterval && p.position.offset > resumeOffset(p);
@@ -214,13 +207,15 @@ export class GroupConsumer extends Reading {
   }
 
   /**
-   * Iterates over messages until the consumer is closed or the signal aborts. A stream, or other
-   * code that reads ahead, must set `commitInterval` to false and call `commitRecord`.
+   * Iterates over messages until the consumer is closed or the signal aborts. A piped stream gets
+   * one message at a time. Code that reads ahead must set `commitInterval` to false and call
+   * `commitRecord`.
    */
   override records(options: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
-    const onReadAhead = (): void => {
+    const onReadAhead = (stream?: Unfinished<ConsumerRecord>): void => {
       if (this.options.commitInterval) throw readAheadError(earlyCommit);
       this.readingAhead = true;
+      if (stream) this.downstream = stream.downstream;
     };
     return watchReadAhead(super.records(options), onReadAhead, this.reads);
   }
@@ -313,7 +308,7 @@ export class GroupConsumer extends Reading {
    * or has just failed.
    */
   async commit(): Promise<void> {
-    if (this.readingAhead) throw readAheadError(earlyCommit);
+    if (this.readingAhead || this.downstream?.buffering) throw readAheadError(earlyCommit);
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();

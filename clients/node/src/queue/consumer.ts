@@ -43,7 +43,7 @@ export class QueueConsumer {
     });
     this.member = new Member(cluster, { group, kind: GroupKind.queue, topics }, options, {
       apply: (given) => {
-        if (!this.ending) this.leases.assign(given, this.member.join);
+        if (!this.ending) this.leases.assign(given, this.member);
       },
       loseAll: (failure) => {
         this.failure = failure;
@@ -86,12 +86,14 @@ export class QueueConsumer {
    * Iterates over jobs. A job that you have not settled is acked when you ask for the next one. If
    * the loop exits early, its current job is redelivered.
    *
-   * A stream, or other code that reads ahead, must set `autoAck` to false and settle every job
-   * itself, as with `poll`.
+   * A piped stream gets one job at a time. Code that reads ahead must set `autoAck` to false and
+   * settle every job itself, as with `poll`.
    */
   messages(options: Abortable & { autoAck?: boolean } = {}): AsyncGenerator<QueueMessage, void> {
     if (options.autoAck === false) return this.pollingLoop(options);
-    return watchReadAhead(this.ackingLoop(options), () => {
+    return watchReadAhead(this.ackingLoop(options), (stream) => {
+      if (stream?.last.settled) return;
+      stream?.last.settle(Settlement.release, this.report);
       throw readAheadError(
         'jobs would be acked before they have run; use handle(), or messages({ autoAck: false }) and ack each job',
       );

@@ -2,7 +2,7 @@
 
 import type { Filled } from '../defaults.js';
 import type { PulseError } from '../errors.js';
-import { type Assignment, timeToClose } from '../member.js';
+import { type Assignment, type Member, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { QueueOptions } from '../options.js';
@@ -40,7 +40,7 @@ export class Leases {
     this.pace = new Pace(options.concurrency);
   }
 
-  assign(given: Assignment, { group, memberId }: { group: string; memberId: string }): void {
+  assign(given: Assignment, { join: { group, memberId }, known }: Member): void {
     this.ticker ??= setInterval(() => {
       this.tick();
     }, tickMs).unref();
@@ -49,8 +49,10 @@ export class Leases {
       if (given.get(idOf(p.place))?.ownerEpoch === p.place.ownerEpoch) given.delete(idOf(p.place));
       else p.stop();
     }
-    for (const place of given.values())
-      this.partitions.add(new LeasedPartition(this, { ...place, group, memberId }));
+    for (const place of given.values()) {
+      const start = known.isNew(place) ? 'earliest' : this.options.start;
+      this.partitions.add(new LeasedPartition(this, { ...place, group, memberId }, start));
+    }
   }
 
   stop(): void {

@@ -3,6 +3,7 @@
 import { type Code, PartitionError, PulseError } from '../errors.js';
 import { idOf, type Place } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
+import type { Start } from '../options.js';
 import type { LeasedPush } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import { Batch } from '../records/batch.js';
@@ -42,6 +43,7 @@ export class LeasedPartition {
   constructor(
     private readonly leases: Leases,
     readonly place: Place & { ownerEpoch: bigint; group: string; memberId: string },
+    private readonly start: Start,
   ) {
     this.settler = new Settler(leases.cluster, place, leases.idle);
     void this.run();
@@ -56,10 +58,10 @@ export class LeasedPartition {
   }
 
   private async run(): Promise<void> {
-    const { cluster, options } = this.leases;
+    const { cluster } = this.leases;
     for (let begun = true; ;) {
       try {
-        const start = begun ? -1n : await cluster.offset(this.place, options.start);
+        const start = begun ? -1n : await cluster.offset(this.place, this.start);
         await cluster.withLeader('consume', this.place, (live) => this.lease(live, start));
       } catch (thrown) {
         const e = PulseError.from(thrown);
