@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 
 import pytest
 
@@ -215,3 +216,40 @@ async def test_commit_does_not_wait_for_a_node_that_is_down(
             with pytest.raises(pulsemq.Unreachable, match="still unreachable"):
                 await consumer.commit()
         await consumer.commit()
+
+
+@pytest.mark.parametrize(
+    ("selection", "change"),
+    [("pattern", "grown"), ("pattern", "created"), ("many names", "grown"), ("names", "recreated")],
+)
+async def test_latest_skips_only_the_partitions_that_existed(
+    client: pulsemq.Client, selection: str, change: str
+) -> None:
+    assigned, sent = asyncio.Event(), asyncio.Event()
+
+    async def hold(_: object) -> None:
+        assigned.set()
+        await sent.wait()
+
+    await fill(client, 0, 4)
+    if change != "created":
+        await client.admin.create_topic("offers", 1)
+    absent = [f"absent{n}" for n in range(100 if selection == "many names" else 0)]
+    names, pattern = ([], "o.*") if selection == "pattern" else ([*absent, "orders", "offers"], "")
+    consumer = client.group_consumer("g", *names, pattern=pattern, start="latest", on_assigned=hold)
+    async with asyncio.timeout(LONG), consumer:
+        await consumer.begin()
+        await assigned.wait()
+        if change == "recreated":
+            await client.admin.delete_topic("offers")
+        if change == "grown":
+            await client.admin.alter_topic("offers", partitions=2)
+        else:
+            await client.admin.create_topic("offers", 1)
+        await client.producer().send("offers", "first", partition=int(change == "grown"))
+        sent.set()
+        records: list[pulsemq.Record] = []
+        while not records:
+            with suppress(pulsemq.PartitionError):  # the deleted topic stops
+                records = await consumer.poll()
+        assert [record.value for record in records] == [b"first"]

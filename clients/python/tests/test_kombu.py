@@ -559,7 +559,7 @@ def test_get_waits_for_a_ready_message_if_joining_is_slow(
     queue, start = declare(connection, "q"), Member.start
     connection.Producer().publish("ready", routing_key="q")
     monkeypatch.setattr(
-        Member, "start", lambda member: asyncio.get_running_loop().call_later(1.2, start, member)
+        Member, "start", lambda *args: asyncio.get_running_loop().call_later(1.2, start, *args)
     )
     message = queue.get()
     assert message, "expected the ready message"

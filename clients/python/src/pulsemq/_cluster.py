@@ -184,6 +184,15 @@ class Cluster:
         self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
         return answer
 
+    async def all_topics(self) -> list[MetadataTopic]:
+        topics, request = [], MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
+        while True:
+            page = await self.metadata(request)
+            topics += page.topics
+            request.cursor = page.cursor
+            if not page.cursor:
+                return topics
+
     async def topic(self, name: str, refresh: bool = False) -> Topic:
         """Ask a broker for a topic, unless it is known and not old. Callers share the request."""
         known = self.topics.get(name)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
 import uuid
 from time import monotonic
 from typing import Protocol
@@ -12,12 +11,12 @@ from typing import Protocol
 from pulsemq._backoff import Backoff, follow_redirects, retry
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import M
-from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
+from pulsemq._known_topics import KnownTopics
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.shared import GroupAssignment
-from pulsemq._tasks import Signal, log, shared, spawn, within
+from pulsemq._tasks import Signal, shared, spawn, within
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error
 from pulsemq.options import Start, require_positive
@@ -25,9 +24,6 @@ from pulsemq.options import Start, require_positive
 # A member that does not leave keeps its partitions from others for a session time-out: it has so
 # many seconds for its last outcomes, and again for leaving, whatever its deadline is.
 CLOSE_LEAST = 1.0
-
-# Each check for a missing topic is a request. The broker logs those further down a list.
-_CHECKED_TOPICS_MAX = 100
 
 
 def time_to_close(deadline: float) -> float:
@@ -76,35 +72,25 @@ class Member:
         self._joining: asyncio.Task[JoinGroupResponse] | None = None  # until it is removed
         self._task: asyncio.Task[None] | None = None
         self._newest, self._applied = GroupAssignment(-1, False, []), -1
-        self._widths: dict[str, int] = {}  # each named topic's partition count at the start
+        self._known = KnownTopics(cluster, group)
         self._changed = Signal()
 
-    def start(self) -> None:
+    def start(self, at: Start) -> None:
         if not self._task:
-            self._task = spawn(self._belong())
-            spawn(self._check_topics())
-
-    async def _check_topics(self) -> None:
-        # Unlike METADATA, DESCRIBE_TOPIC never creates the topic.
-        for name in self._join.topics[:_CHECKED_TOPICS_MAX]:
-            try:
-                live = await self._cluster.any("coordinate")
-                found = await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)
-                self._widths[name] = len(found.partitions)
-            except Error as e:
-                if e.code == Code.UNKNOWN_TOPIC:
-                    self._widths[name] = 0
-                    log.warning("topic %r does not exist; group %r is waiting", name, self.group)
+            self._task = spawn(self._belong(at))
 
     def start_of(self, place: Place, start: Start) -> Start:
         """Return where to start. A partition created after this member has only new records."""
-        added = place.number >= self._widths.get(place.topic, math.inf)
-        return "earliest" if start == "latest" and added else start
+        return "earliest" if start == "latest" and self._known.is_new(place) else start
 
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)
 
-    async def _belong(self) -> None:
+    async def _belong(self, at: Start) -> None:
+        if at == "latest":
+            await self._known.load(self._join.topics, self._join.pattern)
+        else:
+            spawn(self._known.warn_of_missing(self._join.topics))
         failure = None
         while not failure:
             # A join that nobody answered may have been heard: it is repeated under the same id.

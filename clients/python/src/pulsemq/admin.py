@@ -37,7 +37,7 @@ from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopic
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
 from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
-from pulsemq._protocol.metadata import MetadataRequest, MetadataTopic, TopicSelection
+from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
 from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq._protocol.shared import Coverage, TopicConfig
 from pulsemq._transaction_names import Names
@@ -187,16 +187,8 @@ class Admin:
 
     async def topics(self) -> dict[str, int]:
         """Return all topics and their partition counts."""
-        return {topic.name: len(topic.partitions) for topic in await self._retry(self._topics)}
-
-    async def _topics(self) -> list[MetadataTopic]:
-        topics, request = [], MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
-        while True:
-            page = await self._cluster.metadata(request)
-            topics += page.topics
-            request.cursor = page.cursor
-            if not page.cursor:
-                return topics
+        found = await self._retry(self._cluster.all_topics)
+        return {topic.name: len(topic.partitions) for topic in found}
 
     async def _places(self, topic: str) -> list[Place]:
         return (await self._retry(lambda: self._cluster.topic(topic, refresh=True))).places
@@ -248,7 +240,7 @@ class Admin:
         self, request: Message, kind: type[Covering]
     ) -> tuple[dict[bytes, str], list[Covering]]:
         """Return the names of all topics, and the response of each partition leader."""
-        listed = await self._topics()
+        listed = await self._cluster.all_topics()
         topics, responses = [Topic(topic, 0) for topic in listed], []
         _check_coverage(topics, 0, [])
         for node in {leader for topic in topics for leader in topic.leaders}:

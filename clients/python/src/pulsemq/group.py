@@ -79,7 +79,7 @@ class GroupConsumer(Reading):
         """Join the group now. Otherwise this happens on the first read."""
         if not self._begun and not self._closed:
             self._begun, self._heard = True, monotonic()
-            self._member.start()
+            self._member.start(self._fetcher.start_at)
             if self._commit_interval:
                 self._committer = spawn(self._commit_often(self._commit_interval))
 

@@ -151,7 +151,7 @@ class QueueConsumer(Closing):
         while not self._ending:
             self._cluster.check()
             if not self._ticker:
-                self._member.start()
+                self._member.start(self._start)
                 self._ticker = spawn(self._tick())
             if self._errors:
                 raise self._errors.popleft()

@@ -155,7 +155,7 @@ class WorkSubscription(QueueConsumer):
         self._member.outage_max = None  # with a new member ID, the running tasks would run again
         if worker_name:
             self._member._join.client_name = cut(worker_name, _NAME_BYTES_MAX)
-        self._member.start()
+        self._member.start(self._start)
         self._ticker = spawn(self._tick())
 
     def _on_arrival(self) -> None:
