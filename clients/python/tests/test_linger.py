@@ -159,3 +159,18 @@ def test_batches_keep_filling_only_while_the_loop_is_busy(busy: bool) -> None:
         assert 390 <= sent <= 1000 if busy else sent == 10_000
 
     simulate(test)
+
+
+def test_single_messages_are_written_at_once_and_bursts_share_a_batch() -> None:
+    async def test(client: Client, nodes: Nodes) -> None:
+        producer = await stall(client.producer(), nodes, 0)
+        for burst, at_once, total in (1, 1, 1), (2, 1, 2), (2, 0, 1), (1, 0, 1), (1, 1, 1):
+            for _ in range(burst):
+                await producer.submit("t", "v", partition=0)
+            assert len(nodes.sent(ProduceRequest)) == at_once
+            assert len(await requests(nodes)) == total
+            nodes.reset_log()
+        await producer.submit_batch("t", [Message("v", partition=0)] * 2)
+        assert await requests(nodes) == [(0, 0)]
+
+    simulate(test)

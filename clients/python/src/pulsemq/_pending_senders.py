@@ -25,7 +25,7 @@ class PendingSenders:
             self._timer = asyncio.get_running_loop().call_later(self._timeout, self._expire)
 
     def remove(self, sender: Sender) -> None:
-        del self.senders[sender]
+        self.senders.pop(sender, None)
         if self._timer and not self.senders:
             self._timer.cancel()
             self._timer = None

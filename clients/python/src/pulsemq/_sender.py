@@ -75,13 +75,18 @@ class Sender:
         self._backoff = Backoff()
         self._task: asyncio.Task[None] | None = None
 
-    def enqueue(self, batch: Batch) -> None:
+    def enqueue(self, batch: Batch, at_once: bool = False) -> None:
         if self.open:  # it is full
             self.end_linger()
         self.open = batch
         self.batches.append(batch)
-        self._queue.add(self, batch.opened)
-        self._producer._pending.add(self)
+        if at_once:
+            self.advance()
+            self._queue.flush()
+        else:
+            self._queue.add(self, batch.opened)
+        if not batch.done:
+            self._producer._pending.add(self)
 
     def end_linger(self) -> None:
         """Send the open batch as soon as possible. It accepts records until then."""

@@ -81,6 +81,7 @@ class Producer(Closing):
         self._identifying, self._admission = asyncio.Lock(), asyncio.Lock()
         self._queued = 0  # records that wait for admission
         self._held = 0  # bytes without a result
+        self._sends_singly = False  # see _detect_burst
         self._failed = 0  # records, since the last flush
         self._changed = Signal()
         self._turn_ends = 0.0
@@ -233,7 +234,9 @@ class Producer(Closing):
                 self._sticky.pop(topic, None)
             batch = Batch(Outcome(), 0, now)
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
-            sender.enqueue(batch)
+            sender.enqueue(batch, self._sends_singly and not self._held)
+            if not self._held:
+                asyncio.get_running_loop().call_soon(self._detect_burst, size)
         if batch.count == self._batch_records:
             sender.end_linger()
         batch.plain_until = plain_until if plain_until and batch.takes_plain() else 0.0
@@ -244,6 +247,14 @@ class Producer(Closing):
             for callback in filter(None, callbacks):
                 delivery.when_done(callback)
         return delivery
+
+    def _detect_burst(self, first_size: int) -> None:
+        """Record whether an idle producer got only one message in an iteration of the event loop.
+
+        If so, submit writes the next such message itself. Otherwise, that message waits for the
+        end of the iteration, so that a burst shares one batch.
+        """
+        self._sends_singly = self._held <= first_size
 
     async def send_batch(self, topic: str, messages: Messages) -> list[Result]:
         """Send many messages, wait for all of them, and return their results in order.
@@ -263,6 +274,7 @@ class Producer(Closing):
         return await self._submit_encoded(topic, _encode(messages))
 
     async def _submit_encoded(self, topic: str, messages: _Encoded) -> BatchDelivery:
+        self._sends_singly &= len(messages) == 1
         # A message that is not plain counts as a full batch, so that _fill stops before it.
         full = self._batch_bytes
         sizes = [
