@@ -198,7 +198,8 @@ class Builder:
 
     def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
         """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
-        self._encode_plain()
+        if self.plain:
+            self._encode_plain()
         packed: bytes | bytearray = self._area
         flags = 0
         if self.has_attributes:

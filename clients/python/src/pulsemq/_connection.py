@@ -153,28 +153,30 @@ class Connection(asyncio.BufferedProtocol):
 
     def data_received(self, data: bytes) -> None:
         self._silence = self.silent_ticks = 0
-        self._input.append(data)
-        self._missing -= len(data)
-        if self._missing > 0:
-            return
-        rest = memoryview(data := b"".join(self._input))
+        if self._input:
+            self._input.append(data)
+            self._missing -= len(data)
+            if self._missing > 0:
+                return
+            data = b"".join(self._input)
+        at, size = 0, len(data)
         try:
-            while len(rest) >= _HEADER.size and not self.failure:
-                length, _, command, request_id = _HEADER.unpack_from(rest)
+            while size - at >= _HEADER.size and not self.failure:
+                length, _, command, request_id = _HEADER.unpack_from(data, at)
                 if not _LENGTH_MIN <= length <= _FRAME_BYTES_MAX:
                     raise Malformed(f"invalid frame length {length}; is this a PulseMQ broker?")
-                if len(rest) < length + 4:
-                    self._missing = length + 4 - len(rest)
+                start, end = at + _HEADER.size, at + 4 + length
+                if end > size:
+                    self._missing = end - size
                     break
-                payload: Data = rest[_HEADER.size : length + 4]
-                if length < len(data) // 2:  # a small frame must not retain a large buffer
-                    payload = bytes(payload)
-                rest = rest[length + 4 :]
-                self._receive(command, request_id, payload)
+                # A small frame is copied, so that it does not retain a large buffer.
+                source, at = data if length < size // 2 else memoryview(data), end
+                self._receive(command, request_id, source[start:end])
         except (Malformed, Refused) as e:
             self.connection_lost(e)
-        self._input = [bytes(rest)] if rest else []
-        self.flush()
+        self._input = [data[at:]] if at < size else []
+        if self._backlog:
+            self.flush()
 
     def _receive(self, command: int, request_id: int, payload: Data) -> None:
         self._traffic += len(payload)

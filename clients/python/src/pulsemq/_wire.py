@@ -6,7 +6,7 @@ checked before memory is taken for it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import Any, ClassVar, Self
 
@@ -125,8 +125,14 @@ class Reader:
         except UnicodeDecodeError as e:
             raise Malformed(f"{field} is not UTF-8") from e
 
-    def tags(self, owner: str) -> Iterator[int]:
+    def tags(self, owner: str) -> Iterable[int]:
         """Give the number of each tagged field, whose value the caller reads or skips."""
+        if self.at < self.end and not self.data[self.at]:  # usually there are none
+            self.at += 1
+            return ()
+        return self._each_tag(owner)
+
+    def _each_tag(self, owner: str) -> Iterator[int]:
         last, outer = -1, self.end
         for _ in range(self.uvarint(owner)):
             tag = self.uvarint(owner)
