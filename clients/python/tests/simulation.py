@@ -103,12 +103,16 @@ class _Connection:
         self.on_end: Callable[[], None] = lambda: None
         self.last_id = self.silent_ticks = 0
 
-    def ask(self, request: object, *_: object) -> asyncio.Future[object]:
+    def ask(
+        self, request: object, *_: object, on_done: Callable[[], None] | None = None
+    ) -> asyncio.Future[object]:
         nodes, node, loop = self._nodes, self.hello.node_id, asyncio.get_running_loop()
         self.last_id += 1
         answer = loop.create_future()
         self._answers[answer] = None
         answer.add_done_callback(self._answers.pop)
+        if on_done:
+            answer.add_done_callback(lambda _: on_done())
         nodes.log.append(Sent(nodes.ms, node, request))
         response = self.failure or nodes.handlers[type(request)](node, request)
 

@@ -36,15 +36,19 @@ class Refusals:
         self.asked: Counter[int] = Counter()
         real = Connection.ask
 
-        def ask(live: Connection, request: Message, *more: Any) -> asyncio.Future[Any]:
+        def ask(
+            live: Connection, request: Message, *more: Any, **options: Any
+        ) -> asyncio.Future[Any]:
             self.asked[request.COMMAND] += 1
             if not self.codes or request.COMMAND not in (Command.PRODUCE, Command.FETCH):
-                return real(live, request, *more)
+                return real(live, request, *more, **options)
             refusal = pulsemq.Refused.of(self.codes.pop(0), "")
             if refusal.code == pulsemq.Code.LOG_TRUNCATED:
                 refusal.details.truncation = Truncation(0, 1)
             answer: asyncio.Future[Any] = asyncio.Future()
             answer.set_exception(refusal)
+            if on_done := options.get("on_done"):
+                answer.get_loop().call_soon(on_done)
             return answer
 
         patch.setattr(Connection, "ask", ask)

@@ -1,5 +1,6 @@
-"""Reassembling frames from the pieces that a socket returns."""
+"""Reassembling frames and completing requests."""
 
+import asyncio
 from unittest.mock import Mock
 
 from pulsemq._connection import Connection, _frame
@@ -16,3 +17,16 @@ async def test_each_frame_is_handled_as_soon_as_it_is_complete() -> None:
             connection.data_received(pings[at : at + size])
             complete = (at + size) * 5 // len(pings)
             assert [call.args[0] for call in transport.write.call_args_list] == pongs[:complete]
+
+
+async def test_on_done_runs_at_once_after_a_response_and_later_after_a_failure() -> None:
+    connection, on_done = Connection("broker", 60, 60), Mock()
+    connection.connection_made(Mock(is_closing=lambda: False))
+    for _ in range(3):
+        connection.ask(PingRequest(0), PingResponse, on_done=on_done)
+    connection.data_received(bytes(_frame(1, PingResponse(0))))
+    connection.connection_lost(None)
+    connection.ask(PingRequest(0), PingResponse, on_done=on_done)
+    assert on_done.call_count == 1
+    await asyncio.sleep(0)
+    assert on_done.call_count == 4

@@ -100,8 +100,8 @@ async def test_canceled_commit_is_not_taken_for_an_abort(
     group = client.group_consumer(topic, topic)
     real = Connection.ask
 
-    def ask(live: Connection, request: Message, *more: Any) -> asyncio.Future[Any]:
-        answer = real(live, request, *more)
+    def ask(live: Connection, request: Message, *more: Any, **options: Any) -> asyncio.Future[Any]:
+        answer = real(live, request, *more, **options)
         if request.COMMAND != Command.END_TRANSACTION:
             return answer
         answer.add_done_callback(lambda _: task.cancel())

@@ -51,6 +51,7 @@ class _Call:
     kind: type[Message]
     size: int  # of the payload
     timeout: float
+    on_done: Callable[[], None] | None = None
     waited: float = 0  # seconds since it was sent, or since a transfer last made progress
     traffic_start: int = 0  # the connection's traffic when it was sent
     chunks: list[Data] = field(default_factory=list)  # of an answer in several frames
@@ -94,23 +95,32 @@ class Connection(asyncio.BufferedProtocol):
         self._watch()  # until now, only the connect timeout applies
 
     def ask(
-        self, request: Message, kind: type[M], wait: float = 0, flush: bool = True
+        self,
+        request: Message,
+        kind: type[M],
+        wait: float = 0,
+        flush: bool = True,
+        on_done: Callable[[], None] | None = None,
     ) -> asyncio.Future[M]:
         """Send a request as soon as the window has room, whether its answer is awaited or not.
 
         wait is what the broker may take on top of the request timeout, as a long poll does. Without
         flush, the request waits for the next flush, so that several share a system call.
+
+        on_done is like a done callback of the future, but after a success it runs without waiting
+        for the next iteration of the event loop.
         """
         answer: asyncio.Future[M] = self._loop.create_future()
         self.last_id += 1
         frame, most = _frame(self.last_id, request), self._request_bytes_max
+        call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait, on_done)
         if self.failure:
-            fail(answer, self.failure)
+            self._fail(call, self.failure)
         elif len(frame) - 4 > most:
             code = Code.BATCH_TOO_LARGE if kind.COMMAND == Command.PRODUCE else Code.FRAME_TOO_LARGE
-            fail(answer, Refused.of(code, f"request is {len(frame)} bytes; the limit is {most}"))
+            text = f"request is {len(frame)} bytes; the limit is {most}"
+            self._fail(call, Refused.of(code, text))
         else:
-            call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait)
             self._backlog.append((self.last_id, frame, call))
             if flush:
                 self.flush()
@@ -194,7 +204,7 @@ class Connection(asyncio.BufferedProtocol):
             if request_id == 0 or refusal.code in _ENDS_CONNECTION:
                 raise refusal
             if request_id in self._calls:
-                fail(self._finish(request_id), refusal)
+                self._fail(self._finish(request_id), refusal)
         elif call := self._calls.get(request_id):
             if command != call.kind.COMMAND | _ANSWER:
                 raise Malformed(f"command {call.kind.COMMAND} got a response for command {command}")
@@ -209,17 +219,24 @@ class Connection(asyncio.BufferedProtocol):
             if message.more:
                 return
             message.batches = b"".join(call.chunks)
-        if not self._finish(request_id).done():
+        if not self._finish(request_id).answer.done():
             call.answer.set_result(message)
+        if call.on_done:
+            call.on_done()
+
+    def _fail(self, call: _Call, error: Error) -> None:
+        fail(call.answer, error)
+        if call.on_done:
+            self._loop.call_soon(call.on_done)
 
     def _resize(self, given: HelloResponse | CreditPush) -> None:
         self._window_bytes, self._window_requests = given.window_bytes, given.window_requests
 
-    def _finish(self, request_id: int) -> asyncio.Future[Any]:
+    def _finish(self, request_id: int) -> _Call:
         call = self._calls.pop(request_id)
         self._unanswered_bytes -= call.size
         self._traffic += call.size
-        return call.answer
+        return call
 
     def set_keepalive(self, seconds: float) -> None:
         """Change the keepalive. The broker still gets two intervals to respond to a PING."""
@@ -264,7 +281,7 @@ class Connection(asyncio.BufferedProtocol):
         self._transport.abort()
         self.on_end()
         for call in [*self._calls.values(), *(waiting[2] for waiting in self._backlog)]:
-            fail(call.answer, failure)
+            self._fail(call, failure)
         self._calls.clear()
         self._backlog.clear()
         while self.listeners:

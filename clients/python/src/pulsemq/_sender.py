@@ -220,18 +220,18 @@ class Sender:
         _, topic_id, partition = self.place
         request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch=batch.packed)
         if not batch.has_attributes or "attributes" in live.hello.features:
-            answer = live.ask(request, ProduceResponse, 0, False)
+            answer = live.ask(request, ProduceResponse, 0, False, on_done=self._receive)
             self._queue.unflushed.add(live)
         else:
             answer = asyncio.Future()
             text = "the broker does not support IDs, delays, TTLs or priorities; upgrade it"
             fail(answer, Refused.of(Code.UNSUPPORTED_VERSION, text))
-        answer.add_done_callback(self._receive)
+            asyncio.get_running_loop().call_soon(self._receive)
         self._flight.append((batch, answer))
         self._queue.busy.add(self)
         self._queue.message_bytes = batch.size / batch.count
 
-    def _receive(self, _: object) -> None:
+    def _receive(self) -> None:
         """Handle the responses in order. Batches after a failed one are resent after it."""
         flight = self._flight
         while flight and flight[0][1].done():

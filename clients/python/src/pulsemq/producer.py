@@ -36,7 +36,7 @@ from pulsemq.record import Header, Record, Result
 # A loop that only submits lets the event loop run after so many seconds.
 _TURN_MAX = 0.002
 
-# The event loop needs this many iterations to get from a response to sending the next batch.
+# The event loop needs at most this many iterations to get from a response to the next send.
 _BACKLOG_YIELDS = 4
 
 # A batch call checks the time after this many keyed messages.
