@@ -163,7 +163,12 @@ class LeasedPartition:
 
     def forget(self, message: QueueMessage) -> None:
         self.held.pop(message, None)
-        self._queue._forget(message)
+        queue = self._queue
+        if message._begun is None:
+            queue._stale = True
+        else:
+            queue._pace.finished(1, len(message.value or b""), message._arrived_at, monotonic())
+            queue._grant_soon()
 
     def ack_run(self, run: list[QueueMessage], done: Done) -> None:
         """Ack jobs that have consecutive offsets and the same attempt, as one range."""
@@ -171,7 +176,8 @@ class LeasedPartition:
         for job in run:
             held.pop(job, None)
             size += len(job.value or b"")
-        self._queue._count_handled(len(run), size, run[0]._arrived_at)
+        self._queue._pace.finished(len(run), size, run[0]._arrived_at, monotonic())
+        self._queue._grant_soon()
         what = (run[0].attempt, Settlement.ACK, 0, "")
         self.settler.add(run[0]._row[OFFSET], what, done, len(run))
 

@@ -40,7 +40,9 @@ class Pace:
     def finished(self, count: int, size: int, arrived: float, now: float) -> None:
         """Record jobs that were processed together."""
         # Both counts fade with time, and are gone after two horizons without a job.
-        keep = max(0.0, 1 - (now - self._finished_at) / (2 * (self._round_trip + _WAIT)))
+        keep = 1 - (now - self._finished_at) / (2 * (self._round_trip + _WAIT))
+        if keep < 0:
+            keep = 0.0
         self._recent = self._recent * keep + count
         self._busy *= keep
         self._finished += count
@@ -68,8 +70,12 @@ class Pace:
 
     def _add_busy(self, since: float, now: float, shares: int) -> None:
         """Count one share of the time since a moment, but no moment twice."""
-        start = max(since, self._busy_until)
-        self._busy_until = max(start, min(start + (now - since) / shares, now))
+        # This runs for every job, and comparisons are several times faster than min and max.
+        start = since if since > self._busy_until else self._busy_until
+        end = start + (now - since) / shares
+        if end > now:
+            end = now
+        self._busy_until = end if end > start else start
         self._busy += self._busy_until - start
         if self._busy > (horizon := self._round_trip + _WAIT):
             self._recent *= horizon / self._busy

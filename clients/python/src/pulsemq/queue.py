@@ -157,7 +157,7 @@ class QueueConsumer(Closing):
                 raise self._errors.popleft()
             if self._failure:
                 raise self._failure
-            if ready := self._ready:
+            if ready := self._ready if self._stale else self._prefetched:  # saves a call per job
                 message = ready.popleft()
                 message._begun = monotonic()
                 if interceptors := self._cluster.settings.interceptors:
@@ -173,7 +173,7 @@ class QueueConsumer(Closing):
         unless the loop's task was canceled.
         """
         task = asyncio.current_task()
-        while message := await self.poll():
+        while message := await (self._take() if monotonic() < self._turn_ends else self.poll()):
             self._running[task] = [message]
             try:
                 yield message
@@ -362,16 +362,6 @@ class QueueConsumer(Closing):
     def _unsubscribe(self, p: LeasedPartition) -> None:
         if p.subscription and (subscribed := self._subscribed.get(p.subscription.key)):
             subscribed.discard(p)
-
-    def _forget(self, message: QueueMessage) -> None:
-        if message._begun is None:
-            self._stale = True
-        else:
-            self._count_handled(1, len(message.value or b""), message._arrived_at)
-
-    def _count_handled(self, count: int, size: int, arrived: float) -> None:
-        self._pace.finished(count, size, arrived, monotonic())
-        self._grant_soon()
 
     def _grant_soon(self) -> None:
         # Credit goes in portions: not while more than half of it still waits here.
