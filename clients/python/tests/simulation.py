@@ -103,6 +103,10 @@ class _Connection:
         self.on_end: Callable[[], None] = lambda: None
         self.last_id = self.silent_ticks = 0
 
+    @property
+    def idle(self) -> bool:
+        return not self._answers and not self.listeners
+
     def ask(
         self, request: object, *_: object, on_done: Callable[[], None] | None = None
     ) -> asyncio.Future[object]:

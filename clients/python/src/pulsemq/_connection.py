@@ -84,6 +84,11 @@ class Connection(asyncio.BufferedProtocol):
         # Who takes the pushes of a subscription, and at last why the connection has ended.
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
 
+    @property
+    def idle(self) -> bool:
+        """Whether no request or subscription is waiting for the broker."""
+        return not self._calls and not self.listeners
+
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
 

@@ -361,6 +361,12 @@ impl Connection {
         }
     }
 
+    /// Whether no request or subscription is waiting for the broker.
+    pub(super) fn is_idle(&self) -> bool {
+        let state = self.state.lock();
+        state.calls.is_empty() && state.listeners.is_empty()
+    }
+
     pub fn is_open(&self) -> bool {
         self.state.lock().failure.is_none()
     }

@@ -51,6 +51,8 @@ pub struct State {
     pub features: Vec<String>,
     /// The requests that the test has not taken yet.
     pub calls: Vec<Call>,
+    /// The number of PINGs that got a response.
+    pub pings: usize,
     sessions: Vec<(u32, Task)>,
 }
 
@@ -135,7 +137,10 @@ impl Fake {
                 call.respond(&hello(call.node, self.0.lock().features.clone()))
             }
             MetadataRequest::COMMAND => call.respond(&self.metadata(call.request())),
-            PingRequest::COMMAND => call.respond(&PingResponse::default()),
+            PingRequest::COMMAND => {
+                self.0.lock().pings += 1;
+                call.respond(&PingResponse::default())
+            }
             InitProducerRequest::COMMAND => call.respond(&InitProducerResponse::default()),
             ListOffsetsRequest::COMMAND => call.respond(&ListOffsetsResponse {
                 items: vec![Default::default(); 2],

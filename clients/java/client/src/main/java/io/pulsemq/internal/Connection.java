@@ -139,6 +139,11 @@ public final class Connection {
     return !ended.isDone();
   }
 
+  /** Whether no request or subscription is waiting for the broker. */
+  boolean isIdle() {
+    return pending.isEmpty() && subscriptions.isEmpty();
+  }
+
   /** Completes with the reason when the connection ends. */
   public CompletableFuture<MqException> ended() {
     return ended;

@@ -3,10 +3,13 @@ package io.pulsemq.internal;
 import io.pulsemq.protocol.MetadataTopic;
 import java.net.SocketTimeoutException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 
 /**
  * Leaves a broker that hangs: "A silent leader" in docs/protocol/behaviour.md. Silence is counted
@@ -29,15 +32,41 @@ final class Failover {
     this.metadata = metadata;
   }
 
+  /**
+   * Counts one tick and pings the silent connections. Traffic from a broker also counts for its
+   * idle connections. Those are pinged a tick later, so that the response on a busy connection
+   * arrives first.
+   */
+  static List<CompletableFuture<?>> probe(List<Connection> connections) {
+    Set<Long> heard =
+        connections.stream()
+            .filter(each -> each.silentTicks.get() == 0)
+            .map(each -> each.hello().nodeId())
+            .collect(Collectors.toSet());
+    List<CompletableFuture<?>> pings = new ArrayList<>();
+    for (Connection connection : connections) {
+      boolean idle = connection.isIdle();
+      if (idle && heard.contains(connection.hello().nodeId())) {
+        connection.silentTicks.set(0);
+      }
+      int ticks = connection.silentTicks.incrementAndGet();
+      if (ticks == PING_TICKS + 1 || (ticks == PING_TICKS && !idle)) {
+        pings.add(connection.ping());
+      }
+    }
+    return pings;
+  }
+
   void tick() {
-    for (Connection connection : pool.open()) {
+    List<Connection> watched =
+        pool.open().stream()
+            .filter(each -> !pool.nodesBut(each.hello().nodeId()).isEmpty())
+            .toList();
+    probe(watched);
+    for (Connection connection : watched) {
       long node = connection.hello().nodeId();
-      List<Long> others = pool.nodesBut(node);
-      int ticks = others.isEmpty() ? 0 : connection.silentTicks.incrementAndGet();
-      if (ticks == PING_TICKS) {
-        connection.ping();
-      } else if (ticks >= STALLED_TICKS && asking.add(node)) {
-        pool.to(ConnectionPool.pick(others), Lane.PRODUCE)
+      if (connection.silentTicks.get() >= STALLED_TICKS && asking.add(node)) {
+        pool.to(ConnectionPool.pick(pool.nodesBut(node)), Lane.PRODUCE)
             .thenCompose(other -> metadata.refreshLedBy(node, other))
             .thenAccept(topics -> leaveIfDeposed(node, topics))
             .orTimeout(ANSWER_WAIT_MILLIS, TimeUnit.MILLISECONDS)
