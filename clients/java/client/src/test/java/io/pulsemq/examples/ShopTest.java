@@ -73,14 +73,14 @@ class ShopTest {
       var worker = new FutureTask<Void>(() -> work(address, sendEmail), null);
       new Thread(worker).start();
 
-      client.producer("emails").send(new Email("ann"));
+      client.producer("emails").send(new Email("anna")).join();
       ConsumerRecord letter = client.consumer("emails.dead", Position.EARLIEST).iterator().next();
       assertThat(letter.header("mq-attempts")).contains("10");
       assertThat(letter.header("mq-reason").orElseThrow()).contains("the mail server is down");
 
       serverIsUp.set(true);
       assertThat(client.admin().replayDeadLetters("emails.dead")).isOne();
-      assertThat(sent.take()).isEqualTo("ann");
+      assertThat(sent.take()).isEqualTo("anna");
       assertThat(client.admin().replayDeadLetters("emails.dead")).isZero();
       worker.cancel(true);
     }
