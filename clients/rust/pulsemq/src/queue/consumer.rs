@@ -129,7 +129,7 @@ impl Shared {
         if leases.closed || !leases.errors.is_empty() {
             return Poll::Ready(leases.errors.pop_front().map(Err));
         }
-        let Some((id, record)) = leases.ready.pop_first() else {
+        let Some((id, record)) = leases.ready.pop_front() else {
             return leases.pending(ticket, cx);
         };
         let (queue, settler) = (self.clone(), leases.partitions[&id.partition].settler.clone());

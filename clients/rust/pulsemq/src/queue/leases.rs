@@ -1,6 +1,6 @@
 //! All that is leased to a queue consumer, and how much more brokers may lease.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,8 +72,6 @@ impl Lease {
     }
 }
 
-type Ready = BTreeMap<LeaseId, Record>;
-
 /// One partition under one membership. Once stopped it lives on until all is settled.
 pub struct Partition {
     pub settler: Arc<Settler>,
@@ -94,10 +92,10 @@ impl Partition {
         !self.held.is_empty() || self.settler.state.lock().busy
     }
 
-    /// Releases what is chosen of that which the application has not been given.
-    fn give_back(&mut self, ready: &mut Ready, chosen: impl Fn(&LeaseId, &Lease) -> bool) {
+    /// Releases the chosen jobs that have not started. Call `Leases::prune_ready` afterward.
+    fn give_back(&mut self, chosen: impl Fn(&LeaseId, &Lease) -> bool) {
         self.held.retain(|id, lease| {
-            let released = chosen(id, lease) && ready.remove(id).is_some();
+            let released = lease.begun.is_none() && chosen(id, lease);
             if released {
                 self.settler.add(range(lease.offset, lease.attempt, Settlement::RELEASE));
             }
@@ -113,11 +111,13 @@ pub struct Leases {
     pub active: BTreeSet<u64>,
     /// The attached partitions of each node, except those that are stopped.
     pub attached: BTreeMap<u32, BTreeSet<u64>>,
-    pub ready: Ready,
+    /// The jobs that have not started, oldest first. Each has a lease.
+    pub ready: VecDeque<(LeaseId, Record)>,
     pub errors: VecDeque<Error>,
     pub last_id: u64,
     pub closed: bool,
     pub pace: Pace,
+    pub finished_since_wakeup: usize,
 }
 
 impl Leases {
@@ -137,14 +137,20 @@ impl Leases {
 
     pub fn receive(&mut self, partition: u64, settler: &Arc<Settler>, push: &LeasedPush) {
         self.active.insert(partition);
-        let mut records = HashMap::new();
+        let mut records = Vec::new();
         let unpacked = Batch::split(push.batches.clone()).and_then(|batches| {
             for batch in batches {
-                records
-                    .extend(batch.records(&settler.place.name)?.into_iter().map(|r| (r.offset, r)));
+                records.extend(
+                    batch.records(&settler.place.name)?.into_iter().map(|r| (r.offset, Some(r))),
+                );
             }
             Ok(())
         });
+        records.sort_unstable_by_key(|(offset, _)| *offset);
+        let mut take = |offset| {
+            let index = records.binary_search_by_key(&offset, |(offset, _)| *offset).ok()?;
+            records[index].1.take()
+        };
         // What is absent was taken out by compaction. What cannot be read ends as a dead letter.
         let unpacked = unpacked
             .inspect_err(|e| log::warn!("{e}; group {:?} cannot read a job", settler.group));
@@ -154,7 +160,7 @@ impl Leases {
         for leased in &push.leases {
             let (attempt, last) = (leased.attempt, leased.last);
             for offset in leased.base_offset..leased.next_offset {
-                match (&mut active, records.remove(&offset)) {
+                match (&mut active, take(offset)) {
                     (None, _) => _ = settler.add(range(offset, attempt, Settlement::RELEASE)),
                     (_, None) => _ = settler.add(range(offset, attempt, absent)),
                     (Some(p), Some(record)) => {
@@ -177,7 +183,7 @@ impl Leases {
                                 extension,
                             },
                         );
-                        self.ready.insert(id, record);
+                        self.ready.push_back((id, record));
                     }
                 }
             }
@@ -192,15 +198,34 @@ impl Leases {
         }
     }
 
-    pub fn wanted(&self, options: &QueueOptions) -> usize {
+    /// Counts a finished job, and returns whether to wake the task that grants credit. A wakeup
+    /// costs more than a quick job, so a large prefetch gets only a few per portion of credit.
+    pub fn grant_due(&mut self, options: &QueueOptions) -> bool {
+        self.finished_since_wakeup += 1;
+        let ready = self.ready.len();
+        if self.finished_since_wakeup < ready / 8 {
+            return false;
+        }
+        self.finished_since_wakeup = 0;
+        ready <= self.wanted(options) / 2
+    }
+
+    fn wanted(&self, options: &QueueOptions) -> usize {
         let adaptive = options.concurrency as usize + self.pace.prefetch(options.concurrency);
         options.prefetch.map_or(adaptive, |fixed| fixed as usize)
     }
 
     /// Returns when the oldest job that has not started arrived.
     fn oldest_arrival(&mut self) -> Option<Instant> {
-        let id = *self.ready.keys().next()?;
+        let id = self.ready.front()?.0;
         Some(self.lease(id)?.arrived)
+    }
+
+    /// Removes the ready jobs whose leases are gone.
+    fn prune_ready(ready: &mut VecDeque<(LeaseId, Record)>, partitions: &BTreeMap<u64, Partition>) {
+        ready.retain(|(id, _)| {
+            partitions.get(&id.partition).is_some_and(|p| p.held.contains_key(id))
+        });
     }
 
     pub fn grant(&mut self, options: &QueueOptions) {
@@ -214,14 +239,15 @@ impl Leases {
             let held: usize = its.clone().map(|p| p.held.len()).sum();
             if held > wanted && self.pace.hoarding(options.concurrency, held - wanted, waited) {
                 // It has become slow, and others may be idle.
-                let mut waiting: Vec<LeaseId> = self.ready.keys().copied().collect();
+                let mut waiting: Vec<LeaseId> = self.ready.iter().map(|(id, _)| *id).collect();
                 waiting.retain(|id| self.partitions[&id.partition].node() == Some(node));
                 let newest = &waiting[waiting.len().saturating_sub(held - wanted)..];
                 for id in &self.active {
                     self.partitions.entry(*id).and_modify(|p| {
-                        p.give_back(&mut self.ready, |id, _| newest.binary_search(id).is_ok());
+                        p.give_back(|id, _| newest.binary_search(id).is_ok());
                     });
                 }
+                Self::prune_ready(&mut self.ready, &self.partitions);
             } else if its.all(|p| p.attached)
                 && let Some(subscription) =
                     attached.first().and_then(|id| self.partitions.get(id)?.subscription.as_ref())
@@ -237,22 +263,23 @@ impl Leases {
     pub fn tick(&mut self, options: &QueueOptions) {
         let now = Instant::now();
         let due = |lease: &Lease| now - lease.renewed > lease.length / 2;
+        let mut removed = false;
         for id in &self.active {
             let Some(p) = self.partitions.get_mut(id).filter(|p| p.task.is_some() || p.busy())
             else {
                 self.partitions.remove(id);
                 continue;
             };
-            p.give_back(&mut self.ready, |_, lease| due(lease));
+            let held = p.held.len();
+            p.give_back(|_, lease| due(lease));
             let probing = p.task.is_none() && p.settler.cluster.nodes().len() > 1;
-            p.held.retain(|id, lease| {
+            p.held.retain(|_, lease| {
                 // Without a subscription, the broker may be unable to report the loss.
                 let unsubscribed = p.task.is_none() || !p.attached;
                 if lease.found_lost()
                     || (unsubscribed && now > lease.expires)
                     || lease.begun.is_some_and(|at| now - at > options.handle_timeout)
                 {
-                    self.ready.remove(id);
                     return false;
                 }
                 let extend = due(lease) || (probing && now - lease.renewed >= EXTEND_UNSUBSCRIBED);
@@ -261,6 +288,10 @@ impl Leases {
                 }
                 true
             });
+            removed |= p.held.len() < held;
+        }
+        if removed {
+            Self::prune_ready(&mut self.ready, &self.partitions);
         }
         if let Some(arrived) = self.oldest_arrival() {
             self.pace.waiting(arrived, now);
@@ -278,7 +309,8 @@ impl Leases {
                 let request = LeaseRequest { remove: p.settler.place.as_list(), ..s.request() };
                 p.settler.state.lock().after = Some(s.live.ask(&request));
             }
-            p.give_back(&mut self.ready, |_, _| true);
+            p.give_back(|_, _| true);
         }
+        Self::prune_ready(&mut self.ready, &self.partitions);
     }
 }

@@ -141,7 +141,7 @@ impl QueueMessage {
             self.id,
             self.value.as_ref().map_or(0, |value| value.len()),
         );
-        if leases.ready.len() <= leases.wanted(&self.queue.options) / 2 {
+        if leases.grant_due(&self.queue.options) {
             self.queue.room.notify_one();
         }
         self.send(outcome, delay, reason)

@@ -24,8 +24,8 @@ pub struct Pace {
     round_trip: Duration,             // the longest of those
     total: u32,
     finished_at: Option<Instant>,
-    recent: f64, // the jobs that were finished in `busy`
-    busy: Duration,
+    recent: f64,                 // the jobs that were finished in `busy`
+    busy: f64,                   // in seconds
     busy_until: Option<Instant>, // earlier time has already been counted
     job_bytes: usize,            // a moving average
 }
@@ -45,9 +45,9 @@ impl Pace {
     pub fn finished(&mut self, concurrency: u32, bytes: usize, arrived: Instant, now: Instant) {
         // Both counts fade with time, and are gone after two horizons without a job.
         let gap = now - self.finished_at.unwrap_or(now);
-        let keep = (1.0 - gap.div_duration_f64(2 * self.horizon())).max(0.0);
+        let keep = (1.0 - gap.div_duration_f64(self.horizon()) / 2.0).max(0.0);
         self.recent = self.recent * keep + 1.0;
-        self.busy = self.busy.mul_f64(keep);
+        self.busy *= keep;
         self.total = self.total.saturating_add(1);
         self.finished_at = Some(now);
         self.job_bytes = (self.job_bytes * 7 + bytes) / 8;
@@ -70,7 +70,7 @@ impl Pace {
         if self.total <= WARM_UP_JOBS && self.round_trip * self.total.saturating_sub(1) < WAIT {
             return 0;
         }
-        let scale = self.horizon().div_duration_f64(self.busy.max(Duration::from_nanos(1)));
+        let scale = self.horizon().as_secs_f64() / self.busy.max(1e-9);
         let jobs = (self.recent * scale).min(GROWTH * (self.recent - 1.0)) as usize;
         if jobs < JOBS_MAX.min(concurrency as usize) {
             return 0;
@@ -87,10 +87,11 @@ impl Pace {
         let start = self.busy_until.map_or(since, |until| until.max(since));
         let share = ((now - since) / shares).min(now - start);
         self.busy_until = Some(start + share);
-        self.busy += share;
-        if self.busy > self.horizon() {
-            self.recent *= self.horizon().div_duration_f64(self.busy);
-            self.busy = self.horizon();
+        self.busy += share.as_secs_f64();
+        let horizon = self.horizon().as_secs_f64();
+        if self.busy > horizon {
+            self.recent *= horizon / self.busy;
+            self.busy = horizon;
         }
     }
 }

@@ -129,7 +129,8 @@ impl State {
     fn take(&mut self) -> Option<(Vec<SettledRange>, Vec<Vec<Done>>)> {
         let alike = |a: &SettledRange, b: &SettledRange| {
             (a.attempt, a.outcome, a.delay_ms) == (b.attempt, b.outcome, b.delay_ms)
-                && a.reason == b.reason
+                // `==` calls memcmp, which is slow for empty strings on CPUs with AVX-512.
+                && a.reason.bytes().eq(b.reason.bytes())
         };
         let mut runs: Vec<(SettledRange, Vec<Done>)> = Vec::new();
         self.waiting.sort_by_key(|(range, _)| range.base_offset);
