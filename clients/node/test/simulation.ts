@@ -48,6 +48,7 @@ export class Nodes {
   features: string[] = [];
   readonly down = new Set<number>(); // these nodes refuse connections
   readonly gone = new Set<number>(); // attempts to connect to these nodes hang
+  readonly routes = new Map<number, number>(); // at these ports, HELLO names another node
   readonly timers = new Set<NodeJS.Timeout | undefined>(); // neither fired nor cleared
   readonly cluster: Cluster;
   readonly client: Client;
@@ -78,9 +79,9 @@ export class Nodes {
     };
     this.cluster = new Cluster([{ host: '127.0.0.1', port: 1 }], settings as Settings);
     this.client = new Client(this.cluster);
-    this.on(calls.hello, ({ magic }, nodeId) => ({
+    this.on(calls.hello, ({ magic }, port) => ({
       magic,
-      nodeId,
+      nodeId: this.routes.get(port) ?? port,
       limits,
       mechanisms: [],
       features: this.features,

@@ -50,6 +50,7 @@ class Nodes:
         self.leaders, self.epoch = [1] * 128, 1
         self.down: set[int] = set()  # these nodes refuse connections
         self.gone: set[int] = set()  # attempts to connect to these nodes hang
+        self.routes: dict[int, int] = {}  # the ports that lead to another node
         self.features: list[str] = []
         self.connections: list[_Connection] = []
         # Each handler returns a response, an Error, or None to never respond.
@@ -86,7 +87,7 @@ class Nodes:
         await asyncio.sleep(3600 if address[1] in self.gone else 0.001)
         if address[1] in self.down:
             raise ConnectionRefusedError
-        self.connections.append(_Connection(self, address[1]))
+        self.connections.append(_Connection(self, self.routes.get(address[1], address[1])))
         return self.connections[-1]
 
 

@@ -145,8 +145,14 @@ export class Cluster {
 
   private async nodeAt(role: Role, node: number, address: Address): Promise<Connection> {
     const live = await this.dialer.connect(role, address);
-    if (live.hello.nodeId === node) return live;
-    throw new PulseError('UNREACHABLE', `found node ${live.hello.nodeId} at ${show(address)}`);
+    const found = live.hello.nodeId;
+    if (found === node) return live;
+    const reason = `found node ${found} at ${show(address)}`;
+    const same = (other?: Address): boolean => !!other && show(other) === show(address);
+    const onlyASeed = this.seeds.some(same) && ![...this.brokers.values()].some(same);
+    if (!same(this.brokers.get(found)) && !onlyASeed)
+      this.dialer.reject(role, address, live, reason);
+    throw new PulseError('UNREACHABLE', reason);
   }
 
   async metadata(request: Partial<MetadataRequest>, at?: Connection): Promise<MetadataResponse> {

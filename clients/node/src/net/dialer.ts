@@ -28,6 +28,7 @@ interface Link {
   live?: Connection;
   ready?: boolean; // live has shaken hands
   down?: boolean; // the last finished attempt failed
+  rejection?: PulseError | undefined; // live reached the wrong node
   attempt?: Promise<Connection>; // the last one, which all callers share
 }
 
@@ -95,6 +96,17 @@ export class Dialer {
     }
   }
 
+  /** Ends a connection to the wrong node. The next attempt resolves the host name again. */
+  reject(role: Role, address: Address, live: Connection, reason: string): void {
+    const last = this.answered.get(live.hello.nodeId);
+    if (last && show(last) === show(address)) this.answered.delete(live.hello.nodeId);
+    const link = this.links.get(linkKey(role, address));
+    if (!link || live.failure) return;
+    link.rejection = new PulseError('UNREACHABLE', reason);
+    link.retryAt = performance.now() + link.backoff.next();
+    live.end(new PulseError('DISCONNECTED', reason));
+  }
+
   /** Gives the connection. After a failure, and until its back-off is over, it throws that. */
   async connect(role: Role, address: Address): Promise<Connection> {
     if (this.closed) throw this.closed;
@@ -104,6 +116,7 @@ export class Dialer {
     if (!link.attempt || (link.live?.failure && performance.now() >= link.retryAt)) {
       link.attempt = this.attempt(link, address);
     }
+    if (link.rejection) throw link.rejection;
     return link.attempt;
   }
 
@@ -115,7 +128,8 @@ export class Dialer {
       : net.connect(address);
     const { requestTimeout } = settings;
     const live = new Connection(socket, show(address), { keepalive, requestTimeout });
-    Object.assign(link, { live, ready: false, retryAt: Infinity });
+    const { rejection } = link;
+    Object.assign(link, { live, ready: false, retryAt: Infinity, rejection: undefined });
     try {
       await limited(settings.connectTimeout, (signal) => race(this.shakeHands(live), signal));
     } catch (e) {
@@ -127,7 +141,7 @@ export class Dialer {
       throw new PulseError('UNREACHABLE', describe(error, show(address)), error.cause);
     }
     Object.assign(link, { ready: true, down: false, retryAt: 0 });
-    link.backoff.reset();
+    if (!rejection) link.backoff.reset(); // otherwise this may be the wrong node again
     live.onEnd = () => {
       this.onLost(live.hello.nodeId);
     };

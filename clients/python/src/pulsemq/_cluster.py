@@ -158,9 +158,14 @@ class Cluster:
 
     async def _node_at(self, role: Role, node: int, address: Address) -> Connection:
         live = await self.dialer.connect(role, address)
-        if live.hello.node_id != node:
-            raise Unreachable(f"found node {live.hello.node_id} at {address[0]}:{address[1]}")
-        return live
+        found = live.hello.node_id
+        if found == node:
+            return live
+        reason = f"found node {found} at {address[0]}:{address[1]}"
+        only_a_seed = address in self._seeds and address not in self.brokers.values()
+        if self.brokers.get(found) != address and not only_a_seed:
+            self.dialer.reject(role, address, live, reason)
+        raise Unreachable(reason)
 
     async def metadata(self, request: MetadataRequest) -> MetadataResponse:
         live = await self.any()

@@ -18,7 +18,7 @@ from pulsemq._backoff import Backoff
 from pulsemq._connection import Connection
 from pulsemq._tasks import log, shared
 from pulsemq._wire import Malformed
-from pulsemq.errors import Closed, Code, Error, Unreachable
+from pulsemq.errors import Closed, Code, Disconnected, Error, Unreachable
 from pulsemq.interceptor import Interceptor
 from pulsemq.options import Token
 
@@ -50,6 +50,7 @@ class _Link:
     attempt: asyncio.Task[Connection] | None = None  # the last one, which all callers share
     retry_at: float = 0
     down: bool = False  # a failed reconnect has been logged
+    rejection: str = ""  # why live was rejected, if it was
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
 
 
@@ -110,17 +111,29 @@ class Dialer:
             if link := self._links.get((role, address)):
                 link.retry_at = 0
 
+    def reject(self, role: Role, address: Address, live: Connection, reason: str) -> None:
+        """End a connection to the wrong node. The next attempt resolves the host name again."""
+        if self.answered.get(live.hello.node_id) == address:
+            del self.answered[live.hello.node_id]
+        if not live.failure:
+            link = self._links[role, address]
+            link.rejection, link.retry_at = reason, monotonic() + link.backoff.next()
+            live.end(Disconnected(reason))
+
     async def connect(self, role: Role, address: Address) -> Connection:
         """Give the connection. After a failure, and until its back-off is over, raise that."""
         link = self._links.get((role, address)) or self._links.setdefault((role, address), _Link())
         if link.live and not link.live.failure:
             return link.live
+        if link.rejection and monotonic() < link.retry_at:
+            raise Unreachable(link.rejection)
         if not link.attempt or (link.attempt.done() and monotonic() >= link.retry_at):
             link.attempt = shared(self._attempt(link, address))
         return await asyncio.shield(link.attempt)
 
     async def _attempt(self, link: _Link, address: Address) -> Connection:
         peer = f"{address[0]}:{address[1]}"
+        rejected, link.rejection = link.rejection, ""
         try:
             async with asyncio.timeout(self._settings.connect_timeout):
                 link.live = await self._open(peer, address)
@@ -136,7 +149,8 @@ class Dialer:
         if link.down:
             link.down = False
             log.info("reconnected to %s", peer)
-        link.backoff.reset()
+        if not rejected:  # otherwise this may be the wrong node again
+            link.backoff.reset()
         link.live.set_keepalive(self._settings.keepalive)  # it may have been shortened meanwhile
         link.live.on_end = partial(self._on_lost, link.live.hello.node_id)
         self.answered[link.live.hello.node_id] = address

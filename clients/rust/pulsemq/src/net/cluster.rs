@@ -204,7 +204,19 @@ impl Cluster {
         if found == node {
             return Ok(live);
         }
-        Err(super::dial_errors::at(address, std::io::Error::other(format!("found node {found}"))))
+        let e =
+            super::dial_errors::at(address, std::io::Error::other(format!("found node {found}")));
+        if !self.may_be_at(found, address) {
+            self.dialer.reject(role, address, &live, &e);
+        }
+        Err(e)
+    }
+
+    /// Returns whether an address is the node's own, or a seed that no node advertises.
+    fn may_be_at(&self, node: u32, address: &Address) -> bool {
+        let brokers = &self.state.lock().brokers;
+        brokers.get(&node) == Some(address)
+            || (self.seeds.contains(address) && brokers.values().all(|at| at != address))
     }
 
     pub async fn metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {

@@ -26,6 +26,7 @@ pub enum Role {
 struct Link {
     outcome: Option<Result<Arc<Connection>>>, // of the last attempt; none while that goes on
     down: bool,                               // the last finished attempt failed
+    rejected: bool,                           // the last finished attempt reached the wrong node
     retry_at: Instant,
     backoff: Backoff,
 }
@@ -83,8 +84,13 @@ impl Dialer {
                 None => false,
             });
             if due {
-                let new =
-                    Link { outcome: None, down: false, retry_at: now, backoff: Backoff::RECONNECT };
+                let new = Link {
+                    outcome: None,
+                    down: false,
+                    rejected: false,
+                    retry_at: now,
+                    backoff: Backoff::RECONNECT,
+                };
                 state.links.entry(key.clone()).or_insert(new).outcome = None;
                 // The caller's runtime may end before the client's.
                 self.runtime.spawn(self.clone().attempt(key.clone()));
@@ -93,6 +99,20 @@ impl Dialer {
         self.state
             .wait(|s| s.closed.clone().map(Err).or_else(|| s.links[&key].outcome.clone()))
             .await
+    }
+
+    /// Ends a connection to the wrong node. The next attempt resolves the host name again.
+    pub fn reject(&self, role: Role, address: &Address, live: &Arc<Connection>, why: &Error) {
+        self.state.update(|state| {
+            state.answered.retain(|node, at| *node != live.hello().node_id || at != address);
+            if let Some(link) = state.links.get_mut(&(role, address.clone()))
+                && matches!(&link.outcome, Some(Ok(current)) if Arc::ptr_eq(current, live))
+            {
+                (link.outcome, link.rejected) = (Some(Err(why.clone())), true);
+                link.retry_at = Instant::now() + link.backoff.pause();
+            }
+        });
+        live.end(ErrorKind::Disconnected.because(why.to_string()));
     }
 
     /// Ends the reconnect backoff of a node that is known to be up again.
@@ -125,9 +145,12 @@ impl Dialer {
         self.state.update(|state| {
             let link = state.links.get_mut(&key).expect("links are never removed");
             link.down = outcome.is_err();
+            let may_be_wrong_again = std::mem::take(&mut link.rejected);
             match link.outcome.insert(state.closed.clone().map_or(outcome, Err)) {
                 Ok(live) => {
-                    link.backoff.reset();
+                    if !may_be_wrong_again {
+                        link.backoff.reset();
+                    }
                     state.answered.insert(live.hello().node_id, key.1.clone());
                 }
                 Err(e) => {

@@ -1,5 +1,6 @@
 //! An in-memory cluster of three nodes, for tests on tokio's paused clock.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,6 +48,8 @@ pub struct State {
     pub down: Vec<u32>,
     /// The nodes that never respond.
     pub silent: Vec<u32>,
+    /// The ports that lead to another node.
+    pub routes: HashMap<u32, u32>,
     /// The features that HELLO lists.
     pub features: Vec<String>,
     /// The requests that the test has not taken yet.
@@ -98,7 +101,8 @@ impl Fake {
         self.0.lock().sessions.retain(|session| session.0 != node);
     }
 
-    pub(super) fn dial(&self, node: u32) -> io::Result<DuplexStream> {
+    pub(super) fn dial(&self, port: u32) -> io::Result<DuplexStream> {
+        let node = self.0.lock().routes.get(&port).copied().unwrap_or(port);
         if self.0.lock().down.contains(&node) {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }

@@ -223,3 +223,36 @@ async fn a_short_delivery_timeout_leaves_time_to_replace_a_silent_connection() {
     sleep(4000 * MS).await;
     assert!(!live.is_open());
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_address_that_leads_to_the_wrong_node_is_dialed_again_after_a_backoff() {
+    for node in [1, 2] {
+        let (fake, cluster) = Fake::start(1).await;
+        fake.0.lock().routes.insert(node, 3);
+        for _ in 0..2 {
+            let e = cluster.node(Role::Consume, node).await.err().unwrap();
+            assert!(e.to_string().contains("found node 3"), "{e}");
+            fake.0.lock().routes.clear();
+        }
+        assert!(cluster.dialer.connections(Some(Role::Consume)).is_empty());
+        assert_eq!(cluster.dialer.answered(3), None);
+        sleep(100 * MS).await;
+        assert_eq!(cluster.node(Role::Consume, node).await.unwrap().hello().node_id, node);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_stays_connected_at_its_own_address_or_a_seed() {
+    for seed in [1, 9] {
+        let (fake, _) = Fake::start(1).await;
+        let cluster = Cluster::new(vec![("fake".into(), seed)], Default::default());
+        _ = cluster.dialer.fake.set(fake.clone());
+        fake.0.lock().routes.insert(seed.into(), 2);
+        cluster.topic("t").await.unwrap();
+        fake.0.lock().routes.insert(seed.into(), 1);
+        fake.0.lock().down.push(2);
+        let e = cluster.node(Role::Consume, 2).await.err().unwrap();
+        assert!(e.to_string().contains("found node 1"), "{e}");
+        assert_eq!(cluster.dialer.connections(Some(Role::Consume)).len(), 1);
+    }
+}
