@@ -3,7 +3,6 @@
 import { Socket } from 'node:net';
 import { Duplex, Readable, Writable } from 'node:stream';
 import { setImmediate, setTimeout } from 'node:timers/promises';
-import { types } from 'node:util';
 
 /** A readable, writable or duplex stream. Node has no public list of a stream's destinations. */
 type Stream = Partial<Duplex> & { _readableState?: { pipes?: Stream[] | Stream | null } };
@@ -46,12 +45,35 @@ const passesOn = (s: Stream): boolean => !!s._readableState && !(s instanceof So
 const isBuffering = (s: Stream): boolean =>
   !!s.writableLength || (passesOn(s) && !!s.readableLength);
 
-/** Returns whether a stream's reader can take a message while it still works on the last one. */
-function hasHiddenReader(s: Stream): boolean {
-  if (!passesOn(s)) return false;
-  if (s.listenerCount?.('readable')) return s.readableHighWaterMark !== 0;
-  return !!s.listeners?.('data').some(types.isAsyncFunction);
+const destinations = (s: Stream): Stream[] => [s._readableState?.pipes ?? []].flat();
+
+/** For each watched stream, whether one of its `data` listeners has returned a promise. */
+const returnedPromise = new WeakMap<Stream, boolean>();
+
+/** Replaces one stream's `emit`, because Node's discards the results of listeners. */
+function watchListeners(s: Stream): void {
+  if (!passesOn(s) || returnedPromise.has(s)) return;
+  returnedPromise.set(s, false);
+  const stream = s as Readable;
+  const emit = stream.emit.bind(stream);
+  stream.emit = (event: string | symbol, ...args: unknown[]): boolean => {
+    if (event !== 'data') return emit(event, ...args);
+    destinations(s).forEach(watchListeners); // they may have just been piped
+    const listeners = stream.rawListeners(event);
+    for (const listener of listeners) {
+      const result = Reflect.apply(listener, s, args) as { then?: unknown } | null | undefined;
+      if (typeof result?.then === 'function') returnedPromise.set(s, true);
+    }
+    return listeners.length > 0;
+  };
 }
+
+/**
+ * Returns whether a stream's reader can take a message while it still works on the last one. A
+ * sequential loop and a concurrent `map` look the same: both listen for `readable`.
+ */
+const hasHiddenReader = (s: Stream): boolean =>
+  passesOn(s) && (!!s.listenerCount?.('readable') || !!returnedPromise.get(s));
 
 /** The stream that reads from one loop, and all the streams that it is piped to. */
 export class Downstream {
@@ -92,9 +114,10 @@ export class Downstream {
 
   private all(): Stream[] {
     if (this.first) this.streams.add(this.first);
-    for (const s of this.streams)
-      if (passesOn(s))
-        for (const to of [s._readableState?.pipes ?? []].flat()) this.streams.add(to);
+    for (const s of this.streams) {
+      watchListeners(s);
+      if (passesOn(s)) for (const to of destinations(s)) this.streams.add(to);
+    }
     return [...this.streams];
   }
 }

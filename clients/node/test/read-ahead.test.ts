@@ -85,15 +85,43 @@ for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
   }
 }
 
-void test('a loop can read from a stream that has no buffer', async () => {
-  const worker = client.queueConsumer('unbuffered', 't');
-  const jobs: AsyncIterable<QueueMessage> = Readable.from(worker, { highWaterMark: 0 });
-  for await (const job of jobs) {
-    await setImmediate();
-    assert.ok(!job.settled);
-    if (offsetOf(job) === 2) void worker.close();
+type Save = (message: Message) => Promise<void>;
+const listen = (stream: Readable, save: (message: Message) => unknown): Promise<unknown> =>
+  once(stream.on('data', save), 'end');
+
+const hiddenReaders: Record<string, (from: Readable, save: Save) => Promise<unknown>> = {
+  listener: listen,
+  'piped-listener': (from, save) =>
+    Promise.all([
+      once(from, 'end'),
+      listen(from.pipe(new PassThrough({ objectMode: true })), save),
+    ]),
+  map: (from, save) => from.map(save, { concurrency: 4 }).toArray(),
+  forEach: (from, save) => from.forEach(save, { concurrency: 4 }),
+};
+
+for (const kind of ['queueConsumer', 'groupConsumer'] as const) {
+  for (const [name, run] of Object.entries(hiddenReaders)) {
+    for (const highWaterMark of [0, 1]) {
+      const group = `${kind}-${name}-${highWaterMark}`;
+      void test(`a reader that doesn't wait fails and loses nothing: ${group}`, async () => {
+        const first = client[kind](group, 't');
+        const stream = Readable.from(first, { highWaterMark });
+        const save: Save = (message) => {
+          if (offsetOf(message) > 0) stream.destroy(new Error('the stream read ahead'));
+          return setImmediate();
+        };
+        await assert.rejects(run(stream, save), readAhead);
+        await first.close();
+
+        await using second = client[kind](group, 't');
+        const left: number[] = [];
+        for await (const message of second) if (left.push(offsetOf(message)) === 3) break;
+        assert.deepEqual(left.sort(), [0, 1, 2]);
+      });
+    }
   }
-});
+}
 
 void test('commit() fails until a stream that has ended is drained', async () => {
   await using consumer = client.groupConsumer('ended', 't', { commitInterval: false });
