@@ -140,7 +140,7 @@ configuration. An internal bug aborts the process with SIGABRT (134 in a shell).
 		},
 	}
 	configCommand.AddCommand(newConfigCheck(&sources), newConfigPrint(&sources))
-	root.AddCommand(configCommand, newDoctor(&sources), newRemote(&sources), newVersion())
+	root.AddCommand(configCommand, newDoctor(&sources), newHealthcheck(&sources), newRemote(&sources), newVersion())
 	return root
 }
 
