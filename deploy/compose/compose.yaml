@@ -1,4 +1,5 @@
-# A broker for development, without authentication. Build the image with `make image`.
+# A broker for development, without authentication. Compose builds the image if it is missing.
+# The service inherits the image's health check, so `up --wait` and `condition: service_healthy` work.
 #
 #                      SDKs             Kafka clients
 #   other containers   pulsemq:9090     pulsemq:9092
@@ -6,6 +7,8 @@
 services:
   pulsemq:
     image: pulsemq
+    pull_policy: never
+    build: {context: ../.., dockerfile: deploy/image/Dockerfile, args: [GO_IMAGE]}
     init: true
     environment:
       PULSEMQ_SECURITY_LOGIN: none
