@@ -44,6 +44,9 @@ says() {
 	grep -q -- "$1" <<<"$out" || fail "${*:2} did not print '$1': $out"
 }
 
+# quietly COMMAND... shows the command's output only if it fails.
+quietly() { says '' "$@"; }
+
 # refused COMMAND... succeeds if the command fails.
 refused() { ! "$@"; }
 
@@ -106,5 +109,6 @@ build_image() {
 	mkdir -p "$work/.config/containers"
 	echo '{"default": [{"type": "reject"}],
 		"transports": {"containers-storage": {"": [{"type": "insecureAcceptAnything"}]}}}' >"$work/.config/containers/policy.json"
-	podman build --quiet --tag "$1" "${@:3}" "$2" >/dev/null
+	# In the OCI format, Podman drops the health check.
+	podman build --quiet --format docker --tag "$1" "${@:3}" "$2" >/dev/null
 }
