@@ -42,7 +42,7 @@ type queuedHandler struct {
 // newQueuedLogger is like newLogger, but its logger never blocks. The format must not be core.LogAuto.
 func newQueuedLogger(w io.Writer, c *core.Config) *slog.Logger {
 	q := &logQueue{out: w, direct: newLogger(w, c)}
-	return slog.New(queuedHandler{newLogger(q, c).Handler(), q})
+	return slog.New(queuedHandler{permissionHandler{newLogger(q, c).Handler(), c}, q})
 }
 
 // queueOf returns a logger's queue. For a logger without one, it returns a queue that stays empty.
