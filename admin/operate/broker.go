@@ -55,6 +55,9 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 		})
 	}
 	asking.Wait()
+	if errors.Is(caller.Err(), context.Canceled) {
+		return nil, caller.Err()
+	}
 	if !slices.ContainsFunc(responses, func(one response[T]) bool { return one.err == nil }) {
 		err = pulsemq.ErrUnreachable
 		for _, one := range responses {

@@ -40,8 +40,9 @@ const usersWarning = 1000
 // is enough, because the client discovers the others from it. Each connection attempt resolves the
 // host name again and tries all of its addresses.
 //
-// Use mqs:// for TLS. Use unix:PATH for the socket in a broker's data directory, which reaches only
-// that broker and needs no authentication.
+// Use mqs:// for TLS. Use unix:PATH for the socket in a broker's data directory, which needs no
+// authentication. The client then connects to a cluster's other nodes only for requests that they must
+// serve. It uses their advertised addresses, with its TLS settings and credentials.
 //
 // Connect returns as soon as a broker responds. If ctx is done first, it returns an
 // [ErrUnreachable] that wraps the cause. If ctx has no deadline, the dial timeout applies. Rejected

@@ -72,10 +72,6 @@ func FromFile(file string) func(context.Context) (string, error) {
 
 // transport parses a broker list and fills in the connection options for it.
 func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []string, err error) {
-	if strings.HasPrefix(brokers, conn.SchemeUnix) {
-		o.Socket = brokers
-		return []string{brokers}, nil
-	}
 	scheme := conn.Scheme(brokers)
 	if s.encrypt && scheme == conn.SchemePlain {
 		return nil, fmt.Errorf("broker list %q uses mq://, but TLS is configured; use mqs://",
@@ -86,6 +82,10 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 			return nil, err
 		}
 		o.TLS = s.tlsConfig
+	}
+	if strings.HasPrefix(brokers, conn.SchemeUnix) {
+		o.Socket = brokers
+		return []string{brokers}, nil
 	}
 	return conn.ParseAddresses(brokers)
 }

@@ -228,7 +228,8 @@ func (r *nodeResponse[R]) rejects(heard bool) bool {
 		heard && r.version == "" && (errors.Is(r.err, io.EOF) || errors.Is(r.err, syscall.ECONNRESET)))
 }
 
-// askEach calls the given brokers, or else all of them, concurrently. It fails only if none responds.
+// askEach calls the given brokers, or else all of them, concurrently. A broker that is down doesn't make
+// it fail, unless all are.
 func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, error), only ...uint32) (
 	map[uint32]*nodeResponse[R], error) {
 	metadata, err := ask[proto.MetadataResponse](ctx, a,
@@ -255,6 +256,15 @@ func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, err
 		})
 	}
 	all.Wait()
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, ctx.Err()
+	}
+	for _, one := range responses {
+		// The socket's node allows everything, so the others would appear to be down.
+		if a.client.cluster.OverSocket() && errors.Is(one.err, ErrNotAllowed) {
+			return nil, one.err
+		}
+	}
 	err = ErrUnreachable
 	for _, one := range responses {
 		if one.err == nil {

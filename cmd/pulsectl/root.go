@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -51,7 +50,8 @@ type session struct {
 	timeout time.Duration
 	started bool // the arguments were right and a command runs
 
-	socketWarning sync.Once
+	abort     context.CancelCauseFunc // ends the command; nil if it can do without the other nodes
+	rejection sync.Once               // see watchOtherNodes
 }
 
 // execute runs one call and returns its exit code.
@@ -138,7 +138,7 @@ func (s *session) watch(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			s.started = true
-			return run(cmd, args)
+			return s.untilRejected(cmd, func() error { return run(cmd, args) })
 		}
 	}
 	for _, sub := range cmd.Commands() {
@@ -151,23 +151,14 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	defer time.AfterFunc(silentMax, s.outage.silent).Stop()
-	client, err := s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
+	options := []pulsemq.ClientOption{pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
-		pulsemq.ClientLogger(slog.New(storageErrors{slog.DiscardHandler, s})))
-	if err == nil && strings.HasPrefix(s.brokers, "unix:") {
-		s.socketWarning.Do(func() { s.warnOfSocket(ctx, client) })
+		pulsemq.ClientLogger(slog.New(storageErrors{slog.DiscardHandler, s}))}
+	if s.overSocket() {
+		options = append(options, pulsemq.ClientOnConnection(s.watchOtherNodes))
 	}
-	return client, err
-}
-
-// warnOfSocket warns that healthy nodes may appear down over the socket, the image's default.
-func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
-	if brokers, _ := client.Admin().Brokers(ctx); len(brokers) > 1 {
-		fmt.Fprintf(s.err,
-			"pulsectl: the admin socket reaches only 1 of %d nodes, so the others will appear down; use the socket only to manage users and grants, and use --brokers HOST:PORT for everything else\n",
-			len(brokers))
-	}
+	return s.connectTo(ctx, s.brokers, options...)
 }
 
 // connectTo calls pulsemq.Connect with this invocation's TLS settings and credentials.

@@ -15,8 +15,8 @@ import (
 const scheduleSearchTime = 5 * time.Second
 
 // warnOfSchedules lists the cron schedules that a user may have set. They belong to their topics, so
-// they keep running after the user is deleted. Errors other than a timeout are left for the deletion
-// to report.
+// they keep running after the user is deleted. Errors that also affect the deletion are left for it to
+// report.
 func (s *session) warnOfSchedules(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, scheduleSearchTime)
 	defer cancel()
@@ -37,6 +37,9 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		fmt.Fprintf(s.err, "warning: the search for cron schedules of %s timed out, and any that exist will keep running; to list them: pulsectl cron list TOPIC\n",
+			name)
+	} else if s.overSocket() && (rejectsClient(err) || errors.Is(err, pulsemq.ErrNotAllowed)) {
+		fmt.Fprintf(s.err, "warning: the other nodes were not searched for cron schedules of %s, and any that exist will keep running; to list them: pulsectl cron list TOPIC\n",
 			name)
 	}
 }

@@ -68,7 +68,7 @@ func (c *Cluster) triesAt(address string, met map[uint32]bool) int {
 func (c *Cluster) balancer() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.seeds) != 1 || len(c.brokers) < 2 {
+	if len(c.seeds) != 1 || len(c.brokers) < 2 || c.OverSocket() {
 		return ""
 	}
 	for _, b := range c.brokers {

@@ -232,9 +232,15 @@ func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
 	return found
 }
 
+// OverSocket reports whether the seed is a node's admin socket.
+func (c *Cluster) OverSocket() bool { return c.options.Socket != "" }
+
 // candidates are the links that Any may use: connected ones first, then brokers and seeds in random
 // order.
 func (c *Cluster) candidates() []*Link {
+	if c.OverSocket() { // the other nodes don't give this client the socket's permissions
+		return []*Link{c.link(linkKey{role: RoleProduce, seed: c.options.Socket})}
+	}
 	c.mu.Lock()
 	keys := make([]linkKey, 0, len(c.brokers)+len(c.seeds))
 	known := map[string]bool{}

@@ -200,8 +200,8 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if responded == advertised {
-		return l.dialAt(ctx, advertised)
+	if responded == advertised || l.cluster.options.IsSocket(responded) {
+		return l.dialAt(ctx, responded)
 	}
 	if responded == "" {
 		if balancer := l.cluster.balancer(); balancer != "" {

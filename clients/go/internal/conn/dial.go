@@ -28,7 +28,7 @@ type Options struct {
 	Dial           func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger         *slog.Logger
 
-	Socket string                      // unix:PATH, used for every address; empty for TCP
+	Socket string                      // the seed if it is unix:PATH; it uses neither TLS nor Login
 	TLS    func() (*tls.Config, error) // called per connection; nil for plaintext
 	Login  sasl.Login                  // nil without credentials
 }

@@ -17,7 +17,8 @@ const credentialBytesMax = 16<<10 - 32
 // logIn authenticates if the broker's HELLO requires it, before the connection is shared.
 func (c *Conn) logIn(ctx context.Context) error {
 	switch {
-	case len(c.Hello.Mechanisms) == 0, c.options.Login == nil && c.Hello.Principal != "":
+	case len(c.Hello.Mechanisms) == 0, c.options.IsSocket(c.Address),
+		c.options.Login == nil && c.Hello.Principal != "":
 		return nil
 	case c.options.Login == nil:
 		return proto.CodeUnauthenticated.Errorf(

@@ -17,9 +17,12 @@ import (
 // socketPathBytesMax is the longest Unix socket path that works on every system.
 const socketPathBytesMax = 103
 
+// IsSocket reports whether an address is the admin socket.
+func (o *Options) IsSocket(address string) bool { return o.Socket != "" && address == o.Socket }
+
 // connect makes the connection that HELLO is sent on.
 func (o *Options) connect(ctx context.Context, address string) (net.Conn, error) {
-	if o.Socket != "" {
+	if o.IsSocket(address) {
 		return o.connectSocket(ctx, strings.TrimPrefix(o.Socket, SchemeUnix))
 	}
 	if o.TLS == nil {
