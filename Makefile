@@ -360,7 +360,20 @@ ENGINE ?= docker
 .PHONY: image
 image: ## Build the container image pulsemq: make image ENGINE=podman
 	@cd "$(ROOT)" && deploy/image/context.sh bin/image && \
-		$(ENGINE) build --platform "linux/$$(go env GOARCH)" --tag pulsemq bin/image
+		BUILDAH_FORMAT=docker $(ENGINE) build --platform "linux/$$(go env GOARCH)" --tag pulsemq bin/image
+
+.PHONY: docker-check
+docker-check: ## Follow the README and the manual on Docker, and test the image there: make docker-check ONLY=cluster
+	@"$(ROOT)/deploy/test/docker" $(ONLY)
+
+.PHONY: docker-faults
+docker-faults: ## Run Kafka's verifiable clients while three containers are killed, paused, disconnected and upgraded: make docker-faults FAULTS=100 SEED=1
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java
+	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/verifiers -clients "$(abspath $(KAFKA_CLIENTS))" $(if $(FAULTS),-faults $(FAULTS)) -seed $(SEED)
+
+.PHONY: testcontainers
+testcontainers: image ## Run the Testcontainers examples and Spring's Docker tests: make testcontainers ONLY=python
+	@"$(ROOT)/clients/check-containers" $(ONLY)
 
 .PHONY: release
 release: ## Build the binaries, packages, image, chart and SDKs into bin/release: make release ONLY=binaries

@@ -24,6 +24,9 @@ jobs:
           - {target: compatibility}
           - {target: sdks EARLIER=1 WHOLE=1}
           - {target: deploy-check, conda: true}
+          - {target: docker-check}
+          - {target: docker-faults FAULTS=100}
+          - {target: testcontainers}
           - {target: systemd-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: kubernetes-check, conda: true, packages: mmdebstrap debian-archive-keyring}
           - {target: machine-crash, packages: mmdebstrap debian-archive-keyring qemu-system-x86 cpio}
@@ -50,9 +53,11 @@ jobs:
         run: sudo apt-get -qq install rapidjson-dev
       - if: matrix.target == 'sdk-installs'
         run: sudo apt-get -qq install --no-install-recommends doxygen
+      - if: matrix.target == 'docker-check'
+        run: docker pull "$(sed -n 's/^ARG GO_IMAGE=//p' deploy/image/Dockerfile)"
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
 
-  # The next two jobs have not run yet.
+  # This job has not run yet.
   macos:
     runs-on: macos-15
     timeout-minutes: 45
@@ -62,29 +67,3 @@ jobs:
         with: {go-version: 1.26.x, check-latest: true}
       - run: make demo demo-cluster
       - run: go test -run 'PauseStopsReading|SocketInADeepDirectory|GoClientConforms' ./netio ./tools/security ./clients/conformance
-
-  compose:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    env:
-      COMPOSE_FILE: deploy/compose/compose.yaml
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version: 1.26.x, check-latest: true}
-      - run: make build image
-      - name: Send from the host, replace the container, and read from another one
-        shell: bash
-        run: |
-          start() {
-            docker compose up --detach --force-recreate
-            curl --fail --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:9080/readyz
-          }
-          start
-          bin/pulsectl topic create orders
-          echo hello | bin/pulsectl produce orders
-          start
-          docker run --rm --network compose_default --entrypoint pulsectl pulsemq --brokers pulsemq:9090 consume orders | grep -x hello
-          curl --fail --header 'Host: pulsemq:9080' http://127.0.0.1:9080/api/v1/topics
-      - if: failure()
-        run: docker compose logs
