@@ -42,7 +42,8 @@ const usersWarning = 1000
 //
 // Use mqs:// for TLS. Use unix:PATH for the socket in a broker's data directory, which needs no
 // authentication. The client then connects to a cluster's other nodes only for requests that they must
-// serve. It uses their advertised addresses, with its TLS settings and credentials.
+// serve. It uses their advertised addresses, with its TLS settings and credentials. It sends them a token
+// only over TLS.
 //
 // Connect returns as soon as a broker responds. If ctx is done first, it returns an
 // [ErrUnreachable] that wraps the cause. If ctx has no deadline, the dial timeout applies. Rejected

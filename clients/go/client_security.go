@@ -72,6 +72,13 @@ func FromFile(file string) func(context.Context) (string, error) {
 
 // transport parses a broker list and fills in the connection options for it.
 func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []string, err error) {
+	if strings.HasPrefix(brokers, conn.SchemeUnix) {
+		o.Socket, o.Login = brokers, s.login
+		if s.encrypt { // only the other nodes need the files, so they aren't checked here
+			o.TLS = s.tlsConfig
+		}
+		return []string{brokers}, nil
+	}
 	scheme := conn.Scheme(brokers)
 	if s.encrypt && scheme == conn.SchemePlain {
 		return nil, fmt.Errorf("broker list %q uses mq://, but TLS is configured; use mqs://",
@@ -82,10 +89,6 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 			return nil, err
 		}
 		o.TLS = s.tlsConfig
-	}
-	if strings.HasPrefix(brokers, conn.SchemeUnix) {
-		o.Socket = brokers
-		return []string{brokers}, nil
 	}
 	return conn.ParseAddresses(brokers)
 }

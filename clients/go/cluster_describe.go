@@ -259,12 +259,6 @@ func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, err
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}
-	for _, one := range responses {
-		// The socket's node allows everything, so the others would appear to be down.
-		if a.client.cluster.OverSocket() && errors.Is(one.err, ErrNotAllowed) {
-			return nil, one.err
-		}
-	}
 	err = ErrUnreachable
 	for _, one := range responses {
 		if one.err == nil {

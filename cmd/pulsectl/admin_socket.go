@@ -14,15 +14,15 @@ import (
 )
 
 // The admin socket gives access to one node. The other nodes treat pulsectl like any client, so they can
-// reject it in the middle of a command. The command must not report them as down, or wait for them.
+// reject it in the middle of a command. Most commands then print a warning and continue.
 
 var errOtherNodes = errors.New("the admin socket gives access to this node only")
 
 func (s *session) overSocket() bool { return strings.HasPrefix(s.brokers, "unix:") }
 
-// untilRejected runs a command, and ends it if another node rejects pulsectl.
+// untilRejected runs a command. It ends a check of the cluster if another node rejects pulsectl.
 func (s *session) untilRejected(cmd *cobra.Command, run func() error) error {
-	if !s.overSocket() || worksWithOneNode(cmd) {
+	if !s.overSocket() || !checksCluster(cmd) {
 		return run()
 	}
 	outer := cmd.Context()
@@ -38,31 +38,47 @@ func (s *session) untilRejected(cmd *cobra.Command, run func() error) error {
 	return err
 }
 
-// worksWithOneNode reports whether a command is useful without the other nodes, although it asks them for
-// details. A rejection is then only a warning.
-func worksWithOneNode(cmd *cobra.Command) bool {
+// checksCluster reports whether a command gives a verdict that would be wrong without the other nodes.
+func checksCluster(cmd *cobra.Command) bool {
 	switch strings.TrimPrefix(cmd.CommandPath(), "pulsectl ") {
-	case "topic list", "topic describe", "events", "connections", "console":
+	case "health", "cluster health", "cluster can-stop", "upgrade check", "upgrade next":
 		return true
 	}
-	noWait, _ := cmd.Flags().GetBool("no-wait")
-	for cmd.GroupID == "" && cmd.HasParent() {
-		cmd = cmd.Parent()
-	}
-	return noWait || cmd.GroupID == securitySection
+	return false
 }
 
-// watchOtherNodes handles the first rejection. The client calls it before the request fails.
+// watchOtherNodes reports a rejected connection. The client calls it before the request fails.
 func (s *session) watchOtherNodes(e pulsemq.ConnectionEvent) {
 	if e.Kind != pulsemq.ConnectionFailed || !rejectsClient(e.Err) {
 		return
 	}
-	s.rejection.Do(func() {
-		reason := s.formatError(s.explainConnect(e.Err))
-		if errors.Is(e.Err, pulsemq.ErrHandshakeRequired) {
-			reason = "TLS is required. Use --ca, or --brokers mqs://" + e.Address + "."
+	var reason string
+	switch {
+	case !errors.Is(e.Err, pulsemq.ErrHandshakeRequired):
+		reason = s.formatError(s.explainConnect(e.Err))
+	case s.login.Encrypts(s.brokers): // a TLS file is unusable
+		reason = e.Err.Error()
+	case s.login.TokenFile != "":
+		reason = "A token is sent to other nodes only over TLS. Use --ca, or --user with --secret-file."
+	default:
+		reason = "TLS is required. Use --ca, or --brokers mqs://" + e.Address + "."
+	}
+	s.reportRejection(e.NodeID, e.Address, reason)
+}
+
+// reportDenials reports a node that appears to be down only because the user lacks a permission there.
+func (s *session) reportDenials(nodes []pulsemq.Node) {
+	for _, n := range nodes {
+		if s.overSocket() && errors.Is(n.Err, pulsemq.ErrNotAllowed) {
+			s.reportRejection(n.ID, n.Address, s.formatError(n.Err))
 		}
-		err := fmt.Errorf("%w, and the command also uses node %d at %s: %s", errOtherNodes, e.NodeID, e.Address, reason)
+	}
+}
+
+// reportRejection ends the command or prints a warning, for the first rejection only.
+func (s *session) reportRejection(node uint32, address, reason string) {
+	s.rejection.Do(func() {
+		err := fmt.Errorf("%w, and the command also uses node %d at %s: %s", errOtherNodes, node, address, reason)
 		if s.abort != nil {
 			s.abort(err)
 		} else {

@@ -36,7 +36,11 @@ func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate
 	error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return operate.LookAtCluster(ctx, a)
+	c, err := operate.LookAtCluster(ctx, a)
+	if err == nil {
+		s.reportDenials(c.Nodes)
+	}
+	return c, err
 }
 
 // showCluster builds a command that queries the cluster once.

@@ -7,8 +7,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const securitySection = "Security"
-
 // addCommands adds the top-level commands in the sections that --help and docs/pulsectl.md show.
 func addCommands(root *cobra.Command, s *session) {
 	section := func(title string, commands ...*cobra.Command) {
@@ -24,7 +22,7 @@ func addCommands(root *cobra.Command, s *session) {
 	section("Cluster", newCluster(s), newUpgrade(s))
 	section("Monitoring", newHealth(s), newTop(s), newEvents(s), newConnections(s), newWebConsole(s))
 	section("Backup and storage", newBackup(s), newRestore(s), newRemote(s), newMirror(s), newScrub(s), newDebug(s))
-	section(securitySection, newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s), newQuota(s),
+	section("Security", newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s), newQuota(s),
 		newTLS(s))
 	section("Other", newProfile(s), newVersion())
 	root.SetHelpCommandGroupID("Other")

@@ -79,11 +79,6 @@ otherwise.`,
 }
 
 func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) error {
-	if s.overSocket() { // the overview would report the nodes that deny it as down
-		if _, err := a.DescribeCluster(ctx); errors.Is(err, pulsemq.ErrNotAllowed) {
-			return err
-		}
-	}
 	o, err := operate.GetOverview(ctx, a)
 	if err != nil {
 		return err

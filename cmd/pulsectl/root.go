@@ -51,7 +51,7 @@ type session struct {
 	started bool // the arguments were right and a command runs
 
 	abort     context.CancelCauseFunc // ends the command; nil if it can do without the other nodes
-	rejection sync.Once               // see watchOtherNodes
+	rejection sync.Once               // see reportRejection
 }
 
 // execute runs one call and returns its exit code.
@@ -158,7 +158,12 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	if s.overSocket() {
 		options = append(options, pulsemq.ClientOnConnection(s.watchOtherNodes))
 	}
-	return s.connectTo(ctx, s.brokers, options...)
+	client, err := s.connectTo(ctx, s.brokers, options...)
+	if err == nil && s.abort != nil {
+		d, _ := client.Admin().DescribeCluster(ctx) // the command's own requests report other errors
+		s.reportDenials(d.Nodes)
+	}
+	return client, err
 }
 
 // connectTo calls pulsemq.Connect with this invocation's TLS settings and credentials.

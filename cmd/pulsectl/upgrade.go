@@ -47,6 +47,7 @@ type upgradeNode struct {
 func (s *session) upgradeStatus(ctx context.Context, a *pulsemq.Admin) (*upgradeStatus, error) {
 	s.outage.mute()
 	d, err := a.DescribeCluster(ctx)
+	s.reportDenials(d.Nodes)
 	u := &upgradeStatus{Finalized: d.Level}
 	for _, n := range d.Nodes {
 		u.Ready, u.Newest = min(cmp.Or(u.Ready, n.LevelMax), n.LevelMax), max(u.Newest, n.LevelMax)

@@ -46,6 +46,10 @@ func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 				credentialBytesMax)
 		}
 		if m.Mechanism == proto.MechanismBearer {
+			if c.options.Socket != "" && c.options.TLS == nil { // the user never chose plain TCP
+				return nil, proto.CodeHandshakeRequired.Errorf(
+					"a client of the admin socket sends its token to other nodes only over TLS; configure TLS, or use a password")
+			}
 			rejected = "the broker rejected the token; its audit log has the reason"
 		}
 		response, err := Call[proto.AuthResponse](ctx, c, m)

@@ -30,6 +30,9 @@ func (o *Options) connect(ctx context.Context, address string) (net.Conn, error)
 	}
 	config, err := o.TLS()
 	if err != nil {
+		if o.Socket != "" { // Connect did not check the files, so don't retry forever
+			err = Reword(err.Error(), err, proto.CodeHandshakeRequired)
+		}
 		return nil, err
 	}
 	if config.ServerName == "" {
