@@ -372,7 +372,7 @@ docker-faults: ## Run Kafka's verifiable clients while three containers are kill
 	@cd "$(ROOT)" && $(AS_BUILT) go run ./tools/verifiers -clients "$(abspath $(KAFKA_CLIENTS))" $(if $(FAULTS),-faults $(FAULTS)) -seed $(SEED)
 
 .PHONY: testcontainers
-testcontainers: image ## Run the Testcontainers examples and Spring's Docker tests: make testcontainers ONLY=python
+testcontainers: image ## Rebuild the image pulsemq, replacing that tag, and run the Testcontainers examples and Spring's Docker tests: make testcontainers ONLY=python
 	@"$(ROOT)/clients/check-containers" $(ONLY)
 
 .PHONY: release
