@@ -1,5 +1,5 @@
 # Three nodes for development, without authentication. Compose builds the image if it is missing.
-# The services inherit the image's health check, so `up --wait` and `condition: service_healthy` work.
+# `up --wait` and `condition: service_healthy` wait until the nodes are ready.
 #
 #                      SDKs                         Kafka clients                Console and HTTP API
 #   other containers   pulsemq-N:9090               pulsemq-N:9092               pulsemq-N:9080
@@ -11,9 +11,14 @@ x-node: &node
   pull_policy: never
   init: true
   stop_grace_period: 2m
+  healthcheck:
+    # Remove --ready on Swarm, where the nodes can't find each other until they are healthy.
+    test: [CMD, pulsemq, healthcheck, --pid, "1", --ready]
+    interval: 5s
+    timeout: 15s
+    start_period: 24h
 
 x-settings: &settings
-  PULSECTL_BROKERS: pulsemq-1:9090,pulsemq-2:9090,pulsemq-3:9090
   PULSEMQ_CLUSTER_SEEDS: pulsemq-1:9091,pulsemq-2:9091,pulsemq-3:9091
   PULSEMQ_SECURITY_LOGIN: none
   PULSEMQ_ADMIN_ANONYMOUS: all

@@ -23,6 +23,6 @@ USER 65532:65532
 VOLUME /var/lib/pulsemq
 # The admin, client, cluster and Kafka ports.
 EXPOSE 9080 9090 9091 9092
-# The start period ends as soon as the broker is ready. It is long because a restart would not shorten a recovery.
+# The start period ends as soon as a check passes. It is long because a restart would not shorten a recovery.
 HEALTHCHECK --interval=5s --timeout=15s --start-period=24h CMD ["pulsemq", "healthcheck", "--pid", "1"]
 ENTRYPOINT ["pulsemq"]
