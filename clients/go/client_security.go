@@ -73,7 +73,10 @@ func FromFile(file string) func(context.Context) (string, error) {
 // transport parses a broker list and fills in the connection options for it.
 func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []string, err error) {
 	if strings.HasPrefix(brokers, conn.SchemeUnix) {
-		o.Socket = brokers
+		o.Socket, o.Login = brokers, s.login
+		if s.encrypt { // only the other nodes need the files, so they aren't checked here
+			o.TLS = s.tlsConfig
+		}
 		return []string{brokers}, nil
 	}
 	scheme := conn.Scheme(brokers)

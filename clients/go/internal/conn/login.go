@@ -17,7 +17,8 @@ const credentialBytesMax = 16<<10 - 32
 // logIn authenticates if the broker's HELLO requires it, before the connection is shared.
 func (c *Conn) logIn(ctx context.Context) error {
 	switch {
-	case len(c.Hello.Mechanisms) == 0, c.options.Login == nil && c.Hello.Principal != "":
+	case len(c.Hello.Mechanisms) == 0, c.options.IsSocket(c.Address),
+		c.options.Login == nil && c.Hello.Principal != "":
 		return nil
 	case c.options.Login == nil:
 		return proto.CodeUnauthenticated.Errorf(
@@ -45,6 +46,10 @@ func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 				credentialBytesMax)
 		}
 		if m.Mechanism == proto.MechanismBearer {
+			if c.options.Socket != "" && c.options.TLS == nil { // the user never chose plain TCP
+				return nil, proto.CodeHandshakeRequired.Errorf(
+					"a client of the admin socket sends its token to other nodes only over TLS; configure TLS, or use a password")
+			}
 			rejected = "the broker rejected the token; its audit log has the reason"
 		}
 		response, err := Call[proto.AuthResponse](ctx, c, m)

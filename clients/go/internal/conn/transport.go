@@ -17,9 +17,12 @@ import (
 // socketPathBytesMax is the longest Unix socket path that works on every system.
 const socketPathBytesMax = 103
 
+// IsSocket reports whether an address is the admin socket.
+func (o *Options) IsSocket(address string) bool { return o.Socket != "" && address == o.Socket }
+
 // connect makes the connection that HELLO is sent on.
 func (o *Options) connect(ctx context.Context, address string) (net.Conn, error) {
-	if o.Socket != "" {
+	if o.IsSocket(address) {
 		return o.connectSocket(ctx, strings.TrimPrefix(o.Socket, SchemeUnix))
 	}
 	if o.TLS == nil {
@@ -27,6 +30,9 @@ func (o *Options) connect(ctx context.Context, address string) (net.Conn, error)
 	}
 	config, err := o.TLS()
 	if err != nil {
+		if o.Socket != "" { // Connect did not check the files, so don't retry forever
+			err = Reword(err.Error(), err, proto.CodeHandshakeRequired)
+		}
 		return nil, err
 	}
 	if config.ServerName == "" {
