@@ -76,6 +76,7 @@ const (
 	codeShareSessionNotFound      code = 122
 	codeInvalidShareEpoch         code = 123
 	codeInvalidRegularExpression  code = 128
+	codeRebootstrapRequired       code = 129
 )
 
 // codes maps PulseMQ errors to Kafka errors. Each is chosen for how clients react to it: by

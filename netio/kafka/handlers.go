@@ -17,7 +17,7 @@ func init() {
 		{apiDescribeGroups, 0, 6, 5, decoded((*session).describeGroups)},
 		{apiListGroups, 0, 5, 3, decoded((*session).listGroups)},
 		{apiSASLHandshake, 0, 1, 2, decoded((*session).saslHandshake)},
-		{apiVersions, 0, 4, 3, (*session).versions},
+		{apiVersions, 0, 5, 3, (*session).versions},
 		{apiCreateTopics, 2, 7, 5, decoded((*session).createTopics)},
 		{apiDeleteTopics, 1, 6, 4, decoded((*session).deleteTopics)},
 		{apiDeleteRecords, 0, 2, 2, decoded((*session).deleteRecords)},

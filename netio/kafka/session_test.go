@@ -120,11 +120,31 @@ func TestAdvertisedVersions(t *testing.T) {
 func TestUnknownFutureVersions(t *testing.T) {
 	b := newBench(t)
 	m := kmsg.NewPtrApiVersionsRequest()
-	m.Version = 5
+	m.Version = 6
 	b.receive(request(9, m))
 	got := next(b, 9, 0, kmsg.NewPtrApiVersionsResponse())
 	if got.ErrorCode != int16(codeUnsupportedVersion) || len(got.ApiKeys) != len(apis) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestMisroutedClientMustBootstrapAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		cluster *string
+		node    int32
+		want    code
+	}{
+		"bootstrap":       {nil, -1, codeNone},
+		"this node":       {new("test-cluster"), 1, codeNone},
+		"another node":    {new("test-cluster"), 2, codeRebootstrapRequired},
+		"another cluster": {new("staging"), 1, codeRebootstrapRequired},
+		"only a node":     {nil, 1, codeInvalidRequest},
+		"only a cluster":  {new("test-cluster"), -1, codeInvalidRequest},
+	} {
+		m := &kmsg.ApiVersionsRequest{Version: 5, ClusterID: c.cluster, NodeID: c.node}
+		if got := ask(newBench(t), m, kmsg.NewPtrApiVersionsResponse()); got.ErrorCode != int16(c.want) {
+			t.Errorf("%s: got error %d, want %d", name, got.ErrorCode, c.want)
+		}
 	}
 }
 

@@ -367,7 +367,7 @@ func TestOnlyAnOpeningApiVersionsProvesThatAConnectionIsNew(t *testing.T) {
 		greeted bool
 	}{
 		"after the response":              {[][]byte{versions, end}, true},
-		"after a version that is too new": {[][]byte{request(0, &kmsg.ApiVersionsRequest{Version: 5}), versions, end}, true},
+		"after a version that is too new": {[][]byte{request(0, &kmsg.ApiVersionsRequest{Version: 6}), versions, end}, true},
 		"without ApiVersions":             {[][]byte{end}, false},
 		"pipelined":                       {[][]byte{slices.Concat(versions, end)}, false},
 		"partly pipelined":                {[][]byte{slices.Concat(versions, end[:3]), end[3:]}, false},

@@ -18,6 +18,7 @@ func (s *session) versions(x *exchange) {
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
+		m.ErrorCode = int16(s.checkDestination(&q))
 	}
 	addFeatures(m, s.reactor.View().Level())
 	for i := range apis {
@@ -26,6 +27,21 @@ func (s *session) versions(x *exchange) {
 		m.ApiKeys = append(m.ApiKeys, key)
 	}
 	s.respond(m)
+}
+
+// checkDestination returns an error if the client meant to connect to another node or cluster (KIP-1242). That
+// happens when a node takes over an address that is still in the client's DNS cache. Without the error, the client
+// would keep the connection and get NOT_LEADER_OR_FOLLOWER forever.
+func (s *session) checkDestination(q *kmsg.ApiVersionsRequest) code {
+	switch {
+	case q.ClusterID == nil && q.NodeID == -1: // an older client, or a bootstrap connection
+		return codeNone
+	case q.ClusterID == nil || q.NodeID == -1:
+		return codeInvalidRequest
+	case *q.ClusterID != s.reactor.View().ClusterID() || q.NodeID != int32(s.reactor.settings.NodeID):
+		return codeRebootstrapRequired
+	}
+	return codeNone
 }
 
 // addFeatures tells clients that they may use a new epoch for every transaction (KIP-890), once
