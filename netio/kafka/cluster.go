@@ -36,6 +36,9 @@ const exitedListedTime = int64(10 * time.Second)
 // coordinator only after it has failed to connect to it. If the node leaves the list first, a transactional producer
 // never sends its offsets. A node that hangs is not kept, because clients would wait for its responses.
 func (s *session) brokersForTopics() []kmsg.MetadataResponseBroker {
+	if s.javaClient { // its share consumer ignores a new leader while the old one is listed
+		return s.brokers()
+	}
 	r := s.reactor
 	return s.brokersExcept(func(node core.NodeID) bool {
 		return r.settings.Unreachable(node) && !slices.ContainsFunc(r.Exited(), func(n mail.LostNode) bool {

@@ -72,6 +72,20 @@ func TestProducersStillSeeANodeThatHasJustExited(t *testing.T) {
 	check("node 3 stays down", topic, 2)
 }
 
+func TestJavaClientsDoNotSeeANodeThatHasJustExited(t *testing.T) {
+	for software, want := range map[string]int{"apache-kafka-java": 2, "librdkafka": 3} {
+		b := newRackedBench(t, 1)
+		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
+		ask(b, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}, kmsg.NewPtrApiVersionsResponse())
+		b.views.SetUnreachable([]core.NodeID{3})
+		b.views.SetExited(3, b.clock.now)
+		m := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &b.view.topics[0].Name}}}
+		if got := len(ask(b, m, kmsg.NewPtrMetadataResponse()).Brokers); got != want {
+			t.Errorf("%s: Metadata lists %d brokers, want %d", software, got, want)
+		}
+	}
+}
+
 func TestListingsFailIfClientsCannotAskEveryCoordinator(t *testing.T) {
 	for name, fault := range map[string]func(*bench){
 		"a coordinator is down": func(b *bench) { b.views.SetUnreachable([]core.NodeID{3}) },

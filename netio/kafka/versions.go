@@ -7,6 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// javaSoftware is the name that Kafka's Java client sends in ApiVersions.
+const javaSoftware = "apache-kafka-java"
+
 // versions handles ApiVersions, every client's first request. An unsupported version gets an error
 // in the version 0 format, and the client then retries.
 func (s *session) versions(x *exchange) {
@@ -15,6 +18,7 @@ func (s *session) versions(x *exchange) {
 	if known := specOf(apiVersions); x.version < known.min || x.version > known.max {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
+		s.javaClient = q.ClientSoftwareName == javaSoftware
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
@@ -61,6 +65,6 @@ func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
 // writesExactTimes reports whether a client library is known to put the max timestamp of a batch's
 // records into its header. The broker decompresses the batches of all other libraries to find it.
 func writesExactTimes(software string) bool {
-	return software == "apache-kafka-java" || software == "kgo" || software == "librdkafka" ||
+	return software == javaSoftware || software == "kgo" || software == "librdkafka" ||
 		strings.HasPrefix(software, "confluent-kafka-")
 }
