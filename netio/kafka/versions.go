@@ -7,6 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// javaSoftware is the name that Kafka's Java client sends in ApiVersions.
+const javaSoftware = "apache-kafka-java"
+
 // versions handles ApiVersions, every client's first request. An unsupported version gets an error
 // in the version 0 format, and the client then retries.
 func (s *session) versions(x *exchange) {
@@ -15,9 +18,11 @@ func (s *session) versions(x *exchange) {
 	if known := specOf(apiVersions); x.version < known.min || x.version > known.max {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
+		s.javaClient = q.ClientSoftwareName == javaSoftware
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 		s.challenges.named = q.ClientSoftwareName != ""
 		s.greet()
+		m.ErrorCode = int16(s.checkDestination(&q))
 	}
 	addFeatures(m, s.reactor.View().Level())
 	for i := range apis {
@@ -26,6 +31,21 @@ func (s *session) versions(x *exchange) {
 		m.ApiKeys = append(m.ApiKeys, key)
 	}
 	s.respond(m)
+}
+
+// checkDestination returns an error if the client meant to connect to another node or cluster (KIP-1242). That
+// happens when a node takes over an address that is still in the client's DNS cache. Without the error, the client
+// would keep the connection and get NOT_LEADER_OR_FOLLOWER forever.
+func (s *session) checkDestination(q *kmsg.ApiVersionsRequest) code {
+	switch {
+	case q.ClusterID == nil && q.NodeID == -1: // an older client, or a bootstrap connection
+		return codeNone
+	case q.ClusterID == nil || q.NodeID == -1:
+		return codeInvalidRequest
+	case *q.ClusterID != s.reactor.View().ClusterID() || q.NodeID != int32(s.reactor.settings.NodeID):
+		return codeRebootstrapRequired
+	}
+	return codeNone
 }
 
 // addFeatures tells clients that they may use a new epoch for every transaction (KIP-890), once
@@ -45,6 +65,6 @@ func addFeatures(m *kmsg.ApiVersionsResponse, level core.Level) {
 // writesExactTimes reports whether a client library is known to put the max timestamp of a batch's
 // records into its header. The broker decompresses the batches of all other libraries to find it.
 func writesExactTimes(software string) bool {
-	return software == "apache-kafka-java" || software == "kgo" || software == "librdkafka" ||
+	return software == javaSoftware || software == "kgo" || software == "librdkafka" ||
 		strings.HasPrefix(software, "confluent-kafka-")
 }
