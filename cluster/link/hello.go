@@ -225,7 +225,7 @@ func (own *Hello) reject(peer *Hello, registered func(core.NodeID) (Registration
 		return nil // replaced while this node was away; the peer may bring that update
 	case peer.DirectoryID != known.DirectoryID:
 		return no(ReasonDirectoryID,
-			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d and restart the node",
+			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d --execute and restart the node",
 			peer.Node, peer.DirectoryID, known.DirectoryID, peer.Node)
 	case peer.Recovering:
 		return nil
