@@ -37,7 +37,7 @@ func declareCelery(flags *flag.FlagSet) func(context.Context, *fixture) error {
 		urls, err := t.startCeleryBrokers(ctx, *rabbitMQ)
 		for run := 0; run < 2*f.runs && err == nil; run++ {
 			name := []string{nameRabbitMQ, namePulseMQ}[run%2]
-			err = t.measureCelery(ctx, name, urls[name], *tasks)
+			err = f.filterSteal(func() error { return t.measureCelery(ctx, name, urls[name], *tasks) })
 		}
 		f.addRatios(namePulseMQ, nameRabbitMQ)
 		return err

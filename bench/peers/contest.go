@@ -124,7 +124,7 @@ func (s *series) turn(ctx context.Context, c contest, e entry, row *report.Row) 
 	if err := sleep(ctx, s.rest); err != nil {
 		return o, err
 	}
-	err = s.nested(func(f *fixture) error {
+	err = s.nestedRun(func(f *fixture) error {
 		measure, err := peerOf(e.key).start(ctx, &turn{fixture: f, series: s, row: row, nodes: c.nodes, partitions: e.partitions})
 		if warmup := c.shape; err == nil && s.warmup > 0 {
 			if warmup.duration = s.warmup; warmup.bulk() {
@@ -135,6 +135,7 @@ func (s *series) turn(ctx context.Context, c contest, e entry, row *report.Row) 
 			}
 		}
 		if err == nil {
+			s.steal.EndSetup()
 			o, err = measure(ctx, c.shape)
 		}
 		if err == nil && o.Acked == 0 {

@@ -89,7 +89,8 @@ func (s driverSuite) compare(ctx context.Context, f *fixture, drivers []string) 
 
 // run sends the loads to one topic of a new broker, one after another.
 func (s driverSuite) run(ctx context.Context, f *fixture, driver string, loads ...driverLoad) (outcomes []outcome, err error) {
-	err = f.nested(func(f *fixture) error {
+	err = f.nestedRun(func(f *fixture) error {
+		outcomes = nil
 		if s.rest > 0 { // the previous run has deleted gigabytes
 			if err := host.Quiet(ctx, f.dir); err != nil {
 				return err
@@ -106,6 +107,7 @@ func (s driverSuite) run(ctx context.Context, f *fixture, driver string, loads .
 		if err = createTopic(ctx, broker.Address, topic); err == nil {
 			err = sleep(ctx, s.rest)
 		}
+		f.steal.EndSetup()
 		for i := 0; i < len(loads) && err == nil; i++ {
 			var o outcome
 			o, err = t.produce(ctx, loads[i].shape(), workload.Workload{Brokers: broker.Address, TopicName: topic.Name,

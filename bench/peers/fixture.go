@@ -58,6 +58,11 @@ func (f *fixture) nested(do func(*fixture) error) error {
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
+// nestedRun is like nested for one run, which starts over if its steal time is too high.
+func (f *fixture) nestedRun(run func(*fixture) error) error {
+	return f.filterSteal(func() error { return f.nested(run) })
+}
+
 // path returns a file name that no earlier process of the fixture uses.
 func (f *fixture) path(kind string) string {
 	return filepath.Join(f.dir, fmt.Sprint(kind, "-", len(f.stops)))

@@ -112,7 +112,7 @@ func (l hopLoad) row(percentile string) string {
 // would only measure the backlog.
 func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error {
 	for _, path := range slices.Repeat(paths, f.runs) {
-		if err := f.nested(func(f *fixture) error {
+		if err := f.nestedRun(func(f *fixture) error {
 			clients, err := path.start(ctx, f)
 			if err != nil {
 				return err
@@ -121,6 +121,7 @@ func (l hopLoad) compare(ctx context.Context, f *fixture, paths []hopPath) error
 				row.Notes = append(row.Notes, clients.version)
 			}
 			syscall.Sync() // so that the previous run's writes don't slow this one
+			f.steal.EndSetup()
 			warmup, steady, err := l.run(ctx, clients)
 			if warmup.latency != nil {
 				f.report.Row(l.row("p99")).RecordWarmup(path.name, warmup.rate, warmup.latency)

@@ -70,8 +70,12 @@ func (w fixedRate) compare(ctx context.Context, f *fixture, warmup, duration tim
 	for range f.runs {
 		for i, s := range sides {
 			var latencies *hdrhistogram.Histogram
-			used, err := cpuDuring(s.broker, func() (err error) {
-				latencies, err = clients[i].run(ctx, duration)
+			var used time.Duration
+			err := f.filterSteal(func() (err error) {
+				used, err = cpuDuring(s.broker, func() (err error) {
+					latencies, err = clients[i].run(ctx, duration)
+					return err
+				})
 				return err
 			})
 			if err != nil {

@@ -31,6 +31,7 @@ type kafkaTools struct {
 	name    string
 	broker  *process.Process
 	records int
+	rounds  int  // including discarded ones
 	warm    bool // the warmup round is over
 	err     error
 }
@@ -50,7 +51,7 @@ func declareKafkaTools(flags *flag.FlagSet) func(context.Context, *fixture) erro
 		for round := 0; round <= f.runs && failed() == nil; round++ {
 			for _, k := range sides {
 				k.fixture, k.records, k.warm = f, *records, round > 0
-				k.rates(ctx, round)
+				k.err = f.filterSteal(func() error { k.rates(ctx); return k.err })
 			}
 		}
 		for i := 0; i < 2 && failed() == nil; i++ {
@@ -62,9 +63,10 @@ func declareKafkaTools(flags *flag.FlagSet) func(context.Context, *fixture) erro
 	}
 }
 
-// rates runs each program once, on topics of this round.
-func (k *kafkaTools) rates(ctx context.Context, round int) {
-	topic := k.create(ctx, fmt.Sprint("java-", round), 4)
+// rates runs each program once, on new topics.
+func (k *kafkaTools) rates(ctx context.Context) {
+	k.rounds++
+	topic := k.create(ctx, fmt.Sprint("java-", k.rounds), 4)
 	k.rate("ProducerPerformance", javaProduced, k.java(ctx,
 		"ProducerPerformance --topic %s --num-records %d --record-size 256 --throughput -1", topic, k.records))
 	if k.name == nameKafkaFsync { // only writes differ
@@ -73,7 +75,7 @@ func (k *kafkaTools) rates(ctx context.Context, round int) {
 	k.rate("ConsumerPerformance", javaConsumed, k.java(ctx,
 		"ConsumerPerformance --topic %s --num-records %d --timeout 60000", topic, k.records))
 	// Without the two settings the program sleeps for whole seconds, whatever the broker does.
-	topic = k.create(ctx, fmt.Sprint("librdkafka-", round), 4)
+	topic = k.create(ctx, fmt.Sprint("librdkafka-", k.rounds), 4)
 	k.rate("rdkafka_performance -P", rdkafkaProduced,
 		k.rdkafka(ctx, "-P -t %s -s 256 -a -1 -c %d -X linger.ms=5", topic, k.records))
 	k.rate("rdkafka_performance -C", rdkafkaConsumed, k.rdkafka(ctx,

@@ -30,6 +30,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -68,6 +69,7 @@ type driver struct {
 	runs                   int
 	log                    io.Writer
 	report                 *report.Comparison
+	steal                  host.StealFilter
 }
 
 func main() {
@@ -91,7 +93,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 			s, args = suites[at], args[1:]
 		}
 	}
-	d := &driver{name: s.name, log: log}
+	d := &driver{name: s.name, log: log, steal: host.NewStealFilter()}
 	flags := flag.NewFlagSet("peers "+s.name, flag.ContinueOnError)
 	flags.SetOutput(log)
 	flags.StringVar(&d.programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
@@ -167,6 +169,23 @@ func command(flags *flag.FlagSet) string {
 		}
 	})
 	return report.CommandLine(words)
+}
+
+// filterSteal does one run. If its steal time is too high, it removes what the run has recorded and repeats it.
+func (d *driver) filterSteal(run func() error) error {
+	var saved []report.Row
+	for _, row := range d.report.Rows {
+		saved = append(saved, row.Clone())
+	}
+	err := d.steal.Do(d.log, func() error {
+		d.report.Rows = d.report.Rows[:len(saved)] // in place, because the caller may point to a row
+		for i := range saved {
+			d.report.Rows[i] = saved[i].Clone()
+		}
+		return run()
+	})
+	d.report.Environment.Steal = d.steal.Counts
+	return err
 }
 
 // record adds one run's value to the report, and logs it.

@@ -124,6 +124,24 @@ func TestContestsReportEveryPeersWarmupSeparately(t *testing.T) {
 	}
 }
 
+func TestDiscardedRunsLeaveNoFigures(t *testing.T) {
+	var attempt int64
+	addPeer(t, "a", func(_ context.Context, turn *turn) (outcome, error) {
+		if turn.newTopic() == "peers-1" {
+			attempt++
+		}
+		return outcome{Acked: attempt, Took: time.Second}, nil
+	})
+	s, c := newSeries(t, 2), contest{name: "c", entries: entries("a", 1)}
+	s.warmup = time.Second
+	s.steal.Meter = func() func() float64 { return func() float64 { return float64(attempt % 2) } }
+	check(t, s.run(t.Context(), c))
+	row := s.report.Row(c.row(c.entries[0]))
+	wantIn(t, figureValues(row.Warmup), "rate [2 4]")
+	wantIn(t, figureValues(row.Figures), "rate [2 4]")
+	wantIn(t, measuredOn(s.report.Environment), "over 10% CPU steal time: 2 discarded, 0 kept")
+}
+
 func TestZeroBaselineHasNoRatio(t *testing.T) {
 	d := newSeries(t, 1).driver
 	for row, baseline := range map[string]float64{"zero": 0, "two": 2} {

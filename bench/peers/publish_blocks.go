@@ -85,10 +85,10 @@ func setupBlock(r *results) string {
 	versions := slices.Concat([]string{"PulseMQ " + env.Version}, fastest(&r.peers, "clients", "kafka").Notes,
 		fastest(&r.peers, "singles", "nats").Notes)
 	return fmt.Sprintf("- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
-		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
+		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s.%s",
 		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem, r.diskDriver(),
 		strings.Join(versions, ", "), r.table.Runs, r.table.Duration,
-		env.Time.Format("January 2, 2006"))
+		env.Time.Format("January 2, 2006"), report.StealNote(env, r.peers.Environment))
 }
 
 func sdkBlock(r *results) string {
@@ -181,7 +181,7 @@ func loadsBlock(r *results) string {
 		row{"Workload", "Messages/s", "p50 (ms)", "p99 (ms)"},
 		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate", 1e6),
 		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end", 10_000),
-	)
+	) + "\n\n" + measuredOn(r.loads.Environment)
 }
 
 // soakBlock summarizes the steps of each half of the run.
@@ -204,7 +204,7 @@ func soakBlock(r *results) string {
 	}
 	title := fmt.Sprintf("%d steps of %g s at %s messages/s", len(steps), steps[0].Seconds, number(steps[0].Offered))
 	return table(row{title, "p50 (ms)", "p99 (ms)", "Memory (MB)"},
-		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:]))
+		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:])) + "\n\n" + measuredOn(r.soak.Environment)
 }
 
 func replicationBlock(r *results) string {
@@ -312,7 +312,7 @@ func transactionsBlock(r *results) string {
 // measuredOn names the build and machine of a section that can be published separately from the setup.
 func measuredOn(env report.Environment) string {
 	return fmt.Sprintf("Measured on %s, with PulseMQ %s on %d cores (%s).", env.Time.Format("January 2, 2006"),
-		env.Version, env.Cores, env.CPUModel)
+		env.Version, env.Cores, env.CPUModel) + report.StealNote(env)
 }
 
 type row []string

@@ -91,21 +91,28 @@ func (s *queueSuite) measure(ctx context.Context, f *fixture, nodes int, name st
 				f.record(queueRow(nodes, workload), name, unit, value)
 			}
 		}
+		repeat := func(runs int, do func()) {
+			for i := 0; i < runs && err == nil; i++ {
+				err = f.filterSteal(func() error { do(); return err })
+			}
+		}
 		if warmup := run(jobLoad{duration: s.duration / 2, ahead: 2 * s.window}); err == nil {
 			f.report.Row(queueRow(nodes, queueLive)).RecordWarmup(name, warmup.rate, nil)
 		}
-		for range f.runs {
+		repeat(f.runs, func() {
 			record(queueLive, report.UnitRecords, run(jobLoad{duration: s.duration, ahead: 2 * s.window}).rate)
-		}
+		})
 		half := report.Median(f.values(queueRow(nodes, queueLive), nameRabbitMQ)) / 2
-		for range f.runs {
+		repeat(f.runs, func() {
 			r := run(jobLoad{duration: s.duration, ahead: 2 * s.window, rate: half / float64(s.queues)})
 			record(queueP50, report.UnitMillis, r.latency.P50)
 			record(queueP99, report.UnitMillis, r.latency.P99)
-		}
+		})
 		backlog := max(s.backlog/s.queues, 1)
-		record(queueFill, report.UnitRecords, run(jobLoad{fill: backlog}).rate)
-		record(queueDrain, report.UnitRecords, run(jobLoad{drain: true}).rate)
+		repeat(1, func() {
+			record(queueFill, report.UnitRecords, run(jobLoad{fill: backlog}).rate)
+			record(queueDrain, report.UnitRecords, run(jobLoad{drain: true}).rate)
+		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", queueRow(nodes, name), err)
 		}

@@ -63,10 +63,10 @@ func (s replicaSuite) measure(ctx context.Context, f *fixture, start func(contex
 		if warmup := s; err == nil && s.warmup > 0 {
 			warmup.duration = s.warmup
 			warmup.rate *= 10 // a JVM compiles a method only after thousands of calls
-			err = warmup.turn(ctx, f, c, sides[0], f.recordWarmup)
+			err = warmup.turn(ctx, f, c, sides[0], f.nested, f.recordWarmup)
 		}
 		for turn := 0; turn < f.runs*len(sides) && err == nil; turn++ {
-			err = s.turn(ctx, f, c, sides[turn%len(sides)], f.record)
+			err = s.turn(ctx, f, c, sides[turn%len(sides)], f.nestedRun, f.record)
 		}
 		return err
 	})
@@ -74,7 +74,7 @@ func (s replicaSuite) measure(ctx context.Context, f *fixture, start func(contex
 
 // turn measures the latency and then the peak rate, each with a new topic and new clients.
 func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side replicaSide,
-	record func(row, figure, unit string, value float64)) error {
+	run func(func(*fixture) error) error, record func(row, figure, unit string, value float64)) error {
 	row := f.report.Row(side.name)
 	row.Workload = fmt.Sprintf("%s. Each cluster warms up for up to %g s per load", keyedLoad(s.rate), s.warmup.Seconds())
 	row.Notes = list(c.version, "")
@@ -84,7 +84,7 @@ func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side rep
 			return err
 		}
 	}
-	err := f.nested(func(f *fixture) error {
+	err := run(func(f *fixture) error {
 		clients, err := c.franzHop(ctx, f, side.settings...)
 		if err != nil {
 			return err
@@ -98,7 +98,7 @@ func (s replicaSuite) turn(ctx context.Context, f *fixture, c *cluster, side rep
 		return err
 	})
 	if err == nil {
-		err = f.nested(func(f *fixture) error {
+		err = run(func(f *fixture) error {
 			rate, err := s.peak(ctx, f, c, side)
 			if err == nil {
 				record(side.name, figureRate, report.UnitRecords, rate)

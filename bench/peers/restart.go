@@ -69,7 +69,7 @@ func (s restartSuite) measure(ctx context.Context, f *fixture, path restartPath)
 	l := hopLoad{rate: s.rate, warmup: s.warmup, duration: clusterNodes * 2 * (s.rest + readyWait),
 		stallsAllowed: true, during: func(ctx context.Context) error { return s.roll(ctx, c) }}
 	for run := 0; run < f.runs && err == nil; run++ {
-		err = f.nested(func(f *fixture) error {
+		err = f.nestedRun(func(f *fixture) error {
 			clients, err := path.connect(c, ctx, f)
 			if err != nil {
 				return err

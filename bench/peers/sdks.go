@@ -105,7 +105,7 @@ func declareLanguages(flags *flag.FlagSet,
 				_, err = l.shell(ctx, l.build)
 			}
 			for turn := 0; turn < f.runs*len(l.clients) && err == nil; turn++ {
-				err = f.nested(func(f *fixture) error {
+				err = f.nestedRun(func(f *fixture) error {
 					return measure(l, ctx, f, l.clients[turn%len(l.clients)], max(int64(float64(l.records)**scale), 10_000))
 				})
 			}

@@ -55,7 +55,7 @@ func declareTransactions(flags *flag.FlagSet) func(context.Context, *fixture) er
 		}
 		err := t.start(ctx)
 		for run := 0; run < t.runs && err == nil; run++ {
-			err = t.measure(ctx)
+			err = t.filterSteal(func() error { return t.measure(ctx) })
 		}
 		// The Java clients check that each broker has their records and offsets.
 		for _, broker := range []*process.Process{t.ours, t.kafka} {

@@ -36,6 +36,13 @@ func (r *Row) Add(what, unit string, values []float64) {
 // Record adds the value of one run to a figure.
 func (r *Row) Record(what, unit string, value float64) { r.Add(what, unit, []float64{value}) }
 
+// Clone returns a copy that is not affected by the values that are recorded in r later.
+func (r *Row) Clone() Row {
+	clone := *r
+	clone.Figures, clone.Warmup = slices.Clone(r.Figures), slices.Clone(r.Warmup)
+	return clone
+}
+
 // Latest describes the last value of the row's first figures, for a progress message.
 func (r *Row) Latest() string {
 	var parts []string

@@ -27,6 +27,8 @@ type Environment struct {
 	Version    string `json:"pulsebench_version"`
 	Broker     Broker `json:"broker"`
 	Command    string `json:"command"` // repeats the run
+
+	Steal *StealCounts `json:"runs_with_high_steal,omitempty"` // nil if no run was checked
 }
 
 // placeKey matches the settings that name an address or a path.

@@ -47,8 +47,8 @@ func (c *Comparison) writeContext(b *strings.Builder) {
 		fmt.Fprintf(b, " of %g s, unless a row says otherwise", c.Duration)
 	}
 	fmt.Fprintf(b,
-		".\nThe broker alternates with its baseline. Every run was verified. The broker runs with %s.\n\n```\n%s\n```\n",
-		settings(c.BrokerArguments), env.Command)
+		".\nThe broker alternates with its baseline. Every run was verified. The broker runs with %s.%s\n\n```\n%s\n```\n",
+		settings(c.BrokerArguments), StealNote(*env), env.Command)
 }
 
 // medians describes how the runs are combined.

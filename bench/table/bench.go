@@ -39,6 +39,7 @@ type Bench struct {
 	Duration time.Duration // of each run
 	Warmup   time.Duration // of each server's first run, which is reported separately
 	Settings []string      // key=value, for the brokers that are started
+	Steal    host.StealFilter
 
 	// Workload parses pulsebench arguments. Rows use it so that the commands in their reports
 	// reproduce them.
@@ -78,6 +79,7 @@ type runSpec struct {
 	allowEmpty bool
 	countOnly  bool            // check the end offsets instead of reading the records back
 	until      context.Context // ends the sending early; may be nil
+	prepared   func()          // is called just before the load; may be nil
 	// around wraps the run in the steps that it needs before and after; may be nil.
 	around func(context.Context, runSpec) (*report.Result, error)
 }
@@ -91,6 +93,9 @@ func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) 
 	run, err := b.prepare(ctx, s)
 	if err != nil {
 		return nil, err
+	}
+	if s.prepared != nil {
+		s.prepared()
 	}
 	result, err := run(ctx)
 	if err == nil && !s.noOp {
@@ -150,6 +155,24 @@ func (s *runSpec) run(ctx context.Context, r *workload.Run) (*report.Result, err
 // quietRunMin is the shortest --duration for which the disk must be quiet before each run. Shorter
 // runs only show that a row works.
 const quietRunMin = 500 * time.Millisecond
+
+// filterSteal calls run again if its steal time is too high. Each call must replace the previous results.
+func (b *Bench) filterSteal(run func() error) error {
+	if b.Duration < quietRunMin {
+		return run()
+	}
+	return b.Steal.Do(b.Log, run)
+}
+
+// measureFiltered is like measure, but repeats a run whose steal time is too high.
+func (b *Bench) measureFiltered(ctx context.Context, s runSpec) (result *report.Result, err error) {
+	s.prepared = b.Steal.EndSetup
+	err = b.filterSteal(func() error {
+		result, err = b.measure(ctx, s)
+		return err
+	})
+	return result, err
+}
 
 // awaitQuietDisk waits until earlier deletions no longer keep a directory's disk busy.
 func (b *Bench) awaitQuietDisk(ctx context.Context, dir string) error {

@@ -45,6 +45,7 @@ func (c *Ceiling) Measure(ctx context.Context) (*report.Comparison, error) {
 	if err := c.disk(ctx, out); err != nil {
 		return nil, fmt.Errorf("disk of %s: %w", c.Dir, err)
 	}
+	out.Environment.Steal = c.Steal.Counts
 	return out, nil
 }
 
@@ -94,7 +95,11 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 	for _, a := range accesses {
 		row := report.Row{Name: a.String(), Workload: a.String()}
 		for range c.Runs {
-			m, err := file.Measure(ctx, a, c.Duration)
+			var m *ceiling.Measure
+			err := c.filterSteal(func() (err error) {
+				m, err = file.Measure(ctx, a, c.Duration)
+				return err
+			})
 			if err != nil {
 				return fmt.Errorf("%v: %w", a, err)
 			}

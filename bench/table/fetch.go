@@ -41,22 +41,20 @@ func measureFetchCold(ctx context.Context, t *Table, broker *host.Server, row *r
 		return err
 	}
 	addCommand(row, coldArgs)
-	var results runs
-	err = t.repeat(row, func() error {
+	results, err := t.collect(row, func() (*report.Result, error) {
 		raw, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.Read, Bytes: readBytes, InFlight: directDepth},
 			t.Duration)
 		if err = cmp.Or(err, broker.RestartCold()); err != nil {
-			return err
+			return nil, err
 		}
 		result, err := t.measure(ctx, runSpec{server: broker, args: coldArgs, keep: true})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		results = append(results, result)
 		row.Record(figureBroker, report.UnitBytes, result.MegabytesPerSecond)
 		row.Record("raw reads of 1 MiB, 4 in flight", report.UnitBytes, raw.MegabytesPerSecond())
 		row.Record("of the raw reads", report.UnitShare, result.MegabytesPerSecond/raw.MegabytesPerSecond())
-		return nil
+		return result, nil
 	})
 	if err == nil {
 		results.addCores(row)

@@ -110,6 +110,7 @@ func (l *Ladder) run(ctx context.Context, rates []float64, addBaselines func(*re
 				return fmt.Errorf("at %.0f records/s: %w", rate, err)
 			}
 			out.Steps, out.Environment.Broker = append(out.Steps, step), *l.seen
+			out.Environment.Steal = l.Steal.Counts
 			l.logf("step %d of %d, %s records/s: %s", len(out.Steps), len(rates), report.Grouped(int64(rate)), step.Verdict())
 			if !step.Sustained() {
 				break
@@ -148,7 +149,7 @@ func (l *Ladder) hold(ctx context.Context, s runSpec, warmUp bool) (warmup, stea
 		}
 	}
 	s.args = lasting(s.args, l.Duration)
-	steady, err = l.measure(ctx, s)
+	steady, err = l.measureFiltered(ctx, s)
 	return warmup, steady, err
 }
 

@@ -31,23 +31,21 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Node
 	if err := t.warmUp(ctx, row, runSpec{server: broker, args: args}); err != nil {
 		return err
 	}
-	var results runs
-	err = t.repeat(row, func() error {
+	results, err := t.collect(row, func() (*report.Result, error) {
 		bare, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync, Bytes: ceiling.Align(1), InFlight: 1},
 			t.Duration)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		result, err := t.measure(ctx, runSpec{server: broker, nodes: nodes, args: lasting(args, t.Duration)})
 		raw := report.LatencyOf(bare.Latency)
 		if err != nil || raw == nil {
-			return cmp.Or(err, fmt.Errorf("no write completed in %v", t.Duration))
+			return nil, cmp.Or(err, fmt.Errorf("no write completed in %v", t.Duration))
 		}
-		results = append(results, result)
 		row.Record(figureAbove, report.UnitMillis, result.Latency.P50-raw.P50)
 		row.Record(figureAbove99, report.UnitMillis, result.Latency.P99-raw.P99)
 		row.Record("raw write+fdatasync, p50", report.UnitMillis, raw.P50)
-		return nil
+		return result, nil
 	})
 	if err == nil {
 		results.addLatencies(row)

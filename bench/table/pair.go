@@ -21,6 +21,7 @@ func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*re
 		return nil, fmt.Errorf("compare: %w", err)
 	}
 	out.Rows = append(out.Rows, row)
+	out.Environment.Steal = b.Steal.Counts
 	if b.seen != nil {
 		out.Environment.Broker = *b.seen
 	}

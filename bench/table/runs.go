@@ -82,17 +82,28 @@ func (rs runs) addMemory(row *report.Row) {
 // repeat calls run --runs times, and logs the figures that it records. If a run fails, the figures of
 // all runs are removed.
 func (b *Bench) repeat(row *report.Row, run func() error) error {
-	before := len(row.Figures)
+	_, err := b.collect(row, func() (*report.Result, error) { return nil, run() })
+	return err
+}
+
+// collect is like repeat, and also returns the results of the runs that were not discarded.
+func (b *Bench) collect(row *report.Row, run func() (*report.Result, error)) (runs, error) {
+	before, results := len(row.Figures), make(runs, b.Runs)
 	for i := range b.Runs {
-		if err := run(); err != nil {
-			row.Figures = row.Figures[:before]
+		saved := row.Clone()
+		if err := b.filterSteal(func() (err error) {
+			*row = saved.Clone()
+			results[i], err = run()
 			return err
+		}); err != nil {
+			row.Figures = row.Figures[:before]
+			return nil, err
 		}
 		if len(row.Figures) > before {
 			b.logf("%s: run %d of %d: %s", row.Name, i+1, b.Runs, (&report.Row{Figures: row.Figures[before:]}).Latest())
 		}
 	}
-	return nil
+	return results, nil
 }
 
 // alternate measures the workloads in turn, --runs times, and returns the results of each.
@@ -101,7 +112,7 @@ func (b *Bench) alternate(ctx context.Context, row *report.Row, specs ...runSpec
 	for run := range b.Runs {
 		var rates []string
 		for i, s := range specs {
-			result, err := b.measure(ctx, s)
+			result, err := b.measureFiltered(ctx, s)
 			if err != nil {
 				return nil, err
 			}

@@ -73,6 +73,7 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 		checkThresholds(&measured)
 		t.logf("%s: took %.0f s", row.Name, measured.Seconds)
 		page.Rows = append(page.Rows, measured)
+		page.Environment.Steal = t.Steal.Counts
 		if t.seen != nil {
 			page.Environment.Broker = *t.seen
 			page.Environment = page.Environment.Public(t.Command)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/table"
 	"github.com/pulsemq/pulsemq/bench/workload"
@@ -25,7 +26,9 @@ const (
 	warmupDefault        = 2 * time.Second
 )
 
-func newBench(s *session) table.Bench { return table.Bench{Log: s.err, Workload: parseRun} }
+func newBench(s *session) table.Bench {
+	return table.Bench{Log: s.err, Workload: parseRun, Steal: host.NewStealFilter()}
+}
 
 // addBench declares the flags of commands that measure a broker.
 func addBench(cmd *cobra.Command, b *table.Bench) {
