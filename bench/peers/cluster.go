@@ -25,9 +25,10 @@ const (
 
 // A cluster is three nodes of PulseMQ or Kafka. Its fixture stops them.
 type cluster struct {
-	version string   // of Kafka
-	native  string   // PulseMQ's addresses for its SDKs
-	kafka   []string // the addresses for Kafka clients
+	version string          // of Kafka
+	native  string          // PulseMQ's addresses for its SDKs
+	kafka   []string        // the addresses for Kafka clients
+	nodes   []*process.Node // of PulseMQ
 	admin   *kgo.Client
 	topics  int
 
@@ -70,7 +71,7 @@ func startPulseMQCluster(ctx context.Context, f *fixture) (*cluster, error) {
 		return nil, err
 	}
 	awaitJournals(ctx, f.dir)
-	c.native = nodes.Brokers()
+	c.native, c.nodes = nodes.Brokers(), nodes.Nodes
 	client, err := pulsemq.Connect(ctx, c.native)
 	if err != nil {
 		return nil, err
@@ -208,6 +209,10 @@ func (c *cluster) franzHop(ctx context.Context, f *fixture, settings ...string) 
 	if err != nil {
 		return hop, err
 	}
+	return c.franzClients(f, topic)
+}
+
+func (c *cluster) franzClients(f *fixture, topic string) (hop hopClients, _ error) {
 	producer, err := c.connect(f, kgo.ProducerLinger(0))
 	if err != nil {
 		return hop, err

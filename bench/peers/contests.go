@@ -90,7 +90,7 @@ func (s *series) contests() []contest {
 			entries(brokers+" disk disk-sync", 4),
 			[]threshold{faster("none", "disk", 0.95), faster("sync", "disk-sync", 0.95), batchP99}},
 		{"clients", "256 B messages, one producer, each broker's own client with default settings",
-			timed(0, 1, 0), 1, entries(brokers, 4),
+			timed(0, 1, 0), 1, entries(brokers+" disk", 4),
 			[]threshold{faster("none", "kafka", 3), faster("sync", "kafka-flush", 5)}},
 	}
 }

@@ -96,6 +96,9 @@ func (s driverSuite) run(ctx context.Context, f *fixture, driver string, loads .
 				return err
 			}
 		}
+		if err := f.measureFsync(ctx, smallBatch*(recordBytes+recordOverhead), s.duration/10); err != nil {
+			return err
+		}
 		broker, err := f.startPulseMQ(ctx, "storage.disk="+driver)
 		if err != nil {
 			return err

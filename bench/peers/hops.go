@@ -36,6 +36,8 @@ type hopClients struct {
 	send func(ctx context.Context, message []byte) error
 	// receive passes one message at a time to handle and then acks it, until ctx is done.
 	receive func(ctx context.Context, handle func(message []byte)) error
+	// ready, if set, waits until the consumers that receive has started can get messages.
+	ready func(context.Context) error
 }
 
 var (
@@ -52,6 +54,8 @@ type hopLoad struct {
 	// during, if set, runs after the warmup and must return within duration. The load ends with it, and
 	// repeated deliveries are counted instead of failing the run.
 	during func(context.Context) error
+	// aroundSteady, if set, must call run, which sends and receives the messages after the warmup.
+	aroundSteady func(run func()) error
 }
 
 // checkHopRate checks the flag -rate. A run keeps a few bytes for every message that it may send.
@@ -202,10 +206,22 @@ func (l hopLoad) run(ctx context.Context, c hopClients) (warmup, steady hopPhase
 		seconds := max(time.Since(began).Seconds(), float64(count)/float64(l.rate)) // at least its schedule
 		return hopPhase{rate: float64(count) / seconds, latency: report.LatencyOf(latencies)}
 	}
+	if c.ready != nil {
+		if err := c.ready(ctx); err != nil {
+			fail(nil)
+			receiving.Wait()
+			return warmup, steady, fmt.Errorf("wait for the consumers: %w (%w)", err, context.Cause(ctx))
+		}
+	}
 	phase(0, 1, nil) // this message's arrival shows that the consumer is ready
 	warmup = phase(1, warmupCount, nil)
-	steady = phase(1+warmupCount, steadyCount, l.during)
-	err = context.Cause(ctx)
+	runSteady := func() { steady = phase(1+warmupCount, steadyCount, l.during) }
+	if l.aroundSteady == nil {
+		runSteady()
+	} else {
+		err = l.aroundSteady(runSteady)
+	}
+	err = cmp.Or(context.Cause(ctx), err)
 	fail(nil)
 	receiving.Wait()
 	steady.repeats = repeats

@@ -25,9 +25,14 @@ type hopTopic struct {
 	brokers, name string
 	partitions    uint32
 	replicas      uint16
+	exists        bool // earlier clients have created it
 }
 
-// An sdkHop is hopTopic.stream or hopTopic.queue.
+func (t hopTopic) spec() pulsemq.TopicSpec {
+	return pulsemq.TopicSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas, Config: map[string]string{"durability": "sync"}}
+}
+
+// An sdkHop connects a producer and a consumer to a topic, as hopTopic.stream and hopTopic.queue do.
 type sdkHop func(hopTopic, context.Context, *fixture) (hopClients, error)
 
 // onBroker returns a path through one partition of a new broker.
@@ -37,7 +42,7 @@ func onBroker(connect sdkHop) func(context.Context, *fixture) (hopClients, error
 		if err != nil {
 			return hopClients{}, err
 		}
-		return connect(hopTopic{broker.Address, hopName, 1, 1}, ctx, f)
+		return connect(hopTopic{brokers: broker.Address, name: hopName, partitions: 1, replicas: 1}, ctx, f)
 	}
 }
 
@@ -83,8 +88,9 @@ func (t hopTopic) stream(ctx context.Context, f *fixture) (hopClients, error) {
 		}
 		return nil
 	}
-	_, err = receiver.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas,
-		Config: map[string]string{"durability": "sync"}})
+	if !t.exists {
+		_, err = receiver.Admin().CreateTopic(ctx, t.spec())
+	}
 	return c, err
 }
 
@@ -103,8 +109,10 @@ func (t hopTopic) queue(ctx context.Context, f *fixture) (hopClients, error) {
 			return nil
 		})
 	}
-	_, err = receiver.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas,
-		Config: map[string]string{"durability": "sync"}})
+	if !t.exists {
+		_, err = receiver.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: t.name, Partitions: t.partitions, Replicas: t.replicas,
+			Config: map[string]string{"durability": "sync"}})
+	}
 	return c, err
 }
 

@@ -7,6 +7,7 @@
 //	kafka_tools.go   both brokers under Kafka's own load generators
 //	kafka_rate.go    both brokers at fixed rates, through franz-go
 //	hops.go          the time from a send to its consumer, compared with Redis and NATS
+//	services.go      that time with many clients on three nodes, compared with the broker in minimal/
 //	drivers.go       cold latency, warm latency and the peak, with each disk driver
 //	replicas.go      three nodes of PulseMQ and of Kafka, which cluster.go starts
 //	restart.go       the longest delay during a rolling restart of those nodes
@@ -31,6 +32,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/peers/minimal"
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -50,6 +52,7 @@ var suites = []suite{
 	{"kafka", "Kafka's own load generators", declareKafkaTools},
 	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
 	{"hops", "Time from a send to its consumer", declareHops},
+	{"services", "Many clients on three nodes", declareServices},
 	{"drivers", "Cold and warm brokers with each disk driver", declareDrivers},
 	{"replicas", "Three nodes of PulseMQ and of Kafka", declareReplicas},
 	{"restart", "Delay during a rolling restart", declareRestart},
@@ -77,6 +80,8 @@ func main() {
 		switch args := os.Args[1:]; {
 		case len(args) >= 3 && args[0] == "serve-nats":
 			return nats.Serve(ctx, os.Stderr, args[1], args[2], args[3:])
+		case len(args) == 5 && args[0] == "serve-minimal":
+			return minimal.Serve(ctx, os.Stderr, args[1], [3]string(args[2:]))
 		case len(args) == 2 && args[0] == "publish":
 			return publish(".", args[1])
 		default:

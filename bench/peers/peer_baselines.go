@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -14,6 +15,12 @@ const (
 	recordOverhead = 8 // approximate bytes per record besides its value
 	journalBytes   = 64 << 20
 	segmentBytes   = 1 << 30
+
+	// The disk's bandwidth is measured with writes of about 1 MB.
+	bandwidthBatch, bandwidthInFlight = 4096, 16
+
+	diskAlone   = "the disk alone"
+	figureFsync = "one write and fsync"
 )
 
 // rawDisk does one direct write per request. Single messages overwrite an existing file, like a
@@ -21,6 +28,9 @@ const (
 func rawDisk(operation ceiling.Operation) func(context.Context, *turn) (measureFunc, error) {
 	return func(_ context.Context, t *turn) (measureFunc, error) {
 		return func(ctx context.Context, s shape) (o outcome, _ error) {
+			if s.batch == 0 { // a client chooses its own batches, so its limit is the bandwidth
+				s.batch, s.connections = bandwidthBatch, bandwidthInFlight
+			}
 			measure := ceiling.Retained{Kept: int(s.retentionBytes / segmentBytes),
 				NewFiles: ceiling.NewFiles{Dir: t.dir, Files: t.partitions, FileBytes: segmentBytes}}.Measure
 			if s.batch == 1 {
@@ -47,6 +57,20 @@ func rawDisk(operation ceiling.Operation) func(context.Context, *turn) (measureF
 			return o, nil
 		}, nil
 	}
+}
+
+// measureFsync records the median time of a write and its fsync, without a broker.
+func (f *fixture) measureFsync(ctx context.Context, bytes int, duration time.Duration) error {
+	file, err := ceiling.Disk{Dir: f.dir, FileBytes: 4 << 20}.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	m, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync, InFlight: 1, Bytes: ceiling.Align(bytes)}, duration)
+	if err == nil {
+		f.record(diskAlone, figureFsync, report.UnitMillis, float64(m.Latency.ValueAtQuantile(50))/1000)
+	}
+	return err
 }
 
 // noOpServer is pulsebench echo, which acknowledges messages and stores nothing.

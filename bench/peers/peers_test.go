@@ -24,7 +24,7 @@ import (
 
 // A peer starts this program again as its server. In tests, this program is the test binary.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "serve-nats" {
+	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "serve-") {
 		main()
 		return
 	}

@@ -20,10 +20,10 @@ const (
 // results are the reports of pulsebench and of the suites. A lookup that finds nothing
 // returns a zero value and records the problem in err.
 type results struct {
-	table, loads, peers, sdks, wide, rabbitMQ, hops     report.Comparison
-	drivers, restart, replicas, simulated, transactions report.Comparison
-	ladder, soak                                        report.Ladder
-	err                                                 error
+	table, loads, peers, sdks, wide, rabbitMQ, hops, services report.Comparison
+	drivers, restart, replicas, simulated, transactions       report.Comparison
+	ladder, soak                                              report.Ladder
+	err                                                       error
 }
 
 // figure looks up a figure of table.json.
@@ -52,7 +52,7 @@ func publish(root, dir string) error {
 	r, found := new(results), make(map[string]bool)
 	for name, into := range map[string]any{"table.json": &r.table, "peers.json": &r.peers, "sdks.json": &r.sdks,
 		"wide.json": &r.wide, "rabbitmq.json": &r.rabbitMQ, "hops.json": &r.hops, "ladder.json": &r.ladder, "soak.json": &r.soak,
-		"loads/table.json": &r.loads, "drivers.json": &r.drivers, "restart.json": &r.restart,
+		"loads/table.json": &r.loads, "drivers.json": &r.drivers, "restart.json": &r.restart, "services.json": &r.services,
 		"replicas.json": &r.replicas, "simulated.json": &r.simulated, "transactions.json": &r.transactions} {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if found[name] = err == nil; errors.Is(err, os.ErrNotExist) {

@@ -17,11 +17,13 @@ var blocks = []struct {
 	render     func(*results) string
 }{
 	{readme, "figures", "table peers", headlineBlock},
+	{performance, "figures", "table peers", headlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
 	{performance, "latency", "table", latencyBlock},
 	{performance, "hops", "hops", hopsBlock},
+	{performance, "services", "services", servicesBlock},
 	{performance, "ladder", "ladder", ladderBlock},
 	{performance, "loads", "loads/table", loadsBlock},
 	{performance, "soak", "soak", soakBlock},
@@ -46,30 +48,6 @@ func keptUp(rate report.Figure, offered float64) bool { return rate.Median >= 0.
 
 // rawSync names the result for a write and fsync without a broker.
 const rawSync = "raw write+fdatasync, p50"
-
-// headlineBlock leaves out a fixed rate that the machine did not sustain, because that is no steady state.
-func headlineBlock(r *results) string {
-	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
-	latency := func(c *report.Comparison, name string) string {
-		return fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, name, "p50").Median),
-			number(r.figureOf(c, name, "p99").Median))
-	}
-	if len(r.table.Row("queue").Warmup) == 0 {
-		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
-	}
-	env, driver := r.table.Environment, r.peers.Environment.DiskDriver
-	rows := []row{{"One message at a time", latency(&r.table, "one-sync")}}
-	if c := &r.drivers; len(c.Rows) > 0 && r.driverKeptUp(driver) {
-		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
-			fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, rowWarm+", p50", driver).Median),
-				number(r.figureOf(c, rowWarm+", p99", driver).Median))})
-	}
-	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
-		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))})
-	return table(row{"256-byte messages, fsync before every ack", "Steady state"}, rows...) +
-		fmt.Sprintf("\n\nThe table shows the steady state: medians of %d short runs after a warmup. The one broker uses %s,\n"+
-			"and shares %d cores (%s) with the client.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
-}
 
 // diskDriver describes the driver that a broker with default settings chose.
 func (r *results) diskDriver() string {

@@ -10,6 +10,36 @@ import (
 
 // These blocks include their heading and text, so the page has no trace of them without their results.
 
+const servicesText = `### Many clients on three nodes
+
+In this test, %s exchange %s messages a second through three replicas. Latency runs from a send to its
+consumer. The [minimal broker](benchmarks/README.md#many-clients-and-the-minimal-broker) only replicates, fsyncs and delivers, so it
+shows what this machine allows. All nodes and clients share the cores, and latency rises steeply as CPU use nears 100%%.`
+
+func servicesBlock(r *results) string {
+	c := &r.services
+	var rows []row
+	for _, path := range servicePaths {
+		cell := func(name string) string { return spread(r.figureOf(c, name, path.name)) }
+		p50, p99 := cell("p50"), cell("p99")
+		if !r.servicesKeptUp(path.name) {
+			p50, p99 = fellBehind, fellBehind
+		}
+		rows = append(rows, row{path.name, p50, p99, cell(figureBrokerCPU), fmt.Sprintf("%.0f%%", 100*r.servicesBusy(path.name))})
+	}
+	return section(c, fmt.Sprintf(servicesText, c.Row(rowOffered).Workload, number(r.figureOf(c, rowOffered, figureRate).Median)),
+		table(row{"Broker and client", "p50 (ms)", "p99 (ms)", "Brokers' CPU per message (µs)", "CPU use, with clients"}, rows...))
+}
+
+func (r *results) servicesKeptUp(path string) bool {
+	return keptUp(r.figureOf(&r.services, figureRate, path), r.figureOf(&r.services, rowOffered, figureRate).Median)
+}
+
+// servicesBusy returns the share of the machine's CPU time that a path's brokers and clients used.
+func (r *results) servicesBusy(path string) float64 {
+	return r.figureOf(&r.services, figureBusy, path).Median / float64(r.services.Environment.Cores)
+}
+
 const driversText = `### Containers and cold starts
 
 Default seccomp profiles block io_uring, so a broker in a [container](operations/deploying.md) uses worker threads. These

@@ -48,7 +48,7 @@ func writeResults(t *testing.T, missing string) (dir string) {
 	for row, rates := range map[string][]float64{"singles: sync, 128 partitions": {900}, "singles: nats, 8 streams": {100},
 		"singles: nats, 128 streams": {400, 500, 600}, "singles: nats-always, 8 streams": {50},
 		"clients: sync, 4 partitions": {2e6, 1234567, 1e6}, "clients: kafka, 4 partitions": {700},
-		"clients: kafka-flush, 4 partitions": {70}} {
+		"clients: kafka-flush, 4 partitions": {70}, "clients: disk, 4 partitions": {2e6}} {
 		peers.Row(row).Add(figureRate, "", rates)
 	}
 	peers.Row("clients: kafka, 4 partitions").Notes = []string{"Apache Kafka 4.0"}
@@ -79,6 +79,7 @@ func TestPublishFillsTheBlocks(t *testing.T) {
 func TestHeadlineShowsOnlyTheSteadyState(t *testing.T) {
 	c := report.Comparison{}
 	c.Row(rowOffered).Record(figureRate, "", 1000)
+	c.Row(diskAlone).Record(figureFsync, "", 0.5)
 	for name, value := range map[string]float64{rowWarm: 1000, "warm, p50": 2, "warm, p99": 4, "cold, p50": 20, "cold, p99": 40,
 		rowSmallPeak: 2500, rowLargePeak: 3000} {
 		c.Row(name).Record("uring", "", value)
@@ -88,9 +89,34 @@ func TestHeadlineShowsOnlyTheSteadyState(t *testing.T) {
 	check(t, report.WriteFile(filepath.Join(dir, "drivers.json"), c.WriteJSON))
 	check(t, publish(root, dir))
 	wantIn(t, read(t, root, readme), "steady state", "uses io_uring",
-		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms |\n| Go SDK")
+		"| 1,000 messages/s in prebuilt batches, 128 partitions | p50 2 ms, p99 4 ms | One write and fsync: p50 0.5 ms |\n| Go SDK")
 	wantIn(t, read(t, root, performance), "**Disk driver:** io_uring", "| 0.2 of 1,000,000 | fell behind |",
 		"| Cold, p99 (ms) | 40 | 20 |", "| Warm, p99 (ms) | 4 | fell behind |")
+}
+
+func TestHeadlineHasLimitsAndNoLatencyOfASaturatedMachine(t *testing.T) {
+	const cpuOnly = "| 600 µs of broker CPU per message | Minimal broker: 300 µs of broker CPU per message |"
+	for _, run := range []struct {
+		rate, cores float64
+		want        string
+	}{{2000, 1, "| p50 2 ms, p99 6 ms | Minimal broker: p50 1 ms, p99 3 ms |"}, {2000, 1.8, cpuOnly}, {1000, 1, cpuOnly}} {
+		c := report.Comparison{Environment: report.Environment{Cores: 2, Steal: &report.StealCounts{Discarded: 2, Kept: 1}}}
+		c.Row(rowOffered).Record(figureRate, "", 2000)
+		for i, path := range servicePaths {
+			times := float64(i + 1)
+			for name, value := range map[string]float64{figureRate: run.rate, figureBusy: run.cores / 2 * times,
+				"p50": times, "p99": 3 * times, figureBrokerCPU: 300 * times} {
+				c.Row(name).Record(path.name, "", value)
+			}
+		}
+		root, dir := copyDocuments(t), writeResults(t, "nothing")
+		check(t, report.WriteFile(filepath.Join(dir, "services.json"), c.WriteJSON))
+		check(t, publish(root, dir))
+		for _, name := range []string{readme, performance} {
+			wantIn(t, read(t, root, name), run.want, "2 discarded, 1 kept", "| One write and fsync: p50 0.2 ms |",
+				"| 1,230,000 messages/s | Disk bandwidth: 2,000,000 messages/s (528 MB/s) |")
+		}
+	}
 }
 
 func TestSectionsAppearWithTheirResults(t *testing.T) {
@@ -184,7 +210,7 @@ func TestTheLadderShowsOnlySustainedSteps(t *testing.T) {
 }
 
 func TestMissingResultChangesNothing(t *testing.T) {
-	for _, missing := range []string{"cluster-one", "nats-always"} {
+	for _, missing := range []string{"cluster-one", "nats-always", "disk"} {
 		root, dir := copyDocuments(t), writeResults(t, missing)
 		if err := publish(root, dir); err == nil || !strings.Contains(err.Error(), missing) {
 			t.Errorf("got %v, want an error that names %s", err, missing)

@@ -31,7 +31,7 @@ var restartPaths = []restartPath{
 
 func onCluster(connect sdkHop) func(*cluster, context.Context, *fixture) (hopClients, error) {
 	return func(c *cluster, ctx context.Context, f *fixture) (hopClients, error) {
-		return connect(hopTopic{c.native, c.newTopic(), clusterPartitions, clusterNodes}, ctx, f)
+		return connect(hopTopic{brokers: c.native, name: c.newTopic(), partitions: clusterPartitions, replicas: clusterNodes}, ctx, f)
 	}
 }
 

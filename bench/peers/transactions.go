@@ -9,15 +9,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/ceiling"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-const (
-	plainSend = "plain send"
-	diskAlone = "the disk alone"
-)
+const plainSend = "plain send"
 
 // javaWorkloads are the commands of clients/Transactions.java with their labels.
 var javaWorkloads = [...]struct{ command, label string }{
@@ -110,7 +106,7 @@ func (t *transactions) start(ctx context.Context) (err error) {
 // that both share the warmup.
 func (t *transactions) measure(ctx context.Context) error {
 	syscall.Sync() // otherwise Kafka's page cache would be written during PulseMQ's turn
-	if err := t.measureFsync(ctx); err != nil {
+	if err := t.measureFsync(ctx, 1, 50*time.Millisecond); err != nil {
 		return err
 	}
 	if err := t.runJava(ctx, t.ours, t.recorder(namePulseMQ)); err != nil {
@@ -155,19 +151,4 @@ func (t *transactions) runJava(ctx context.Context, broker *process.Process, rec
 		}
 	}
 	return nil
-}
-
-// measureFsync records the median time of a small write and its fsync, without a broker.
-func (t *transactions) measureFsync(ctx context.Context) error {
-	file, err := ceiling.Disk{Dir: t.dir, FileBytes: 4 << 20}.Open(ctx)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	m, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync, InFlight: 1, Bytes: ceiling.Align(1)},
-		50*time.Millisecond)
-	if err == nil {
-		t.record(diskAlone, "one write and fsync", report.UnitMillis, float64(m.Latency.ValueAtQuantile(50))/1000)
-	}
-	return err
 }

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+// saturatedShare is the share of the machine's CPU time above which latency mostly measures the wait for a core.
+const saturatedShare = 0.8
+
+// headlineBlock shows each figure next to a limit from the same section of bench/publish. It leaves
+// out the latency of a load that the machine did not sustain.
+func headlineBlock(r *results) string {
+	if len(r.table.Row("queue").Warmup) == 0 {
+		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
+	}
+	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
+	fsync := func(f report.Figure) string { return "One write and fsync: p50 " + number(f.Median) + " ms" }
+	env, driver := r.table.Environment, r.peers.Environment.DiskDriver
+	rows := []row{{"One message at a time", latencies(r.figure("one-sync", "p50"), r.figure("one-sync", "p99")),
+		fsync(r.figure("one-sync", rawSync))}}
+	if c := &r.drivers; len(c.Rows) > 0 && r.driverKeptUp(driver) {
+		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
+			latencies(r.figureOf(c, rowWarm+", p50", driver), r.figureOf(c, rowWarm+", p99", driver)),
+			fsync(r.figureOf(c, diskAlone, figureFsync))})
+	}
+	disk := r.rate("clients", "disk")
+	bandwidth := fmt.Sprintf("Disk bandwidth: %s (%s MB/s)", rate(disk), number(disk.Median*(recordBytes+recordOverhead)/1e6))
+	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync")), bandwidth},
+		row{"Go SDK, 32 workers draining a queue", rate(r.figure("queue", "catching up")), bandwidth})
+	text := fmt.Sprintf("The table shows the steady state: medians of %d short runs after a warmup. PulseMQ uses %s,\n"+
+		"and shares %d cores (%s) with its clients.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
+	if len(r.services.Rows) > 0 {
+		rows = append(rows, servicesHeadline(r))
+		text += "\nOnly the last row is replicated. The minimal broker is a test program that just replicates, fsyncs and delivers."
+	}
+	return table(row{"256-byte messages, fsync before every ack", namePulseMQ, "This machine's limit"}, rows...) + "\n\n" + text +
+		report.StealNote(env, r.peers.Environment, r.drivers.Environment, r.services.Environment)
+}
+
+// servicesHeadline shows the CPU time instead of the latency if the load saturated the machine.
+func servicesHeadline(r *results) row {
+	c := &r.services
+	cell := func(path string) string {
+		if r.servicesSaturated(nameStream) || r.servicesSaturated(nameMinimal) {
+			return number(r.figureOf(c, figureBrokerCPU, path).Median) + " µs of broker CPU per message"
+		}
+		return latencies(r.figureOf(c, "p50", path), r.figureOf(c, "p99", path))
+	}
+	return row{fmt.Sprintf("Three nodes, %s, %s messages/s end to end", c.Row(rowOffered).Workload,
+		number(r.figureOf(c, rowOffered, figureRate).Median)), cell(nameStream), nameMinimal + ": " + cell(nameMinimal)}
+}
+
+func (r *results) servicesSaturated(path string) bool {
+	return !r.servicesKeptUp(path) || r.servicesBusy(path) > saturatedShare
+}
+
+func latencies(p50, p99 report.Figure) string {
+	return fmt.Sprintf("p50 %s ms, p99 %s ms", number(p50.Median), number(p99.Median))
+}
