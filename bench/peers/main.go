@@ -7,6 +7,7 @@
 //	kafka_tools.go   both brokers under Kafka's own load generators
 //	kafka_rate.go    both brokers at fixed rates, through franz-go
 //	hops.go          the time from a send to its consumer, compared with Redis and NATS
+//	services.go      that time with many clients on three nodes, compared with the broker in minimal/
 //	drivers.go       cold latency, warm latency and the peak, with each disk driver
 //	replicas.go      three nodes of PulseMQ and of Kafka, which cluster.go starts
 //	restart.go       the longest delay during a rolling restart of those nodes
@@ -30,6 +31,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/peers/minimal"
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -49,6 +52,7 @@ var suites = []suite{
 	{"kafka", "Kafka's own load generators", declareKafkaTools},
 	{"kafka-rate", "Fixed rates through franz-go", declareKafkaRate},
 	{"hops", "Time from a send to its consumer", declareHops},
+	{"services", "Many clients on three nodes", declareServices},
 	{"drivers", "Cold and warm brokers with each disk driver", declareDrivers},
 	{"replicas", "Three nodes of PulseMQ and of Kafka", declareReplicas},
 	{"restart", "Delay during a rolling restart", declareRestart},
@@ -68,6 +72,7 @@ type driver struct {
 	runs                   int
 	log                    io.Writer
 	report                 *report.Comparison
+	steal                  host.StealFilter
 }
 
 func main() {
@@ -75,6 +80,8 @@ func main() {
 		switch args := os.Args[1:]; {
 		case len(args) >= 3 && args[0] == "serve-nats":
 			return nats.Serve(ctx, os.Stderr, args[1], args[2], args[3:])
+		case len(args) == 5 && args[0] == "serve-minimal":
+			return minimal.Serve(ctx, os.Stderr, args[1], [3]string(args[2:]))
 		case len(args) == 2 && args[0] == "publish":
 			return publish(".", args[1])
 		default:
@@ -91,7 +98,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 			s, args = suites[at], args[1:]
 		}
 	}
-	d := &driver{name: s.name, log: log}
+	d := &driver{name: s.name, log: log, steal: host.NewStealFilter()}
 	flags := flag.NewFlagSet("peers "+s.name, flag.ContinueOnError)
 	flags.SetOutput(log)
 	flags.StringVar(&d.programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
@@ -167,6 +174,23 @@ func command(flags *flag.FlagSet) string {
 		}
 	})
 	return report.CommandLine(words)
+}
+
+// filterSteal does one run. If its steal time is too high, it removes what the run has recorded and repeats it.
+func (d *driver) filterSteal(run func() error) error {
+	var saved []report.Row
+	for _, row := range d.report.Rows {
+		saved = append(saved, row.Clone())
+	}
+	err := d.steal.Do(d.log, func() error {
+		d.report.Rows = d.report.Rows[:len(saved)] // in place, because the caller may point to a row
+		for i := range saved {
+			d.report.Rows[i] = saved[i].Clone()
+		}
+		return run()
+	})
+	d.report.Environment.Steal = d.steal.Counts
+	return err
 }
 
 // record adds one run's value to the report, and logs it.

@@ -24,7 +24,7 @@ import (
 
 // A peer starts this program again as its server. In tests, this program is the test binary.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "serve-nats" {
+	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "serve-") {
 		main()
 		return
 	}
@@ -122,6 +122,24 @@ func TestContestsReportEveryPeersWarmupSeparately(t *testing.T) {
 		wantIn(t, figureValues(row.Warmup), "rate [10 10]", "p50 [20 20]", "p99 [240 240]")
 		wantIn(t, figureValues(row.Figures), "rate [100 100]", "p50 [1 1]", "p99 [6 6]")
 	}
+}
+
+func TestDiscardedRunsLeaveNoFigures(t *testing.T) {
+	var attempt int64
+	addPeer(t, "a", func(_ context.Context, turn *turn) (outcome, error) {
+		if turn.newTopic() == "peers-1" {
+			attempt++
+		}
+		return outcome{Acked: attempt, Took: time.Second}, nil
+	})
+	s, c := newSeries(t, 2), contest{name: "c", entries: entries("a", 1)}
+	s.warmup = time.Second
+	s.steal.Meter = func() func() float64 { return func() float64 { return float64(attempt % 2) } }
+	check(t, s.run(t.Context(), c))
+	row := s.report.Row(c.row(c.entries[0]))
+	wantIn(t, figureValues(row.Warmup), "rate [2 4]")
+	wantIn(t, figureValues(row.Figures), "rate [2 4]")
+	wantIn(t, measuredOn(s.report.Environment), "over 10% CPU steal time: 2 discarded, 0 kept")
 }
 
 func TestZeroBaselineHasNoRatio(t *testing.T) {

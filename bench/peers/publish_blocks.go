@@ -17,11 +17,13 @@ var blocks = []struct {
 	render     func(*results) string
 }{
 	{readme, "figures", "table peers", headlineBlock},
+	{performance, "figures", "table peers", headlineBlock},
 	{performance, "setup", "table peers", setupBlock},
 	{performance, "sdk", "table peers", sdkBlock},
 	{performance, "broker", "table peers", brokerBlock},
 	{performance, "latency", "table", latencyBlock},
 	{performance, "hops", "hops", hopsBlock},
+	{performance, "services", "services", servicesBlock},
 	{performance, "ladder", "ladder", ladderBlock},
 	{performance, "loads", "loads/table", loadsBlock},
 	{performance, "soak", "soak", soakBlock},
@@ -47,30 +49,6 @@ func keptUp(rate report.Figure, offered float64) bool { return rate.Median >= 0.
 // rawSync names the result for a write and fsync without a broker.
 const rawSync = "raw write+fdatasync, p50"
 
-// headlineBlock leaves out a fixed rate that the machine did not sustain, because that is no steady state.
-func headlineBlock(r *results) string {
-	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
-	latency := func(c *report.Comparison, name string) string {
-		return fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, name, "p50").Median),
-			number(r.figureOf(c, name, "p99").Median))
-	}
-	if len(r.table.Row("queue").Warmup) == 0 {
-		r.err = errors.Join(r.err, errors.New("table.json has no warmup, so it doesn't show the steady state; set WARMUP above 0"))
-	}
-	env, driver := r.table.Environment, r.peers.Environment.DiskDriver
-	rows := []row{{"One message at a time", latency(&r.table, "one-sync")}}
-	if c := &r.drivers; len(c.Rows) > 0 && r.driverKeptUp(driver) {
-		rows = append(rows, row{rate(r.figureOf(c, rowOffered, figureRate)) + " in prebuilt batches, 128 partitions",
-			fmt.Sprintf("p50 %s ms, p99 %s ms", number(r.figureOf(c, rowWarm+", p50", driver).Median),
-				number(r.figureOf(c, rowWarm+", p99", driver).Median))})
-	}
-	rows = append(rows, row{"Go SDK, one producer, 4 partitions", rate(r.rate("clients", "sync"))},
-		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))})
-	return table(row{"256-byte messages, fsync before every ack", "Steady state"}, rows...) +
-		fmt.Sprintf("\n\nThe table shows the steady state: medians of %d short runs after a warmup. The one broker uses %s,\n"+
-			"and shares %d cores (%s) with the client.", r.table.Runs, r.diskDriver(), env.Cores, env.CPUModel)
-}
-
 // diskDriver describes the driver that a broker with default settings chose.
 func (r *results) diskDriver() string {
 	name := map[string]string{"uring": "io_uring", "posix": "worker threads"}[r.peers.Environment.DiskDriver]
@@ -85,10 +63,10 @@ func setupBlock(r *results) string {
 	versions := slices.Concat([]string{"PulseMQ " + env.Version}, fastest(&r.peers, "clients", "kafka").Notes,
 		fastest(&r.peers, "singles", "nats").Notes)
 	return fmt.Sprintf("- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
-		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
+		"- **Disk driver:** %s\n- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s.%s",
 		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem, r.diskDriver(),
 		strings.Join(versions, ", "), r.table.Runs, r.table.Duration,
-		env.Time.Format("January 2, 2006"))
+		env.Time.Format("January 2, 2006"), report.StealNote(env, r.peers.Environment))
 }
 
 func sdkBlock(r *results) string {
@@ -181,7 +159,7 @@ func loadsBlock(r *results) string {
 		row{"Workload", "Messages/s", "p50 (ms)", "p99 (ms)"},
 		load("Raw batches of 100 on 128 partitions, until the ack", "million", "rate", 1e6),
 		load("100 producers and 100 consumers with three replicas, end to end", "cluster-clients", "end to end", 10_000),
-	)
+	) + "\n\n" + measuredOn(r.loads.Environment)
 }
 
 // soakBlock summarizes the steps of each half of the run.
@@ -204,7 +182,7 @@ func soakBlock(r *results) string {
 	}
 	title := fmt.Sprintf("%d steps of %g s at %s messages/s", len(steps), steps[0].Seconds, number(steps[0].Offered))
 	return table(row{title, "p50 (ms)", "p99 (ms)", "Memory (MB)"},
-		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:]))
+		half("First half", steps[:len(steps)/2]), half("Second half", steps[len(steps)/2:])) + "\n\n" + measuredOn(r.soak.Environment)
 }
 
 func replicationBlock(r *results) string {
@@ -312,7 +290,7 @@ func transactionsBlock(r *results) string {
 // measuredOn names the build and machine of a section that can be published separately from the setup.
 func measuredOn(env report.Environment) string {
 	return fmt.Sprintf("Measured on %s, with PulseMQ %s on %d cores (%s).", env.Time.Format("January 2, 2006"),
-		env.Version, env.Cores, env.CPUModel)
+		env.Version, env.Cores, env.CPUModel) + report.StealNote(env)
 }
 
 type row []string

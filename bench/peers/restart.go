@@ -31,7 +31,7 @@ var restartPaths = []restartPath{
 
 func onCluster(connect sdkHop) func(*cluster, context.Context, *fixture) (hopClients, error) {
 	return func(c *cluster, ctx context.Context, f *fixture) (hopClients, error) {
-		return connect(hopTopic{c.native, c.newTopic(), clusterPartitions, clusterNodes}, ctx, f)
+		return connect(hopTopic{brokers: c.native, name: c.newTopic(), partitions: clusterPartitions, replicas: clusterNodes}, ctx, f)
 	}
 }
 
@@ -69,7 +69,7 @@ func (s restartSuite) measure(ctx context.Context, f *fixture, path restartPath)
 	l := hopLoad{rate: s.rate, warmup: s.warmup, duration: clusterNodes * 2 * (s.rest + readyWait),
 		stallsAllowed: true, during: func(ctx context.Context) error { return s.roll(ctx, c) }}
 	for run := 0; run < f.runs && err == nil; run++ {
-		err = f.nested(func(f *fixture) error {
+		err = f.nestedRun(func(f *fixture) error {
 			clients, err := path.connect(c, ctx, f)
 			if err != nil {
 				return err
