@@ -107,7 +107,7 @@ var keys = append([]Key{
 		"Pin shard, reactor and replication threads to CPUs. Threads are not pinned under a CPU quota, such as a container's CPU limit, unless the quota covers every CPU that the broker may run on. Turn this off when several brokers share a machine.",
 		func(c *Config) any { return &c.Broker.PinThreads }},
 	{"broker.optimize-for", "balanced", Domain{Kind: KindChoice, Choices: optimizeForNames},
-		"Trades CPU time for latency under light load. `balanced` reads a steady stream of requests every 1 to 3 ms if CPU is scarce. `latency` reads each request at once, and keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is spare, but replication threads never do. A spinning thread uses a whole CPU even when idle. `cpu` makes a lightly loaded reactor read requests only every 8 ms, so that they share wakeups and fsyncs.",
+		"Trades CPU time for latency under light load. `balanced` lets requests gather during a commit, for at most 2 ms, if CPU is scarce. `latency` reads each request at once, and keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is spare, but replication threads never do. A spinning thread uses a whole CPU even when idle. `cpu` makes a lightly loaded reactor read requests only every 8 ms, so that they share wakeups and fsyncs.",
 		func(c *Config) any { return &c.Broker.OptimizeFor }},
 	{"broker.shutdown-timeout", "30s",
 		Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(10 * time.Minute)},

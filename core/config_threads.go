@@ -6,7 +6,7 @@ import "cmp"
 type OptimizeFor uint8
 
 const (
-	// OptimizeBalanced spins briefly, and only while that finds work. It reads a steady load in batches.
+	// OptimizeBalanced spins briefly, and only while that finds work. Requests can gather during a commit.
 	OptimizeBalanced OptimizeFor = iota
 	// OptimizeLatency keeps pinned reactors spinning instead of sleeping. Shards spin too if a CPU is
 	// spare, but replication threads never do.

@@ -30,6 +30,7 @@ func (r *Reactor) backlogHasSpace(shard core.ShardID) bool {
 // send sends a request to a shard, after any requests in the backlog.
 func (r *Reactor) send(shard core.ShardID, request *mail.Request) {
 	request.Reactor = r.index
+	r.writes.sent(request)
 	backlog := &r.backlogs[shard]
 	if backlog.Len() > 0 || !r.links[shard].Requests.Stage(*request) {
 		backlog.Push(*request)
@@ -54,6 +55,7 @@ func (r *Reactor) nextRequest(shard core.ShardID) *mail.Request {
 // commitRequest sends the request that nextRequest returned.
 func (r *Reactor) commitRequest(shard core.ShardID, q *mail.Request) {
 	q.Reactor = r.index
+	r.writes.sent(q)
 	if q == &r.request {
 		r.backlogs[shard].Push(*q)
 		*q = mail.Request{}

@@ -1,129 +1,98 @@
 package netio
 
 import (
-	"math"
 	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/wake"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
+
+// Writes that arrive during a commit join the next one. If CPU is scarce, a reactor that has just passed on
+// several writes therefore doesn't read again until they are acknowledged. The requests that gather in its
+// sockets meanwhile share their wakeups and one fsync. Responses are never delayed (ADR 9).
 
 const (
-	// Under a steady load, a reactor pauses between two reads for the time in which steadyBatch requests
-	// arrive, within these bounds.
-	steadyBatch    = 4
-	steadyPauseMin = 700 * time.Microsecond
-	steadyPauseMax = 950 * time.Microsecond
+	// With core.OptimizeCPU, a loop whose load is below gatherLevelMax always pauses for gatherTime.
+	gatherTime     = 8 * time.Millisecond
+	gatherLevelMax = busyLevels / 5
 
-	// If pauses end more than lateNormal late on average, threads are waiting for a CPU. The pause then
-	// grows by stretchFactor times the excess, up to stretchMax, so that more requests share each wakeup.
-	lateNormal    = 200 * time.Microsecond
-	stretchFactor = 8
-	stretchMax    = 2 * time.Millisecond
-
-	// Requests then also arrive in bursts. They may be early or late by jitterFactor times the stretch.
-	jitterFactor = 16
-
-	// These rates, in requests per second, bound a steady load. Below them, too few requests would
-	// share a pause. Above them, requests gather anyway while the reactor works.
-	steadyRateMin = 2_000
-	steadyRateMax = 50_000
-
-	// A measurement of the request rate needs this many requests and this much time.
-	baselineRequests = 256
-	baselineTime     = 20 * time.Millisecond
-
-	// steadyPeriod is how long a measurement stays valid.
-	steadyPeriod = 2 * time.Second
-
-	// steadyTolerance is the fraction by which the rate may differ from the measurement, in addition
-	// to three standard deviations of random arrivals.
-	steadyTolerance = 0.1
-
-	// If each of the first lonePauses gathers only one request, a single client is waiting for responses.
-	// Detecting that early keeps the pauses out of its p99.
-	lonePauses = 3
-
-	// After stallMin without a request, the rate is not judged for stallGrace. If the host has paused the
-	// machine, the missing requests are about to arrive, and ending the pauses would cause more stalls.
-	stallMin   = 4 * time.Millisecond
-	stallGrace = 5 * time.Millisecond
-
-	// After idleMin without a request, the rate is measured from scratch. An average over the idle time
-	// could be so low that clients reach it even when the pauses slow them down.
-	idleMin = 100 * time.Millisecond
-
-	// steadyRetryMin is the first backoff after the pauses have slowed clients down. It doubles up to
-	// steadyPeriod.
-	steadyRetryMin = 50 * time.Millisecond
+	// bulkBytes in one read, or in a round's responses, indicate a transfer whose throughput a pause would limit.
+	bulkBytes = readBufferBytes
 )
 
-// steadyLoad detects requests that arrive at their own pace, however fast the broker responds. Reading
-// those in batches saves wakeups and fsyncs, and costs no throughput (ADR 9).
-//
-// A reactor can't see whether a client waits for each response, so it experiments. It measures the
-// request rate without pauses, and then pauses for as long as that rate holds.
-type steadyLoad struct {
-	rate     float64       // measured without pauses, per second; 0 while it is being measured
-	since    time.Time     // when the measurement or the pauses began
-	requests uint64        // the reactor's total at that time
-	pauses   int           // since that time
-	backoff  time.Duration // how much longer the current measurement lasts
-	late     time.Duration // the moving average of how late pauses end
-
-	updatedAt time.Time
-	graceEnd  time.Time // zero unless the rate has yet to be judged after a stall
+// writeCount counts the requests whose responses wait for a commit.
+type writeCount struct {
+	round   int // sent in the current round
+	awaited int // not yet answered, without those that have outlasted a pause
 }
 
-// pause returns the time between two reads. It is valid after update has returned true.
-func (s *steadyLoad) pause() time.Duration {
-	return min(max(time.Duration(steadyBatch/s.rate*float64(time.Second)), steadyPauseMin), steadyPauseMax) + s.stretch()
-}
-
-// resumed records how late a pause has ended. One long stall counts no more than a short one.
-func (s *steadyLoad) resumed(late time.Duration) { s.late += (min(late, stretchMax) - s.late) / 32 }
-
-// stretch returns how much longer pauses are because the CPUs are overloaded.
-func (s *steadyLoad) stretch() time.Duration {
-	return min(max(0, s.late-lateNormal)*stretchFactor, stretchMax)
-}
-
-// update takes the total number of requests so far, and reports whether the reactor should pause.
-func (s *steadyLoad) update(now time.Time, total uint64) bool {
-	elapsed, count := now.Sub(s.since), float64(total-s.requests)
-	expected := s.rate * elapsed.Seconds()
-	jitter := jitterFactor * s.stretch()
-	margin := steadyTolerance*expected + 3*math.Sqrt(expected) + 1 + s.rate*jitter.Seconds()
-	switch s.pauses++; {
-	case now.Sub(s.updatedAt) >= idleMin:
-		s.rate, s.late, s.updatedAt = 0, 0, now
-	case s.recovering(now):
-		return s.rate > 0
-	case s.rate == 0:
-		if count < baselineRequests || elapsed < baselineTime+2*jitter+s.backoff {
-			return false
-		}
-		if rate := count / elapsed.Seconds(); rate >= steadyRateMin && rate <= steadyRateMax {
-			s.rate = rate
-		}
-	case count < expected-margin, s.pauses == lonePauses && count <= lonePauses:
-		s.rate, s.backoff = 0, min(max(2*s.backoff, steadyRetryMin), steadyPeriod)
-	case count > expected+margin: // the additional requests may come from a client that waits
-		s.rate = 0
-	case elapsed >= steadyPeriod:
-		s.rate, s.backoff = 0, 0
-	default:
-		return true
+func (w *writeCount) sent(q *mail.Request) {
+	if q.Kind == mail.RequestProduce && q.Acks != uint8(proto.AcksNone) {
+		w.round++
+		w.awaited++
 	}
-	s.since, s.requests, s.pauses = now, total, 0
-	return s.rate > 0
 }
 
-// recovering reports whether requests may still be catching up after a stall. Another stall doesn't
-// extend that time, so a load that has become sparse is still noticed.
-func (s *steadyLoad) recovering(now time.Time) bool {
-	if s.graceEnd.IsZero() && now.Sub(s.updatedAt) >= stallMin+2*s.stretch() {
-		s.graceEnd = now.Add(stallGrace)
-	} else if !now.Before(s.graceEnd) {
-		s.graceEnd = time.Time{}
+func (w *writeCount) answered(a *mail.Response) {
+	if a.Kind == mail.ResponseProduce && w.awaited > 0 {
+		w.awaited--
 	}
-	s.updatedAt = now
-	return !s.graceEnd.IsZero()
 }
+
+// worthGathering reports whether a round has left several writes to commit, and its clients don't already send
+// many at a time.
+func (w *writeCount) worthGathering(socketEvents int) bool {
+	return w.awaited > 0 && w.round > 1 && w.round <= mail.SmallCount*socketEvents
+}
+
+// gather waits for the rest of the current pause, if any. It returns true if a kick has interrupted it.
+func (l *loop) gather(now time.Time) (kicked bool) {
+	if kicked = l.wake.AwaitKick(l.gatherTimeLeft(now)); !kicked {
+		l.endCommitWait(now)
+	}
+	return kicked
+}
+
+// endCommitWait ends a pause for a commit, and forgets any unanswered writes, so that they delay no later round.
+func (l *loop) endCommitWait(now time.Time) {
+	if l.awaitsCommit {
+		l.awaitsCommit, l.gatherUntil, l.reactor.writes.awaited = false, now, 0
+	}
+}
+
+// gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
+func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
+	if l.roundEvents > 0 {
+		l.beginPause(now)
+	}
+	if l.committed() || len(l.reactor.blocked) > 0 {
+		return 0
+	}
+	return l.gatherUntil.Sub(now)
+}
+
+// committed reports whether the writes that the loop has paused for are all answered.
+func (l *loop) committed() bool { return l.awaitsCommit && l.reactor.writes.awaited == 0 }
+
+// beginPause plans the time between the round that has just ended and the next read.
+func (l *loop) beginPause(now time.Time) {
+	r := l.reactor
+	if r.Stats.BytesSent-l.bytesSent >= bulkBytes { // a consumer that catches up sends only small requests
+		l.noteBulk()
+	}
+	l.awaitsCommit, l.gatherUntil = false, now
+	switch {
+	case l.optimizeFor == core.OptimizeLatency || len(r.blocked) > 0 || l.bulkTicks > 0:
+	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
+		l.gatherUntil = now.Add(gatherTime)
+	case wake.CanWait && !l.ampleCPU && r.writes.worthGathering(l.roundEvents):
+		l.awaitsCommit, l.gatherUntil = true, now.Add(core.CommitWaitMax)
+	}
+	l.gathering = l.gatherUntil.After(now)
+	l.bytesSent, r.writes.round = r.Stats.BytesSent, 0
+}
+
+// noteBulk turns the pauses off for at least one tick interval. The first tick may come at once.
+func (l *loop) noteBulk() { l.bulkTicks = 2 }

@@ -9,6 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/netio/wake"
+	"github.com/pulsemq/pulsemq/ring"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // loop drives one Reactor from one gnet event loop.
@@ -25,15 +27,15 @@ type loop struct {
 	waited       bool        // the loop has waited for the next event, which is likely to come alone
 	cpu          int         // CPU to pin to, or -1 for any
 	optimizeFor  core.OptimizeFor
-	ampleCPU     bool      // see ServerOptions
-	gatherUntil  time.Time // see gatherTime
-	gathering    bool      // the last round was followed by a pause
-	bytesSent    uint64    // the reactor's total at the end of the last round
-	frames       uint64    // the reactor's total of received frames after the last event
-	behind       bool      // more data is probably waiting; see behindBytes
-	roundBytes   int       // received since the last call of pause
-	steady       steadyLoad
-	bulkTicks    int // ticks until the loop may gather again; see bulkEventBytes
+	ampleCPU     bool // see ServerOptions
+
+	// These fields control the pauses between reads; see gather.go.
+	gatherUntil  time.Time
+	gathering    bool   // the last round was followed by a pause
+	awaitsCommit bool   // the pause ends when the reactor's writes are answered
+	bytesSent    uint64 // the reactor's total at the end of the last round
+	frames       uint64 // the reactor's total of received frames after the last event
+	bulkTicks    int    // ticks until the loop may pause again
 
 	// used to pick the loop for a new connection
 	connections atomic.Int64
@@ -49,42 +51,12 @@ type loop struct {
 }
 
 const (
-	// smallEventBytes is the size up to which a socket event counts as small. Waking a shard for
-	// such an event costs more than processing it.
-	smallEventBytes = 2 << 10
-
-	// spinRoundMax limits busy-polling to light loads. If the loop has handled more socket events
-	// than this since the last Reactor.Turn, it does not busy-poll, because other threads need the
-	// CPU more.
-	spinRoundMax = 2
-
 	// spinAfterResponse is how long the loop normally busy-polls: the time that a nearby client
-	// takes to send its next request after a response. spinForFsync applies instead to a single
-	// client with small requests, and is long enough to include an fsync on a fast disk.
+	// takes to send its next request after a response.
 	spinAfterResponse = 100 * time.Microsecond
-	spinForFsync      = 250 * time.Microsecond
 
 	// waitedMin is the shortest wait that shows that no event was ready when the wait began.
 	waitedMin = 10 * time.Microsecond
-
-	// With core.OptimizeCPU, a loop whose load is below gatherLevelMax reads its sockets only
-	// once per gatherTime. The requests that arrive meanwhile share their wakeups and one fsync.
-	gatherTime     = 8 * time.Millisecond
-	gatherLevelMax = busyLevels / 5
-
-	// A socket event of bulkEventBytes or more turns gathering off for at least one tick interval.
-	// One read per gatherTime would limit a connection to about 16 MB/s, which is too little work to
-	// raise the load to gatherLevelMax. The shorter pauses of a steady load end only for requests of
-	// this size, because smaller ones add up to it after every stall.
-	bulkEventBytes = readBufferBytes / 4
-
-	// So does sending bulkSentBytes in one round, because a consumer that is catching up sends only
-	// small requests.
-	bulkSentBytes = readBufferBytes
-
-	// A steady load skips one pause after a round that has received behindBytes, or in which a read has
-	// filled the buffer.
-	behindBytes = 2 * readBufferBytes
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
@@ -94,10 +66,10 @@ func (l *loop) spin() time.Duration {
 		return 0
 	case l.optimizeFor == core.OptimizeLatency:
 		return wake.SpinForever
-	case l.gathering || l.roundEvents > spinRoundMax:
+	case l.gathering || l.roundEvents > mail.SmallCount: // other threads need the CPU more
 		return 0
 	case l.singleClient:
-		return spinForFsync
+		return ring.SpinMax
 	}
 	return spinAfterResponse
 }
@@ -109,13 +81,11 @@ func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
 	frames := int(l.reactor.Stats.FramesReceived - l.frames)
 	l.frames = l.reactor.Stats.FramesReceived
-	if bytes >= bulkEventBytes && (l.optimizeFor == core.OptimizeCPU || bytes >= frames*bulkEventBytes) {
-		l.bulkTicks = 2 // the first tick may come at once
+	if bytes >= bulkBytes || bytes > max(frames, 1)*mail.SmallBytes {
+		l.noteBulk()
 	}
-	l.roundBytes += bytes
-	l.behind = l.behind || bytes >= readBufferBytes || l.roundBytes >= behindBytes
-	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
-	l.reactor.kickLater = l.gathering || l.roundEvents > 1 && bytes <= smallEventBytes
+	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= mail.SmallBytes
+	l.reactor.kickLater = l.gathering || l.roundEvents > 1 && bytes <= mail.SmallBytes
 	l.scheduleTurn(l.reactor.Flush())
 	l.reactor.kickLater = false
 }
@@ -137,49 +107,6 @@ func (l *loop) serve() {
 	if wake.CanWait && len(l.reactor.blocked) > 0 {
 		l.wake.Kick()
 	}
-}
-
-// gather waits for the rest of the current pause, if any. It returns true if a kick has interrupted it.
-func (l *loop) gather(now time.Time) (kicked bool) {
-	left := l.gatherTimeLeft(now)
-	if left <= 0 {
-		return false
-	}
-	kicked = l.wake.AwaitKick(left)
-	if late := time.Since(l.gatherUntil); late >= 0 {
-		l.steady.resumed(late)
-	}
-	return kicked
-}
-
-// gatherTimeLeft returns how much longer the loop should let requests accumulate in its sockets.
-func (l *loop) gatherTimeLeft(now time.Time) time.Duration {
-	if l.optimizeFor == core.OptimizeLatency || l.bulkTicks > 0 || len(l.reactor.blocked) > 0 {
-		l.gathering = false
-		return 0
-	}
-	if l.roundEvents > 0 {
-		pause := l.pause(now)
-		l.gathering, l.gatherUntil = pause > 0, now.Add(pause)
-	}
-	return l.gatherUntil.Sub(now)
-}
-
-// pause returns the time between the round that has just ended and the next read.
-func (l *loop) pause(now time.Time) time.Duration {
-	sent := l.reactor.Stats.BytesSent - l.bytesSent
-	l.bytesSent += sent
-	behind := l.behind
-	l.behind, l.roundBytes = false, 0
-	switch {
-	case sent >= bulkSentBytes:
-		l.bulkTicks = 2
-	case l.optimizeFor == core.OptimizeCPU && l.load.level.Load() < gatherLevelMax:
-		return gatherTime
-	case wake.CanWait && !l.ampleCPU && l.steady.update(now, l.reactor.Stats.FramesReceived) && !behind:
-		return l.steady.pause()
-	}
-	return 0
 }
 
 // turn handles a wake-up.
@@ -209,7 +136,7 @@ func (l *loop) turnInline() bool {
 	began := l.reactor.clock.Monotonic()
 	l.scheduleTurn(l.reactor.Turn())
 	l.busySince(began)
-	return true
+	return !l.committed() // the loop must wake up to read again
 }
 
 // suspendMin is how late a tick must be to conclude that the process or machine was suspended

@@ -60,6 +60,7 @@ type Reactor struct {
 	unflushed int // bytes of heads queued since the last Flush
 
 	kickLater    bool // Flush publishes requests, but leaves the wake-up to the next Flush
+	writes       writeCount
 	flushing     bool // inside Flush
 	blockedPolls int  // checks of blocked connections since one was last unblocked
 

@@ -69,7 +69,7 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// CPUs holds the CPU for each reactor. If nil, the kernel chooses.
 	CPUs []int
-	// AmpleCPU is set if the broker has CPU time to spare. Reactors then read a steady load at once.
+	// AmpleCPU is set if the broker has CPU time to spare. Reactors then keep reading during a commit.
 	AmpleCPU bool
 	// Security is nil for plaintext listeners without authentication.
 	Security *Security

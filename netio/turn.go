@@ -136,6 +136,7 @@ func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
 // deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Response) {
+	r.writes.answered(a)
 	c := r.conn(a.Conn)
 	if c != nil && a.Batches != nil {
 		r.Refresh() // the records may be newer than the turn

@@ -5,6 +5,9 @@ import "time"
 // spinMin is the shortest spin that is worth the cost of reading the clock.
 const spinMin = 2 * time.Microsecond
 
+// SpinMax is the longest adaptive spin. It is long enough to include an fsync on a fast disk.
+const SpinMax = 250 * time.Microsecond
+
 // Spinner adapts how long a thread spins before it parks. The time doubles when a spin finds work,
 // or when a park was so short that a longer spin would have. It halves otherwise.
 type Spinner struct {

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// timeSlice is less than the 10 ms after which the Go runtime preempts a goroutine, or takes the P
+	// TimeSlice is less than the 10 ms after which the Go runtime preempts a goroutine, or takes the P
 	// of one that is in a system call.
-	timeSlice = int64(9500 * time.Microsecond)
+	TimeSlice = int64(9500 * time.Microsecond)
 
 	// sleepMin is how much of its time slice a loop needs before it waits for an event.
 	sleepMin = int64(5500 * time.Microsecond)
@@ -32,18 +32,21 @@ type Yielder struct{ at int64 }
 // Idle is called with a monotonic time when the loop has nothing to do. It starts a new time slice
 // if a sleep of the given length would outlast the current one, and returns the time that is left.
 func (y *Yielder) Idle(now, sleep int64) (left int64) {
-	if now+sleep-y.at >= timeSlice || now < y.at {
+	if y.Due(now, sleep) {
 		y.at = now
 		goyield()
 	}
-	return y.at + timeSlice - now
+	return y.at + TimeSlice - now
 }
+
+// Due reports whether Idle would yield.
+func (y *Yielder) Due(now, sleep int64) bool { return now+sleep-y.at >= TimeSlice || now < y.at }
 
 // BeforeWait is called before the loop waits for an event. It returns how long the loop may sleep in
 // an ordinary system call. If no event has arrived by then, the loop must release its P.
 func (y *Yielder) BeforeWait(now int64) time.Duration {
 	if now-y.at >= quietMin {
-		y.at = now - timeSlice
+		y.at = now - TimeSlice
 		return 0
 	}
 	return time.Duration(y.Idle(now, sleepMin))

@@ -38,7 +38,7 @@ func TestLoopThatOnlyTicksReleasesItsPAtOnce(t *testing.T) {
 
 func TestWaitStaysShortAfterTheClockIsSetBack(t *testing.T) {
 	y := Yielder{at: int64(time.Hour)}
-	if wait := y.BeforeWait(0); int64(wait) != timeSlice {
+	if wait := y.BeforeWait(0); int64(wait) != TimeSlice {
 		t.Errorf("the loop may wait for %v, want one time slice", wait)
 	}
 }

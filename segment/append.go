@@ -280,7 +280,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 		c.frameUsed-c.used-format.FrameHeaderBytes+len(batch) > core.GatherFrameBytesMax ||
 		l.end-c.frameBase+core.Offset(e.Span) > math.MaxUint32 || // a mirror's gaps can be this large
 		l.options.Tiered && e.Flags != c.frameFlags || // an upload skips whole frames if a marker is lost
-		e.Flags&^c.frameFlags != 0 || e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > holdNanosMax) {
+		e.Flags&^c.frameFlags != 0 || e.AppendTime < c.frameTime || e.AppendTime-c.frameTime > core.CommitWaitMax) {
 		s.tails.closeFrame(c)
 	}
 	if c == nil || !c.frameOpen {

@@ -8,10 +8,6 @@ import (
 // follower. Under load, the store therefore spaces its groups, and keeps frames open until the next
 // group starts. A request that is alone waits for neither (ADR 9).
 
-// holdNanosMax is how long frames stay open while the journal is busy. They are replicated after
-// that, so that the followers can commit them even if the leader's disk is slow.
-const holdNanosMax = 2e6
-
 // spacingCommits is the time between the starts of two shared groups, in commit times. A request thus
 // waits for the next group no longer than for the disk, however fast the disk is.
 const spacingCommits = 2
@@ -20,7 +16,6 @@ const spacingCommits = 2
 func (j *journal) measureCommit() {
 	now := j.observeSync(true, j.issuedAt)
 	j.queue.CommitEnded(j.issuedAt, now)
-	j.lastCommitNanos = now - j.issuedAt
 	j.commitNanos += (min(now-j.issuedAt, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
@@ -48,20 +43,6 @@ func (j *journal) spacing() int64 { return min(spacingCommits*j.commitNanos, j.o
 // Spacing returns the current time between the starts of two shared groups, in nanoseconds.
 func (s *Store) Spacing() int64 { return s.journal.spacing() }
 
-// commitDelayNanosMax is enough time to wake another shard and to receive its message.
-const commitDelayNanosMax = 200e3
-
-// DelayCommit keeps an idle journal from starting its next group, because the caller expects a frame that would
-// otherwise wait for that group's fsync. The delay is at most half of a commit time, and further calls don't extend it.
-func (s *Store) DelayCommit(now int64) {
-	if j := s.journal; j.delayedUntil == 0 && !j.busy() {
-		j.delayedUntil = now + min(j.lastCommitNanos/2, commitDelayNanosMax)
-	}
-}
-
-// ResumeCommit ends the delay of DelayCommit early.
-func (s *Store) ResumeCommit(now int64) { s.journal.delayedUntil = min(s.journal.delayedUntil, now) }
-
 // closeFrames closes the open frames, which lets them be written and replicated.
 func (s *Store) closeFrames() {
 	hold := s.holdsFrames()
@@ -82,7 +63,7 @@ func (s *Store) closeFrames() {
 func (s *Store) holdsFrames() bool {
 	j := s.journal
 	return j.load.shared() && !s.stopping && len(s.lookups.waiting) == 0 &&
-		s.mono-s.closedAt < holdNanosMax && (s.mono < j.spacedUntil() || j.busy())
+		s.mono-s.closedAt < core.CommitWaitMax && (s.mono < j.spacedUntil() || j.busy())
 }
 
 // TryCloseFrame closes the log's open frame, unless Flush would hold it open for more batches. It reports

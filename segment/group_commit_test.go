@@ -158,7 +158,7 @@ func TestFramesAreReplicatedWhileTheJournalHangs(t *testing.T) {
 	r, replicated := newSpacedLeader(t)
 	r.appendTurn(2)
 	r.appendTurn(2)
-	r.clock.advance(holdNanosMax)
+	r.clock.advance(core.CommitWaitMax)
 	if r.appendTurn(0); *replicated != 2 {
 		t.Errorf("%d frames were replicated, want 2", *replicated)
 	}
@@ -278,26 +278,5 @@ func TestBacklogOfSmallBatchesBypassesTheJournal(t *testing.T) {
 					o.log.EndOffset())
 			}
 		})
-	}
-}
-
-func TestACommitDelayIsBounded(t *testing.T) {
-	for _, c := range []struct{ commit, delay int64 }{{40e3, 20e3}, {10e6, commitDelayNanosMax}} {
-		r, _ := newSpacedLeader(t)
-		r.appendTurn(1)
-		r.clock.advance(c.commit)
-		r.store.Flush(r.clock.mono)
-		r.finishIO()
-		before, due := r.store.stats.JournalGroups, r.clock.mono+c.delay
-		r.store.DelayCommit(r.clock.mono)
-		if r.appendTurn(1); r.store.stats.JournalGroups != before || r.store.FlushDue() != due {
-			t.Fatalf("%+v: the next flush is due at %d, want the group to wait until %d", c, r.store.FlushDue(), due)
-		}
-		r.clock.advance(c.delay)
-		r.store.DelayCommit(r.clock.mono)
-		if r.appendTurn(0); r.store.stats.JournalGroups != before+1 {
-			t.Errorf("%+v: a second call extended the delay", c)
-		}
-		r.finishIO()
 	}
 }

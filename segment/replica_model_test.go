@@ -108,7 +108,7 @@ func (m *replicaModel) logOf(n *fixtureReplica) []modelEntry {
 	}
 	log, last := m.written[n.log.Term()], int(n.log.LastIndex())
 	if m.hasOpenFrame(n) {
-		if age := n.clock.mono - m.acceptedAt; last != len(log)+1 || age >= holdNanosMax {
+		if age := n.clock.mono - m.acceptedAt; last != len(log)+1 || age >= core.CommitWaitMax {
 			m.t.Fatalf("entry %d is open after %d ns, with %d entries closed", last, age, len(log))
 		}
 		last--

@@ -6,10 +6,6 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// inlineBytesMax is the most batch data for which a link thread may run a parked shard's turn
-// (ADR 9). That speeds up a lone message. A longer turn would delay the thread's other links.
-const inlineBytesMax = 4 << 10
-
 // ReplicationRouter connects the shards to the replication links of one link thread. Those are the
 // links that core.LinkThreadOf assigns to the thread, whichever node dialed them. Like Router, it
 // has no socket, goroutine or clock, and only one thread calls it at a time.
@@ -129,7 +125,7 @@ func (r *ReplicationRouter) Flush() {
 		r.staged[i].any, r.staged[i].bytes = false, 0
 		switch in := &r.inboxes[i]; {
 		case !in.flush():
-		case staged.bytes <= inlineBytesMax:
+		case staged.bytes <= mail.SmallBytes: // a longer inline turn would delay the thread's other links
 			in.link.Shard.Kick()
 		default:
 			in.link.Waker.Kick()

@@ -2,13 +2,6 @@ package loop
 
 import "github.com/pulsemq/pulsemq/ring/mail"
 
-// A turn's output is small if it has at most this many responses and packets, and this many bytes
-// of batches. Writing more would keep the shard from its next request for too long.
-const (
-	smallOutputCount = 4
-	smallOutputBytes = 16 << 10
-)
-
 // inlineTurner is the kicker of a network thread that lets other threads run its turns while it
 // sleeps.
 type inlineTurner interface {
@@ -21,7 +14,7 @@ type inlineTurner interface {
 // holds their kicks back, so that finish can write to their sockets without waking them (ADR 9).
 type handoff struct {
 	count, bytes int
-	held         [smallOutputCount]inlineTurner
+	held         [mail.SmallCount]inlineTurner
 	heldCount    int
 }
 
@@ -30,7 +23,7 @@ func (h *handoff) add(bytes int) { h.count, h.bytes = h.count+1, h.bytes+bytes }
 
 // kick wakes a thread whose input has been published, or leaves that to finish.
 func (h *handoff) kick(k mail.Kicker) {
-	if h.count > 0 && h.count <= smallOutputCount && h.bytes <= smallOutputBytes && h.heldCount < len(h.held) {
+	if h.count > 0 && h.count <= mail.SmallCount && h.bytes <= mail.SmallBytes && h.heldCount < len(h.held) {
 		if thread, ok := k.(inlineTurner); ok {
 			h.held[h.heldCount] = thread
 			h.heldCount++

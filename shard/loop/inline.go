@@ -1,11 +1,10 @@
 package loop
 
+import "github.com/pulsemq/pulsemq/ring/mail"
+
 // Waking a thread takes longer than a turn with a few requests. A thread that has a few requests
 // for a parked shard therefore runs the turn itself, and wakes the shard's thread only for disk I/O
 // (ADR 9).
-
-// inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
-const inlineRequestsMax = 4
 
 // inlineSlack is how late the shard's thread may wake up, in nanoseconds, for a deadline that was
 // set while another thread ran the turn.
@@ -22,7 +21,7 @@ type inlineKicker struct {
 // Kick runs a turn inline, or wakes the shard's thread to run one.
 func (k inlineKicker) Kick() {
 	l := *k.loop
-	if !l.parked.Load() || k.ring.Len() > inlineRequestsMax || !l.owner.TryLock() {
+	if !l.parked.Load() || k.ring.Len() > mail.SmallCount || !l.owner.TryLock() {
 		k.waker.Kick()
 		return
 	}

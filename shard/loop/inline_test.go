@@ -29,7 +29,7 @@ func TestInlineTurns(t *testing.T) {
 		inline   bool
 	}{
 		{core.DurabilityNone, 1, true},
-		{core.DurabilityNone, inlineRequestsMax + 1, false},
+		{core.DurabilityNone, mail.SmallCount + 1, false},
 		{core.DurabilitySync, 1, false},
 	} {
 		woken := false
@@ -135,10 +135,10 @@ func TestOnlyAnIdleShardWritesSmallOutputItself(t *testing.T) {
 		count, bytes        int
 		busy, awake, inline bool
 	}{
-		{count: smallOutputCount, inline: true},
-		{count: 1, bytes: smallOutputBytes, inline: true},
-		{count: smallOutputCount + 1},
-		{count: 1, bytes: smallOutputBytes + 1},
+		{count: mail.SmallCount, inline: true},
+		{count: 1, bytes: mail.SmallBytes, inline: true},
+		{count: mail.SmallCount + 1},
+		{count: 1, bytes: mail.SmallBytes + 1},
 		{count: 1, busy: true},
 		{count: 1, awake: true},
 	} {

@@ -28,17 +28,15 @@ const (
 	// parkMax is the longest normal sleep, because the store relies on Tick for retention and for
 	// closing idle files. For parkBusyTime after any work, the limit is parkBusyMax, because topics
 	// with batch durability also rely on Tick to meet flush.ms. If nothing is waiting for a Tick, it is
-	// parkRestMax, which is short enough for the thread to keep its P.
+	// ring.TimeSlice, which is short enough for the thread to keep its P.
 	parkMax      = int64(100 * time.Millisecond)
 	parkBusyMax  = int64(2 * time.Millisecond)
-	parkRestMax  = int64(9 * time.Millisecond)
 	parkBusyTime = 2 * time.Second
 
-	// parkQuietMax is the longest sleep of a shard that has been idle for parkQuietTime and whose
+	// parkQuietMax is the longest sleep of a shard that has been idle for parkBusyTime and whose
 	// store is idle too. Each sleep costs more than the turn that follows it, because the Go
 	// runtime first searches for other work to run.
-	parkQuietMax  = int64(time.Second)
-	parkQuietTime = 3 * time.Second
+	parkQuietMax = int64(time.Second)
 
 	// groupSpacing is the longest time by which a loaded shard spaces its journal groups (ADR 9).
 	groupSpacing = int64(250 * time.Microsecond)
@@ -270,34 +268,45 @@ func (l *Loop) hasInput() bool {
 	return l.workers.ready() || l.nextSnapshot != nil || l.stopping.Load() && !l.stopped
 }
 
-// park spins for a while and then parks until there may be work.
+// park waits until there may be work for a turn. If the thread is woken only to submit the disk operations of an
+// inline turn, it does that and sleeps again in one system call.
 func (l *Loop) park() error {
-	start, timeout := l.clock.Monotonic(), l.parkTimeout()
-	if l.spinForWork(start, timeout) {
-		return nil
+	toSubmit, err := l.sleep()
+	if err == nil && toSubmit && !l.machine.Busy() && !l.yield.Due(l.clock.Monotonic(), parkBusyMax) {
+		_, err = l.sleep()
 	}
-	now := l.clock.Monotonic()
-	if timeout -= now - start; timeout <= 0 {
-		return nil
-	}
-	l.waker.PrepareToPark()
-	defer l.waker.Unpark()
-	if l.hasInput() {
-		return nil
-	}
-	l.lend(now + timeout)
-	if timeout <= parkRestMax {
-		timeout = min(timeout, l.yield.Idle(now, min(timeout, parkBusyMax)))
-	}
-	err := l.driver.Park(timeout)
-	if l.reclaim(); err == nil {
-		err = l.driver.Flush() // submit what an inline turn left, without waiting for the next turn
+	if err == nil {
+		err = l.driver.Flush() // without waiting for the next turn
 	}
 	if err != nil {
 		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
 	}
-	l.spinner.Parked(time.Duration(l.clock.Monotonic() - start))
 	return nil
+}
+
+// sleep spins for a while and then sleeps. It reports whether inline turns have left disk operations to submit.
+func (l *Loop) sleep() (toSubmit bool, err error) {
+	start, timeout := l.clock.Monotonic(), l.parkTimeout()
+	if l.spinForWork(start, timeout) {
+		return false, nil
+	}
+	now := l.clock.Monotonic()
+	if timeout -= now - start; timeout <= 0 {
+		return false, nil
+	}
+	l.waker.PrepareToPark()
+	defer l.waker.Unpark()
+	if l.hasInput() {
+		return false, nil
+	}
+	l.lend(now + timeout)
+	if timeout <= ring.TimeSlice {
+		timeout = min(timeout, l.yield.Idle(now, min(timeout, parkBusyMax)))
+	}
+	err = l.driver.Park(timeout)
+	toSubmit = l.reclaim()
+	l.spinner.Parked(time.Duration(l.clock.Monotonic() - start))
+	return toSubmit, err
 }
 
 // lend lets other threads run turns while the shard's thread is parked, at most until the given
@@ -309,11 +318,14 @@ func (l *Loop) lend(until int64) {
 	l.parked.Store(l.spin == SpinNever)
 }
 
-// reclaim takes the loop back, after any inline turn in progress has finished.
-func (l *Loop) reclaim() {
+// reclaim takes the loop back, after any inline turn in progress has finished. It reports whether inline turns
+// have left disk operations.
+func (l *Loop) reclaim() (toSubmit bool) {
 	l.parked.Store(false)
 	l.owner.Lock()
+	toSubmit = l.disk.chains.Len() > 0
 	l.disk.drain()
+	return toSubmit
 }
 
 // parkTimeout returns how long an idle loop may sleep. Any longer sleep counts as a stall.
@@ -321,10 +333,10 @@ func (l *Loop) parkTimeout() int64 {
 	limit, now := parkMax, l.clock.Monotonic()
 	switch rested := now - l.workedAt; {
 	case rested < int64(parkBusyTime) && l.machine.Idle():
-		limit = parkRestMax
+		limit = ring.TimeSlice
 	case rested < int64(parkBusyTime):
 		limit = parkBusyMax
-	case rested >= int64(parkQuietTime) && l.machine.Idle():
+	case l.machine.Idle():
 		limit = parkQuietMax
 	}
 	if l.trim(now) {

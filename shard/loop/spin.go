@@ -1,6 +1,6 @@
 package loop
 
-import "time"
+import "github.com/pulsemq/pulsemq/ring"
 
 // Spin says how an idle shard waits for work. A shard should spin only if it has its own CPU and
 // another is free for the kernel workers that perform its writes.
@@ -10,14 +10,11 @@ const (
 	// SpinNever parks at once. Other threads then run short turns inline instead of waking the
 	// shard.
 	SpinNever Spin = iota
-	// SpinAdaptive spins for up to spinLong, as long as spinning finds work.
+	// SpinAdaptive spins for up to ring.SpinMax, as long as spinning finds work.
 	SpinAdaptive
 	// SpinAlways never parks.
 	SpinAlways
 )
-
-// spinLong is the longest adaptive spin: twice a parked thread's wakeup latency.
-const spinLong = 200 * time.Microsecond
 
 // spinForWork polls for work, and reports whether a turn is due. It starts at the given monotonic
 // time, and the timeout is the time until the next timer.
@@ -25,7 +22,7 @@ func (l *Loop) spinForWork(start, timeout int64) bool {
 	limit := int64(l.spinner.Time())
 	if l.spin == SpinAlways {
 		// Take turns regularly, because hasInput does not see requests for snapshots or transfers.
-		limit, timeout = int64(spinLong), min(timeout, int64(spinLong))
+		limit, timeout = int64(ring.SpinMax), min(timeout, int64(ring.SpinMax))
 	}
 	for now := start; now-start < min(limit, timeout); now = l.clock.Monotonic() {
 		if l.hasInput() || l.driver.Pending() > 0 && l.reap() {

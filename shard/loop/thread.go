@@ -144,7 +144,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	}
 	loop.owner.Lock()
 	if loop.spin = n.options.Spin; loop.spin != SpinNever {
-		loop.spinner.Limit = spinLong
+		loop.spinner.Limit = ring.SpinMax
 	}
 	if core.ShardOf(core.MetadataPartition, shards) == id {
 		n.progress(Progress{Shard: id, Stage: "metadata"})

@@ -8,33 +8,25 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-const (
-	// ackWaitScoreMax and ackWaitPenalty make acks stop waiting after four useless waits in a row.
-	ackWaitScoreMax = 8
-	ackWaitPenalty  = 2
-)
-
 // ackWait lets a shard's acks wait briefly for the next job, and share its commit. A commit of their own
 // would occupy the journal just when that job arrives. Acks wait only after this has happened, so a
 // client that sends each job after the previous one's ack is never slowed down.
 type ackWait struct {
-	score   int   // acks wait while it is positive
+	useful  bool  // acks wait, until one of them has waited in vain
 	until   int64 // monotonic; 0 unless acks are waiting
 	writing int   // entries in flight that have acks but no leases
 }
 
-// endAckWait updates the score, and reports whether this turn must write the acks.
+// endAckWait notes whether waiting is useful, and reports whether this turn must write the acks.
 func (m *Shard) endAckWait(newJobs bool) bool {
 	a := &m.ackWait
 	switch expired := a.until != 0 && m.Now >= a.until; {
 	case newJobs:
-		if a.until != 0 || a.writing > 0 {
-			a.score = min(a.score+1, ackWaitScoreMax)
-		}
+		a.useful = a.useful || a.until != 0 || a.writing > 0
 	case !expired:
 		return m.Stopping
 	case len(m.appended) == 0:
-		a.score = max(0, a.score-ackWaitPenalty)
+		a.useful = false
 	}
 	a.until = 0
 	return true
@@ -44,7 +36,7 @@ func (m *Shard) endAckWait(newJobs bool) bool {
 // lasts no longer than the journal's spacing.
 func (p *Partition) awaitNextJob() bool {
 	a, limit := &p.shard.ackWait, p.Replica.JournalSpacing()
-	if a.score == 0 || limit == 0 || slices.ContainsFunc(p.dirty, (*queueGroup).hasUrgentOps) {
+	if !a.useful || limit == 0 || slices.ContainsFunc(p.dirty, (*queueGroup).hasUrgentOps) {
 		return false
 	}
 	a.until = cmp.Or(a.until, p.shard.Now+limit)
