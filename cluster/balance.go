@@ -87,7 +87,7 @@ func (p *planner) smallestFirst(topic *core.Topic) []int {
 
 // eachReplicaMove visits the ways to move one of a partition's replicas, with the number of racks that
 // the partition would gain. A pinned partition can only return to its nodes. That has the same priority as
-// gaining a rack.
+// gaining a rack, and so does a first replica in the racks that the topic prefers for its leaders.
 func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 	has := make([]int, 0, core.ReplicasMax)
 	for _, node := range move.Voters {
@@ -111,6 +111,9 @@ func (p *planner) eachReplicaMove(move *Move, visit func(from, to, racks int)) {
 				continue
 			}
 			racks := 0
+			if preferred := move.Topic.Config.LeaderRacks; p.preference(preferred, rest...) == 0 {
+				racks = p.preference(preferred, to) - p.preference(preferred, from)
+			}
 			if p.rackTaken(rest, from) {
 				racks++
 			}
@@ -146,7 +149,7 @@ func (p *planner) moveReplica(move Move, from, to int, counts []int) {
 }
 
 // Transfers lists the leadership transfers to make. They move leaders off nodes that are draining or
-// barred from leading. If balance is set, they also restore preferred leaders, and even out the
+// barred from leading. If balance is set, they also restore preferred leaders and racks, and even out the
 // leaders' traffic and then their number.
 //
 // The counts per node decide whether leaders move, and the counts per shard decide which ones.
@@ -237,10 +240,11 @@ func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool, shards 
 		yields, weight := p.nodes[from].yields, p.Weights[id].ofLeader()
 		for _, node := range move.Voters {
 			to := p.at(node)
-			if to == from || !p.nodes[to].mayLead || !yields && p.spread.harms(from, to, weight) {
+			racks := p.preference(topic.Config.LeaderRacks, to) - p.preference(topic.Config.LeaderRacks, from)
+			if to == from || !p.nodes[to].mayLead || !yields && racks <= 0 && p.spread.harms(from, to, weight) {
 				continue
 			}
-			g := gain{0, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
+			g := gain{racks, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
 			if dest < 0 || g.exceeds(best) || g == best && shards.get(to, id) < shards.get(dest, id) {
 				dest, best = to, g
 			}

@@ -38,7 +38,7 @@ func (p *planner) mayTransfer(move *Move, to int) bool {
 	_, moved := p.moved[move.Partition()]
 	from := p.at(move.Leader)
 	return !moved && move.Target == nil && from != to && p.nodes[from].mayLead && p.nodes[to].mayLead &&
-		p.pin(move) == nil
+		p.pin(move) == nil && !p.hasBetterRack(move, to)
 }
 
 // tryExchange transfers a partition, and then lighter ones away from its destination and to its source.

@@ -54,6 +54,10 @@ const (
 
 	kindAccessAlter = 32
 
+	// The following two kinds need LevelHandover.
+	kindLeaderRacksSet = 33
+	kindTopicUnpin     = 34
+
 	kindGuarded = 40 // needs LevelSafeguards
 
 	kindQueueAlter = 56 // needs LevelQueues
@@ -192,6 +196,10 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(PartitionsAssignLeaders)
 	case kindPartitionsActive:
 		c = new(PartitionsActive)
+	case kindLeaderRacksSet:
+		c = new(LeaderRacksSet)
+	case kindTopicUnpin:
+		c = new(TopicUnpin)
 	case kindPartitionRepin:
 		c = new(PartitionRepin)
 	case kindPartitionsPlan:

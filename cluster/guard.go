@@ -84,7 +84,7 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	case *proto.AlterClusterRequest:
 		g.Seen = r.MetadataEpoch
 		switch r.Action {
-		case proto.ClusterActionSetFactor:
+		case proto.ClusterActionSetFactor, proto.ClusterActionUnpin:
 			add("topic", r.Topic)
 		case proto.ClusterActionMoveReplicas, proto.ClusterActionTransferLeader:
 			add("partition", r.Topic, r.Partition)

@@ -16,6 +16,9 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindTopicCreatePinned || c.kind() == kindTopicAlterPinned || c.kind() == kindPartitionRepin {
 		return core.LevelRecovery
 	}
+	if c.kind() == kindLeaderRacksSet || c.kind() == kindTopicUnpin {
+		return core.LevelHandover
+	}
 	if c.kind() == kindRemoteSet {
 		return core.LevelTiering
 	}

@@ -193,7 +193,8 @@ func (m *Metadata) Apply(c Command) (Change, *proto.Error) {
 
 func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	switch c.(type) {
-	case *NodeDrain, *NodeDecommission, *NodeMaintenance, *NodeRemove, *NodeReplace, *FactorSet, *BalanceSet:
+	case *NodeDrain, *NodeDecommission, *NodeMaintenance, *NodeRemove, *NodeReplace, *FactorSet, *BalanceSet,
+		*LeaderRacksSet, *TopicUnpin:
 		m.layoutEpoch = m.epoch
 	}
 	switch c := c.(type) {
@@ -242,6 +243,11 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.partitionsAssignLeaders(c, change)
 	case *PartitionsActive:
 		m.partitionsActive(c, change)
+	case *LeaderRacksSet:
+		m.setDefaultRacks(c.Racks, change)
+		m.balancing, m.repinEpoch = true, m.epoch // leaders need not wait for the replica moves
+	case *TopicUnpin:
+		err = m.topicUnpin(c)
 	case *PartitionRepin:
 		err = m.partitionRepin(c, change)
 	case *PartitionsPlan:
@@ -364,6 +370,9 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	m.topicPut(&topic, before.Config.Queue.DeadLetterTopic)
 	m.tierDeadLetterTopics(&topic, change)
 	m.tierArchive(&topic, change)
+	if topic.Config.LeaderRacks != before.Config.LeaderRacks {
+		m.repinEpoch = m.epoch
+	}
 	change.Topic, change.PartitionsBefore = &topic, len(before.Partitions)
 	change.Configured = topic.Config != before.Config
 	return nil

@@ -112,6 +112,7 @@ func (p *planner) improve(move *Move, desired int) []core.NodeID {
 	if len(a.Voters) < desired {
 		why = missing
 	}
+	p.leaderRacks = move.Topic.Config.LeaderRacks
 	var stay, leave []int
 	for _, node := range a.Voters {
 		if at := p.at(node); p.m.nodes[at].IsLeaving() {
@@ -152,7 +153,8 @@ func (p *planner) surplusReplica(among []int, leader core.NodeID) int {
 		return 1
 	}
 	return slices.MaxFunc(among, func(a, b int) int {
-		return cmp.Or(rank(a)-rank(b), p.nodes[a].Replicas-p.nodes[b].Replicas)
+		return cmp.Or(rank(a)-rank(b), p.preference(p.leaderRacks, b)-p.preference(p.leaderRacks, a),
+			p.nodes[a].Replicas-p.nodes[b].Replicas)
 	})
 }
 

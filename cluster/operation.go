@@ -100,6 +100,10 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 		return &NodeDrain{Node: node, Drain: r.Action == proto.ClusterActionDrain}, nil
 	case proto.ClusterActionStartMaintenance, proto.ClusterActionEndMaintenance:
 		return &NodeMaintenance{Node: node, On: r.Action == proto.ClusterActionStartMaintenance}, nil
+	case proto.ClusterActionPreferRacks:
+		return m.planLeaderRacks(r.LeaderRacks)
+	case proto.ClusterActionUnpin:
+		return m.planUnpin(r.Topic)
 	case proto.ClusterActionDecommission:
 		return &NodeDecommission{Node: node}, m.checkRemovable(node, rules)
 	case proto.ClusterActionReplace:
@@ -111,7 +115,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 	}
 	return nil, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 to %d",
 		uint8(r.Action),
-		uint8(proto.ClusterActionEndMaintenance))
+		uint8(proto.ClusterActionUnpin))
 }
 
 // checkRemovable returns an error if a partition would have no majority without the node.

@@ -50,6 +50,35 @@ func (m *Metadata) partitionRepin(c *PartitionRepin, change *Change) *proto.Erro
 	return m.partitionsPlan(&PartitionsPlan{Items: []Plan{{c.Partition, target}}}, change)
 }
 
+// TopicUnpin removes the pins of a topic's partitions, and starts balancing.
+type TopicUnpin struct {
+	Topic core.TopicID
+}
+
+func (*TopicUnpin) kind() uint8              { return kindTopicUnpin }
+func (c *TopicUnpin) append(b []byte) []byte { return append(b, c.Topic[:]...) }
+func (c *TopicUnpin) decode(r *reader)       { c.Topic = r.id() }
+
+func (m *Metadata) planUnpin(name string) (Command, *proto.Error) {
+	topic, err := m.topicNamed(name, core.TopicID{})
+	if err != nil || !slices.ContainsFunc(topic.Partitions, func(p core.TopicPartition) bool { return m.pin(p.ID) != nil }) {
+		return nil, err
+	}
+	return &TopicUnpin{topic.ID}, nil
+}
+
+func (m *Metadata) topicUnpin(c *TopicUnpin) *proto.Error {
+	topic, ok := m.byID.get(c.Topic)
+	if !ok {
+		return topicUnknown("", c.Topic)
+	}
+	for i := range topic.Partitions {
+		m.setPin(topic.Partitions[i].ID, nil)
+	}
+	m.balancing = true
+	return nil
+}
+
 // RepinEpoch changes whenever a partition may have a new preferred leader.
 func (m *Metadata) RepinEpoch() uint64 { return m.repinEpoch }
 

@@ -59,20 +59,22 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
-	return m.Place(partitions, m.DesiredReplicas(topic), rules.Conditions())
+	config, _ := core.ParseTopicConfig(topic.Overrides, m.Defaults()) // a planned topic has no Config yet
+	return m.Place(partitions, m.DesiredReplicas(topic), config.LeaderRacks, rules.Conditions())
 }
 
 // Place chooses nodes for new partitions: least loaded first, and one replica per rack where
 // possible. The leader is the node that leads the fewest of the new partitions, and then the fewest
-// overall. With fewer nodes than replicas, each node gets one.
+// overall. With fewer nodes than replicas, each node gets one. The leader is in one of leaderRacks if possible.
 //
 // From core.LevelSafeguards on, a shardPlacer also spreads the partitions over each node's shards.
 //
 // Nodes that are full, down or draining get only the replicas that other nodes cannot accept. That is
 // better than omitting a replica: a partition with three replicas tolerates the loss of one, and a
 // partition with two does not.
-func (m *Metadata) Place(partitions, replicas int, c Conditions) (Placement, *proto.Error) {
+func (m *Metadata) Place(partitions, replicas int, leaderRacks string, c Conditions) (Placement, *proto.Error) {
 	p, shards := m.planner(c), m.newShardPlacer()
+	p.leaderRacks = leaderRacks
 	p.reserveRunning()
 	p.markCrowded()
 	p.countProposed()
@@ -170,7 +172,8 @@ func (p *planner) firstLeader(chosen, leads []int) int {
 		return 0
 	}
 	return slices.MinFunc(chosen, func(a, b int) int {
-		return cmp.Or(rank(a)-rank(b), leads[a]-leads[b], p.nodes[a].Leaders-p.nodes[b].Leaders,
+		return cmp.Or(rank(a)-rank(b), p.preference(p.leaderRacks, b)-p.preference(p.leaderRacks, a),
+			leads[a]-leads[b], p.nodes[a].Leaders-p.nodes[b].Leaders,
 			slices.Index(p.order, a)-slices.Index(p.order, b))
 	})
 }

@@ -44,6 +44,8 @@ type planner struct {
 	spread   spread
 	measured bool
 	moved    map[core.PartitionID]int // indexes into Moves
+
+	leaderRacks string // of the topic whose replicas are being chosen
 }
 
 // candidate is a node as it will be after the moves so far.
@@ -174,6 +176,8 @@ func (p *planner) better(chosen []int, weight load, at, than int) bool {
 	switch {
 	case a.mayLead != b.mayLead && !p.anyMayLead(chosen):
 		return a.mayLead
+	case a.inRacks(p.leaderRacks) != b.inRacks(p.leaderRacks) && p.preference(p.leaderRacks, chosen...) == 0:
+		return a.inRacks(p.leaderRacks)
 	case a.added != b.added:
 		return a.added < b.added
 	case a.crowded != b.crowded:

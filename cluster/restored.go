@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -12,7 +13,7 @@ import (
 // This file turns a lost cluster's metadata into that of a new one. See ADR 25.
 
 // RestoredFor returns the state of a new single broker that has m's topics, users and settings, and
-// none of its nodes. Like any single broker, it can bootstrap a cluster.
+// none of its nodes, pins or preferred racks. Like any single broker, it can bootstrap a cluster.
 func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Time) *Metadata {
 	n := m.Clone()
 	n.options.ClusterID = clusterID
@@ -23,6 +24,8 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 	}
 	m.byName.all(func(_ string, before *core.Topic) bool {
 		topic := *before
+		topic.Overrides, topic.Config.LeaderRacks = maps.Clone(before.Overrides), ""
+		delete(topic.Overrides, keyLeaderRacks)
 		topic.Partitions = slices.Clone(before.Partitions)
 		for i, p := range topic.Partitions {
 			topic.Partitions[i] = core.TopicPartition{ID: p.ID, Leader: node.Node, LeaderEpoch: -1}
@@ -31,6 +34,7 @@ func (m *Metadata) RestoredFor(clusterID string, node NodeRegister, now time.Tim
 		n.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
 		return true
 	})
+	n.setDefaultRacks("", new(Change))
 	n.SkipAhead(now)
 	_, err := n.Apply(&node)
 	core.Assert(err == nil, "metadata without nodes must accept any node")

@@ -65,7 +65,7 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if err := m.configAllowed(r.Name, given, core.TopicConfig{}, errs); err != nil {
 		return nil, err
 	}
-	placement, err := m.place(int(partitions), &core.Topic{Replicas: int(replicas)}, rules)
+	placement, err := m.place(int(partitions), &core.Topic{Replicas: int(replicas), Overrides: given}, rules)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,9 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 			"topic %s uses deduplication, and adding partitions changes which partition each deduplication ID maps to: a message from the last %v could be stored twice if it is resent. To accept that risk, set dedup.window.ms in the same change",
 			core.Quote(topic.Name), topic.Config.Message.DedupWindow)
 	}
-	placement, err := m.place(added, topic, rules)
+	altered := *topic
+	altered.Overrides = after
+	placement, err := m.place(added, &altered, rules)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -313,6 +315,9 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	if errs = append(errs, more...); len(more) == 0 {
 		errs = append(errs, after.SizeErrors(m.Defaults(), m.FeatureLevel())...)
 		errs = append(errs, after.LevelErrors(m.FeatureLevel())...)
+		if given[keyLeaderRacks] != "" && after.LeaderRacks != before.LeaderRacks {
+			errs = append(errs, m.unknownRackErrors(after.LeaderRacks)...)
+		}
 		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
 			errs = append(errs, *configErr)
 		}

@@ -26,6 +26,7 @@ var topicKeyLevels = map[string]Level{
 	"queue.failures.max":    LevelOperations,
 
 	"retention.strict": LevelHandover,
+	"leader.racks":     LevelHandover,
 
 	"mirror":           LevelMirroring,
 	"mirror.source.id": LevelMirroring,

@@ -30,6 +30,14 @@ type View interface {
 	QueueGroups(each func(*QueueGroup) bool)
 }
 
+// PinOf returns the nodes that a client has assigned to a partition, or nil.
+func PinOf(v View, id PartitionID) []NodeID {
+	if pins, ok := v.(interface{ Pin(PartitionID) []NodeID }); ok {
+		return pins.Pin(id)
+	}
+	return nil
+}
+
 // Broker describes a node and how to reach it. A standalone node registers only its ID, and its
 // listener supplies the advertised address.
 type Broker struct {

@@ -36,12 +36,16 @@ const (
 	ClusterActionStartMaintenance ClusterAction = 10
 	// Let node_id lead again.
 	ClusterActionEndMaintenance ClusterAction = 11
+	// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
+	ClusterActionPreferRacks ClusterAction = 12
+	// Remove the pins of the given topic, then balance. Needs feature level 12.
+	ClusterActionUnpin ClusterAction = 13
 )
 
 // Valid reports whether the value is defined.
 func (v ClusterAction) Valid() bool {
 	switch v {
-	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon, ClusterActionStartMaintenance, ClusterActionEndMaintenance:
+	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon, ClusterActionStartMaintenance, ClusterActionEndMaintenance, ClusterActionPreferRacks, ClusterActionUnpin:
 		return true
 	}
 	return false
@@ -74,6 +78,10 @@ func (v ClusterAction) String() string {
 		return "start_maintenance"
 	case ClusterActionEndMaintenance:
 		return "end_maintenance"
+	case ClusterActionPreferRacks:
+		return "prefer_racks"
+	case ClusterActionUnpin:
+		return "unpin"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -102,6 +110,8 @@ type AlterClusterRequest struct {
 	// partition since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md. (Tag 7;
 	// omitted if 0.)
 	MetadataEpoch uint64
+	// Comma-separated racks. Empty removes the preference. (Tag 8; omitted if empty.)
+	LeaderRacks string
 }
 
 // size is the number of bytes that append writes.
@@ -114,6 +124,10 @@ func (m *AlterClusterRequest) size() int {
 	if m.MetadataEpoch != 0 {
 		tags++
 		n += sizeTag(7, 8)
+	}
+	if len(m.LeaderRacks) > 0 {
+		tags++
+		n += sizeTag(8, sizeBytes(len(m.LeaderRacks)))
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -137,10 +151,17 @@ func (m *AlterClusterRequest) append(b []byte) []byte {
 	if m.MetadataEpoch != 0 {
 		tags++
 	}
+	if len(m.LeaderRacks) > 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.MetadataEpoch != 0 {
 		b = appendTag(b, 7, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	if len(m.LeaderRacks) > 0 {
+		b = appendTag(b, 8, sizeBytes(len(m.LeaderRacks)))
+		b = appendBytes(b, m.LeaderRacks)
 	}
 	return b
 }
@@ -163,11 +184,14 @@ func (m *AlterClusterRequest) decode(r *reader) {
 	m.ValidateOnly = r.bool("alter_cluster_request.validate_only")
 	m.TimeoutMs = r.u32("alter_cluster_request.timeout_ms")
 	m.MetadataEpoch = 0
+	m.LeaderRacks = ""
 	tags := r.tags("alter_cluster_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 7:
 			m.MetadataEpoch = r.u64("alter_cluster_request.metadata_epoch")
+		case 8:
+			m.LeaderRacks = r.string("alter_cluster_request.leader_racks")
 		default:
 			tags.skip(r)
 		}

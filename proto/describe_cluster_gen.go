@@ -108,6 +108,8 @@ type DescribeClusterResponse struct {
 	Moves []PartitionMove
 	// The first 100 copies that cannot start because they do not fit. (Tag 1; omitted if empty.)
 	Blocked []BlockedMove
+	// The default of the topic setting leader.racks. (Tag 2; omitted if empty.)
+	LeaderRacks string
 }
 
 // size is the number of bytes that append writes.
@@ -131,6 +133,10 @@ func (m *DescribeClusterResponse) size() int {
 		}
 		n += sizeTag(1, body)
 	}
+	if len(m.LeaderRacks) > 0 {
+		tags++
+		n += sizeTag(2, sizeBytes(len(m.LeaderRacks)))
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -153,6 +159,9 @@ func (m *DescribeClusterResponse) append(b []byte) []byte {
 	if len(m.Blocked) > 0 {
 		tags++
 	}
+	if len(m.LeaderRacks) > 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if len(m.Blocked) > 0 {
 		body := 0
@@ -165,6 +174,10 @@ func (m *DescribeClusterResponse) append(b []byte) []byte {
 		for i := range m.Blocked {
 			b = m.Blocked[i].append(b)
 		}
+	}
+	if len(m.LeaderRacks) > 0 {
+		b = appendTag(b, 2, sizeBytes(len(m.LeaderRacks)))
+		b = appendBytes(b, m.LeaderRacks)
 	}
 	return b
 }
@@ -190,6 +203,7 @@ func (m *DescribeClusterResponse) decode(r *reader) {
 		}
 	}
 	m.Blocked = m.Blocked[:0]
+	m.LeaderRacks = ""
 	tags := r.tags("describe_cluster_response")
 	for tags.next(r) {
 		switch tags.tag {
@@ -201,6 +215,8 @@ func (m *DescribeClusterResponse) decode(r *reader) {
 					return
 				}
 			}
+		case 2:
+			m.LeaderRacks = r.string("describe_cluster_response.leader_racks")
 		default:
 			tags.skip(r)
 		}

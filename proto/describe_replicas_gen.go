@@ -116,16 +116,24 @@ type TopicReplicas struct {
 	Factor uint16
 	// The partitions, indexed by partition number.
 	Partitions []PartitionReplicas
+	// The effective value of the topic setting leader.racks. (Tag 0; omitted if empty.)
+	LeaderRacks string
 }
 
 // size is the number of bytes that append writes.
 func (m *TopicReplicas) size() int {
-	n := 3 // fixed fields and the count of tags
+	n := 2 // fixed fields
 	n += sizeBytes(len(m.Name))
 	n += sizeUvarint(uint64(len(m.Partitions)))
 	for i := range m.Partitions {
 		n += m.Partitions[i].size()
 	}
+	tags := uint64(0)
+	if len(m.LeaderRacks) > 0 {
+		tags++
+		n += sizeTag(0, sizeBytes(len(m.LeaderRacks)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -137,7 +145,16 @@ func (m *TopicReplicas) append(b []byte) []byte {
 	for i := range m.Partitions {
 		b = m.Partitions[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.LeaderRacks) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.LeaderRacks) > 0 {
+		b = appendTag(b, 0, sizeBytes(len(m.LeaderRacks)))
+		b = appendBytes(b, m.LeaderRacks)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -151,7 +168,16 @@ func (m *TopicReplicas) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("topic_replicas")
+	m.LeaderRacks = ""
+	tags := r.tags("topic_replicas")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.LeaderRacks = r.string("topic_replicas.leader_racks")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // PartitionReplicas is the replicas of a partition.
@@ -166,17 +192,25 @@ type PartitionReplicas struct {
 	SizeBytes uint64
 	// The other replicas, including those that are still being copied.
 	Followers []FollowerLag
+	// Present if the partition is pinned. (Tag 0; omitted if nil.)
+	Pin *PartitionPin
 }
 
 // size is the number of bytes that append writes.
 func (m *PartitionReplicas) size() int {
-	n := 14 // fixed fields and the count of tags
+	n := 13 // fixed fields
 	n += sizeUvarint(uint64(len(m.Replicas)))
 	n += 4 * len(m.Replicas)
 	n += sizeUvarint(uint64(len(m.Followers)))
 	for i := range m.Followers {
 		n += m.Followers[i].size()
 	}
+	tags := uint64(0)
+	if m.Pin != nil {
+		tags++
+		n += sizeTag(0, m.Pin.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -193,7 +227,16 @@ func (m *PartitionReplicas) append(b []byte) []byte {
 	for i := range m.Followers {
 		b = m.Followers[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Pin != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Pin != nil {
+		b = appendTag(b, 0, m.Pin.size())
+		b = m.Pin.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -215,7 +258,52 @@ func (m *PartitionReplicas) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("partition_replicas")
+	m.Pin = nil
+	tags := r.tags("partition_replicas")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Pin = new(PartitionPin)
+			m.Pin.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
+}
+
+// PartitionPin is the nodes that a client assigned to a partition.
+type PartitionPin struct {
+	// Node IDs, with the preferred leader first.
+	Nodes []uint32
+}
+
+// size is the number of bytes that append writes.
+func (m *PartitionPin) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Nodes)))
+	n += 4 * len(m.Nodes)
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *PartitionPin) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(m.Nodes)))
+	for i := range m.Nodes {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Nodes[i]))
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *PartitionPin) decode(r *reader) {
+	m.Nodes = grow(m.Nodes, r.count("partition_pin.nodes", 4))
+	for i := range m.Nodes {
+		m.Nodes[i] = r.u32("partition_pin.nodes")
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("partition_pin")
 }
 
 // FollowerLag is the lag of a follower behind its leader.

@@ -44,6 +44,8 @@ const (
 	// What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows
 	// producers down before memory fills up.
 	TopicConfigProducerOverload = "producer.overload"
+	// Comma-separated racks that are preferred for the topic's leaders. Empty means no preference.
+	TopicConfigLeaderRacks = "leader.racks"
 	// Maximum records that a queue group has in flight in a partition.
 	TopicConfigQueueWindowMax = "queue.window.max"
 	// The lease duration, unless LEASE overrides it.

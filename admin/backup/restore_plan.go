@@ -22,6 +22,7 @@ func (m *Manifest) plan() {
 	dropReusedGroups(newestFirst)
 	for _, t := range m.Topics {
 		t.keepArchivedJobs()
+		t.dropLeaderRacks()
 	}
 	targets := m.deadLetterTargets(newestFirst)
 	depths := map[*Topic]int{}
@@ -59,6 +60,13 @@ func (t *Topic) keepArchivedJobs() {
 		t.Settings[proto.TopicConfigRetentionUnfinished] = "keep"
 		t.warn("it gets retention.unfinished=keep instead of delete, which would delete its archived dead jobs; retry or discard them before you change it back")
 	}
+}
+
+func (t *Topic) dropLeaderRacks() {
+	if racks := t.Settings[proto.TopicConfigLeaderRacks]; racks != "" {
+		t.warn("leader.racks=%s is not restored, because racks belong to a cluster; set it again if it still applies", racks)
+	}
+	delete(t.Settings, proto.TopicConfigLeaderRacks)
 }
 
 // deadLetterTargets returns each topic's dead-letter topic in the backup. The result has no cycles.

@@ -27,3 +27,25 @@ func TestHealthNamesANodeWithoutTheClientsListener(t *testing.T) {
 		t.Errorf("got %+v, want two nodes up and only the listener reported", h)
 	}
 }
+
+func TestUnmetPreferencesAreShownButHealthy(t *testing.T) {
+	var c ClusterState
+	c.Controller = 1
+	for i, rack := range []string{"a", "b", "c"} {
+		c.Nodes = append(c.Nodes, pulsemq.Node{ID: uint32(i + 1), Address: rack + ":9190", Up: true, Voter: true, Rack: rack})
+	}
+	for want, p := range map[string]pulsemq.PartitionReplicas{
+		"ok":         {LeaderRacks: "gone,a"},
+		"elsewhere":  {LeaderRacks: "b", Pin: []uint32{1}},
+		"no-replica": {LeaderRacks: "c"},
+		"no-node":    {LeaderRacks: "gone"},
+		"pinned":     {LeaderRacks: "b", Pin: []uint32{1, 2}},
+		"stale-pin":  {Pin: []uint32{1, 4}},
+	} {
+		p.Leader, p.Factor, p.Replicas, p.Followers = 1, 2, []uint32{1, 2}, []pulsemq.Follower{{Node: 2, InSync: true}}
+		c.Partitions = []pulsemq.PartitionReplicas{p}
+		if got, h := c.Preferences().Partitions[0].Status, c.Health(); got != want || !h.Healthy {
+			t.Errorf("got the status %s and the problems %q, want %s and none", got, h.Problems, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -80,6 +81,19 @@ func MovePartition(topic string, partition uint32, nodes []uint32) ClusterChange
 func TransferLeader(topic string, partition, node uint32) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader,
 		Topic: topic, Partition: partition, NodeID: node}}
+}
+
+// PreferRacks sets the default of the topic setting leader.racks, and balances the cluster. Without
+// arguments, it removes the default.
+func PreferRacks(racks ...string) ClusterChange {
+	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionPreferRacks,
+		LeaderRacks: strings.Join(racks, ",")}}
+}
+
+// UnpinTopic releases a topic's partitions from the nodes that a Kafka client assigned, and balances the
+// cluster. It does nothing if the topic has no pins.
+func UnpinTopic(topic string) ClusterChange {
+	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionUnpin, Topic: topic}}
 }
 
 // SetReplicas changes a topic's replication factor.

@@ -46,6 +46,8 @@ type ClusterDescription struct {
 	Moves      []Move // the first 10,000 running or queued moves
 	// Blocked lists the first 100 copies that don't fit.
 	Blocked []BlockedMove
+	// LeaderRacks is the comma-separated list that [PreferRacks] has set.
+	LeaderRacks string
 }
 
 // Node describes a broker's membership in the cluster.
@@ -92,6 +94,10 @@ type PartitionReplicas struct {
 	Replicas    []uint32 // the nodes that count toward a majority
 	SizeBytes   uint64
 	Followers   []Follower
+	// LeaderRacks is the topic's leader.racks setting, or else the cluster's default.
+	LeaderRacks string
+	// Pin lists the nodes that a Kafka client assigned, with the preferred leader first.
+	Pin []uint32
 }
 
 // Follower describes a replica that copies from the leader.
@@ -146,7 +152,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		d.Controller = best.Controller
 	}
 	d.Level, d.Balancing, d.Moves = best.Level, best.Balancing, movesOf(best.Moves)
-	d.Blocked = blockedOf(best.Blocked)
+	d.Blocked, d.LeaderRacks = blockedOf(best.Blocked), best.LeaderRacks
 	for _, n := range best.Nodes {
 		node := Node{ID: n.NodeID, State: n.State, Voter: n.Voter, LevelMax: n.LevelMax,
 			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable,
@@ -189,7 +195,7 @@ func (a *Admin) DescribeReplicas(ctx context.Context) ([]PartitionReplicas, erro
 				key := partKey{t.Name, uint32(number)}
 				if other, known := found[key]; !known || p.LeaderEpoch > other.LeaderEpoch ||
 					p.LeaderEpoch == other.LeaderEpoch && p.Served {
-					found[key] = partitionReplicas(key, int(t.Factor), node, &p)
+					found[key] = partitionReplicas(key, &t, node, &p)
 				}
 			}
 		}
@@ -199,10 +205,13 @@ func (a *Admin) DescribeReplicas(ctx context.Context) ([]PartitionReplicas, erro
 	}), err
 }
 
-func partitionReplicas(key partKey, factor int, node uint32,
+func partitionReplicas(key partKey, t *proto.TopicReplicas, node uint32,
 	p *proto.PartitionReplicas) PartitionReplicas {
 	r := PartitionReplicas{Topic: key.topic, Partition: key.number, LeaderEpoch: p.LeaderEpoch,
-		Factor: factor, Replicas: p.Replicas, SizeBytes: p.SizeBytes}
+		Factor: int(t.Factor), Replicas: p.Replicas, SizeBytes: p.SizeBytes, LeaderRacks: t.LeaderRacks}
+	if p.Pin != nil {
+		r.Pin = p.Pin.Nodes
+	}
 	if p.Served {
 		r.Leader = node
 	}

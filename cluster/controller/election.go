@@ -171,7 +171,7 @@ func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 				continue
 			}
 			if slices.Contains(a.Voters, p.node) && c.canLead(p.node, &a, now) &&
-				(best == nil || c.compare(now, p, best, newest, leads) > 0) {
+				(best == nil || c.compare(now, m, id, p, best, newest, leads) > 0) {
 				best = p
 			}
 		}
@@ -216,7 +216,7 @@ func compareLogs(a, b *candidate) int {
 // with the newer log wins even if it is ineligible or suspect. The caller sets newest after a leader
 // with an older log has failed to start its epoch. Such a leader can never start if the entries
 // that it lacks are trimmed, compacted or corrupt.
-func (c *Controller) compare(now int64, a, b *candidate, newest bool,
+func (c *Controller) compare(now int64, m *cluster.Metadata, id core.PartitionID, a, b *candidate, newest bool,
 	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)
 	if newest && logs != 0 {
@@ -227,6 +227,7 @@ func (c *Controller) compare(now int64, a, b *candidate, newest bool,
 		-compareBools(c.avoidsLeadership(a.node, now), c.avoidsLeadership(b.node, now)),
 		-compareBools(a.Suspect, b.Suspect),
 		logs,
+		compareBools(m.InLeaderRacks(id, a.node), m.InLeaderRacks(id, b.node)),
 		cmp.Compare(leads[b.node], leads[a.node]),
 		cmp.Compare(b.node, a.node),
 	)

@@ -36,6 +36,9 @@ func (c *Controller) assignTransferees(now int64, m *cluster.Metadata, leaderCha
 			slices.Contains(a.Voters, y.To) && c.canLead(y.To, &a, now) {
 			leaderChange.add(cluster.LeaderChange{Partition: y.Partition, Epoch: y.Epoch.Epoch + 1,
 				Leader: y.To})
+			if m.InLeaderRacks(y.Partition, a.Leader) && !m.InLeaderRacks(y.Partition, y.To) {
+				c.balanceDue = now + int64(healthyAfter) // as after an election
+			}
 		}
 	}
 	c.transfersReady = nil
@@ -70,8 +73,9 @@ func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, leaderChang
 		if leader != 0 && c.canLead(leader, &next, now) {
 			leaderChange.add(cluster.LeaderChange{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
-			if len(a.Target) > len(a.Voters) {
-				c.balancedAt = c.startedAt // rebalance, since more replicas can now lead
+			preferred := func(id core.NodeID) bool { return m.InLeaderRacks(f.Partition, id) }
+			if len(a.Target) > len(a.Voters) || !preferred(leader) && slices.ContainsFunc(a.Target, preferred) {
+				c.balancedAt = c.startedAt // rebalance, since more or better replicas can now lead
 			}
 		}
 	}

@@ -114,8 +114,8 @@ func (c *Controller) reporting(id core.NodeID, now int64, m *cluster.Metadata) b
 //
 //   - A node is draining.
 //   - Balancing is turned on, and the replicas have finished moving.
-//   - Some time has passed since an election or since a node came back, or a pinned partition was
-//     reassigned. This triggers one rebalance.
+//   - Some time has passed since an election or since a node came back, or a partition's pin or
+//     preferred racks have changed. This triggers one rebalance.
 //
 // Otherwise leaders stay where an operator put them.
 func (p *planning) Run() {

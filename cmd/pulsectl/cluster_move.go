@@ -143,7 +143,8 @@ func newClusterTransferLeader(s *session) *cobra.Command {
 		Short: "Transfer a partition's leadership to another replica",
 		Long: `The current leader waits for the target replica to catch up, then hands over. No data is
 moved, and clients switch automatically. This command takes effect immediately. Leaders
-are balanced again when a node joins or restarts.`,
+are balanced again when a node joins or restarts. A leader that leaves its preferred racks
+returns after a minute.`,
 		Example:           "  pulsectl cluster transfer-leader orders 3 --to 2",
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -63,30 +63,17 @@ func (s *session) listsAllNodes(replicas []int32) bool {
 		func(id int32, b core.Broker) bool { return id == int32(b.ID) })
 }
 
-// pinView is the part of the metadata that assignments need beyond core.View.
-type pinView interface {
-	Pin(core.PartitionID) []core.NodeID
-}
-
-// pin returns the replicas that a client has assigned to a partition, or nil.
-func (s *session) pin(id core.PartitionID) []core.NodeID {
-	if v, ok := s.reactor.View().(pinView); ok {
-		return v.Pin(id)
-	}
-	return nil
-}
-
 // isPinned reports whether a partition has an assignment, so that the order of its replicas matters.
 func (s *session) isPinned(topic string, number int32) bool {
 	t := s.reactor.View().TopicByName(topic)
-	return t != nil && int(number) < len(t.Partitions) && s.pin(t.Partitions[number].ID) != nil
+	return t != nil && int(number) < len(t.Partitions) && core.PinOf(s.reactor.View(), t.Partitions[number].ID) != nil
 }
 
 // orderedReplicas lists a partition's replicas. Kafka's tools treat the first as the preferred leader, so the
 // assigned replicas come first, and then the leader.
 func (s *session) orderedReplicas(p *core.TopicPartition) []int32 {
 	ids := make([]int32, 0, max(1, len(p.Voters)))
-	for _, nodes := range [...][]core.NodeID{s.pin(p.ID), {p.Leader}, p.Voters} {
+	for _, nodes := range [...][]core.NodeID{core.PinOf(s.reactor.View(), p.ID), {p.Leader}, p.Voters} {
 		for _, id := range nodes {
 			if id != 0 && (id == p.Leader || slices.Contains(p.Voters, id)) && !slices.Contains(ids, int32(id)) {
 				ids = append(ids, int32(id))

@@ -39,10 +39,14 @@ func (s *session) topicChange(m proto.Message) *change {
 		}
 	case *proto.AlterClusterRequest:
 		if !m.ValidateOnly {
-			return &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
+			c := &change{message: "the cluster was altered", attrs: []any{"action", m.Action.String(),
 				"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
 				"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
 				"feature_level", m.Level}}
+			if m.Action == proto.ClusterActionPreferRacks {
+				c.attrs = append(c.attrs, "racks", m.LeaderRacks[:min(len(m.LeaderRacks), core.RackListBytesMax)])
+			}
+			return c
 		}
 	case *proto.DeleteTopicRequest:
 		return &change{message: "a topic was deleted", attrs: []any{"topic", s.topicText(m.Name, m.TopicID)}}

@@ -19,7 +19,7 @@ func (s *session) describeReplicas(id uint64, p []byte) {
 	view.TopicsAfter(m.AfterTopic, func(t *core.Topic) bool {
 		listed += len(t.Partitions)
 		if parts.response.More = listed > scatterPartsMax; !parts.response.More {
-			parts.add(t, len(view.Brokers()))
+			parts.add(t, view)
 		}
 		return !parts.response.More
 	})
@@ -39,18 +39,22 @@ type ledPartition struct {
 	entry *proto.PartitionReplicas // in the response
 }
 
-func (d *replicaParts) add(t *core.Topic, nodes int) {
+func (d *replicaParts) add(t *core.Topic, view core.View) {
+	nodes := len(view.Brokers())
 	entries := make([]proto.PartitionReplicas, len(t.Partitions))
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		entries[i] = proto.PartitionReplicas{LeaderEpoch: int32(p.LeaderEpoch),
 			Replicas: p.AppendReplicas(nil)}
+		if pin := core.PinOf(view, p.ID); pin != nil {
+			entries[i].Pin = &proto.PartitionPin{Nodes: core.AppendNodeIDs(nil, pin)}
+		}
 		if p.Leader == d.reactor.settings.NodeID {
 			d.led = append(d.led, ledPartition{p.ID, &entries[i]})
 		}
 	}
 	d.response.Topics = append(d.response.Topics, proto.TopicReplicas{Name: t.Name,
-		Factor: uint16(min(t.Factor(nodes), nodes)), Partitions: entries})
+		Factor: uint16(min(t.Factor(nodes), nodes)), Partitions: entries, LeaderRacks: t.Config.LeaderRacks})
 }
 
 func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
@@ -65,7 +69,7 @@ func (d *replicaParts) failed(int, *proto.Error) {}
 func (d *replicaParts) onResponse(i int, a *mail.Response) {
 	described, ok := a.Body.(*proto.PartitionReplicas)
 	core.Assert(ok, "a leader describes its replicas")
-	described.Replicas = d.led[i].entry.Replicas
+	described.Replicas, described.Pin = d.led[i].entry.Replicas, d.led[i].entry.Pin
 	*d.led[i].entry = *described
 }
 

@@ -24,6 +24,8 @@ enums:
       - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The response''s `moves` lists the partitions that may lose records.'}
       - {name: start_maintenance, value: 10, doc: 'Move the leaders off node_id, but no replicas. Needs feature level 10.'}
       - {name: end_maintenance, value: 11, doc: 'Let node_id lead again.'}
+      - {name: prefer_racks, value: 12, doc: 'Set the default of the topic setting leader.racks, then balance. Needs feature level 12.'}
+      - {name: unpin, value: 13, doc: 'Remove the pins of the given topic, then balance. Needs feature level 12.'}
 request:
   doc: Describes the operation. Fields that the action does not use are zero or empty.
   fields:
@@ -38,6 +40,7 @@ request:
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
     - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the same node, topic or partition since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
+    - {tag: 8, name: leader_racks, type: string, doc: 'Comma-separated racks. Empty removes the preference.'}
 response:
   doc: Lists the resulting moves.
   fields:

@@ -31,6 +31,7 @@ response:
     - {name: moves, type: '[]partition_move', doc: 'The first 10,000 running or queued moves.'}
   tagged:
     - {tag: 1, name: blocked, type: '[]blocked_move', doc: 'The first 100 copies that cannot start because they do not fit.'}
+    - {tag: 2, name: leader_racks, type: string, doc: 'The default of the topic setting leader.racks.'}
 structs:
   - name: cluster_node
     doc: A node of the cluster. METADATA has its address and rack.

@@ -23,6 +23,8 @@ structs:
       - {name: name, type: string, doc: 'The topic name.'}
       - {name: factor, type: u16, doc: 'The target number of replicas per partition, given the current nodes.'}
       - {name: partitions, type: '[]partition_replicas', doc: 'The partitions, indexed by partition number.'}
+    tagged:
+      - {tag: 0, name: leader_racks, type: string, doc: 'The effective value of the topic setting leader.racks.'}
   - name: partition_replicas
     doc: The replicas of a partition.
     fields:
@@ -31,6 +33,12 @@ structs:
       - {name: replicas, type: '[]u32', doc: 'Node IDs of the voting replicas, in ascending order.'}
       - {name: size_bytes, type: u64, doc: 'The partition''s size on the leader''s disk.'}
       - {name: followers, type: '[]follower_lag', doc: 'The other replicas, including those that are still being copied.'}
+    tagged:
+      - {tag: 0, name: pin, type: partition_pin, doc: 'Present if the partition is pinned.'}
+  - name: partition_pin
+    doc: The nodes that a client assigned to a partition.
+    fields:
+      - {name: nodes, type: '[]u32', doc: 'Node IDs, with the preferred leader first.'}
   - name: follower_lag
     doc: The lag of a follower behind its leader.
     fields:

@@ -17,6 +17,7 @@ topic_configs:
   - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch is rejected if a timestamp is more than this far ahead of the broker''s clock.'}
   - {key: compression.validate, kind: bool, doc: 'Whether the broker decompresses batches and validates their records before accepting them.'}
   - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows producers down before memory fills up.'}
+  - {key: leader.racks, kind: text, doc: 'Comma-separated racks that are preferred for the topic''s leaders. Empty means no preference.'}
   - {key: queue.window.max, kind: number, doc: 'Maximum records that a queue group has in flight in a partition.'}
   - {key: queue.ack.timeout.ms, kind: duration, doc: 'The lease duration, unless LEASE overrides it.'}
   - {key: queue.max.deliveries, kind: number, doc: 'Maximum delivery attempts per record and queue group. May be unlimited.'}

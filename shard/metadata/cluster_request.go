@@ -59,7 +59,8 @@ func (s *Service) describeCluster(r *mail.Request, body *proto.DescribeClusterRe
 	m, rules := s.state, s.shard.Options.Rules
 	controller, voters, expected := s.decider.quorum()
 	response := &proto.DescribeClusterResponse{MetadataEpoch: m.Epoch(),
-		Controller: uint32(controller), Level: uint16(m.FeatureLevel()), Balancing: m.Balancing()}
+		Controller: uint32(controller), Level: uint16(m.FeatureLevel()), Balancing: m.Balancing(),
+		LeaderRacks: m.Defaults().LeaderRacks}
 	lacking := m.MissingListeners()
 	for _, n := range m.Nodes() {
 		if n.ID == rules.Node {

@@ -2,10 +2,13 @@ package kafka
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestExplicitReplicaAssignment(t *testing.T) {
@@ -49,4 +52,11 @@ func TestExplicitReplicaAssignment(t *testing.T) {
 	if want := "[3 2][1 3][2 3]"; got != want {
 		t.Errorf("the replicas are %s, want %s", got, want)
 	}
+
+	preferences := func() string { return nodes[0].pulsectl("", "cluster", "preferences", "-o", "json") }
+	if shown := preferences(); !strings.Contains(shown, `"pin":[3,2]`) {
+		t.Errorf("pulsectl shows %s, want the pin 3,2", shown)
+	}
+	nodes[0].pulsectl("", "cluster", "unpin", "canary", "--execute")
+	processtest.Eventually(t, func() bool { return strings.Contains(preferences(), `"partitions":[]`) })
 }

@@ -62,7 +62,7 @@ func Await(ctx context.Context, limit time.Duration, read func() (Response, erro
 var (
 	readCommands = regexp.MustCompile(`^(health|events|top|connections|consume|debug|` +
 		`\w+ (list|describe|status|lag|offsets|peek|export|damage|check|next|job)|` +
-		`cluster (health|nodes|partitions|voters|can-stop|info)|` +
+		`cluster (health|nodes|partitions|preferences|voters|can-stop|info)|` +
 		`cluster (abandon|replace|drain|decommission|balance|move)|dlq replay|group seek)( |$)|--dry-run`)
 	writeFlags = regexp.MustCompile(` --execute|^consume.* (-g|--group)`)
 	leadFlags  = regexp.MustCompile(`^(--\S+ \S+ )+`)

@@ -94,6 +94,11 @@ func (a *application) setUp() {
 	if a.broker.release != "" {
 		delete(topic, "retention.strict") // it is newer than those releases
 	}
+	if a.broker.canPreferRacks() {
+		a.leaderRacks().set(cmp.Or(topic["leader.racks"], defaultRacks))
+	} else {
+		delete(topic, "leader.racks")
+	}
 	a.createTopic(a.name, a.partitions, topic)
 	for _, c := range a.describe().Config {
 		if c.Source == pulsemq.ConfigSourceTopic {

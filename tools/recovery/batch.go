@@ -98,6 +98,9 @@ func (b *batch) each(n *broker, run func(*application)) {
 
 // play runs phases to their end. The recovery must then preserve their results.
 func (b *batch) play(n *broker, phases ...int) {
+	if phases[0] == 0 && n.canPreferRacks() {
+		succeed("prefer-racks", b.pulsectl(n.address(), "cluster prefer-racks --execute "+defaultRacks))
+	}
 	b.each(n, func(a *application) {
 		for _, phase := range phases {
 			if phase == 0 {

@@ -53,6 +53,9 @@ func (b *batch) newBroker(name string, settings ...string) *broker {
 	for _, node := range n.Nodes {
 		_, port, _ := net.SplitHostPort(must(process.FreeAddress()))
 		node.Standalone, node.Arguments = !b.clustered, append(node.Arguments, process.Set("kafka.port="+port)...)
+		if b.clustered {
+			node.Arguments = append(node.Arguments, process.Set(fmt.Sprint("broker.rack=rack-", node.ID))...)
+		}
 	}
 	n.install(b.programs)
 	b.brokers = append(b.brokers, n)

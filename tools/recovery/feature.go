@@ -45,7 +45,7 @@ var features = []feature{
 	{name: "group-limits", percent: 40, group: "max.in.flight=50 max.rate=100000 key.max.in.flight=1000 key.max.rate=100000 " +
 		"breaker.failure.percent=100 breaker.deliveries=100000 breaker.pause.ms=100ms"},
 	{name: "cluster", percent: 20},
-	{name: "pinned", percent: 60},
+	{name: "pinned", percent: 60, topic: "leader.racks=rack-1,rack-2"},
 	{name: "offline-commits", percent: 70},
 }
 

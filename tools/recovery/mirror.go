@@ -129,7 +129,7 @@ func (a *application) preparePromotion() {
 	if warned {
 		must(a.admin.AlterTopic(a.ctx, a.name, pulsemq.TopicChange{Unset: []string{"mirror.divergence"}}))
 	}
-	a.dropPins()
+	a.dropPreferences()
 	a.copyReset()
 	a.missRewind()
 	for name, f := range a.facts {

@@ -76,8 +76,18 @@ func (a *application) observePins(found observed) {
 	}
 }
 
-// dropPins is for the routes that lead to a new cluster.
-func (a *application) dropPins() {
+// defaultRacks lists every node's rack, so that the node of an outage still has leaders to lose.
+const defaultRacks = "rack-1,rack-2,rack-3"
+
+func (n *broker) canPreferRacks() bool { return len(n.Nodes) > 1 && n.release == "" }
+
+// leaderRacks is the main topic's own preference, or else the cluster's default.
+func (a *application) leaderRacks() *fact { return a.setting(a.name, "leader.racks") }
+
+// dropPreferences drops the preferred racks and the pins, on the routes that lead to a new cluster.
+func (a *application) dropPreferences() {
+	a.leaderRacks().set("")
+	a.leaderRacks().protect()
 	for partition := range eventPartitions {
 		a.pin(partition).set(absent)
 		a.pin(partition).protect()

@@ -112,7 +112,7 @@ func (b *batch) backUp(repeated bool) *broker {
 	backUp()
 	source.kill()
 	for _, a := range b.applications {
-		a.dropPins()
+		a.dropPreferences()
 		a.copyReset()
 	}
 
@@ -159,7 +159,7 @@ func (b *batch) restoreBucket() *broker {
 	}
 	source.kill()
 	for _, a := range b.applications {
-		a.dropPins()
+		a.dropPreferences()
 	}
 
 	target := b.newBroker("target")

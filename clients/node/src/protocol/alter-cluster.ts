@@ -35,6 +35,10 @@ export const ClusterAction = {
   startMaintenance: 10,
   /** Let node_id lead again. */
   endMaintenance: 11,
+  /** Set the default of the topic setting leader.racks, then balance. Needs feature level 12. */
+  preferRacks: 12,
+  /** Remove the pins of the given topic, then balance. Needs feature level 12. */
+  unpin: 13,
 } as const;
 
 /** Describes the operation. Fields that the action does not use are zero or empty. */
@@ -63,6 +67,8 @@ export interface AlterClusterRequest {
    * requests" in errors.md.
    */
   metadataEpoch?: bigint;
+  /** Comma-separated racks. Empty removes the preference. */
+  leaderRacks?: string;
 }
 
 export function readAlterClusterRequest(r: Reader): AlterClusterRequest {
@@ -81,6 +87,9 @@ export function readAlterClusterRequest(r: Reader): AlterClusterRequest {
     switch (tag) {
       case 7:
         m.metadataEpoch = r.u64('alter_cluster_request.metadata_epoch');
+        return true;
+      case 8:
+        m.leaderRacks = r.string('alter_cluster_request.leader_racks');
         return true;
       default:
         return false;
@@ -106,6 +115,12 @@ export function writeAlterClusterRequest(w: Writer, m: AlterClusterRequest): voi
   if (metadataEpoch !== undefined && metadataEpoch !== 0n) {
     tags.add(7, (t) => {
       t.u64(metadataEpoch);
+    });
+  }
+  const leaderRacks = m.leaderRacks;
+  if (leaderRacks !== undefined && leaderRacks.length > 0) {
+    tags.add(8, (t) => {
+      t.string(leaderRacks);
     });
   }
   w.tags(tags);

@@ -54,6 +54,8 @@ export interface DescribeClusterResponse {
   moves: PartitionMove[];
   /** The first 100 copies that cannot start because they do not fit. */
   blocked?: BlockedMove[];
+  /** The default of the topic setting leader.racks. */
+  leaderRacks?: string;
 }
 
 export function readDescribeClusterResponse(r: Reader): DescribeClusterResponse {
@@ -69,6 +71,9 @@ export function readDescribeClusterResponse(r: Reader): DescribeClusterResponse 
     switch (tag) {
       case 1:
         m.blocked = r.list('describe_cluster_response.blocked', 7, () => readBlockedMove(r));
+        return true;
+      case 2:
+        m.leaderRacks = r.string('describe_cluster_response.leader_racks');
         return true;
       default:
         return false;
@@ -95,6 +100,12 @@ export function writeDescribeClusterResponse(w: Writer, m: DescribeClusterRespon
       t.list(blocked, (x) => {
     writeBlockedMove(t, x);
   });
+    });
+  }
+  const leaderRacks = m.leaderRacks;
+  if (leaderRacks !== undefined && leaderRacks.length > 0) {
+    tags.add(2, (t) => {
+      t.string(leaderRacks);
     });
   }
   w.tags(tags);

@@ -45,6 +45,9 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
     /// </summary>
     public ulong MetadataEpoch { get; set; }
 
+    /// <summary>Comma-separated racks. Empty removes the preference.</summary>
+    public string LeaderRacks { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 42;
 
@@ -76,6 +79,9 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
                 case 7:
                     m.MetadataEpoch = r.U64("alter_cluster_request.metadata_epoch");
                     break;
+                case 8:
+                    m.LeaderRacks = r.Text("alter_cluster_request.leader_racks");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -100,6 +106,10 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
         if (MetadataEpoch != 0)
         {
             tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        if (LeaderRacks.Length > 0)
+        {
+            tags.Add(8, t => t.Text(LeaderRacks));
         }
         w.Tags(tags);
     }

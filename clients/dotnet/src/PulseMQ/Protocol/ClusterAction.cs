@@ -49,4 +49,14 @@ public enum ClusterAction : byte
 
     /// <summary>Let node_id lead again.</summary>
     EndMaintenance = 11,
+
+    /// <summary>
+    /// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
+    /// </summary>
+    PreferRacks = 12,
+
+    /// <summary>
+    /// Remove the pins of the given topic, then balance. Needs feature level 12.
+    /// </summary>
+    Unpin = 13,
 }

@@ -30,6 +30,9 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
     /// <summary>The first 100 copies that cannot start because they do not fit.</summary>
     public IReadOnlyList<BlockedMove> Blocked { get; set; } = [];
 
+    /// <summary>The default of the topic setting leader.racks.</summary>
+    public string LeaderRacks { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 40;
 
@@ -58,6 +61,9 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
                 case 1:
                     m.Blocked = r.List("describe_cluster_response.blocked", 7, () => BlockedMove.Read(r));
                     break;
+                case 2:
+                    m.LeaderRacks = r.Text("describe_cluster_response.leader_racks");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -79,6 +85,10 @@ public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
         if (Blocked.Count > 0)
         {
             tags.Add(1, t => t.List(Blocked, x => x.Write(t)));
+        }
+        if (LeaderRacks.Length > 0)
+        {
+            tags.Add(2, t => t.Text(LeaderRacks));
         }
         w.Tags(tags);
     }

@@ -25,6 +25,9 @@ public sealed record PartitionReplicas : IStructure<PartitionReplicas>
     /// <summary>The other replicas, including those that are still being copied.</summary>
     public required IReadOnlyList<FollowerLag> Followers { get; init; }
 
+    /// <summary>Present if the partition is pinned.</summary>
+    public PartitionPin? Pin { get; set; }
+
     /// <inheritdoc/>
     public static PartitionReplicas Read(Reader r)
     {
@@ -36,7 +39,18 @@ public sealed record PartitionReplicas : IStructure<PartitionReplicas>
             SizeBytes = r.U64("partition_replicas.size_bytes"),
             Followers = r.List("partition_replicas.followers", 31, () => FollowerLag.Read(r)),
         };
-        r.SkipTags("partition_replicas");
+        foreach (var tag in r.Tags("partition_replicas"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Pin = PartitionPin.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -48,6 +62,11 @@ public sealed record PartitionReplicas : IStructure<PartitionReplicas>
         w.List(Replicas, x => w.U32(x));
         w.U64(SizeBytes);
         w.List(Followers, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Pin is { } pin)
+        {
+            tags.Add(0, t => pin.Write(t));
+        }
+        w.Tags(tags);
     }
 }

@@ -16,6 +16,9 @@ public sealed record TopicReplicas : IStructure<TopicReplicas>
     /// <summary>The partitions, indexed by partition number.</summary>
     public required IReadOnlyList<PartitionReplicas> Partitions { get; init; }
 
+    /// <summary>The effective value of the topic setting leader.racks.</summary>
+    public string LeaderRacks { get; set; } = "";
+
     /// <inheritdoc/>
     public static TopicReplicas Read(Reader r)
     {
@@ -25,7 +28,18 @@ public sealed record TopicReplicas : IStructure<TopicReplicas>
             Factor = r.U16("topic_replicas.factor"),
             Partitions = r.List("topic_replicas.partitions", 16, () => PartitionReplicas.Read(r)),
         };
-        r.SkipTags("topic_replicas");
+        foreach (var tag in r.Tags("topic_replicas"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.LeaderRacks = r.Text("topic_replicas.leader_racks");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -35,6 +49,11 @@ public sealed record TopicReplicas : IStructure<TopicReplicas>
         w.Text(Name);
         w.U16(Factor);
         w.List(Partitions, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (LeaderRacks.Length > 0)
+        {
+            tags.Add(0, t => t.Text(LeaderRacks));
+        }
+        w.Tags(tags);
     }
 }

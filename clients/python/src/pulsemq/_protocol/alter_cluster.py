@@ -32,6 +32,9 @@ class ClusterAction:
     START_MAINTENANCE: Move the leaders off node_id, but no replicas. Needs feature
         level 10.
     END_MAINTENANCE: Let node_id lead again.
+    PREFER_RACKS: Set the default of the topic setting leader.racks, then balance. Needs
+        feature level 12.
+    UNPIN: Remove the pins of the given topic, then balance. Needs feature level 12.
     """
 
     BALANCE = 0
@@ -46,6 +49,8 @@ class ClusterAction:
     ABANDON = 9
     START_MAINTENANCE = 10
     END_MAINTENANCE = 11
+    PREFER_RACKS = 12
+    UNPIN = 13
 
 
 class AlterClusterRequest(Message):
@@ -64,6 +69,7 @@ class AlterClusterRequest(Message):
     metadata_epoch: The newest metadata epoch that the client has seen. If another
         request has changed the same node, topic or partition since then, the request fails
         with STALE_EPOCH. See "Delayed admin requests" in errors.md.
+    leader_racks: Comma-separated racks. Empty removes the preference.
     """
 
     __slots__ = (
@@ -77,6 +83,7 @@ class AlterClusterRequest(Message):
         "validate_only",
         "timeout_ms",
         "metadata_epoch",
+        "leader_racks",
     )
     COMMAND = 42
     VERSION = 1
@@ -94,6 +101,7 @@ class AlterClusterRequest(Message):
         validate_only: bool,
         timeout_ms: int,
         metadata_epoch: int = 0,
+        leader_racks: str = "",
     ) -> None:
         self.action = action
         self.node_id = node_id
@@ -105,6 +113,7 @@ class AlterClusterRequest(Message):
         self.validate_only = validate_only
         self.timeout_ms = timeout_ms
         self.metadata_epoch = metadata_epoch
+        self.leader_racks = leader_racks
 
     @classmethod
     def read(cls, r: Reader) -> AlterClusterRequest:
@@ -116,9 +125,12 @@ class AlterClusterRequest(Message):
         validate_only = r.bool("alter_cluster_request.validate_only")
         timeout_ms = r.one(_L1, "alter_cluster_request.timeout_ms")
         metadata_epoch: int = 0
+        leader_racks: str = ""
         for tag in r.tags("alter_cluster_request"):
             if tag == 7:
                 metadata_epoch = r.one(_L3, "alter_cluster_request.metadata_epoch")
+            elif tag == 8:
+                leader_racks = r.text("alter_cluster_request.leader_racks")
             else:
                 r.skip_value()
         return cls(
@@ -132,6 +144,7 @@ class AlterClusterRequest(Message):
             validate_only,
             timeout_ms,
             metadata_epoch,
+            leader_racks,
         )
 
     def write(self, b: bytearray) -> None:
@@ -149,6 +162,10 @@ class AlterClusterRequest(Message):
             value = bytearray()
             value += _L3.pack(self.metadata_epoch)
             tags.add(7, value)
+        if self.leader_racks:
+            value = bytearray()
+            put_bytes(value, self.leader_racks.encode())
+            tags.add(8, value)
         tags.end(b)
 
 

@@ -72,6 +72,7 @@ class DescribeClusterResponse(Message):
     nodes: The nodes, sorted by ID.
     moves: The first 10,000 running or queued moves.
     blocked: The first 100 copies that cannot start because they do not fit.
+    leader_racks: The default of the topic setting leader.racks.
     """
 
     __slots__ = (
@@ -82,6 +83,7 @@ class DescribeClusterResponse(Message):
         "nodes",
         "moves",
         "blocked",
+        "leader_racks",
     )
     COMMAND = 40
     VERSION = 1
@@ -96,6 +98,7 @@ class DescribeClusterResponse(Message):
         nodes: list[ClusterNode],
         moves: list[PartitionMove],
         blocked: list[BlockedMove] | None = None,
+        leader_racks: str = "",
     ) -> None:
         self.metadata_epoch = metadata_epoch
         self.controller = controller
@@ -104,6 +107,7 @@ class DescribeClusterResponse(Message):
         self.nodes = nodes
         self.moves = moves
         self.blocked = blocked
+        self.leader_racks = leader_racks
 
     @classmethod
     def read(cls, r: Reader) -> DescribeClusterResponse:
@@ -112,9 +116,12 @@ class DescribeClusterResponse(Message):
         nodes = [ClusterNode.read(r) for _ in range(r.count("describe_cluster_response.nodes", 18))]
         moves = [PartitionMove.read(r) for _ in range(r.count("describe_cluster_response.moves", 16))]
         blocked: list[BlockedMove] | None = None
+        leader_racks: str = ""
         for tag in r.tags("describe_cluster_response"):
             if tag == 1:
                 blocked = [BlockedMove.read(r) for _ in range(r.count("describe_cluster_response.blocked", 7))]
+            elif tag == 2:
+                leader_racks = r.text("describe_cluster_response.leader_racks")
             else:
                 r.skip_value()
         return cls(
@@ -125,6 +132,7 @@ class DescribeClusterResponse(Message):
             nodes,
             moves,
             blocked,
+            leader_racks,
         )
 
     def write(self, b: bytearray) -> None:
@@ -143,6 +151,10 @@ class DescribeClusterResponse(Message):
             for a_blocked in self.blocked:
                 a_blocked.write(value)
             tags.add(1, value)
+        if self.leader_racks:
+            value = bytearray()
+            put_bytes(value, self.leader_racks.encode())
+            tags.add(2, value)
         tags.end(b)
 
 

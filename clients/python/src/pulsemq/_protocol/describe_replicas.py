@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">H")
 _L1 = Struct(">i")
@@ -86,12 +86,14 @@ class TopicReplicas(Structure):
     name: The topic name.
     factor: The target number of replicas per partition, given the current nodes.
     partitions: The partitions, indexed by partition number.
+    leader_racks: The effective value of the topic setting leader.racks.
     """
 
     __slots__ = (
         "name",
         "factor",
         "partitions",
+        "leader_racks",
     )
 
     def __init__(
@@ -99,18 +101,30 @@ class TopicReplicas(Structure):
         name: str,
         factor: int,
         partitions: list[PartitionReplicas],
+        leader_racks: str = "",
     ) -> None:
         self.name = name
         self.factor = factor
         self.partitions = partitions
+        self.leader_racks = leader_racks
 
     @classmethod
     def read(cls, r: Reader) -> TopicReplicas:
         name = r.text("topic_replicas.name")
         factor = r.one(_L0, "topic_replicas.factor")
         partitions = [PartitionReplicas.read(r) for _ in range(r.count("topic_replicas.partitions", 16))]
-        r.skip_tags("topic_replicas")
-        return cls(name, factor, partitions)
+        leader_racks: str = ""
+        for tag in r.tags("topic_replicas"):
+            if tag == 0:
+                leader_racks = r.text("topic_replicas.leader_racks")
+            else:
+                r.skip_value()
+        return cls(
+            name,
+            factor,
+            partitions,
+            leader_racks,
+        )
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.name.encode())
@@ -118,7 +132,12 @@ class TopicReplicas(Structure):
         put_uvarint(b, len(self.partitions))
         for a_partitions in self.partitions:
             a_partitions.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.leader_racks:
+            value = bytearray()
+            put_bytes(value, self.leader_racks.encode())
+            tags.add(0, value)
+        tags.end(b)
 
 
 class PartitionReplicas(Structure):
@@ -130,6 +149,7 @@ class PartitionReplicas(Structure):
     replicas: Node IDs of the voting replicas, in ascending order.
     size_bytes: The partition's size on the leader's disk.
     followers: The other replicas, including those that are still being copied.
+    pin: Present if the partition is pinned.
     """
 
     __slots__ = (
@@ -138,6 +158,7 @@ class PartitionReplicas(Structure):
         "replicas",
         "size_bytes",
         "followers",
+        "pin",
     )
 
     def __init__(
@@ -147,12 +168,14 @@ class PartitionReplicas(Structure):
         replicas: list[int],
         size_bytes: int,
         followers: list[FollowerLag],
+        pin: PartitionPin | None = None,
     ) -> None:
         self.served = served
         self.leader_epoch = leader_epoch
         self.replicas = replicas
         self.size_bytes = size_bytes
         self.followers = followers
+        self.pin = pin
 
     @classmethod
     def read(cls, r: Reader) -> PartitionReplicas:
@@ -161,13 +184,19 @@ class PartitionReplicas(Structure):
         replicas = [r.one(_L2, "partition_replicas.replicas") for _ in range(r.count("partition_replicas.replicas", 4))]
         size_bytes = r.one(_L3, "partition_replicas.size_bytes")
         followers = [FollowerLag.read(r) for _ in range(r.count("partition_replicas.followers", 31))]
-        r.skip_tags("partition_replicas")
+        pin: PartitionPin | None = None
+        for tag in r.tags("partition_replicas"):
+            if tag == 0:
+                pin = PartitionPin.read(r)
+            else:
+                r.skip_value()
         return cls(
             served,
             leader_epoch,
             replicas,
             size_bytes,
             followers,
+            pin,
         )
 
     def write(self, b: bytearray) -> None:
@@ -180,6 +209,40 @@ class PartitionReplicas(Structure):
         put_uvarint(b, len(self.followers))
         for a_followers in self.followers:
             a_followers.write(b)
+        tags = TagWriter()
+        if self.pin is not None:
+            value = bytearray()
+            self.pin.write(value)
+            tags.add(0, value)
+        tags.end(b)
+
+
+class PartitionPin(Structure):
+    """The nodes that a client assigned to a partition.
+
+    nodes: Node IDs, with the preferred leader first.
+    """
+
+    __slots__ = (
+        "nodes",
+    )
+
+    def __init__(
+        self,
+        nodes: list[int],
+    ) -> None:
+        self.nodes = nodes
+
+    @classmethod
+    def read(cls, r: Reader) -> PartitionPin:
+        nodes = [r.one(_L2, "partition_pin.nodes") for _ in range(r.count("partition_pin.nodes", 4))]
+        r.skip_tags("partition_pin")
+        return cls(nodes)
+
+    def write(self, b: bytearray) -> None:
+        put_uvarint(b, len(self.nodes))
+        for a_nodes in self.nodes:
+            b += _L2.pack(a_nodes)
         b.append(0)
 
 

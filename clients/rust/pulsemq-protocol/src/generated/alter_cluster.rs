@@ -38,6 +38,10 @@ impl ClusterAction {
     pub const START_MAINTENANCE: Self = Self(10);
     /// Let node_id lead again.
     pub const END_MAINTENANCE: Self = Self(11);
+    /// Set the default of the topic setting leader.racks, then balance. Needs feature level 12.
+    pub const PREFER_RACKS: Self = Self(12);
+    /// Remove the pins of the given topic, then balance. Needs feature level 12.
+    pub const UNPIN: Self = Self(13);
 }
 
 /// Describes the operation. Fields that the action does not use are zero or empty.
@@ -65,6 +69,8 @@ pub struct AlterClusterRequest {
     /// same node, topic or partition since then, the request fails with STALE_EPOCH. See "Delayed
     /// admin requests" in errors.md.
     pub metadata_epoch: u64,
+    /// Comma-separated racks. Empty removes the preference.
+    pub leader_racks: String,
 }
 
 impl Structure for AlterClusterRequest {
@@ -84,6 +90,7 @@ impl Structure for AlterClusterRequest {
         r.tags("alter_cluster_request", |tag, r| {
             match tag {
                 7 => m.metadata_epoch = r.u64("alter_cluster_request.metadata_epoch")?,
+                8 => m.leader_racks = r.string("alter_cluster_request.leader_racks")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -104,6 +111,9 @@ impl Structure for AlterClusterRequest {
         let mut tags = Tags::default();
         if self.metadata_epoch != u64::default() {
             tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        if !self.leader_racks.is_empty() {
+            tags.add(8, |b| b.put_sized(self.leader_racks.as_bytes()));
         }
         b.put_tags(&tags);
     }

@@ -73,6 +73,8 @@ pub struct DescribeClusterResponse {
     pub moves: Vec<PartitionMove>,
     /// The first 100 copies that cannot start because they do not fit.
     pub blocked: Vec<BlockedMove>,
+    /// The default of the topic setting leader.racks.
+    pub leader_racks: String,
 }
 
 impl Structure for DescribeClusterResponse {
@@ -89,6 +91,7 @@ impl Structure for DescribeClusterResponse {
         r.tags("describe_cluster_response", |tag, r| {
             match tag {
                 1 => m.blocked = r.list("describe_cluster_response.blocked", 7, BlockedMove::read)?,
+                2 => m.leader_racks = r.string("describe_cluster_response.leader_racks")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -106,6 +109,9 @@ impl Structure for DescribeClusterResponse {
         let mut tags = Tags::default();
         if !self.blocked.is_empty() {
             tags.add(1, |b| b.put_list(&self.blocked, |b, x| x.write(b)));
+        }
+        if !self.leader_racks.is_empty() {
+            tags.add(2, |b| b.put_sized(self.leader_racks.as_bytes()));
         }
         b.put_tags(&tags);
     }

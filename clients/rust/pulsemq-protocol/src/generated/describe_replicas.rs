@@ -79,16 +79,25 @@ pub struct TopicReplicas {
     pub factor: u16,
     /// The partitions, indexed by partition number.
     pub partitions: Vec<PartitionReplicas>,
+    /// The effective value of the topic setting leader.racks.
+    pub leader_racks: String,
 }
 
 impl Structure for TopicReplicas {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             name: r.string("topic_replicas.name")?,
             factor: r.u16("topic_replicas.factor")?,
             partitions: r.list("topic_replicas.partitions", 16, PartitionReplicas::read)?,
+            ..Self::default()
         };
-        r.skip_tags("topic_replicas")?;
+        r.tags("topic_replicas", |tag, r| {
+            match tag {
+                0 => m.leader_racks = r.string("topic_replicas.leader_racks")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -96,7 +105,11 @@ impl Structure for TopicReplicas {
         b.put_sized(self.name.as_bytes());
         b.put_number(self.factor);
         b.put_list(&self.partitions, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.leader_racks.is_empty() {
+            tags.add(0, |b| b.put_sized(self.leader_racks.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -114,18 +127,27 @@ pub struct PartitionReplicas {
     pub size_bytes: u64,
     /// The other replicas, including those that are still being copied.
     pub followers: Vec<FollowerLag>,
+    /// Present if the partition is pinned.
+    pub pin: Option<PartitionPin>,
 }
 
 impl Structure for PartitionReplicas {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             served: r.bool("partition_replicas.served")?,
             leader_epoch: r.i32("partition_replicas.leader_epoch")?,
             replicas: r.list("partition_replicas.replicas", 4, |r| r.u32("partition_replicas.replicas"))?,
             size_bytes: r.u64("partition_replicas.size_bytes")?,
             followers: r.list("partition_replicas.followers", 31, FollowerLag::read)?,
+            ..Self::default()
         };
-        r.skip_tags("partition_replicas")?;
+        r.tags("partition_replicas", |tag, r| {
+            match tag {
+                0 => m.pin = Some(PartitionPin::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -135,6 +157,32 @@ impl Structure for PartitionReplicas {
         b.put_list(&self.replicas, |b, x| b.put_number(*x));
         b.put_number(self.size_bytes);
         b.put_list(&self.followers, |b, x| x.write(b));
+        let mut tags = Tags::default();
+        if let Some(x) = &self.pin {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
+    }
+}
+
+/// The nodes that a client assigned to a partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PartitionPin {
+    /// Node IDs, with the preferred leader first.
+    pub nodes: Vec<u32>,
+}
+
+impl Structure for PartitionPin {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            nodes: r.list("partition_pin.nodes", 4, |r| r.u32("partition_pin.nodes"))?,
+        };
+        r.skip_tags("partition_pin")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_list(&self.nodes, |b, x| b.put_number(*x));
         b.put_no_tags();
     }
 }

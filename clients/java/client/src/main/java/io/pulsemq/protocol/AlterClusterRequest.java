@@ -22,6 +22,7 @@ import java.util.List;
  * @param metadataEpoch The newest metadata epoch that the client has seen. If another
  *     request has changed the same node, topic or partition since then, the request fails with
  *     STALE_EPOCH. See "Delayed admin requests" in errors.md.
+ * @param leaderRacks Comma-separated racks. Empty removes the preference.
  */
 public record AlterClusterRequest(
     int action,
@@ -33,7 +34,8 @@ public record AlterClusterRequest(
     int level,
     boolean validateOnly,
     long timeoutMs,
-    long metadataEpoch) {
+    long metadataEpoch,
+    String leaderRacks) {
   /** Omits the tagged fields. */
   public AlterClusterRequest(
       int action,
@@ -45,12 +47,32 @@ public record AlterClusterRequest(
       int level,
       boolean validateOnly,
       long timeoutMs) {
-    this(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, 0);
+    this(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, 0, "");
+  }
+
+  /** Omits the tagged fields after {@code metadataEpoch}. */
+  public AlterClusterRequest(
+      int action,
+      long nodeId,
+      String topic,
+      long partition,
+      List<Long> replicas,
+      int factor,
+      int level,
+      boolean validateOnly,
+      long timeoutMs,
+      long metadataEpoch) {
+    this(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch, "");
   }
 
   /** Returns a copy with this tagged field set. */
   public AlterClusterRequest withMetadataEpoch(long metadataEpoch) {
-    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch);
+    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch, leaderRacks);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterClusterRequest withLeaderRacks(String leaderRacks) {
+    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch, leaderRacks);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -65,13 +87,15 @@ public record AlterClusterRequest(
     boolean validateOnly = r.bool("alter_cluster_request.validate_only");
     long timeoutMs = r.u32("alter_cluster_request.timeout_ms");
     long metadataEpoch = 0;
+    String leaderRacks = "";
     for (Reader.TaggedFields tags = r.tags("alter_cluster_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 7 -> metadataEpoch = r.u64("alter_cluster_request.metadata_epoch");
+        case 8 -> leaderRacks = r.string("alter_cluster_request.leader_racks");
         default -> tags.skip();
       }
     }
-    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch);
+    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch, leaderRacks);
   }
 
   /** Writes the structure. */
@@ -88,6 +112,9 @@ public record AlterClusterRequest(
     Tags tags = new Tags();
     if (metadataEpoch != 0) {
       tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    if (!leaderRacks.isEmpty()) {
+      tags.add(8, t -> t.string(leaderRacks));
     }
     w.tags(tags);
   }

@@ -47,4 +47,10 @@ public final class ClusterAction {
 
   /** Let node_id lead again. */
   public static final int END_MAINTENANCE = 11;
+
+  /** Set the default of the topic setting leader.racks, then balance. Needs feature level 12. */
+  public static final int PREFER_RACKS = 12;
+
+  /** Remove the pins of the given topic, then balance. Needs feature level 12. */
+  public static final int UNPIN = 13;
 }

@@ -17,6 +17,7 @@ import java.util.List;
  * @param nodes The nodes, sorted by ID.
  * @param moves The first 10,000 running or queued moves.
  * @param blocked The first 100 copies that cannot start because they do not fit.
+ * @param leaderRacks The default of the topic setting leader.racks.
  */
 public record DescribeClusterResponse(
     long metadataEpoch,
@@ -25,7 +26,8 @@ public record DescribeClusterResponse(
     boolean balancing,
     List<ClusterNode> nodes,
     List<PartitionMove> moves,
-    List<BlockedMove> blocked) {
+    List<BlockedMove> blocked,
+    String leaderRacks) {
   /** Omits the tagged fields. */
   public DescribeClusterResponse(
       long metadataEpoch,
@@ -34,12 +36,29 @@ public record DescribeClusterResponse(
       boolean balancing,
       List<ClusterNode> nodes,
       List<PartitionMove> moves) {
-    this(metadataEpoch, controller, level, balancing, nodes, moves, List.of());
+    this(metadataEpoch, controller, level, balancing, nodes, moves, List.of(), "");
+  }
+
+  /** Omits the tagged fields after {@code blocked}. */
+  public DescribeClusterResponse(
+      long metadataEpoch,
+      long controller,
+      int level,
+      boolean balancing,
+      List<ClusterNode> nodes,
+      List<PartitionMove> moves,
+      List<BlockedMove> blocked) {
+    this(metadataEpoch, controller, level, balancing, nodes, moves, blocked, "");
   }
 
   /** Returns a copy with this tagged field set. */
   public DescribeClusterResponse withBlocked(List<BlockedMove> blocked) {
-    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked);
+    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked, leaderRacks);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeClusterResponse withLeaderRacks(String leaderRacks) {
+    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked, leaderRacks);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -51,13 +70,15 @@ public record DescribeClusterResponse(
     List<ClusterNode> nodes = r.list("describe_cluster_response.nodes", 18, () -> ClusterNode.read(r));
     List<PartitionMove> moves = r.list("describe_cluster_response.moves", 16, () -> PartitionMove.read(r));
     List<BlockedMove> blocked = List.of();
+    String leaderRacks = "";
     for (Reader.TaggedFields tags = r.tags("describe_cluster_response"); tags.next(); ) {
       switch (tags.tag()) {
         case 1 -> blocked = r.list("describe_cluster_response.blocked", 7, () -> BlockedMove.read(r));
+        case 2 -> leaderRacks = r.string("describe_cluster_response.leader_racks");
         default -> tags.skip();
       }
     }
-    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked);
+    return new DescribeClusterResponse(metadataEpoch, controller, level, balancing, nodes, moves, blocked, leaderRacks);
   }
 
   /** Writes the structure. */
@@ -71,6 +92,9 @@ public record DescribeClusterResponse(
     Tags tags = new Tags();
     if (!blocked.isEmpty()) {
       tags.add(1, t -> t.list(blocked, x -> x.write(t)));
+    }
+    if (!leaderRacks.isEmpty()) {
+      tags.add(2, t -> t.string(leaderRacks));
     }
     w.tags(tags);
   }

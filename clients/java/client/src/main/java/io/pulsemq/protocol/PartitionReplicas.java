@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -14,13 +15,30 @@ import java.util.List;
  * @param replicas Node IDs of the voting replicas, in ascending order.
  * @param sizeBytes The partition's size on the leader's disk.
  * @param followers The other replicas, including those that are still being copied.
+ * @param pin Present if the partition is pinned.
  */
 public record PartitionReplicas(
     boolean served,
     int leaderEpoch,
     List<Long> replicas,
     long sizeBytes,
-    List<FollowerLag> followers) {
+    List<FollowerLag> followers,
+    PartitionPin pin) {
+  /** Omits the tagged fields. */
+  public PartitionReplicas(
+      boolean served,
+      int leaderEpoch,
+      List<Long> replicas,
+      long sizeBytes,
+      List<FollowerLag> followers) {
+    this(served, leaderEpoch, replicas, sizeBytes, followers, null);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public PartitionReplicas withPin(PartitionPin pin) {
+    return new PartitionReplicas(served, leaderEpoch, replicas, sizeBytes, followers, pin);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static PartitionReplicas read(Reader r) {
     boolean served = r.bool("partition_replicas.served");
@@ -28,8 +46,14 @@ public record PartitionReplicas(
     List<Long> replicas = r.list("partition_replicas.replicas", 4, () -> r.u32("partition_replicas.replicas"));
     long sizeBytes = r.u64("partition_replicas.size_bytes");
     List<FollowerLag> followers = r.list("partition_replicas.followers", 31, () -> FollowerLag.read(r));
-    r.skipTags("partition_replicas");
-    return new PartitionReplicas(served, leaderEpoch, replicas, sizeBytes, followers);
+    PartitionPin pin = null;
+    for (Reader.TaggedFields tags = r.tags("partition_replicas"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> pin = PartitionPin.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new PartitionReplicas(served, leaderEpoch, replicas, sizeBytes, followers, pin);
   }
 
   /** Writes the structure. */
@@ -39,6 +63,10 @@ public record PartitionReplicas(
     w.list(replicas, x -> w.u32(x));
     w.u64(sizeBytes);
     w.list(followers, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (pin != null) {
+      tags.add(0, t -> pin.write(t));
+    }
+    w.tags(tags);
   }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -11,18 +12,39 @@ import java.util.List;
  * @param name The topic name.
  * @param factor The target number of replicas per partition, given the current nodes.
  * @param partitions The partitions, indexed by partition number.
+ * @param leaderRacks The effective value of the topic setting leader.racks.
  */
 public record TopicReplicas(
     String name,
     int factor,
-    List<PartitionReplicas> partitions) {
+    List<PartitionReplicas> partitions,
+    String leaderRacks) {
+  /** Omits the tagged fields. */
+  public TopicReplicas(
+      String name,
+      int factor,
+      List<PartitionReplicas> partitions) {
+    this(name, factor, partitions, "");
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public TopicReplicas withLeaderRacks(String leaderRacks) {
+    return new TopicReplicas(name, factor, partitions, leaderRacks);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static TopicReplicas read(Reader r) {
     String name = r.string("topic_replicas.name");
     int factor = r.u16("topic_replicas.factor");
     List<PartitionReplicas> partitions = r.list("topic_replicas.partitions", 16, () -> PartitionReplicas.read(r));
-    r.skipTags("topic_replicas");
-    return new TopicReplicas(name, factor, partitions);
+    String leaderRacks = "";
+    for (Reader.TaggedFields tags = r.tags("topic_replicas"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> leaderRacks = r.string("topic_replicas.leader_racks");
+        default -> tags.skip();
+      }
+    }
+    return new TopicReplicas(name, factor, partitions, leaderRacks);
   }
 
   /** Writes the structure. */
@@ -30,6 +52,10 @@ public record TopicReplicas(
     w.string(name);
     w.u16(factor);
     w.list(partitions, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!leaderRacks.isEmpty()) {
+      tags.add(0, t -> t.string(leaderRacks));
+    }
+    w.tags(tags);
   }
 }
