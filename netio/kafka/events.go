@@ -70,6 +70,9 @@ func (s *session) Tick() {
 	case slow:
 		s.end("the client is not reading its responses (network.slow-reader-timeout)", nil)
 		return
+	case s.misrouting.confirmed():
+		s.end("the client keeps sending requests that are meant for another node; its DNS cache may be out of date", nil)
+		return
 	case s.conn.Paused():
 	case s.in.midRequest() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.

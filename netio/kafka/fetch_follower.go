@@ -87,6 +87,8 @@ func (f *fetch) route(p *fetchPart) {
 	default:
 		if p.follower = true; !slices.Contains(p.partition.Voters, own) { // its replica has moved away
 			f.fail(p, r.CheckLeader(p.partition))
+		} else {
+			f.session.misrouting.reset()
 		}
 	}
 }

@@ -201,5 +201,6 @@ func (s *session) ledPartition(topic authorizedTopic, number int32) (*core.Topic
 		return nil, errUnknownPartition
 	}
 	p := &topic.Partitions[number]
+	s.noteRouting(p)
 	return p, s.reactor.CheckMayLead(p)
 }

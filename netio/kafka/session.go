@@ -55,6 +55,7 @@ type session struct {
 	watches      watches
 	fetchSession fetchSession
 	redirects    redirects
+	misrouting   misrouting
 	share        *shareSession // nil if none is open
 	shares       uint64        // number of share sessions opened
 }

@@ -59,7 +59,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 				s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
 				return
 			} else if part == nil {
-				f.reject(r, e)
+				f.reject(t.TopicID, requested.Partition, e)
 			} else if part.wanted = true; e != nil {
 				h.fail(part, e)
 			} else {
@@ -73,6 +73,9 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	}
 	for _, t := range m.ForgottenTopicsData {
 		for _, number := range t.Partitions {
+			if h.rejected == (shareKey{t.TopicID, number}) {
+				h.rejected = shareKey{}
+			}
 			if part := h.byKey[shareKey{t.TopicID, number}]; part != nil {
 				if h.forget(part); part.moved {
 					h.releaseMoved(part)
@@ -80,6 +83,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 			}
 		}
 	}
+	h.noteRouting()
 	if f.fetches() && slices.ContainsFunc(h.pending, (*sharePart).unleased) {
 		p.shareGroup(proto.RightJoin, &mail.ShareGroup{Group: h.group, Member: h.member,
 			Settings: shareUnchanged},
@@ -128,7 +132,9 @@ func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
 }
 
 // reject sets a partition's error, and names the leader if the error does.
-func (f *shareFetch) reject(r *shareResult, e *proto.Error) {
+func (f *shareFetch) reject(topic core.TopicID, number int32, e *proto.Error) {
+	f.rejected = shareKey{topic, number}
+	r := f.result(topic, number)
 	r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
 	if hint := hintOf(e); hint.node != 0 && f.hints.addEndpoint(hint.node) {
 		r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = hint.node, hint.epoch
@@ -175,7 +181,7 @@ func (f *shareFetch) resume() {
 func (f *shareFetch) finish() kmsg.Response {
 	f.pending = core.ShrinkSmallSlice(slices.DeleteFunc(f.pending, func(part *sharePart) bool {
 		if part.err != nil && !f.awaitsAcks(part) {
-			f.reject(f.result(part.topic.ID, part.number), part.err)
+			f.reject(part.topic.ID, part.number, part.err)
 			part.err, part.redirected = nil, part.moved
 		}
 		part.pending = part.err != nil || part.unleased()

@@ -58,6 +58,8 @@ type shareSession struct {
 	lent        uint32
 
 	interrupted bool // a partition has moved, so the fetch must not wait for records
+
+	rejected shareKey // the last partition that got an error, until the client removes it from the session
 }
 
 // sharePart is one partition of a session.

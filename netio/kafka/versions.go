@@ -34,8 +34,8 @@ func (s *session) versions(x *exchange) {
 }
 
 // checkDestination returns an error if the client meant to connect to another node or cluster (KIP-1242). That
-// happens when a node takes over an address that is still in the client's DNS cache. Without the error, the client
-// would keep the connection and get NOT_LEADER_OR_FOLLOWER forever.
+// happens when a node takes over an address that is still in the client's DNS cache. Older clients are
+// detected later, by their requests (misrouted.go).
 func (s *session) checkDestination(q *kmsg.ApiVersionsRequest) code {
 	switch {
 	case q.ClusterID == nil && q.NodeID == -1: // an older client, or a bootstrap connection
