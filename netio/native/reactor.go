@@ -16,6 +16,9 @@ type reactor struct {
 	results  int // results reserved by all calls to gather
 	encode   encodeScratch
 
+	settleDecoder settleDecoder
+	settleBodies  settleBodies
+
 	quietUntil int64 // the uptime before which warnIfTopicsMissing logs nothing
 
 	operator   Operator // may be nil

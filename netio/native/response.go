@@ -79,9 +79,7 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 		*m = proto.DeleteRecordsResponse{LogStartOffset: int64(a.LogStartOffset)}
 		s.push(a.ID, m)
 	case mail.ResponseSettle:
-		m, ok := a.Body.(*proto.SettleResponse)
-		core.Assert(ok, "a shard's reply to SETTLE must contain a SETTLE response")
-		s.push(a.ID, m)
+		s.respondToSettle(a)
 	case mail.ResponseAdmin:
 		m, ok := a.Body.(proto.Message)
 		core.Assert(ok, "a shard's reply to an admin request must contain a response")

@@ -9,12 +9,11 @@ import (
 
 // settleLeases passes SETTLE to the owner of the partition.
 func (s *session) settleLeases(id uint64, p []byte) {
-	var m proto.SettleRequest
-	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+	m, e := s.reactor.settleDecoder.decode(p)
+	if e == nil {
+		e = validateSettleRanges(&m)
 	}
-	if e := validateSettle(&m); e != nil {
+	if e != nil {
 		s.reject(id, e)
 		return
 	}
@@ -33,26 +32,43 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		s.reject(id, e)
 		return
 	}
+	body := s.reactor.settleBodies.get(&m)
+	body.Transaction = transaction
 	request := mail.Request{
 		Kind: mail.RequestSettle, Version: 1, ID: id, Partition: partition.ID, LeaderEpoch: -1,
-		Wait: r.settings.RequestTimeout, Received: r.Now(),
-		Body: &mail.Settle{Group: m.Group, Member: m.MemberID, Ranges: m.Ranges, Transaction: transaction},
+		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: body,
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
 		s.reject(id, netio.ErrOverloaded)
 	}
 }
 
-// validateSettle validates a SETTLE request.
-func validateSettle(m *proto.SettleRequest) *proto.Error {
-	invalid := proto.CodeInvalidRequest.Errorf
+// respondToSettle sends a shard's results to the client.
+func (s *session) respondToSettle(a *mail.Response) {
+	switch body := a.Body.(type) {
+	case *mail.Settle:
+		s.push(a.ID, body.Response)
+		s.reactor.settleBodies.put(body)
+	case *proto.SettleResponse:
+		s.push(a.ID, body)
+	default:
+		core.Assert(false, "a shard's reply to SETTLE must contain a SETTLE response")
+	}
+}
+
+func validateSettleNames(m *proto.SettleRequest) *proto.Error {
 	if problem := core.GroupNameProblem(m.Group); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	if len(m.MemberID) > core.MemberIDBytesMax {
-		return invalid("member_id is %d bytes; it must be 1 to %d", len(m.MemberID),
+		return proto.CodeInvalidRequest.Errorf("member_id is %d bytes; it must be 1 to %d", len(m.MemberID),
 			core.MemberIDBytesMax)
 	}
+	return nil
+}
+
+func validateSettleRanges(m *proto.SettleRequest) *proto.Error {
+	invalid := proto.CodeInvalidRequest.Errorf
 	if n := len(m.Ranges); n == 0 || n > core.SettleRangesMax {
 		return invalid("the request has %d ranges, but must have 1 to %d: split larger requests", n,
 			core.SettleRangesMax)

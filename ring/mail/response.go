@@ -37,8 +37,8 @@ const (
 	// More means that the shard has records but no credit. The shard also sends that unprompted,
 	// once until it gets credit.
 	ResponseLeaseCredit
-	// ResponseSettle carries a *proto.SettleResponse in Body. It is sent once the outcomes are
-	// durable.
+	// ResponseSettle carries a *proto.SettleResponse in Body, or the request's *Settle if that has a Response.
+	// It is sent once the outcomes are durable.
 	ResponseSettle
 	// ResponseQueue carries a *proto.QueuePartition in Body; ResponseQueues a []proto.QueuePartition.
 	ResponseQueue

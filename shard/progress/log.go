@@ -248,7 +248,8 @@ func (f *offsetFrame) Failed(err *proto.Error) {
 
 func (f *offsetFrame) release() {
 	shard := f.log.Shard
-	*f = offsetFrame{}
+	clear(f.writes)
+	*f = offsetFrame{writes: core.ShrinkSmallSlice(f.writes[:0])}
 	offsetFrames.Put(shard, f)
 }
 

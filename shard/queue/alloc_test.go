@@ -1,7 +1,9 @@
 package queue_test
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -14,6 +16,7 @@ import (
 type nullQueue struct {
 	*shardtest.NullDiskNode
 	settle   mail.Settle
+	response proto.SettleResponse
 	settled  int
 	nackEven bool   // nack the jobs at even offsets
 	prepare  func() // if set, it is called before each batch is produced
@@ -58,14 +61,19 @@ func (q *nullQueue) turn(batches int) {
 		out.Out[i] = nil
 	}
 	out.Out = out.Out[:0]
-	q.settle.Ranges = ranges
+	q.settle.Ranges, q.settle.Response = ranges, nil
+	if !q.nackEven {
+		q.response.Ranges = slices.Grow(q.response.Ranges[:0], len(ranges))[:len(ranges)]
+		clear(q.response.Ranges)
+		q.settle.Response = &q.response
+	}
 	q.settled += len(ranges)
 	m.Receive(&mail.Request{Kind: mail.RequestSettle, Conn: mail.ConnRef{Slot: 1}, ID: 8,
 		Partition: q.ID, LeaderEpoch: -1, Received: q.Clock.Monotonic(), Body: &q.settle})
 	q.Turns(2)
 }
 
-// Leasing and settling a record allocates nothing. A SETTLE allocates only its response.
+// Leasing and acking jobs allocates nothing.
 func TestQueueTurnAllocatesNothing(t *testing.T) {
 	for _, settings := range [][]string{{"queue.attempts", "durable"},
 		{"queue.attempts", "relaxed"}} {
@@ -74,7 +82,7 @@ func TestQueueTurnAllocatesNothing(t *testing.T) {
 			q.turn(8)
 		}
 		before := q.settled
-		if allocations := testing.AllocsPerRun(500, func() { q.turn(8) }); allocations > 6 {
+		if allocations := testing.AllocsPerRun(500, func() { q.turn(8) }); allocations != 0 {
 			t.Errorf("%v: %v allocations per turn of 32 records", settings, allocations)
 		}
 		if got := q.settled - before; got < 501*32-64 {
@@ -83,6 +91,34 @@ func TestQueueTurnAllocatesNothing(t *testing.T) {
 		w := q.Machines[0].Parts(q.ID).Offsets.Table.Window("g")
 		if end := q.Machines[0].Parts(q.ID).HighWatermark(); w.Low() < int64(end-core.Offset(64)) {
 			t.Errorf("%v: low %d of %d", settings, w.Low(), end)
+		}
+	}
+}
+
+func TestSettleReturnsAReusableBodyOnlyWithItsResults(t *testing.T) {
+	for _, timesOut := range []bool{false, true} {
+		n, id := shardtest.NewQueue(t, 10)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Credit(2)
+		w.NewDeliveries()
+		body := &mail.Settle{Group: "g", Member: w.Name,
+			Ranges:   []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 2)},
+			Response: &proto.SettleResponse{Ranges: make([]proto.SettledResult, 1)}}
+		r := w.Request(mail.RequestSettle)
+		r.ID, r.Body, r.Wait = 5, body, int64(time.Second)
+		n.Held = timesOut
+		n.Send(&r)
+		n.Turn()
+		if timesOut {
+			n.Clock.Advance(2 * time.Second)
+			n.Turn()
+		}
+		n.Held = false
+		got := w.RunUntilIdle()
+		if len(got) != 1 || (got[0].Err != nil) != timesOut || (got[0].Body == body) == timesOut ||
+			body.Response.Ranges[0].Settled != 2 {
+			t.Errorf("timeout %v: got %+v and %+v, want 2 acked jobs, and either an error or the body", timesOut, got, body.Response)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (p *Partition) settleNow(r *mail.Request) {
 		q.hold(r, b)
 		return
 	}
-	results := make([]proto.SettledResult, len(b.Ranges))
+	results := emptyResults(b)
 	written := false
 	var archived []*archiveEnd
 	for i := range b.Ranges {
@@ -262,10 +262,25 @@ func (s *consumer) noteLeases(r *proto.SettledRange, deadline int64, records int
 	return int64(records)
 }
 
+// emptyResults returns a zeroed result for each of a request's ranges.
+func emptyResults(b *mail.Settle) []proto.SettledResult {
+	if b.Response != nil {
+		return b.Response.Ranges
+	}
+	return make([]proto.SettledResult, len(b.Ranges))
+}
+
+// respondToSettle hands the results and the request's body to the reactor. The shard must not use them afterward.
 func (m *Shard) respondToSettle(r *mail.Request, results []proto.SettledResult) {
+	body := r.Body
+	if response := body.(*mail.Settle).Response; response != nil {
+		response.Ranges = results
+	} else {
+		body = &proto.SettleResponse{Ranges: results}
+	}
 	m.Response = mail.Response{Kind: mail.ResponseSettle, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1,
-		Received: r.Received, Body: &proto.SettleResponse{Ranges: results}}
+		Received: r.Received, Body: body}
 	m.Send(r.Reactor)
 }
 
