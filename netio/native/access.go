@@ -13,11 +13,10 @@ import (
 )
 
 // alterAccess passes changes of users and grants to the shard of the metadata partition.
-func (s *session) alterAccess(id uint64, p []byte) {
+func (s *session) alterAccess(id uint64, p []byte) *proto.Error {
 	var m proto.AlterAccessRequest
 	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers alias the input
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
@@ -29,22 +28,21 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		expected.Changes = changes
 	}
 	if s.locksOut(&expected) {
-		s.reject(id, proto.CodeInvalidRequest.Errorf(
+		return proto.CodeInvalidRequest.Errorf(
 			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
-			netio.SocketName))
-		return
+			netio.SocketName)
 	}
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
 		Wait: s.timeout(m.TimeoutMs), Received: r.Now(), Body: a,
 	}
 	if !s.send(r.Shard(core.MetadataPartition), &request) {
-		s.reject(id, netio.ErrOverloaded)
-		return
+		return netio.ErrOverloaded
 	}
 	s.conn.BeginAccessChange()
 	s.trackChange(id, &change{message: "users or grants were changed",
 		attrs: []any{"changes", accessChanges(expected.Changes)}})
+	return nil
 }
 
 // locksOut reports whether a change would leave nobody who can manage users. This check only guards
@@ -59,11 +57,10 @@ func (s *session) locksOut(a *access.Alteration) bool {
 }
 
 // describeAccess responds from the current policy.
-func (s *session) describeAccess(id uint64, p []byte) {
+func (s *session) describeAccess(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeAccessRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	caller, policy := s.conn.Identity(), s.reactor.Policy()
 	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
@@ -78,13 +75,11 @@ func (s *session) describeAccess(id uint64, p []byte) {
 	}
 	if m.WithVerifiers {
 		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
-			s.reject(id, e)
-			return
+			return e
 		}
 		if !m.WithACLs && policy.HasDenies() {
-			s.reject(id, proto.CodeInvalidRequest.Errorf(
-				"this backup of users would omit the cluster's deny ACLs: use pulsectl or an SDK of release 0.5 or later"))
-			return
+			return proto.CodeInvalidRequest.Errorf(
+				"this backup of users would omit the cluster's deny ACLs: use pulsectl or an SDK of release 0.5 or later")
 		}
 		if !m.WithACLs && m.After == "" && len(policy.ACLs()) > 0 {
 			s.reactor.log.Warn("a backup of users omits the cluster's ACLs: use pulsectl of release 0.5 or later",
@@ -100,6 +95,7 @@ func (s *session) describeAccess(id uint64, p []byte) {
 	}
 	s.endPending(id)
 	s.push(id, response)
+	return nil
 }
 
 // aclPageBytes is the size at which a page of ACLs is full.

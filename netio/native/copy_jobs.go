@@ -4,31 +4,29 @@ import (
 	"bytes"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // exportJobs handles EXPORT_JOBS.
-func (s *session) exportJobs(id uint64, p []byte) {
+func (s *session) exportJobs(id uint64, p []byte) *proto.Error {
 	m := new(proto.ExportJobsRequest)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-	} else if e := s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition); e != nil {
-		s.reject(id, e)
+		return proto.AsError(err)
 	}
+	return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
 }
 
 // importJobs handles IMPORT_JOBS.
-func (s *session) importJobs(id uint64, p []byte) {
+func (s *session) importJobs(id uint64, p []byte) *proto.Error {
 	m := new(proto.ImportJobsRequest)
 	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
-		s.reject(id, proto.AsError(err))
-	} else if e := s.checkImportLevel(); e != nil {
-		s.reject(id, e)
-	} else if e := s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition); e != nil {
-		s.reject(id, e)
+		return proto.AsError(err)
 	}
+	if e := s.checkImportLevel(); e != nil {
+		return e
+	}
+	return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
 }
 
 func (s *session) checkImportLevel() *proto.Error {
@@ -61,8 +59,5 @@ func (s *session) sendCopyJobs(id uint64, m proto.Message, group string, topic [
 	}
 	request := mail.Request{Kind: mail.RequestCopyJobs, Version: 1, ID: id, Partition: partition.ID,
 		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
-	if !s.send(r.Shard(partition.ID), &request) {
-		return netio.ErrOverloaded
-	}
-	return nil
+	return s.forward(&request, nil)
 }

@@ -8,25 +8,22 @@ import (
 )
 
 // describeDeadLetters handles DESCRIBE_DEAD_LETTERS.
-func (s *session) describeDeadLetters(id uint64, p []byte) {
+func (s *session) describeDeadLetters(id uint64, p []byte) *proto.Error {
 	m := new(proto.DescribeDeadLettersRequest)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	if e := s.checkOldBackup(m.TopicID); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
-	s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.CommittedOffset{Message: m})
+	return s.sendDeadLetters(id, s.scope(), m.TopicID, m.Partition, &mail.CommittedOffset{Message: m})
 }
 
 // markDeadLetters handles MARK_DEAD_LETTERS.
-func (s *session) markDeadLetters(id uint64, p []byte) {
+func (s *session) markDeadLetters(id uint64, p []byte) *proto.Error {
 	m := new(proto.MarkDeadLettersRequest)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	view := s.reactor.View()
 	transaction, e := s.transactionOf(m.Transaction)
@@ -35,8 +32,7 @@ func (s *session) markDeadLetters(id uint64, p []byte) {
 			core.LevelJobs, view.Level())
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	// These permissions have always been enough for a replay.
 	topics, topic := s.scope(), view.TopicByID(m.TopicID)
@@ -44,23 +40,21 @@ func (s *session) markDeadLetters(id uint64, p []byte) {
 		s.conn.May(proto.ResourceGroup, proto.ReplayGroupName(topic.Name, ""), proto.RightManage) {
 		topics.permission = proto.RightConsume
 	}
-	if s.sendDeadLetters(id, topics, m.TopicID, m.Partition, &mail.CommittedOffset{Message: m, Transaction: transaction}) &&
-		transaction == nil {
+	e = s.sendDeadLetters(id, topics, m.TopicID, m.Partition, &mail.CommittedOffset{Message: m, Transaction: transaction})
+	if e == nil && transaction == nil {
 		s.trackChange(id, &change{message: "dead letters were marked as discarded or replayed",
 			attrs: []any{"topic", topic.Name, "partition", m.Partition}})
 	}
+	return e
 }
 
-// sendDeadLetters passes a request to its partition, or rejects it and returns false.
-func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, number uint32, body *mail.CommittedOffset) bool {
+// sendDeadLetters passes a request to its partition.
+func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, number uint32, body *mail.CommittedOffset) *proto.Error {
 	body.Op = mail.OffsetDeadLetters
 	request := mail.Request{ID: id, Received: s.reactor.Now()}
 	shard, e := topics.offsetRequest(&request, topic, number, body)
 	if e == nil && !s.send(shard, &request) {
 		e = netio.ErrOverloaded
 	}
-	if e != nil {
-		s.reject(id, e)
-	}
-	return e == nil
+	return e
 }

@@ -11,11 +11,10 @@ import (
 )
 
 // describeTopic handles DESCRIBE_TOPIC. It sends one shard request per partition.
-func (s *session) describeTopic(id uint64, p []byte) {
+func (s *session) describeTopic(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeTopicRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
@@ -23,19 +22,18 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		s.endPending(id)
 		s.reactor.Stats.Fail(e.Code)
 		s.push(id, e)
-		return
+		return nil
 	}
 	if e == nil && !core.IsCoordinatorTopic(topic.Name) {
 		e = s.conn.AllowUnlessDenied(proto.ResourceTopic, topic.Name, access.DescribeConfigs)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
-	parts := &describeParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
+	parts := &describeParts{topicParts: topicParts{s.scope(), mail.RequestDescribe, s.in.header.Version, topic}}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
-		return
+		return nil
 	}
 	parts.response = proto.DescribeTopicResponse{
 		TopicID:    topic.ID,
@@ -45,6 +43,7 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		Configs:    topicConfigs(topic),
 	}
 	sc.advance()
+	return nil
 }
 
 // corruptRangesMax limits the corrupt ranges listed in one response, across all partitions. Each
@@ -52,24 +51,9 @@ func (s *session) describeTopic(id uint64, p []byte) {
 const corruptRangesMax = 1_000
 
 type describeParts struct {
-	scope         scope
-	version       uint8
-	topic         *core.Topic
+	topicParts
 	corruptRanges int // listed so far
 	response      proto.DescribeTopicResponse
-}
-
-func (d *describeParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
-	partition := &d.topic.Partitions[i]
-	if e := d.scope.CheckLeader(partition); e != nil {
-		return 0, e
-	}
-	q.Kind = mail.RequestDescribe
-	q.Version = d.version
-	q.Partition = partition.ID
-	q.LeaderEpoch = -1
-	q.Wait = d.scope.settings.RequestTimeout
-	return d.scope.Shard(partition.ID), nil
 }
 
 func (d *describeParts) failed(i int, e *proto.Error) {

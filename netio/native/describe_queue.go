@@ -10,16 +10,14 @@ import (
 
 // describeQueue handles DESCRIBE_QUEUE. It sends one shard request per requested partition, or one
 // per shard if the request's All field is set.
-func (s *session) describeQueue(id uint64, p []byte) {
+func (s *session) describeQueue(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeQueueRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	topics, e := s.offsetScope(proto.CommandDescribeQueue, m.Group, len(m.Items))
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	if m.All {
 		all := &survey[proto.QueuePartition]{scope: topics, group: m.Group, respond: allQueues,
@@ -27,14 +25,14 @@ func (s *session) describeQueue(id uint64, p []byte) {
 			partitionOf: func(p *proto.QueuePartition) proto.TopicPartition {
 				return proto.TopicPartition{TopicID: p.TopicID, Partition: p.Partition}
 			}}
-		all.start(s, id, len(m.Items))
-		return
+		return all.start(s, id, len(m.Items))
 	}
 	parts := &queueParts{scope: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.QueuePartition, len(m.Items))
 		sc.advance()
 	}
+	return nil
 }
 
 type queueParts struct {

@@ -14,12 +14,11 @@ type delayedFetch struct {
 }
 
 // fetch passes a FETCH to the owner of its partition.
-func (s *session) fetch(id uint64, p []byte) {
+func (s *session) fetch(id uint64, p []byte) *proto.Error {
 	r := s.reactor
 	m := &r.encode.fetchRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	_, partition, e := s.scope().PartitionToRead(m.TopicID, m.Partition,
 		core.LeaderEpoch(m.LeaderEpoch))
@@ -27,8 +26,7 @@ func (s *session) fetch(id uint64, p []byte) {
 		e = negativeOffset(m.Offset)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	settings := &r.settings
 	bytesMax := bounded(m.MaxBytes, settings.FetchBytesMax)
@@ -52,11 +50,12 @@ func (s *session) fetch(id uint64, p []byte) {
 	shard := r.Shard(partition.ID)
 	if s.delayed.Len() > 0 || s.conn.Full() {
 		s.delayed.Push(delayedFetch{shard, request}) // bounded by the window's requests
-		return
+		return nil
 	}
 	if !s.send(shard, &request) {
-		s.reject(id, netio.ErrOverloaded)
+		return netio.ErrOverloaded
 	}
+	return nil
 }
 
 // bounded caps a requested limit at the broker's. A request of 0 selects the broker's limit.

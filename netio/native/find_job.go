@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -13,11 +12,10 @@ import (
 const findJobOffsetBytesMax = 1024
 
 // findJob passes FIND_JOB to the owner of the partition.
-func (s *session) findJob(id uint64, p []byte) {
+func (s *session) findJob(id uint64, p []byte) *proto.Error {
 	m := new(proto.FindJobRequest)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	r, e := s.groupScope(proto.CommandFindJob, m.Group)
 	var partition *core.TopicPartition
@@ -28,15 +26,12 @@ func (s *session) findJob(id uint64, p []byte) {
 		_, partition, e = r.Partition(m.TopicID, m.Partition)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	m.ID, m.Cursor = bytes.Clone(m.ID), bytes.Clone(m.Cursor) // the frame is about to be reused
 	request := mail.Request{Kind: mail.RequestFindJob, Version: 1, ID: id, Partition: partition.ID,
 		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
-	if !s.send(r.Shard(partition.ID), &request) {
-		s.reject(id, netio.ErrOverloaded)
-	}
+	return s.forward(&request, nil)
 }
 
 func validateFindJob(m *proto.FindJobRequest) *proto.Error {

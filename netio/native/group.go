@@ -10,27 +10,23 @@ import (
 // groupCommand sends a group command to the group's coordinator, which owns the partition of
 // core.GroupsTopic that the group's name hashes to. The message is newly allocated, because the
 // shard keeps it beyond this event.
-func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
+func (s *session) groupCommand(id uint64, command proto.Command, p []byte) *proto.Error {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	if list, ok := m.(*proto.ListGroupsRequest); ok {
 		// Copy the cursor. It points into the input buffer, which is invalid after this socket
 		// event.
 		list.Cursor = append([]byte(nil), list.Cursor...)
-		s.listGroups(id, list)
-		return
+		return s.listGroups(id, list)
 	}
 	name, creates := groupOf(m)
 	if problem := core.GroupNameProblem(name); problem != "" {
-		s.reject(id, proto.CodeInvalidName.Errorf("%s", problem))
-		return
+		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	if e := s.allowGroupCommand(m, name); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	if join, ok := m.(*proto.JoinGroupRequest); ok {
 		if join.ClientName == "" { // shown to operators
@@ -41,15 +37,15 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	switch {
 	case topic != nil:
-		s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
+		return s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 			uint32(len(topic.Partitions)))])
 	// A heartbeat implies that the group exists. In a cluster, the groups topic may therefore exist
 	// too, and just be missing from this node's outdated metadata. Try to create the topic to find
 	// out.
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
-		s.createInternalTopic(id, m, &mail.CreateGroupsTopic{})
+		return s.createInternalTopic(id, m, &mail.CreateGroupsTopic{})
 	default:
-		s.reject(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
+		return proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name))
 	}
 }
 
@@ -75,11 +71,10 @@ func groupOf(m proto.Message) (name string, creates bool) {
 	return "", false
 }
 
-func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPartition) {
+func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPartition) *proto.Error {
 	r := s.reactor
 	if e := r.CheckMayLead(partition); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	command := &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote(), Readable: s.conn.Readable()}
 	if m.Command() == proto.CommandListGroups {
@@ -91,8 +86,7 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		Body: command,
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.reject(id, netio.ErrOverloaded)
-		return
+		return netio.ErrOverloaded
 	}
 	if m.Command() == proto.CommandLeaveGroup {
 		s.leaves++
@@ -109,34 +103,33 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 	if m, ok := m.(*proto.DeleteGroupRequest); ok {
 		s.trackChange(id, &change{message: "a group was deleted", attrs: []any{"group", m.Group}})
 	}
+	return nil
 }
 
 // createInternalTopic creates the coordinators' topic for the first group or transaction. The command
 // resumes afterward.
-func (s *session) createInternalTopic(id uint64, m proto.Message, create any) {
+func (s *session) createInternalTopic(id uint64, m proto.Message, create any) *proto.Error {
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
 		Wait: s.reactor.settings.RequestTimeout, Received: s.reactor.Now(),
 		Body: create,
 	}
 	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
-		s.reject(id, netio.ErrOverloaded)
-		return
+		return netio.ErrOverloaded
 	}
 	s.awaitCreation(id, m)
+	return nil
 }
 
 // listGroups returns a page of groups, going through the partitions of core.GroupsTopic in order. A
 // cursor is the partition number in two bytes, followed by the last group's name.
-func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
+func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) *proto.Error {
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	number := 0
 	if n := len(m.Cursor); n > 0 {
 		if n < 2 || topic == nil {
-			s.reject(id,
-				proto.CodeInvalidRequest.Errorf("invalid cursor (%d bytes): use one from a previous response of this broker",
-					n))
-			return
+			return proto.CodeInvalidRequest.Errorf("invalid cursor (%d bytes): use one from a previous response of this broker",
+				n)
 		}
 		number = int(m.Cursor[0])<<8 | int(m.Cursor[1])
 		m.Cursor = m.Cursor[2:]
@@ -149,13 +142,13 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	if topic == nil || number >= len(topic.Partitions) {
 		s.endPending(id)
 		s.push(id, &proto.ListGroupsResponse{Coverage: &proto.Coverage{}})
-		return
+		return nil
 	}
 	if s.listing == nil {
 		s.listing = make(map[uint64]groupPage)
 	}
 	s.listing[id] = groupPage{topic, number}
-	s.sendGroup(id, m, &topic.Partitions[number])
+	return s.sendGroup(id, m, &topic.Partitions[number])
 }
 
 // groupPage is the partition of core.GroupsTopic that a LIST_GROUPS is reading.

@@ -7,24 +7,22 @@ import (
 )
 
 // lease creates, changes or closes a subscription that pushes leased records to a member.
-func (s *session) lease(id uint64, p []byte) {
+func (s *session) lease(id uint64, p []byte) *proto.Error {
 	add := &leaseAdditions{timeout: s.reactor.settings.RequestTimeout}
 	m := &add.request
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	e := validateLease(m)
 	if e == nil && m.Group != "" { // later changes apply to the same group
 		_, e = s.groupScope(proto.CommandLease, m.Group)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
 		release: m.Release, remove: m.Remove, credit: uint64(m.CreditRecords), additions: add}
-	c.begin(s, true, func(sub *subscription) credit {
+	return c.begin(s, true, func(sub *subscription) credit {
 		sub.group, sub.member = m.Group, m.MemberID
 		return newRecordCredit(sub)
 	})

@@ -7,23 +7,21 @@ import (
 )
 
 // listOffsets handles LIST_OFFSETS. It sends one shard request per item in the client's request.
-func (s *session) listOffsets(id uint64, p []byte) {
+func (s *session) listOffsets(id uint64, p []byte) *proto.Error {
 	parts := &offsetParts{scope: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	count := len(parts.request.Items)
 	if count > scatterPartsMax {
-		s.reject(id,
-			proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
-				count, scatterPartsMax))
-		return
+		return proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
+			count, scatterPartsMax)
 	}
 	if sc := s.gather(id, count, parts); sc != nil {
 		parts.response.Items = make([]proto.ListOffsetsResult, count)
 		sc.advance()
 	}
+	return nil
 }
 
 type offsetParts struct {

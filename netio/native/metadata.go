@@ -26,22 +26,19 @@ const (
 )
 
 // metadata responds from the View. It involves a shard only to auto-create topics.
-func (s *session) metadata(id uint64, p []byte) {
+func (s *session) metadata(id uint64, p []byte) *proto.Error {
 	m := &proto.MetadataRequest{}
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	if !m.Selection.Valid() {
-		s.reject(id,
-			proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
-				uint8(m.Selection)))
-		return
+		return proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
+			uint8(m.Selection))
 	}
 	if m.Selection == proto.TopicSelectionNames && s.autoCreate(id, m) {
-		return
+		return nil
 	}
-	s.metadataPage(id, m)
+	return s.metadataPage(id, m)
 }
 
 // autoCreate creates the missing topics in a request, and returns false if there are none. It
@@ -103,27 +100,30 @@ func (s *session) autoCreated(a *mail.Response) bool {
 	}
 	delete(s.creating, a.ID)
 	s.reactor.Refresh()
-	if a.Err != nil {
-		s.reject(a.ID, a.Err)
-		return true
+	e := a.Err
+	if e == nil {
+		e = s.resume(a.ID, m)
 	}
+	if e != nil {
+		s.reject(a.ID, e)
+	}
+	return true
+}
+
+func (s *session) resume(id uint64, m proto.Message) *proto.Error {
 	if page, ok := m.(*proto.MetadataRequest); ok {
-		s.metadataPage(a.ID, page)
-		return true
+		return s.metadataPage(id, page)
 	}
 	if m.Command() == proto.CommandInitTransaction {
-		s.sendTransaction(a.ID, m, false)
-		return true
+		return s.sendTransaction(id, m, false)
 	}
 	name, _ := groupOf(m)
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if topic == nil {
-		s.reject(a.ID, netio.ErrOverloaded) // another request is creating it
-		return true
+		return netio.ErrOverloaded // another request is creating it
 	}
-	s.sendGroup(a.ID, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
+	return s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 		uint32(len(topic.Partitions)))])
-	return true
 }
 
 // pageTopicsMax returns the maximum number of topics in a page.
@@ -132,15 +132,14 @@ func pageTopicsMax(m *proto.MetadataRequest) int {
 }
 
 // metadataPage responds with one page.
-func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
+func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error {
 	view := s.reactor.View()
 	permission := proto.CommandMetadata.Need().Topic
 	page := metadataPage{session: s, topicsMax: pageTopicsMax(m)}
 	switch m.Selection {
 	case proto.TopicSelectionAll:
 		if s.listed >= listedPartitionsMax {
-			s.reject(id, netio.ErrOverloaded)
-			return
+			return netio.ErrOverloaded
 		}
 		last := string(m.Cursor)
 		view.TopicsAfter(last, func(t *core.Topic) bool {
@@ -183,8 +182,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		})
 	}
 	if page.rejected != nil {
-		s.reject(id, page.rejected)
-		return
+		return page.rejected
 	}
 	s.endPending(id)
 	s.push(id, &proto.MetadataResponse{
@@ -194,6 +192,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		Topics:        page.topics,
 		Cursor:        page.cursor,
 	})
+	return nil
 }
 
 // metadataPage gathers topics until the page is full.

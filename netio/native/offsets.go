@@ -7,17 +7,15 @@ import (
 )
 
 // commitOffset handles COMMIT_OFFSET. It sends one shard request per item in the client's request.
-func (s *session) commitOffset(id uint64, p []byte) {
+func (s *session) commitOffset(id uint64, p []byte) *proto.Error {
 	parts := new(commitParts)
 	if err := parts.request.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	topics, e := s.offsetScope(proto.CommandCommitOffset, parts.request.Group,
 		len(parts.request.Items))
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	if parts.request.Seek && parts.request.Transaction != nil {
 		e = proto.CodeInvalidRequest.Errorf("a transaction cannot reset offsets: unset seek, or omit the transaction")
@@ -25,14 +23,14 @@ func (s *session) commitOffset(id uint64, p []byte) {
 		parts.transaction, e = s.transactionOf(parts.request.Transaction)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	parts.scope = topics
 	if sc := s.gather(id, len(parts.request.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
 		sc.advance()
 	}
+	return nil
 }
 
 // offsetScope makes the checks that are common to all commands on a group's offsets.
@@ -103,11 +101,10 @@ func (c *commitParts) finish() proto.Message { return &c.response }
 
 // fetchOffsets handles FETCH_OFFSETS. It sends one shard request per requested partition, or one
 // per shard if the request's All field is set.
-func (s *session) fetchOffsets(id uint64, p []byte) {
+func (s *session) fetchOffsets(id uint64, p []byte) *proto.Error {
 	var m proto.FetchOffsetsRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	as := proto.CommandFetchOffsets
 	for _, item := range m.Items {
@@ -117,8 +114,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 	}
 	topics, e := s.offsetScope(as, m.Group, len(m.Items))
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	if m.All {
 		all := &survey[mail.CommittedOffsetState]{scope: topics, group: m.Group,
@@ -126,14 +122,14 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 			partitionOf: func(c *mail.CommittedOffsetState) proto.TopicPartition {
 				return proto.TopicPartition{TopicID: c.Topic, Partition: uint32(c.Number)}
 			}}
-		all.start(s, id, len(m.Items))
-		return
+		return all.start(s, id, len(m.Items))
 	}
 	parts := &fetchOffsetParts{scope: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.FetchOffsetsResult, len(m.Items))
 		sc.advance()
 	}
+	return nil
 }
 
 type fetchOffsetParts struct {

@@ -34,20 +34,16 @@ func WithOperator(l netio.Listener, o Operator) netio.Listener {
 }
 
 // callOperator passes a request to the Operator.
-func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
+func (s *session) callOperator(id uint64, m proto.Message, p []byte) *proto.Error {
 	r := s.reactor
 	switch err := m.Decode(bytes.Clone(p)); {
 	case err != nil:
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	case r.operator == nil:
-		s.reject(id, proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command()))
-		return
+		return proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command())
 	case r.operations == operationsMax:
-		s.reject(id,
-			proto.CodeOverloaded.Errorf("%d admin requests are already in progress; try again",
-				operationsMax))
-		return
+		return proto.CodeOverloaded.Errorf("%d admin requests are already in progress; try again",
+			operationsMax)
 	}
 	r.operations++
 	go func() {
@@ -56,6 +52,7 @@ func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
+	return nil
 }
 
 // runOperator returns the Operator's response, and the change that it made, if any.

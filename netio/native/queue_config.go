@@ -8,11 +8,10 @@ import (
 
 // describeQueueConfig handles DESCRIBE_QUEUE_CONFIG. It responds from this node's copy of the
 // metadata.
-func (s *session) describeQueueConfig(id uint64, p []byte) {
+func (s *session) describeQueueConfig(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeQueueConfigRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	view, response := s.reactor.View(), &proto.DescribeQueueConfigResponse{}
 	if m.Group == "" {
@@ -22,14 +21,11 @@ func (s *session) describeQueueConfig(id uint64, p []byte) {
 			}
 		}
 	} else if problem := core.GroupNameProblem(m.Group); problem != "" {
-		s.reject(id, proto.CodeInvalidName.Errorf("%s", problem))
-		return
+		return proto.CodeInvalidName.Errorf("%s", problem)
 	} else if _, e := s.groupScope(m.Command(), m.Group); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	} else if e := s.conn.AllowUnlessDenied(proto.ResourceGroup, m.Group, access.DescribeConfigs); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	g := view.QueueGroup(m.Group)
 	if g == nil {
@@ -42,4 +38,5 @@ func (s *session) describeQueueConfig(id uint64, p []byte) {
 	}
 	s.endPending(id)
 	s.push(id, response)
+	return nil
 }

@@ -4,71 +4,62 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // describeRemote handles DESCRIBE_REMOTE.
-func (s *session) describeRemote(id uint64, p []byte) {
+func (s *session) describeRemote(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeRemoteRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	parts := &remoteParts{session: s}
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, proto.RightSee); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	parts.start(id)
+	return nil
 }
 
 // alterRemote handles ALTER_REMOTE.
-func (s *session) alterRemote(id uint64, p []byte) {
+func (s *session) alterRemote(id uint64, p []byte) *proto.Error {
 	m := &proto.AlterRemoteRequest{}
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	if m.Action > proto.RemoteActionResume {
-		s.reject(id, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
-			m.Action))
-		return
+		return proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
+			m.Action)
 	}
 	resume, permission := m.Action == proto.RemoteActionResume, proto.RightManage
 	if resume || m.Topic == "" {
 		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightManage); e != nil {
-			s.reject(id, e)
-			return
+			return e
 		}
 		permission = proto.RightNone
 	}
 	if resume && m.Topic == "" {
-		s.resumeCluster(id, m)
-		return
+		return s.resumeCluster(id, m)
 	}
 	parts := &remoteParts{session: s, action: m.Action}
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, permission); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	if resume {
 		parts.change = &change{message: "a topic was told to resume its uploads", attrs: []any{"topic", m.Topic}}
 	}
 	parts.start(id)
+	return nil
 }
 
 // resumeCluster sends the request to the metadata service.
-func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) {
+func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) *proto.Error {
 	r := s.reactor
-	if !s.send(r.Shard(core.MetadataPartition), &mail.Request{Kind: mail.RequestAdmin,
+	request := mail.Request{Kind: mail.RequestAdmin,
 		Version: s.in.header.Version, ID: id, Partition: core.MetadataPartition,
-		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}) {
-		s.reject(id, netio.ErrOverloaded)
-		return
-	}
-	s.trackChange(id, &change{message: "the cluster's uploads were resumed", attrs: []any{"cluster", "remote"}})
+		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
+	return s.forward(&request, &change{message: "the cluster's uploads were resumed", attrs: []any{"cluster", "remote"}})
 }
 
 // remoteParts sends one shard request for each selected partition that this node leads.

@@ -33,6 +33,27 @@ type parts interface {
 	finish() proto.Message
 }
 
+// topicParts builds one shard request of the same kind for each partition of a topic.
+type topicParts struct {
+	scope   scope
+	kind    mail.RequestKind
+	version uint8
+	topic   *core.Topic
+}
+
+func (t *topicParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
+	partition := &t.topic.Partitions[i]
+	if e := t.scope.CheckLeader(partition); e != nil {
+		return 0, e
+	}
+	q.Kind = t.kind
+	q.Version = t.version
+	q.Partition = partition.ID
+	q.LeaderEpoch = -1
+	q.Wait = t.scope.settings.RequestTimeout
+	return t.scope.Shard(partition.ID), nil
+}
+
 // scatter serves a request with a netio.Scatter, and responds when all parts have finished.
 type scatter struct {
 	netio.Scatter

@@ -11,10 +11,9 @@ import (
 
 // schedule forwards a command about a topic's scheduled messages to the partition that stores them,
 // which belongs to a separate schedule topic.
-func (s *session) schedule(id uint64, m proto.Message, p []byte) {
+func (s *session) schedule(id uint64, m proto.Message, p []byte) *proto.Error {
 	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	var (
 		topicID   core.TopicID
@@ -35,8 +34,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		topicID = m.TopicID
 	case *proto.ImportScheduledRequest:
 		if e := s.checkImportLevel(); e != nil {
-			s.reject(id, e)
-			return
+			return e
 		}
 		if m.Page != nil || len(m.Schedules) > 0 {
 			also = proto.RightProduce
@@ -44,7 +42,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		if topicID = m.TopicID; topicID == (core.TopicID{}) {
 			s.endPending(id)
 			s.push(id, &proto.ImportScheduledResponse{})
-			return
+			return nil
 		}
 	case *proto.AlterScheduleRequest:
 		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; !m.Remove {
@@ -56,15 +54,12 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 		e = s.conn.AllowTopic(topic, also)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	target, ok := proto.ScheduledFor(topic.Name)
 	if !ok {
-		s.reject(id,
-			proto.CodeInvalidRequest.Errorf("%v needs the ID of topic %s, not the ID of %s",
-				m.Command(), proto.ScheduleTopic(target), target))
-		return
+		return proto.CodeInvalidRequest.Errorf("%v needs the ID of topic %s, not the ID of %s",
+			m.Command(), proto.ScheduleTopic(target), target)
 	}
 	if m, ok := m.(*proto.AlterScheduleRequest); ok {
 		m.Schedule.Creator = s.conn.Creator()
@@ -74,11 +69,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	request := mail.Request{Kind: mail.RequestSchedule, Version: s.in.header.Version, ID: id,
 		Partition: partition.ID, LeaderEpoch: -1, Wait: s.timeout(timeoutMs),
 		Received: s.reactor.Now(), Body: m}
-	if !s.send(s.reactor.Shard(partition.ID), &request) {
-		s.reject(id, netio.ErrOverloaded)
-		return
-	}
-	s.trackChange(id, done)
+	return s.forward(&request, done)
 }
 
 // checkScheduleTopic returns why this connection cannot create target's schedule topic, or nil.

@@ -204,6 +204,17 @@ func (s *session) send(shard core.ShardID, request *mail.Request) bool {
 	return s.conn.TrySubmit(shard, request)
 }
 
+// forward passes a client's request to the shard of its partition, which responds to it. If c is not
+// nil, it is logged when the request finishes.
+func (s *session) forward(request *mail.Request, c *change) *proto.Error {
+	id := request.ID
+	if !s.send(s.reactor.Shard(request.Partition), request) {
+		return netio.ErrOverloaded
+	}
+	s.trackChange(id, c)
+	return nil
+}
+
 // timeout returns a request's timeout in nanoseconds.
 func (s *session) timeout(timeoutMs uint32) int64 {
 	if timeoutMs == 0 {

@@ -7,16 +7,15 @@ import (
 )
 
 // subscribe creates, changes or closes a subscription that pushes all records.
-func (s *session) subscribe(id uint64, p []byte) {
+func (s *session) subscribe(id uint64, p []byte) *proto.Error {
 	add := &subscribeAdditions{version: s.in.header.Version}
 	m := &add.request
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
 		remove: m.Remove, credit: m.CreditBytes, additions: add}
-	c.begin(s, false, newByteCredit)
+	return c.begin(s, false, newByteCredit)
 }
 
 // subscribeAdditions are the partitions that a SUBSCRIBE adds.

@@ -41,17 +41,17 @@ type additions interface {
 // begin applies a change, or queues it after earlier ones. newCredit is used if the change creates
 // a subscription.
 func (c *subscriptionChange) begin(s *session, leases bool,
-	newCredit func(*subscription) credit) {
+	newCredit func(*subscription) credit) *proto.Error {
 	c.topics = s.scope()
 	if e := c.find(s, leases, newCredit); e != nil {
-		s.reject(c.id, e)
-		return
+		return e
 	}
 	if c.sub.change != nil {
 		c.sub.changes.Push(c)
-		return
+		return nil
 	}
 	c.apply()
+	return nil
 }
 
 // find finds or creates the change's subscription.

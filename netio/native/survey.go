@@ -26,17 +26,16 @@ type survey[T any] struct {
 	rejection *proto.Error
 }
 
-// start rejects a request that also names partitions, or else asks the shards.
-func (v *survey[T]) start(s *session, id uint64, items int) {
+// start asks the shards. It returns an error if the request also names partitions.
+func (v *survey[T]) start(s *session, id uint64, items int) *proto.Error {
 	if items > 0 {
-		s.reject(id,
-			proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries", items))
-		return
+		return proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries", items)
 	}
 	v.shards = make([]mail.Survey, s.reactor.Shards())
 	if sc := s.gather(id, len(v.shards), v); sc != nil {
 		sc.advance()
 	}
+	return nil
 }
 
 func (v *survey[T]) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {

@@ -23,28 +23,25 @@ const transactionsPageMax = 1000
 const transactionalIDBytesMax = 1024
 
 // transactionCommand serves the commands that go to a transaction coordinator.
-func (s *session) transactionCommand(id uint64, command proto.Command, p []byte) {
+func (s *session) transactionCommand(id uint64, command proto.Command, p []byte) *proto.Error {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
-	s.sendTransaction(id, m, command == proto.CommandInitTransaction)
+	return s.sendTransaction(id, m, command == proto.CommandInitTransaction)
 }
 
 // sendTransaction passes a request to its coordinator. If core.TransactionsTopic does not exist and
 // create is set, it creates the topic, and the request resumes afterward.
-func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
+func (s *session) sendTransaction(id uint64, m proto.Message, create bool) *proto.Error {
 	r := s.reactor
 	command, e := s.parseTransaction(m)
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	topic := r.View().TopicByName(core.TransactionsTopic)
 	if topic == nil {
-		s.withoutTransactionsTopic(id, m, command, create)
-		return
+		return s.withoutTransactionsTopic(id, m, command, create)
 	}
 	number := proto.TransactionCoordinator(command.ID, core.TransactionsPartitions)
 	if command.Op == mail.TransactionList {
@@ -52,38 +49,38 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) {
 	}
 	partition := &topic.Partitions[number]
 	if e := r.CheckMayLead(partition); e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	command.View, command.Owner = r.View(), s.conn.IDOwner()
 	if !s.send(r.Shard(partition.ID), &mail.Request{Kind: mail.RequestTransaction, Version: 1, ID: id,
 		Partition: partition.ID, LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(),
 		Body: command}) {
-		s.reject(id, netio.ErrOverloaded)
-		return
+		return netio.ErrOverloaded
 	}
 	if command.Op == mail.TransactionAbort {
 		s.trackChange(id, &change{message: "a transaction was aborted", attrs: []any{"transaction", command.ID}})
 	}
+	return nil
 }
 
 func (s *session) withoutTransactionsTopic(id uint64, m proto.Message, command *mail.TransactionCommand,
-	create bool) {
+	create bool) *proto.Error {
 	switch {
 	case create:
-		s.createInternalTopic(id, m, &mail.CreateTransactionsTopic{})
+		return s.createInternalTopic(id, m, &mail.CreateTransactionsTopic{})
 	case command.Op == mail.TransactionInit:
-		s.reject(id, netio.ErrOverloaded) // another request is creating it
+		return netio.ErrOverloaded // another request is creating it
 	case command.Op == mail.TransactionList:
 		s.endPending(id)
 		s.push(id, &proto.DescribeTransactionsResponse{})
 	case command.Op == mail.TransactionEnd && len(s.reactor.View().Brokers()) > 1:
 		// This node's metadata may be out of date. Calling the ID unknown would end the client's retries.
-		s.reject(id, proto.CodeNotLeader.Errorf("this node does not know the transaction's coordinator yet"))
+		return proto.CodeNotLeader.Errorf("this node does not know the transaction's coordinator yet")
 	default:
-		s.reject(id, proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
-			core.Quote(command.ID)))
+		return proto.CodeUnknownTransaction.Errorf("transactional ID %s does not exist",
+			core.Quote(command.ID))
 	}
+	return nil
 }
 
 // parseTransaction validates and authorizes a request, and converts it for the coordinator.

@@ -1,51 +1,34 @@
 package native
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // verifyTopic handles VERIFY_TOPIC. It sends one shard request per partition.
-func (s *session) verifyTopic(id uint64, p []byte) {
+func (s *session) verifyTopic(id uint64, p []byte) *proto.Error {
 	var m proto.VerifyTopicRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
-	parts := &verifyParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
+	parts := &verifyParts{topicParts: topicParts{s.scope(), mail.RequestVerify, s.in.header.Version, topic}}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
-		return
+		return nil
 	}
 	parts.response = proto.VerifyTopicResponse{TopicID: topic.ID, Name: topic.Name,
 		Partitions: make([]proto.VerifyPartition, len(topic.Partitions))}
 	sc.advance()
+	return nil
 }
 
 type verifyParts struct {
-	scope    scope
-	version  uint8
-	topic    *core.Topic
+	topicParts
 	response proto.VerifyTopicResponse
-}
-
-func (v *verifyParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
-	partition := &v.topic.Partitions[i]
-	if e := v.scope.CheckLeader(partition); e != nil {
-		return 0, e
-	}
-	q.Kind = mail.RequestVerify
-	q.Version = v.version
-	q.Partition = partition.ID
-	q.LeaderEpoch = -1
-	q.Wait = v.scope.settings.RequestTimeout
-	return v.scope.Shard(partition.ID), nil
 }
 
 func (v *verifyParts) failed(i int, e *proto.Error) {
