@@ -48,64 +48,37 @@ func appendBytes(b, bytes []byte) []byte {
 
 // ParseWrite decodes the output of Append. The result does not alias b.
 func ParseWrite(b []byte) (*Write, error) {
-	r := storedReader{rest: slices.Clone(b)}
-	w := &Write{HardState: HardState{Term: core.Term(r.u32()), Vote: core.NodeID(r.u32()),
-		Commit: core.Index(r.u64())}}
-	has := r.take(1)
-	r.short = r.short || has[0] > 1
-	if !r.short && has[0] == 1 {
-		s := &Snapshot{Index: core.Index(r.u64()), Term: core.Term(r.u32())}
+	r := core.Decoder{Rest: slices.Clone(b)}
+	w := &Write{HardState: HardState{Term: core.Term(r.U32()), Vote: core.NodeID(r.U32()),
+		Commit: core.Index(r.U64())}}
+	if has := r.U8(); r.Require(has <= 1) && has == 1 {
+		s := &Snapshot{Index: core.Index(r.U64()), Term: core.Term(r.U32())}
 		var err error
-		if s.Members, r.rest, err = ParseMembers(r.rest); err != nil {
+		if s.Members, r.Rest, err = ParseMembers(r.Rest); err != nil {
 			return nil, ErrStoredMalformed
 		}
-		s.State = r.bytes()
+		s.State = readBytes(&r)
 		w.Snapshot = s
 	}
-	for n := r.u32(); n > 0 && !r.short; n-- {
-		e := Entry{Index: core.Index(r.u64()), Term: core.Term(r.u32())}
-		if kind := r.take(1); len(kind) == 1 {
-			e.Kind = EntryKind(kind[0])
-		}
-		e.Payload = r.bytes()
+	for n := r.U32(); n > 0 && !r.Failed; n-- {
+		e := Entry{Index: core.Index(r.U64()), Term: core.Term(r.U32())}
+		e.Kind = EntryKind(r.U8())
+		e.Payload = readBytes(&r)
 		w.Entries = append(w.Entries, e)
 	}
-	if r.short || len(r.rest) > 0 {
+	if !r.Finished() {
 		return nil, ErrStoredMalformed
 	}
 	return w, nil
 }
 
-type storedReader struct {
-	rest  []byte
-	short bool
-}
-
-func (r *storedReader) take(n int) []byte {
-	if r.short || n > len(r.rest) {
-		r.short, r.rest = true, nil
-		return nil
+// readBytes reads what appendBytes wrote.
+func readBytes(r *core.Decoder) []byte {
+	if n := int(r.U32()); r.Require(n <= len(r.Rest)) {
+		return r.Take(n)
 	}
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
+	return nil
 }
-
-func (r *storedReader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-func (r *storedReader) u64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *storedReader) bytes() []byte { return r.take(int(r.u32())) }
 
 // Apply applies a write. Its snapshot replaces everything, and its entries replace those from their
 // first index on. On error nothing changes.

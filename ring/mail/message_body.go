@@ -132,43 +132,43 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		return m, fmt.Errorf("%w: the body is %d bytes, but the limit is %d", ErrMessage, len(body),
 			MessageBodyBytesMax)
 	}
-	r := bodyReader{rest: body}
-	m.RequestID = r.u64()
+	r := bodyReader{core.Decoder{Rest: body}}
+	m.RequestID = r.U64()
 	switch kind {
 	case MessageResponse:
-		m.Code, m.Records = proto.Code(r.u16()), r.u32()
-		m.Owner, m.Time = int64(r.u64()), int64(r.u64())
-		if len(r.rest) > 0 {
-			m.Body = r.rest
+		m.Code, m.Records = proto.Code(r.U16()), r.U32()
+		m.Owner, m.Time = int64(r.U64()), int64(r.U64())
+		if len(r.Rest) > 0 {
+			m.Body = r.Rest
 		}
 	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits,
 		MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
 		MessageOffsetReset, MessageTakeover:
-		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
-		m.Body = r.take(int(r.u16()))
+		m.Partition, m.Owner = core.PartitionID(r.U64()), int64(r.U64())
+		m.Body = r.Take(int(r.U16()))
 	case MessageListLagging:
-		r.short = r.short || len(r.rest) > 0
+		r.Require(len(r.Rest) == 0)
 	case MessageFindOffsets, MessageListOffsets:
 		m.Body, m.Epoch = r.topicsBeforeGroup(), r.epochAfterGroup()
 	case MessageDeleteOffsets:
-		m.Owner, m.Body, m.Epoch = int64(r.u64()), r.topicsBeforeGroup(), r.epochAfterGroup()
+		m.Owner, m.Body, m.Epoch = int64(r.U64()), r.topicsBeforeGroup(), r.epochAfterGroup()
 	case MessageFindGroup:
-		m.Partition, m.Body = core.PartitionID(r.u64()), r.topicsBeforeGroup()
+		m.Partition, m.Body = core.PartitionID(r.U64()), r.topicsBeforeGroup()
 	case MessageGetOffset, MessageAppendInternal:
-		m.Partition = core.PartitionID(r.u64())
+		m.Partition = core.PartitionID(r.U64())
 	case MessageCountGroups, MessageJoinTransaction, MessageEndIntents, MessageTransactionNumber,
 		MessageStageOffset, MessageReadArchive, MessageTrimArchive, MessageFlushArchive, MessageHandover,
 		MessageSettle:
-		m.Partition = core.PartitionID(r.u64())
-		m.Body = r.rest
+		m.Partition = core.PartitionID(r.U64())
+		m.Body = r.Rest
 	case MessageAwaitMetadata:
-		m.Epoch = r.u64()
-		r.short = r.short || len(r.rest) > 0
+		m.Epoch = r.U64()
+		r.Require(len(r.Rest) == 0)
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaCommand,
 		MessageScrubReplica, MessageToken, MessageMemory, MessageFindProducers:
-		m.Body = r.rest
+		m.Body = r.Rest
 	}
-	if r.short {
+	if r.Failed {
 		return m, fmt.Errorf("%w: the body of a message of kind %d is truncated (%d bytes)", ErrMessage,
 			kind, len(body))
 	}
@@ -177,13 +177,13 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
 		MessageQueuePermits, MessageGetStableOffset, MessageStartQueue, MessageIsolate, MessageCheckFilter, MessageFindSubscriber,
 		MessageOffsetReset, MessageTakeover:
-		m.Group = string(r.rest)
+		m.Group = string(r.Rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)
 		}
 	case MessageAppendInternal:
 		var err error
-		if m.Batch, err = proto.ParseBatch(r.rest); err == nil {
+		if m.Batch, err = proto.ParseBatch(r.Rest); err == nil {
 			err = m.Batch.ValidateCRC()
 		}
 		if err != nil {
@@ -193,28 +193,15 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	return m, nil
 }
 
-// bodyReader reads integers from a body, and sets short if it runs out of bytes.
-type bodyReader struct {
-	rest  []byte
-	short bool
-}
-
-func (r *bodyReader) take(n int) []byte {
-	if len(r.rest) < n {
-		r.short, r.rest = true, nil
-		return make([]byte, n)
-	}
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
-	return b
-}
+// bodyReader reads the fields of a message's body.
+type bodyReader struct{ core.Decoder }
 
 // epochAfterGroup removes the optional epoch after the group name. This is unambiguous because
 // names contain no zero bytes.
 func (r *bodyReader) epochAfterGroup() (epoch uint64) {
-	if at := len(r.rest) - 9; at >= 0 && r.rest[at] == 0 {
-		if epoch = binary.BigEndian.Uint64(r.rest[at+1:]); epoch != 0 {
-			r.rest = r.rest[:at]
+	if at := len(r.Rest) - 9; at >= 0 && r.Rest[at] == 0 {
+		if epoch = binary.BigEndian.Uint64(r.Rest[at+1:]); epoch != 0 {
+			r.Rest = r.Rest[:at]
 		}
 	}
 	return epoch
@@ -222,12 +209,8 @@ func (r *bodyReader) epochAfterGroup() (epoch uint64) {
 
 // topicsBeforeGroup reads an optional TopicFilter. A group's name never contains a zero byte.
 func (r *bodyReader) topicsBeforeGroup() []byte {
-	if len(r.rest) <= TopicFilterBytes || r.rest[0] != 0 {
+	if len(r.Rest) <= TopicFilterBytes || r.Rest[0] != 0 {
 		return nil
 	}
-	return r.take(1 + TopicFilterBytes)[1:]
+	return r.Take(1 + TopicFilterBytes)[1:]
 }
-
-func (r *bodyReader) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }
-func (r *bodyReader) u32() uint32 { return binary.BigEndian.Uint32(r.take(4)) }
-func (r *bodyReader) u64() uint64 { return binary.BigEndian.Uint64(r.take(8)) }

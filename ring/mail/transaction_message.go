@@ -117,15 +117,15 @@ func (j *Join) Append(b []byte) []byte {
 
 // ParseJoins decodes the Body of MessageJoinTransaction.
 func ParseJoins(body []byte) (joins []Join, ok bool) {
-	r := bodyReader{rest: body}
-	for len(r.rest) > 0 {
-		j := Join{Intent: r.intent(), Partition: core.PartitionID(r.u64())}
-		kind := r.take(1)[0]
+	r := bodyReader{core.Decoder{Rest: body}}
+	for len(r.Rest) > 0 {
+		j := Join{Intent: r.intent(), Partition: core.PartitionID(r.U64())}
+		kind := r.U8()
 		j.Kind, j.CheckOnly = core.IntentKind(kind&^joinCheckOnly), kind&joinCheckOnly != 0
-		j.Number, j.First, j.TransactionalID = int32(r.u32()), core.Offset(r.u64()), r.text()
+		j.Number, j.First, j.TransactionalID = int32(r.U32()), core.Offset(r.U64()), r.text()
 		joins = append(joins, j)
 	}
-	return joins, !r.short
+	return joins, !r.Failed
 }
 
 // Decision ends the intents of one transaction in one partition:
@@ -149,15 +149,15 @@ func (d *Decision) Append(b []byte) []byte {
 
 // ParseDecisions decodes the Body of MessageEndIntents.
 func ParseDecisions(body []byte) (decisions []Decision, ok bool) {
-	r := bodyReader{rest: body}
-	for len(r.rest) > 0 {
-		d := Decision{Commit: r.take(1)[0] != 0, Gap: r.take(1)[0] != 0}
-		for n := r.u16(); n > 0 && !r.short; n-- {
+	r := bodyReader{core.Decoder{Rest: body}}
+	for len(r.Rest) > 0 {
+		d := Decision{Commit: r.U8() != 0, Gap: r.U8() != 0}
+		for n := r.U16(); n > 0 && !r.Failed; n-- {
 			d.Intents = append(d.Intents, r.intent())
 		}
 		decisions = append(decisions, d)
 	}
-	return decisions, !r.short
+	return decisions, !r.Failed
 }
 
 // NumberQuery is the Body of MessageTransactionNumber:
@@ -179,12 +179,12 @@ func (q *NumberQuery) Append(b []byte) []byte {
 
 // ParseNumberQuery decodes the Body of MessageTransactionNumber.
 func ParseNumberQuery(body []byte) (q NumberQuery, ok bool) {
-	r := bodyReader{rest: body}
-	q.Producer = core.Producer{ID: core.ProducerID(r.u64()), Epoch: int16(r.u16())}
-	q.Origin = Origin{Node: core.NodeID(r.u32()), Connection: r.u64(), Token: r.token(),
-		Greeted: int64(r.u64())}
+	r := bodyReader{core.Decoder{Rest: body}}
+	q.Producer = core.Producer{ID: core.ProducerID(r.U64()), Epoch: int16(r.U16())}
+	q.Origin = Origin{Node: core.NodeID(r.U32()), Connection: r.U64(), Token: r.token(),
+		Greeted: int64(r.U64())}
 	q.ID = r.text()
-	return q, !r.short && len(r.rest) == 0
+	return q, r.Finished()
 }
 
 // Append appends the encoding of the token:
@@ -197,8 +197,8 @@ func (t ChallengeToken) Append(b []byte) []byte {
 
 // ParseChallengeToken decodes a token. It returns the zero token if the body has none.
 func ParseChallengeToken(body []byte) ChallengeToken {
-	r := bodyReader{rest: body}
-	if t := r.token(); !r.short {
+	r := bodyReader{core.Decoder{Rest: body}}
+	if t := r.token(); !r.Failed {
 		return t
 	}
 	return ChallengeToken{}
@@ -233,10 +233,10 @@ func appendText(b []byte, text string) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(text))), text...)
 }
 
-func (r *bodyReader) text() string { return string(r.take(int(r.u16()))) }
+func (r *bodyReader) text() string { return string(r.Take(int(r.U16()))) }
 
-func (r *bodyReader) intent() core.IntentID { return core.ParseIntentID(r.take(core.IntentIDBytes)) }
+func (r *bodyReader) intent() core.IntentID { return core.ParseIntentID(r.Take(core.IntentIDBytes)) }
 
 func (r *bodyReader) token() ChallengeToken {
-	return ChallengeToken{core.LeaderEpoch(r.u32()), r.u32()}
+	return ChallengeToken{core.LeaderEpoch(r.U32()), r.U32()}
 }

@@ -33,36 +33,16 @@ var (
 
 var be = binary.BigEndian
 
-// decoder reads fields in order. Past the end of its input, it sets short and returns zeros.
-type decoder struct {
-	b     []byte
-	short bool
-}
+// decoder reads the fields of headers, pages and manifests.
+type decoder struct{ core.Decoder }
 
-func (d *decoder) bytes(n int) []byte {
-	if n > len(d.b) {
-		d.b, d.short = nil, true
-		return make([]byte, n)
-	}
-	b := d.b[:n]
-	d.b = d.b[n:]
-	return b
-}
-
-func (d *decoder) u8() uint8           { return d.bytes(1)[0] }
-func (d *decoder) u16() int            { return int(be.Uint16(d.bytes(2))) }
-func (d *decoder) u32() uint32         { return be.Uint32(d.bytes(4)) }
-func (d *decoder) u64() uint64         { return be.Uint64(d.bytes(8)) }
-func (d *decoder) i64() int64          { return int64(d.u64()) }
-func (d *decoder) offset() core.Offset { return core.Offset(d.u64()) }
-func (d *decoder) text() string        { return string(d.bytes(int(d.u8()))) }
+func (d *decoder) i64() int64          { return int64(d.U64()) }
+func (d *decoder) offset() core.Offset { return core.Offset(d.U64()) }
+func (d *decoder) text() string        { return string(d.Take(int(d.U8()))) }
 
 func (d *decoder) name() Name {
-	return Name{Next: d.offset(), Epoch: core.Term(d.u32()), Nonce: d.u64()}
+	return Name{Next: d.offset(), Epoch: core.Term(d.U32()), Nonce: d.U64()}
 }
-
-// finished reports whether the input had exactly the fields that were read.
-func (d *decoder) finished() bool { return !d.short && len(d.b) == 0 }
 
 func appendInt[T ~int64 | ~uint64](b []byte, n T) []byte { return be.AppendUint64(b, uint64(n)) }
 
@@ -83,8 +63,8 @@ func unseal(b []byte, magic uint32, id core.PartitionID, want Name) (decoder, er
 	if end < identityBytes || be.Uint32(b[end:]) != proto.CRC(b[:end]) {
 		return decoder{}, fmt.Errorf("%w: the checksum is missing or wrong", ErrCorrupt)
 	}
-	d := decoder{b: b[:end]}
-	gotMagic, gotVersion, gotID, got := d.u32(), d.u8(), core.PartitionID(d.u64()), d.name()
+	d := decoder{core.Decoder{Rest: b[:end]}}
+	gotMagic, gotVersion, gotID, got := d.U32(), d.U8(), core.PartitionID(d.U64()), d.name()
 	if gotVersion != version {
 		return d, fmt.Errorf("%w: %d", ErrVersion, gotVersion)
 	}

@@ -108,8 +108,8 @@ func (s Entries) append(b []byte) []byte {
 // entries reads a list of entries, which must end the input.
 func (d *decoder) entries() (s Entries, err error) {
 	var last Entry
-	for n := d.u16(); n > 0; n-- {
-		e := Entry{Level: d.u8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.u32()),
+	for n := d.U16(); n > 0; n-- {
+		e := Entry{Level: d.U8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.U32()),
 			RecordBytes: d.i64(), MaxTimestamp: d.i64(), FirstAppendTime: d.i64(), LastAppendTime: d.i64()}
 		cut := e.Level&levelCut != 0
 		if cut {
@@ -118,13 +118,13 @@ func (d *decoder) entries() (s Entries, err error) {
 		if e.Cluster == "" {
 			e.Cluster = last.Cluster
 		}
-		if d.short || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
+		if d.Failed || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
 			cut && e.StoredNext <= e.Next || e.RecordBytes < 0 || !e.validSize() {
 			return nil, fmt.Errorf("%w: entry %d is invalid", ErrCorrupt, len(s))
 		}
 		s, last = append(s, e), e
 	}
-	if !d.finished() {
+	if !d.Finished() {
 		return nil, fmt.Errorf("%w: the list of entries has the wrong length", ErrCorrupt)
 	}
 	return s, nil

@@ -96,10 +96,10 @@ func ParseHeader(b []byte, id core.PartitionID, e *Entry) (*Header, error) {
 	}
 	h := &Header{Topic: core.TopicID(b[topicAt:]), Partition: id, Name: name, Base: d.offset(), FirstAppendTime: d.i64()}
 	last := Block{Next: h.Base, End: HeaderBytes}
-	for n := d.u16(); n > 0; n-- {
-		last = Block{Base: last.Next, Position: last.End, Next: d.offset(), End: int64(d.u32()),
+	for n := d.U16(); n > 0; n-- {
+		last = Block{Base: last.Next, Position: last.End, Next: d.offset(), End: int64(d.U32()),
 			MaxTimestamp: d.i64(), LastAppendTime: d.i64()}
-		if d.short || last.Next <= last.Base || last.Bytes() < format.FrameHeaderBytes ||
+		if d.Failed || last.Next <= last.Base || last.Bytes() < format.FrameHeaderBytes ||
 			last.Bytes() > core.SlabBytesMax {
 			return nil, fmt.Errorf("%w: block %d is invalid", ErrCorrupt, len(h.Blocks))
 		}

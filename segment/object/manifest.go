@@ -166,30 +166,30 @@ func (m *Manifest) Append(b []byte) []byte {
 
 // ParseManifest decodes a manifest. The result doesn't refer to b.
 func ParseManifest(b []byte) (*Manifest, error) {
-	d := decoder{b: b}
-	v, flags := d.u8(), d.u8()
-	if !d.short && (v != version || flags&^manifestFlags != 0) {
+	d := decoder{core.Decoder{Rest: b}}
+	v, flags := d.U8(), d.U8()
+	if !d.Failed && (v != version || flags&^manifestFlags != 0) {
 		return nil, fmt.Errorf("%w: %d, with flags %#x", ErrVersion, v, flags)
 	}
 	m := &Manifest{Offloads: flags&manifestOffloads != 0, Fenced: flags&manifestFenced != 0}
 	if flags&manifestVerified != 0 {
-		m.Verified = d.u64()
+		m.Verified = d.U64()
 	}
 	if flags&manifestMissing != 0 {
 		m.MissingNext = d.offset()
 	}
 	if flags&manifestAwaited != 0 {
-		m.AwaitedIndex, m.AwaitedSince = core.Index(d.u64()), d.i64()
+		m.AwaitedIndex, m.AwaitedSince = core.Index(d.U64()), d.i64()
 	}
 	if flags&manifestGaps != 0 {
-		for n := d.u8(); n > 0; n-- {
+		for n := d.U8(); n > 0; n-- {
 			m.Gaps = append(m.Gaps, format.OffsetRange{First: d.offset(), Next: d.offset()})
 		}
 	}
-	m.Index, m.Next = core.Index(d.u64()), d.offset()
-	for n := d.u16(); n > 0; n-- {
+	m.Index, m.Next = core.Index(d.U64()), d.offset()
+	for n := d.U16(); n > 0; n-- {
 		o := Origin{Cluster: d.text(), Next: d.offset()}
-		if d.short || !ValidCluster(o.Cluster) {
+		if d.Failed || !ValidCluster(o.Cluster) {
 			return nil, fmt.Errorf("%w: the manifest has an invalid cluster ID", ErrCorrupt)
 		}
 		m.Origins = append(m.Origins, o)

@@ -30,24 +30,14 @@ func bit(set bool) int64 {
 }
 
 // reader decodes fields. After an invalid one, it returns only zeros.
-type reader struct {
-	rest   []byte
-	failed bool
-}
-
-func (r *reader) require(valid bool) bool {
-	if !valid {
-		r.rest, r.failed = nil, true
-	}
-	return valid
-}
+type reader struct{ core.Decoder }
 
 func (r *reader) number(limit uint64) uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if !r.require(n > 0 && v <= limit) {
+	v, n := binary.Uvarint(r.Rest)
+	if !r.Require(n > 0 && v <= limit) {
 		return 0
 	}
-	r.rest = r.rest[n:]
+	r.Rest = r.Rest[n:]
 	return v
 }
 
@@ -57,7 +47,7 @@ func (r *reader) wait() int64 { return int64(r.number(addendMax)) }
 
 // length reads the length of a list whose items have at least one byte.
 func (r *reader) length(limit uint64) int {
-	if n := r.number(limit); r.require(n <= uint64(len(r.rest))) {
+	if n := r.number(limit); r.Require(n <= uint64(len(r.Rest))) {
 		return int(n)
 	}
 	return 0
@@ -68,17 +58,8 @@ func (r *reader) offsets() window.Range {
 	return window.Range{Base: base, Next: base + int64(r.number(addendMax))}
 }
 
-func (r *reader) u64() (v uint64) {
-	if r.require(len(r.rest) >= 8) {
-		v, r.rest = binary.BigEndian.Uint64(r.rest), r.rest[8:]
-	}
-	return v
-}
-
 func (r *reader) group() string {
-	n := r.length(math.MaxUint16)
-	name := string(r.rest[:n])
-	r.rest = r.rest[n:]
-	r.require(core.GroupNameProblem(name) == "")
+	name := string(r.Take(r.length(math.MaxUint16)))
+	r.Require(core.GroupNameProblem(name) == "")
 	return name
 }

@@ -80,23 +80,23 @@ func (s *Section) append(b []byte) []byte {
 
 // Parse decodes one of the bodies from Encode.
 func Parse(body []byte) (epoch core.LeaderEpoch, sections []Section, ok bool) {
-	r := reader{rest: body}
-	for epoch = core.LeaderEpoch(r.number(math.MaxInt32)); len(r.rest) > 0; {
+	r := reader{core.Decoder{Rest: body}}
+	for epoch = core.LeaderEpoch(r.number(math.MaxInt32)); len(r.Rest) > 0; {
 		sections = append(sections, r.section())
 	}
-	return epoch, sections, !r.failed
+	return epoch, sections, !r.Failed
 }
 
 func (r *reader) section() Section {
-	s := Section{Group: r.group(), Level: uint8(r.number(core.QueuePrioritiesMax - 1)), Identity: r.u64()}
+	s := Section{Group: r.group(), Level: uint8(r.number(core.QueuePrioritiesMax - 1)), Identity: r.U64()}
 	for range r.length(itemsMax) {
 		s.Jobs = append(s.Jobs, window.MovedJobs{Range: r.offsets(),
 			State:    window.MovedState(r.number(uint64(window.MovedUnknown))),
 			Attempts: uint16(r.number(window.AttemptsMax)), Wait: r.wait()})
 	}
 	for range r.length(itemsMax) {
-		k := window.KeyWait{Hash: r.u64(), Wait: r.wait()}
-		r.require(k.Hash != 0)
+		k := window.KeyWait{Hash: r.U64(), Wait: r.wait()}
+		r.Require(k.Hash != 0)
 		s.Keys = append(s.Keys, k)
 	}
 	for range r.length(itemsMax) {

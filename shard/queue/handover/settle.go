@@ -19,7 +19,7 @@ func EncodeSettle(group string, ranges []proto.SettledRange) []byte {
 
 // ParseSettle decodes the output of EncodeSettle. It accepts only outcomes that need a lease.
 func ParseSettle(body []byte) (group string, ranges []proto.SettledRange, ok bool) {
-	r := reader{rest: body}
+	r := reader{core.Decoder{Rest: body}}
 	group = r.group()
 	for range r.length(core.SettleRangesMax) {
 		offsets := r.offsets()
@@ -29,11 +29,11 @@ func ParseSettle(body []byte) (group string, ranges []proto.SettledRange, ok boo
 		switch s.Outcome {
 		case proto.SettlementAck, proto.SettlementNack, proto.SettlementReject, proto.SettlementRelease,
 			proto.SettlementExtend:
-			r.require(s.Attempt > 0)
+			r.Require(s.Attempt > 0)
 		default:
-			r.require(false)
+			r.Require(false)
 		}
 		ranges = append(ranges, s)
 	}
-	return group, ranges, !r.failed && len(r.rest) == 0
+	return group, ranges, r.Finished()
 }

@@ -12,7 +12,7 @@ func TestCommitSetKeepsExactlyItsNewestCounters(t *testing.T) {
 	added, newest := map[int64]bool{}, int64(0)
 	for i := range int64(3000) {
 		counter := max(0, 300*i-random.Int64N(500_000)) + i/2500*countersPerLoss
-		if err := s.apply(&reader{rest: appendCommits(nil, counter/8, []byte{1 << (counter % 8)})}); err != nil {
+		if err := s.apply(&reader{core.Decoder{Rest: appendCommits(nil, counter/8, []byte{1 << (counter % 8)})}}); err != nil {
 			t.Fatal(err)
 		}
 		added[counter], newest = true, max(newest, counter)

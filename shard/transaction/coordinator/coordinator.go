@@ -116,7 +116,7 @@ func (c *Coordinator) Stop(why *proto.Error) {
 // waits for the next frame, because an fsync of its own would delay the next transaction.
 func (c *Coordinator) write(entry []byte) {
 	c.shard.scratch = entry[:0]
-	core.Assert(c.apply(&reader{rest: entry}) == nil, "an entry that was just encoded must be readable")
+	core.Assert(c.apply(&reader{core.Decoder{Rest: entry}}) == nil, "an entry that was just encoded must be readable")
 	last := len(c.frames) - 1
 	if last < 0 || c.mayCut && len(c.frames[last]) >= frameBytesTarget {
 		c.history.lastFrame++

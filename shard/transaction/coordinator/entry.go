@@ -181,7 +181,7 @@ func (s *state) Replay(_ *format.FrameHeader, payload []byte) error {
 		return fmt.Errorf("stored transactions (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), formatVersion)
 	}
-	for r := (reader{rest: payload[1:]}); len(r.rest) > 0; {
+	for r := (reader{core.Decoder{Rest: payload[1:]}}); len(r.Rest) > 0; {
 		if err := s.apply(&r); err != nil {
 			return fmt.Errorf("stored transactions: %w", err)
 		}
@@ -195,7 +195,7 @@ var errMalformed = errors.New("an entry is truncated or has an invalid value")
 // transaction that is missing. Such an entry is ignored, and its intents are aborted when their
 // partitions ask about them.
 func (s *state) apply(r *reader) error {
-	kind, key := entryKind(r.u8()), r.i64()
+	kind, key := entryKind(r.U8()), r.i64()
 	id := s.byKey[key]
 	var open *transaction
 	if id != nil {
@@ -203,51 +203,51 @@ func (s *state) apply(r *reader) error {
 	}
 	switch kind {
 	case entryName:
-		timeout, name, client := time.Duration(r.i64()), string(r.take(int(r.u16()))), string(r.take(int(r.u8())))
-		if r.require(key >= 0 && key < 1<<42 && (id == nil || id.name == name)) {
+		timeout, name, client := time.Duration(r.i64()), string(r.Take(int(r.U16()))), string(r.Take(int(r.U8())))
+		if r.Require(key >= 0 && key < 1<<42 && (id == nil || id.name == name)) {
 			s.applyName(key, name, client, timeout)
 		}
 	case entryStatus:
 		counter := r.i64()
-		to := status{producer: r.producer(), previous: r.producer(), explicit: r.u8() != 0,
-			number: int32(r.u32()), ended: r.u8(), usedAt: r.i64(),
-			last: outcome{ending: ending(r.u8()), of: r.producer(), next: r.producer()}}
-		if r.require(to.last.ending < endings) {
+		to := status{producer: r.producer(), previous: r.producer(), explicit: r.U8() != 0,
+			number: int32(r.U32()), ended: r.U8(), usedAt: r.i64(),
+			last: outcome{ending: ending(r.U8()), of: r.producer(), next: r.producer()}}
+		if r.Require(to.last.ending < endings) {
 			if s.counter = max(s.counter, counter); id != nil {
 				s.setStatus(id, to)
 			}
 		}
 	case entryBegin:
-		t := &transaction{id: id, serial: r.u32(), producer: r.producer(), startedAt: r.i64()}
-		if !r.bad && id != nil {
+		t := &transaction{id: id, serial: r.U32(), producer: r.producer(), startedAt: r.i64()}
+		if !r.Failed && id != nil {
 			if open != nil { // its decision was in a corrupt frame
 				s.decide(id, abortedByLostHistory)
 			}
 			id.open, s.bytes = t, s.bytes+transactionBytes
 		}
 	case entryAdd:
-		if partition := core.PartitionID(r.i64()); !r.bad && open != nil {
+		if partition := core.PartitionID(r.i64()); !r.Failed && open != nil {
 			s.applyAdd(open, partition)
 		}
 	case entryIntent:
 		i := intent{intentKey{core.PartitionID(r.i64()),
-			core.IntentID{Term: core.Term(r.u32()), Index: core.Index(r.i64()), Position: r.u32()}},
-			core.IntentKind(r.u8()), core.Offset(r.i64())}
-		if !r.bad && open != nil {
+			core.IntentID{Term: core.Term(r.U32()), Index: core.Index(r.i64()), Position: r.U32()}},
+			core.IntentKind(r.U8()), core.Offset(r.i64())}
+		if !r.Failed && open != nil {
 			i.id.Producer = open.producer
 			open.intents, s.byIntent[i.intentKey] = append(open.intents, i), open
 			s.bytes += intentEntryBytes
 		}
 	case entryDecide:
-		if how := ending(r.u8()); r.require(how != notEnded && how < endings) && open != nil {
+		if how := ending(r.U8()); r.Require(how != notEnded && how < endings) && open != nil {
 			s.decide(id, how)
 		}
 	case entryFinish:
-		if serial := r.u32(); !r.bad && id != nil {
+		if serial := r.U32(); !r.Failed && id != nil {
 			s.applyFinish(id, serial)
 		}
 	case entryForget:
-		if !r.bad && id != nil {
+		if !r.Failed && id != nil {
 			s.forget(id)
 		}
 	case entryCounter:
@@ -255,24 +255,24 @@ func (s *state) apply(r *reader) error {
 	case entryFrame:
 		s.history.addFrame(key)
 	case entryHistory:
-		s.history = history{lastFrame: key, loss: loss(r.u8())}
-		r.require(s.history.loss <= lossCertain)
+		s.history = history{lastFrame: key, loss: loss(r.U8())}
+		r.Require(s.history.loss <= lossCertain)
 	case entryRetire:
 		s.counter = max(s.counter, key)
 		s.Restored(0)
 	case entryCommits:
-		if bits := r.take(int(r.u16())); r.require(key >= 0 && key < 1<<42 && len(bits) > 0) {
+		if bits := r.Take(int(r.U16())); r.Require(key >= 0 && key < 1<<42 && len(bits) > 0) {
 			s.forgottenCommits.add(key, bits)
 		}
 	case entryHolder:
-		holder := resumable{uint64(key), r.producer(), r.producer(), r.producer(), r.u8() != 0}
-		if keep := int(r.u16()); r.require(keep <= resumableMax) {
+		holder := resumable{uint64(key), r.producer(), r.producer(), r.producer(), r.U8() != 0}
+		if keep := int(r.U16()); r.Require(keep <= resumableMax) {
 			s.resumables.add(holder, keep)
 		}
 	default:
 		return fmt.Errorf("this build cannot read entries of kind %d", kind)
 	}
-	if r.bad {
+	if r.Failed {
 		return errMalformed
 	}
 	return nil
@@ -308,32 +308,11 @@ func (s *state) applyFinish(id *identity, serial uint32) {
 	}
 }
 
-// reader reads the fields of entries, and sets bad if it runs out of bytes.
-type reader struct {
-	rest []byte
-	bad  bool
-}
+// reader reads the fields of entries.
+type reader struct{ core.Decoder }
 
-// require sets bad unless a condition is true, and reports whether the entry is still valid.
-func (r *reader) require(valid bool) bool {
-	r.bad = r.bad || !valid
-	return !r.bad
-}
-
-func (r *reader) take(n int) []byte {
-	if !r.require(n <= len(r.rest)) {
-		return make([]byte, n)
-	}
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
-func (r *reader) u8() uint8   { return r.take(1)[0] }
-func (r *reader) u16() uint16 { return be.Uint16(r.take(2)) }
-func (r *reader) u32() uint32 { return be.Uint32(r.take(4)) }
-func (r *reader) i64() int64  { return int64(be.Uint64(r.take(8))) }
+func (r *reader) i64() int64 { return int64(r.U64()) }
 
 func (r *reader) producer() core.Producer {
-	return core.Producer{ID: core.ProducerID(r.i64()), Epoch: int16(r.u16())}
+	return core.Producer{ID: core.ProducerID(r.i64()), Epoch: int16(r.U16())}
 }
