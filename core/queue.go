@@ -66,6 +66,13 @@ func (q *Queue[T]) PopBack() T {
 	return item
 }
 
+// Skip removes the n oldest items, which must exist. It doesn't clear them, so use it only for items
+// without pointers.
+func (q *Queue[T]) Skip(n int) {
+	q.first = (q.first + n) & (len(q.items) - 1)
+	q.count -= n
+}
+
 // Shrink frees a large buffer if the queue is empty, so that a long-lived queue does not keep the
 // memory of a short burst for hours.
 func (q *Queue[T]) Shrink() {

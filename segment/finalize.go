@@ -13,7 +13,7 @@ type finalizer struct {
 	*environment
 	jobs *jobQueue
 	logs *logLists
-	pool []*finalizeJob
+	pool freeList[finalizeJob]
 }
 
 // finalize finalizes a log's last segment, whose data must be durable. The index is saved to a
@@ -59,13 +59,8 @@ const (
 )
 
 func (s *finalizer) newJob() *finalizeJob {
-	n := len(s.pool)
-	if n == 0 {
-		return &finalizeJob{finalizer: s}
-	}
-	j := s.pool[n-1]
-	s.pool[n-1] = nil
-	s.pool = s.pool[:n-1]
+	j := s.pool.get()
+	j.finalizer = s
 	return j
 }
 

@@ -30,7 +30,7 @@ type reads struct {
 	removals  *removals
 	indexes   *indexLoader
 	count     int // in progress
-	pool      []*diskRead
+	pool      freeList[diskRead]
 	oldPool   []*oldRead
 	finished  []*frameRead // finished; the next Flush calls their callbacks
 }
@@ -69,13 +69,7 @@ func (s *reads) begin(r *Read, limit core.Offset) bool {
 		r.Err = s.recordMissing(r.Log, r.Offset, r.Log.offsetAfterGap(r.Offset), errNoSegment)
 		return true
 	}
-	var d *diskRead
-	if n := len(s.pool); n > 0 {
-		d = s.pool[n-1]
-		s.pool = s.pool[:n-1]
-	} else {
-		d = new(diskRead)
-	}
+	d := s.pool.get()
 	s.count++
 	*d = diskRead{reads: s, read: r, limit: limit, segment: g, indexLimit: g.indexLimit(), inline: true}
 	g.readers++ // the segment stays until the read has ended

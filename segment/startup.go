@@ -25,19 +25,13 @@ type startup struct {
 // scannerPool reuses scanners and their buffers during startup. It is safe for concurrent use.
 type scannerPool struct {
 	mu    sync.Mutex
-	spare []*format.Scanner
+	spare freeList[format.Scanner]
 }
 
 func (p *scannerPool) get() *format.Scanner {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := len(p.spare)
-	if n == 0 {
-		return &format.Scanner{}
-	}
-	sc := p.spare[n-1]
-	p.spare = p.spare[:n-1]
-	return sc
+	return p.spare.get()
 }
 
 func (p *scannerPool) put(sc *format.Scanner) {

@@ -36,7 +36,7 @@ type stateJobs struct {
 	*environment
 	jobs *jobQueue
 	logs *logLists
-	pool []*stateJob
+	pool freeList[stateJob]
 }
 
 const (
@@ -50,14 +50,8 @@ const (
 
 // newJob returns a job for a log.
 func (s *stateJobs) newJob(l *Log) *stateJob {
-	n := len(s.pool)
-	if n == 0 {
-		return &stateJob{states: s, log: l}
-	}
-	j := s.pool[n-1]
-	s.pool[n-1] = nil
-	s.pool = s.pool[:n-1]
-	j.log = l
+	j := s.pool.get()
+	j.states, j.log = s, l
 	return j
 }
 

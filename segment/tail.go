@@ -19,7 +19,7 @@ type tails struct {
 	logs   *logLists
 	states *stateJobs
 	cache  cache
-	pool   []*chunk
+	pool   freeList[chunk]
 }
 
 // chunk returns the open chunk with room for n more bytes, or opens one; nil
@@ -65,13 +65,7 @@ func (s *tails) chunk(l *Log, n int) *chunk {
 
 // newChunk opens a chunk in a slab whose reference it takes over.
 func (s *tails) newChunk(l *Log, slab *core.Slab, start, limit int) *chunk {
-	var c *chunk
-	if n := len(s.pool); n > 0 {
-		c = s.pool[n-1]
-		s.pool = s.pool[:n-1]
-	} else {
-		c = new(chunk)
-	}
+	c := s.pool.get()
 	*c = chunk{
 		log: l, slab: slab, start: start, used: start + format.FrameHeaderBytes, limit: limit,
 		points:     c.points[:0],

@@ -56,16 +56,15 @@ func (r *Replicator) queueCatchUp(s Slot, followerIndex int, f *follower) {
 		if r.partitions[s].isLearner(f) {
 			queue = &r.throttled
 		}
-		*queue.push() = followerID{s, uint32(followerIndex), f.stream}
+		queue.Push(followerID{s, uint32(followerIndex), f.stream})
 	}
 }
 
 // startCatchUpReads starts reads for lagging followers, round-robin.
 func (r *Replicator) startCatchUpReads() {
 	for _, n := range r.nodes {
-		for n.catchUpQueue.count > 0 && n.hasCatchUpRoom() {
-			id := *n.catchUpQueue.at(0)
-			n.catchUpQueue.drop(1)
+		for n.catchUpQueue.Len() > 0 && n.hasCatchUpRoom() {
+			id := n.catchUpQueue.Pop()
 			p := &r.partitions[id.slot]
 			if int(id.followerIndex) >= len(p.followers) ||
 				p.followers[id.followerIndex].stream != id.stream {

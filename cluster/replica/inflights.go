@@ -4,8 +4,8 @@ import "github.com/pulsemq/pulsemq/core"
 
 // inflights tracks the unacked batches sent to a node on one connection. Acks arrive in any order.
 type inflights struct {
-	entries ring[sentEntry]
-	batches ring[sentBatch] // the oldest has sequence number first
+	entries core.Queue[sentEntry]
+	batches core.Queue[sentBatch] // the oldest has sequence number first
 	first   uint64
 	dropped uint64 // number of entries in earlier batches
 }
@@ -36,28 +36,29 @@ type sentBatch struct {
 }
 
 func (f *inflights) reset() {
-	*f = inflights{entries: ring[sentEntry]{items: f.entries.items},
-		batches: ring[sentBatch]{items: f.batches.items}, first: 1}
+	f.entries.Skip(f.entries.Len())
+	f.batches.Skip(f.batches.Len())
+	f.first, f.dropped = 1, 0
 }
 
 func (f *inflights) full(more int) bool {
-	return f.entries.count+more > inflightEntriesMax || f.batches.count >= inflightBatchesMax
+	return f.entries.Len()+more > inflightEntriesMax || f.batches.Len() >= inflightBatchesMax
 }
 
 func (f *inflights) add(entries []sentEntry, catchUpBytes, tick int) {
-	*f.batches.push() = sentBatch{begin: f.dropped + uint64(f.entries.count), entries: len(entries),
-		catchUpBytes: catchUpBytes, tick: tick}
+	f.batches.Push(sentBatch{begin: f.dropped + uint64(f.entries.Len()), entries: len(entries),
+		catchUpBytes: catchUpBytes, tick: tick})
 	for _, n := range entries {
-		*f.entries.push() = n
+		f.entries.Push(n)
 	}
 }
 
 // ack marks a batch as acked and returns it, or nil if it is unknown or already acked.
 func (f *inflights) ack(sequence uint64) *sentBatch {
-	if sequence < f.first || sequence-f.first >= uint64(f.batches.count) {
+	if sequence < f.first || sequence-f.first >= uint64(f.batches.Len()) {
 		return nil
 	}
-	b := f.batches.at(int(sequence - f.first))
+	b := f.batches.At(int(sequence - f.first))
 	if b.acked {
 		return nil
 	}
@@ -67,41 +68,16 @@ func (f *inflights) ack(sequence uint64) *sentBatch {
 
 // entry returns the i-th entry of a batch.
 func (f *inflights) entry(b *sentBatch, i int) *sentEntry {
-	return f.entries.at(int(b.begin-f.dropped) + i)
+	return f.entries.At(int(b.begin-f.dropped) + i)
 }
 
 // dropAcked drops the acked batches at the front of the queue.
 func (f *inflights) dropAcked() {
-	for f.batches.count > 0 && f.batches.at(0).acked {
-		n := f.batches.at(0).entries
-		f.batches.drop(1)
-		f.entries.drop(n)
+	for f.batches.Len() > 0 && f.batches.Front().acked {
+		n := f.batches.Front().entries
+		f.batches.Skip(1)
+		f.entries.Skip(n)
 		f.dropped += uint64(n)
 		f.first++
-	}
-}
-
-// ring is a queue in a circular buffer that grows as needed.
-type ring[T any] struct {
-	items       []T
-	from, count int
-}
-
-func (r *ring[T]) push() *T {
-	if r.count == len(r.items) {
-		items := make([]T, max(16, 2*len(r.items)))
-		n := copy(items, r.items[r.from:])
-		copy(items[n:], r.items[:r.from])
-		r.items, r.from = items, 0
-	}
-	r.count++
-	return r.at(r.count - 1)
-}
-
-func (r *ring[T]) at(i int) *T { return &r.items[(r.from+i)&(len(r.items)-1)] }
-
-func (r *ring[T]) drop(n int) {
-	if r.count -= n; n > 0 {
-		r.from = (r.from + n) & (len(r.items) - 1)
 	}
 }

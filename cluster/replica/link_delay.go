@@ -14,8 +14,8 @@ type linkDelay struct {
 
 // sampleDelay notes the age of the oldest unacked batch, in whole ticks.
 func (n *peerNode) sampleDelay(ticks int) {
-	if n.delay.ticks++; n.shards > 0 && n.inflight.batches.count > 0 {
-		n.delay.waited += int64(ticks-1-n.inflight.batches.at(0).tick) * int64(TickInterval)
+	if n.delay.ticks++; n.shards > 0 && n.inflight.batches.Len() > 0 {
+		n.delay.waited += int64(ticks-1-n.inflight.batches.Front().tick) * int64(TickInterval)
 	}
 }
 

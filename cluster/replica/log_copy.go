@@ -80,7 +80,7 @@ func (r *Replicator) handleCopyOffer(c *peer, o logRange) {
 func (r *Replicator) queueCopy(p *partition, source *peer, isRepair bool) {
 	if l := p.stored; l != nil && p.logCopy == nil && r.now >= l.copyAt && p.setAsideIn == 0 {
 		p.logCopy = &logCopy{log: l, source: source, isRepair: isRepair}
-		*r.copyQueue.push() = p.logCopy
+		r.copyQueue.Push(p.logCopy)
 		r.startCopies()
 	}
 }
@@ -109,9 +109,8 @@ func (f *logCopy) followLeader() {
 
 // startCopies starts queued copies while there is capacity.
 func (r *Replicator) startCopies() {
-	for len(r.copies) < copiesMax && r.copyQueue.count > 0 {
-		f := *r.copyQueue.at(0)
-		r.copyQueue.drop(1)
+	for len(r.copies) < copiesMax && r.copyQueue.Len() > 0 {
+		f := r.copyQueue.Pop()
 		begin := f.log.store.BeginCopy
 		if f.isRepair {
 			begin = f.log.store.BeginRepair
@@ -143,7 +142,7 @@ func (r *Replicator) endCopy(f *logCopy) {
 func (r *Replicator) tickCopies() {
 	for _, f := range slices.Clone(r.copies) {
 		stalled := r.now-f.progressAt >= copyStallTimeout
-		if !f.wanted() || stalled && (r.copyQueue.count > 0 || f.resumed || !f.hasSource()) {
+		if !f.wanted() || stalled && (r.copyQueue.Len() > 0 || f.resumed || !f.hasSource()) {
 			r.endCopy(f)
 		} else if !f.writing {
 			if f.followLeader(); f.hasSource() && r.now >= f.requestAt {

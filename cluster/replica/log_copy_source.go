@@ -132,7 +132,7 @@ func (r *Replicator) continueCopy(s *copySource) {
 		r.readPiece(s, 0)
 	case !s.throttled:
 		s.throttled = true
-		*r.throttled.push() = followerID{s.log.Slot, uint32(at), streamOfPieces}
+		r.throttled.Push(followerID{s.log.Slot, uint32(at), streamOfPieces})
 	}
 }
 

@@ -14,10 +14,10 @@ type peerNode struct {
 	unreachable  bool   // not heard from for quorumTimeout
 	inflight     inflights
 	delay        linkDelay
-	catchUpQueue ring[followerID] // followers waiting for a catch-up read
-	catchUpBytes int              // catch-up bytes being read or not yet acked
-	paused       bool             // no credit for catch-up right now
-	peers        []*peer          // by shard
+	catchUpQueue core.Queue[followerID] // followers waiting for a catch-up read
+	catchUpBytes int                    // catch-up bytes being read or not yet acked
+	paused       bool                   // no credit for catch-up right now
+	peers        []*peer                // by shard
 }
 
 // followerID identifies a follower during one stream.
@@ -130,7 +130,7 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	n.session++
 	r.linksLost++
 	r.wakeAll()
-	n.catchUpQueue.drop(n.catchUpQueue.count)
+	n.catchUpQueue.Skip(n.catchUpQueue.Len())
 	for _, c := range n.peers {
 		for i := range c.batches {
 			if k := &c.batches[i]; k.slab != nil {

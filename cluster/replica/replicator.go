@@ -40,10 +40,10 @@ type Replicator struct {
 	linksLost  int
 
 	copies    []*logCopy
-	copyQueue ring[*logCopy]
+	copyQueue core.Queue[*logCopy]
 	// copyBudget is the bytes that learners may still be sent. It is negative after an overshoot.
 	copyBudget int64
-	throttled  ring[followerID] // learners waiting for budget
+	throttled  core.Queue[followerID] // learners waiting for budget
 	// pieceReadBytes is the size of the pieces that are being read for all followers.
 	pieceReadBytes int
 

@@ -389,8 +389,8 @@ func (p *partition) String() string {
 			f.next, f.responded, f.peer != nil)
 		if f.peer != nil {
 			n := f.peer.node
-			text += fmt.Sprintf(" (behind %d, copied %d, under way %d)", n.catchUpQueue.count, n.catchUpBytes,
-				n.inflight.batches.count)
+			text += fmt.Sprintf(" (behind %d, copied %d, under way %d)", n.catchUpQueue.Len(), n.catchUpBytes,
+				n.inflight.batches.Len())
 		}
 	}
 	return text

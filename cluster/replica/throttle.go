@@ -20,9 +20,8 @@ func (p *partition) isLearner(f *follower) bool { return p.member(f.node) == nil
 // readThrottled starts log reads for learners until the rate limit's budget is used up. Each read
 // deducts its maximum size from the budget, and the unused part is refunded when it completes.
 func (r *Replicator) readThrottled() {
-	for n := r.throttled.count; n > 0 && r.copyBudget >= 0; n-- {
-		id := *r.throttled.at(0)
-		r.throttled.drop(1)
+	for n := r.throttled.Len(); n > 0 && r.copyBudget >= 0; n-- {
+		id := r.throttled.Pop()
 		p := &r.partitions[id.slot]
 		if int(id.followerIndex) >= len(p.followers) {
 			continue
@@ -38,7 +37,7 @@ func (r *Replicator) readThrottled() {
 		case f.peer.node.hasCatchUpRoom():
 			r.readForFollower(id, f.peer.node, r.charge(readBytesMax))
 		default:
-			*r.throttled.push() = id
+			r.throttled.Push(id)
 		}
 	}
 }
