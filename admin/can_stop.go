@@ -132,12 +132,10 @@ func (p *stopProbe) check(ctx context.Context) *core.StopCheck {
 	before := cluster.StopCheck()
 	cluster.RequestStopCheck()
 	for {
-		select {
-		case <-ctx.Done():
+		if !core.Sleep(ctx, stopCheckPoll) {
 			check := unsafe("the node did not finish the check in time")
 			check.Temporary = true
 			return check
-		case <-time.After(stopCheckPoll):
 		}
 		if check := cluster.StopCheck(); check != before {
 			return check

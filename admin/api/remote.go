@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // RemoteWait says whether to wait for an operation on the bucket.
@@ -95,10 +96,8 @@ func (w RemoteWait) run(ctx context.Context, c *caller,
 		if err != nil || progress.Done || !w.Wait || time.Now().After(deadline) {
 			return progress, err
 		}
-		select {
-		case <-ctx.Done():
+		if !core.Sleep(ctx, operate.RemotePoll) {
 			return progress, context.Cause(ctx)
-		case <-time.After(operate.RemotePoll):
 		}
 	}
 }

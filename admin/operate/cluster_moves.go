@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // transferLookEvery is the polling interval during a leader transfer.
@@ -92,9 +93,7 @@ func TransferLeader(ctx context.Context, a *pulsemq.Admin, topic string,
 		if len(moves) == 0 {
 			return err
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !core.Sleep(ctx, wait) {
 			return fmt.Errorf("node %d is still the leader; run pulsectl cluster partitions to check that node %d is in sync: %w",
 				moves[0].Leader, to, ctx.Err())
 		}

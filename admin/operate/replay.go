@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // A replay sends its messages in rounds. Each round is one transaction, which also marks them as replayed.
@@ -344,15 +345,7 @@ func (r *Replay) sendAndCommit(ctx context.Context, s *DeadLetterStates, letters
 func (r *Replay) pace(ctx context.Context) error {
 	if r.options.Rate > 0 {
 		due := time.Duration(float64(r.done.Records) / float64(r.options.Rate) * float64(time.Second))
-		return sleep(ctx, time.Until(r.begun.Add(due)))
-	}
-	return ctx.Err()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+		core.Sleep(ctx, time.Until(r.begun.Add(due)))
 	}
 	return ctx.Err()
 }

@@ -121,7 +121,7 @@ func (g *partitionGuard) describe(ctx context.Context, wait bool) (*pulsemq.Part
 			return p, nil
 		}
 		open = p.HighWatermark
-		_ = sleep(ctx, transactionPollTime) // the next round reports a timeout
+		core.Sleep(ctx, transactionPollTime) // the next round reports a timeout
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -95,7 +96,8 @@ func (g *partitionGuard) checkRoom(ctx context.Context, m *pulsemq.Message) (obj
 			break
 		}
 		g.keys.check = 0 // new values may arrive meanwhile
-		if err = sleep(ctx, backlogPollTime); err == nil {
+		core.Sleep(ctx, backlogPollTime)
+		if err = ctx.Err(); err == nil {
 			err = g.measure(ctx, m)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Transaction is a transactional ID with its current or last transaction.
@@ -184,10 +185,7 @@ func AwaitTransactions(ctx context.Context, a *pulsemq.Admin, topic string, wait
 		if blocked == 0 || !time.Now().Before(deadline) {
 			return blocked, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		core.Sleep(ctx, 50*time.Millisecond)
 	}
 	return 0, err
 }

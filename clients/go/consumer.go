@@ -267,9 +267,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		if len(again) > 0 && len(missing) == 0 {
 			left = again
 		}
-		select {
-		case <-time.After(k.backoff.After(failures)):
-		case <-ctx.Done():
+		if !sleep(ctx, k.backoff.After(failures)) {
 			return nil, wrapTopic(topic, errors.Join(ctx.Err(), err))
 		}
 	}

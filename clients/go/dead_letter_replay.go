@@ -102,9 +102,7 @@ func (a *Admin) ReplayDeadLettersAs(ctx context.Context, topic string, partition
 		if sent = nil; !brokerAborted(err) || time.Since(began) > c.config.requestTimeout {
 			return nil, err
 		}
-		select {
-		case <-time.After(txBackoff.After(failures)):
-		case <-ctx.Done():
+		if !sleep(ctx, txBackoff.After(failures)) {
 			return nil, err
 		}
 	}

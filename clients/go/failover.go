@@ -44,6 +44,16 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	return wait
 }
 
+// sleep waits for a duration. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // cachedLeader returns a partition's cached metadata. Leader is 0 if it is unknown.
 func (c *Client) cachedLeader(key partKey) cluster.Partition {
 	if t := c.cluster.Cached(key.topic); t != nil && int(key.number) < len(t.Partitions) {

@@ -209,9 +209,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 	redirected := false
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
 		if failures > 0 && !redirected {
-			select {
-			case <-time.After(groupRetry.After(failures)):
-			case <-ctx.Done():
+			if !sleep(ctx, groupRetry.After(failures)) {
 				return
 			}
 		}

@@ -131,9 +131,7 @@ func insist(ctx context.Context, begun time.Time, do func() error) error {
 		if err == nil || !memberMayGoOn(err) || time.Since(begun) > closeRetries {
 			return err
 		}
-		select {
-		case <-time.After(groupRetry.After(failures)):
-		case <-ctx.Done():
+		if !sleep(ctx, groupRetry.After(failures)) {
 			return err
 		}
 	}

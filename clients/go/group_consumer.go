@@ -33,9 +33,7 @@ type GroupConsumer struct {
 	joining    context.Context // ends when Close runs out of time
 	stopJoin   context.CancelFunc
 	goroutines sync.WaitGroup
-	// The member ID of the pending join, or empty if there is none. Join goroutine only.
-	joinID    string
-	callbacks callbacks
+	callbacks  callbacks
 
 	// The topics that existed when the member was created. Used by the join and assignment
 	// goroutines.

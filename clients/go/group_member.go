@@ -46,10 +46,7 @@ func (g *GroupConsumer) belong() {
 			return
 		}
 		failures++
-		select {
-		case <-g.ctx.Done():
-		case <-time.After(groupRetry.After(failures)):
-		}
+		sleep(g.ctx, groupRetry.After(failures))
 	}
 }
 
@@ -96,25 +93,12 @@ func (g *GroupConsumer) waitForPoll() bool {
 	}
 }
 
-// join asks the coordinator to add the member. An attempt without a response may still have
-// succeeded, so the retry uses the same ID. Close lets the attempt finish, because leaving requires
-// the member's epoch. Otherwise a phantom member would hold partitions until its session timed out.
+// join adds the member to its group, and returns its first assignment.
 func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
-	ctx, cancel := context.WithTimeout(g.joining, g.config.session)
-	defer cancel()
-	if g.joinID == "" {
-		g.joinID = newMemberID()
-	}
-	id := g.joinID
-	response, err := askCoordinator[proto.JoinGroupResponse](ctx, g.client, g.group,
-		g.config.joinRequest(g.group, GroupStream, id))
+	id, response, err := g.config.join(g.joining, g.ctx, g.client, g.group, GroupStream)
 	if err != nil {
-		if errors.Is(err, context.DeadlineExceeded) && g.ctx.Err() == nil {
-			err = errors.Join(ErrRequestTimeout, err)
-		}
 		return nil, err
 	}
-	g.joinID = ""
 	g.mu.Lock()
 	g.memberID, g.epoch, g.applied, g.joined = id, response.MemberEpoch, -1, true
 	g.mu.Unlock()
@@ -184,9 +168,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 				return ErrUnknownMember // others may own all its partitions by now
 			}
 			failures++
-			select {
-			case <-time.After(groupRetry.After(failures)):
-			case <-ctx.Done():
+			if !sleep(ctx, groupRetry.After(failures)) {
 				return ctx.Err()
 			}
 		}

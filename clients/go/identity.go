@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"context"
-	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
@@ -81,9 +80,7 @@ func (p *Producer) askIdentity() {
 		if err == nil {
 			return
 		}
-		select {
-		case <-time.After(p.backoff.After(failures)):
-		case <-p.ctx.Done():
+		if !sleep(p.ctx, p.backoff.After(failures)) {
 			return
 		}
 	}

@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/proto"
@@ -80,10 +79,8 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		if !memberMayGoOn(err) {
 			return nil, absent
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, groupRetry.After(failures)) {
 			return nil, absent
-		case <-time.After(groupRetry.After(failures)):
 		}
 	}
 }
@@ -99,10 +96,8 @@ func (c *Client) checkExists(ctx context.Context, topic string) error {
 		if !Retriable(err) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, groupRetry.After(failures)) {
 			return ctx.Err()
-		case <-time.After(groupRetry.After(failures)):
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -18,6 +19,8 @@ type memberConfig struct {
 	rebalance  time.Duration
 	autoCreate bool
 
+	// The member ID of the pending join, or empty if there is none. Join goroutine only.
+	joinID  string
 	unheard bool // the last heartbeat got no response; heartbeat goroutine only
 }
 
@@ -37,14 +40,30 @@ func (c *memberConfig) faults(group, prefix string) (faults []error) {
 	return faults
 }
 
-func (c *memberConfig) joinRequest(group string, kind GroupKind,
-	id string) *proto.JoinGroupRequest {
-	return &proto.JoinGroupRequest{
+// join asks the coordinator to add a member, and returns its ID. An attempt without a response may still
+// have succeeded, so the retry uses the same ID. Close cancels background, but lets the attempt finish
+// under ctx, because leaving requires the member's epoch. Otherwise a phantom member would hold
+// partitions until its session timed out.
+func (c *memberConfig) join(ctx, background context.Context, client *Client, group string,
+	kind GroupKind) (id string, _ *proto.JoinGroupResponse, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, c.session)
+	defer cancel()
+	if c.joinID == "" {
+		c.joinID = newMemberID()
+	}
+	id = c.joinID
+	response, err := askCoordinator[proto.JoinGroupResponse](ctx, client, group, &proto.JoinGroupRequest{
 		Group: group, Kind: kind, MemberID: id, InstanceID: c.instance, ClientName: c.clientName,
 		SessionTimeoutMs:   uint32(c.session.Milliseconds()),
 		RebalanceTimeoutMs: uint32(c.rebalance.Milliseconds()),
 		Topics:             c.topics, Pattern: c.pattern,
+	})
+	if err == nil {
+		c.joinID = ""
+	} else if errors.Is(err, context.DeadlineExceeded) && background.Err() == nil {
+		err = errors.Join(ErrRequestTimeout, err)
 	}
+	return id, response, err
 }
 
 // heartbeatWait returns how long a heartbeat long-polls for a new assignment. The heartbeat after a

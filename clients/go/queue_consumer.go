@@ -33,8 +33,6 @@ type QueueConsumer struct {
 	finish   context.CancelFunc // cancels over
 	handling sync.WaitGroup
 	ended    chan struct{} // closed when the first Close has ended
-	// The member ID of the pending join, or empty if there is none. Join goroutine only.
-	joinID string
 
 	closed   bool
 	handsOff bool   // watchHandedOff is running

@@ -98,9 +98,7 @@ func (a *Admin) findJobStep(ctx context.Context, topic string,
 		if !errors.Is(err, ErrOverloaded) || time.Since(began) > a.client.config.requestTimeout {
 			return response, err
 		}
-		select {
-		case <-time.After(retryWait(leaderRetry, failures, err)):
-		case <-ctx.Done():
+		if !sleep(ctx, retryWait(leaderRetry, failures, err)) {
 			return nil, err
 		}
 	}

@@ -40,32 +40,16 @@ func (q *QueueConsumer) belong() {
 			return
 		}
 		failures++
-		select {
-		case <-q.ctx.Done():
-		case <-time.After(groupRetry.After(failures)):
-		}
+		sleep(q.ctx, groupRetry.After(failures))
 	}
 }
 
-// join asks the coordinator to add the member. An attempt without a response may still have
-// succeeded, so the retry uses the same ID. Close lets the attempt finish, because leaving requires
-// the member's epoch.
+// join adds the member to its group, and returns its first assignment.
 func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
-	ctx, cancel := context.WithTimeout(q.joining, q.config.session)
-	defer cancel()
-	if q.joinID == "" {
-		q.joinID = newMemberID()
-	}
-	id := q.joinID
-	response, err := askCoordinator[proto.JoinGroupResponse](ctx, q.client, q.group,
-		q.config.joinRequest(q.group, GroupQueue, id))
+	id, response, err := q.config.join(q.joining, q.ctx, q.client, q.group, GroupQueue)
 	if err != nil {
-		if errors.Is(err, context.DeadlineExceeded) && q.ctx.Err() == nil {
-			err = errors.Join(ErrRequestTimeout, err)
-		}
 		return nil, err
 	}
-	q.joinID = ""
 	q.mu.Lock()
 	q.memberID, q.epoch, q.joined = id, response.MemberEpoch, true
 	q.mu.Unlock()
@@ -94,9 +78,7 @@ func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 			return ErrUnknownMember // it has been removed by now
 		}
 		failures++
-		select {
-		case <-time.After(groupRetry.After(failures)):
-		case <-q.ctx.Done():
+		if !sleep(q.ctx, groupRetry.After(failures)) {
 			return q.ctx.Err()
 		}
 	}

@@ -84,12 +84,7 @@ func (m *QueueMessage) resumeDelay() uint32 {
 
 // watchHandedOff drops the handed-off messages whose leases have ended.
 func (q *QueueConsumer) watchHandedOff() {
-	for {
-		select {
-		case <-q.ctx.Done():
-			return
-		case <-time.After(handOffCheckFirst):
-		}
+	for sleep(q.ctx, handOffCheckFirst) {
 		for messages := range slices.Chunk(q.dueForCheck(time.Now()), handOffChecksMax) {
 			var checks sync.WaitGroup
 			for _, m := range messages {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/shard/loop"
 	"github.com/pulsemq/pulsemq/shard/metadata"
@@ -64,9 +65,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 				"this broker already has topics, users or grants, so it will bootstrap the cluster once all other seeds are up with empty data directories; waiting for %s: %v",
 				seed, err))
 		}
-		select {
-		case <-time.After(seedProbePause):
-		case <-ctx.Done():
+		if !core.Sleep(ctx, seedProbePause) {
 			return loop.ErrStopped
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
-	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/core/memory"
@@ -37,10 +36,8 @@ func limitMemory(c *core.Config, log *slog.Logger) brokerMemory {
 func (m brokerMemory) keepHeadroom(ctx context.Context) {
 	var samples memory.HeapSamples
 	for wait := memory.HeapCheckEvery; ; {
-		select {
-		case <-ctx.Done():
+		if !core.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		samples.Add(measureHeap())
 		var arenasResident int64

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // notifyEvery is how often startup progress is reported to systemd.
@@ -52,10 +53,8 @@ func (n notifier) watch(ctx context.Context, progress func() admin.Progress, ali
 			n.send("WATCHDOG=1\nSTATUS=ready")
 			pause = n.watchdog / 4
 		}
-		select {
-		case <-ctx.Done():
+		if !core.Sleep(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

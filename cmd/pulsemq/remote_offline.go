@@ -60,9 +60,7 @@ func (b *offlineBucket) Do(ctx context.Context, op *core.BucketOp) {
 			errors.Is(op.Err, core.ErrBucketDenied) {
 			return
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !core.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -135,9 +135,7 @@ func (k *keyCache) watch(ctx context.Context) {
 		if backoff = min(2*backoff, retryBackoffMax); !k.failing() {
 			pause, backoff = retryBackoffMax, retryBackoffMin
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !core.Sleep(ctx, pause) {
 			return
 		}
 	}

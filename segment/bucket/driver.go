@@ -48,10 +48,7 @@ func (d *Driver) Start(op *core.BucketOp, finished func(*core.BucketOp)) {
 	}
 	d.requests.Go(func() {
 		if wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-d.ctx.Done():
-			}
+			core.Sleep(d.ctx, wait)
 		}
 		began := time.Now()
 		d.store.Do(d.ctx, op)
