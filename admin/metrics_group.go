@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/admin/alert"
@@ -77,11 +78,7 @@ func (g *groupSums) sum(name string) *groupSum {
 }
 
 func (g *groupSums) write(p *page) {
-	names := make([]string, 0, len(g.byName))
-	for name := range g.byName {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(g.byName))
 	for i, name := range names {
 		s := g.byName[name]
 		if i < groupSeriesMax {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -172,11 +173,7 @@ func (p *page) gauge(name, help string, value float64, labels ...label) {
 
 // write writes the families, sorted by name.
 func (p *page) write(w io.Writer) error {
-	names := make([]string, 0, len(p.families))
-	for name := range p.families {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(p.families))
 	for _, name := range names {
 		f := p.families[name]
 		if _, err := io.WriteString(w,

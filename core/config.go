@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"log/slog"
 	"net"
 	"slices"
@@ -304,9 +305,7 @@ func (c *Config) resolveFor(m Machine) {
 	if autoLimit {
 		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))
 	}
-	if c.Storage.TailCache == 0 {
-		c.Storage.TailCache = defaultTailCache(c.Memory.Limit)
-	}
+	c.Storage.TailCache = cmp.Or(c.Storage.TailCache, defaultTailCache(c.Memory.Limit))
 	c.fitThreads(autoShards && m.StoredShards == 0, autoReactors)
 	if needed := MemoryLimitNeeded(*c); autoLimit && needed <= m.MemoryBytes/10*9 {
 		c.Memory.Limit = needed
@@ -319,9 +318,7 @@ func (c *Config) resolveFor(m Machine) {
 		c.Producer.PartitionMax = max(partitionMaxMin,
 			c.Memory.Limit/partitionMaxShare/Size(c.Broker.Shards)/MiB*MiB)
 	}
-	if c.Kafka.Host == "" {
-		c.Kafka.Host = c.Network.Host
-	}
+	c.Kafka.Host = cmp.Or(c.Kafka.Host, c.Network.Host)
 	if c.Network.AdvertisedHost == "" && !hostIsWildcard(c.Network.Host) {
 		c.Network.AdvertisedHost = c.Network.Host
 	}
@@ -331,9 +328,7 @@ func (c *Config) resolveFor(m Machine) {
 			c.Kafka.AdvertisedHost = c.Kafka.Host
 		}
 	}
-	if c.Network.AdvertisedPort == 0 {
-		c.Network.AdvertisedPort = c.Network.Port
-	}
+	c.Network.AdvertisedPort = cmp.Or(c.Network.AdvertisedPort, c.Network.Port)
 	if c.Cluster.Listen == "" && c.Cluster.Seeds != "" {
 		c.Cluster.Listen = net.JoinHostPort(c.Network.Host, clusterPort)
 	}

@@ -14,9 +14,7 @@ import (
 // the frames that have already been copied to the journal.
 func (c *chunk) seek(index core.Index) int {
 	at := c.start + format.FrameHeaderBytes
-	if c.placedAt > at {
-		at = c.placedAt
-	}
+	at = max(at, c.placedAt)
 	for at < c.used {
 		f := readFrameFields(c.slab.Bytes[at:])
 		if f.index >= index {

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -133,9 +134,7 @@ func (o Options) withDefaults() Options {
 	if o.IdleNanos <= 0 {
 		o.IdleNanos = idleNanosDefault
 	}
-	if o.ScrubNanos == 0 {
-		o.ScrubNanos = scrubNanosDefault
-	}
+	o.ScrubNanos = cmp.Or(o.ScrubNanos, scrubNanosDefault)
 	if o.FlushBytes <= 0 {
 		o.FlushBytes = flushBytesTailDefault
 	}
@@ -230,12 +229,8 @@ func (o LogOptions) withDefaults() LogOptions {
 	if o.FlushBytes <= 0 {
 		o.FlushBytes = flushBytesDefault
 	}
-	if o.RetentionNanos == 0 {
-		o.RetentionNanos = -1
-	}
-	if o.RetentionBytes == 0 {
-		o.RetentionBytes = -1
-	}
+	o.RetentionNanos = cmp.Or(o.RetentionNanos, -1)
+	o.RetentionBytes = cmp.Or(o.RetentionBytes, -1)
 	if o.SegmentBytes <= 0 {
 		o.SegmentBytes = segmentBytesDefault
 	}

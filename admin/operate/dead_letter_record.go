@@ -95,12 +95,7 @@ func NewDeadLetterFilter(name, value string) (DeadLetterFilter, error) {
 // holds reports whether a message matches. A record without provenance has no provenance fields.
 func (f *DeadLetterFilter) holds(l *DeadLetter) bool {
 	if header, is := strings.CutPrefix(f.name, "header."); is {
-		for _, h := range l.Headers {
-			if h.Key == header && string(h.Value) == f.value {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(l.Headers, func(h pulsemq.Header) bool { return h.Key == header && string(h.Value) == f.value })
 	}
 	if f.name == messageFilter {
 		return *f == positionFilter(l.Partition, l.Offset)

@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -129,11 +130,7 @@ func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
 func (g *GroupConsumer) keys() []partKey {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	keys := make([]partKey, 0, len(g.owned))
-	for key := range g.owned {
-		keys = append(keys, key)
-	}
-	return keys
+	return slices.Collect(maps.Keys(g.owned))
 }
 
 func (g *GroupConsumer) stopReading(keys []partKey) {

@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -174,9 +175,7 @@ func (p *Producer) lookup(ctx context.Context, name string) (*producerTopic, err
 		return t, nil
 	}
 	grown := make(map[string]*producerTopic, len(old)+1)
-	for k, v := range old {
-		grown[k] = v
-	}
+	maps.Copy(grown, old)
 	t := newProducerTopic(p, meta)
 	grown[name] = t
 	p.topics.Store(&grown)

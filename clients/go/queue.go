@@ -307,12 +307,7 @@ func (q *queue) sendOne(now time.Time) bool {
 // producer's most recent batches. New batches must not evict this one before its retry gets a
 // response, or its offset would be unknown.
 func (q *queue) unsettled() bool {
-	for _, b := range q.inFlight {
-		if b.maybeStored && !b.over {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.inFlight, func(b *batch) bool { return b.maybeStored && !b.over })
 }
 
 // candidate is the batch to be sent next, in ready; nil when none is due.

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -33,18 +34,10 @@ type Record struct {
 // Clone returns a deep copy of the record.
 func (r *Record) Clone() Record {
 	c := *r
-	c.Key, c.Value = clone(r.Key), clone(r.Value)
+	c.Key, c.Value = slices.Clone(r.Key), slices.Clone(r.Value)
 	c.Headers = append([]Header(nil), r.Headers...)
 	for i := range c.Headers {
-		c.Headers[i].Value = clone(c.Headers[i].Value)
+		c.Headers[i].Value = slices.Clone(c.Headers[i].Value)
 	}
 	return c
-}
-
-// clone copies b, preserving the difference between nil and empty.
-func clone(b []byte) []byte {
-	if b == nil {
-		return nil
-	}
-	return append(make([]byte, 0, len(b)), b...)
 }

@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // VotersMax is how many replicas a partition may have.
 const VotersMax = 7
@@ -10,12 +14,7 @@ type Voters [VotersMax]core.NodeID
 
 // Has reports whether a node is in the set.
 func (v *Voters) Has(node core.NodeID) bool {
-	for _, n := range v {
-		if n == node && node != 0 {
-			return true
-		}
-	}
-	return false
+	return node != 0 && slices.Contains(v[:], node)
 }
 
 // Count returns the number of voters.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -73,9 +74,7 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 		}
 	}
 	files := c.Audit
-	if files.Dir == "" {
-		files.Dir = filepath.Join(c.Storage.DataDir, "audit")
-	}
+	files.Dir = cmp.Or(files.Dir, filepath.Join(c.Storage.DataDir, "audit"))
 	s.audit = audit.Open(files, c.Broker.NodeID, log)
 	s.certificates.watch(s.audit)
 	s.TLS, s.Audit = s.certificates.clients, s.audit

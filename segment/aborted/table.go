@@ -1,6 +1,7 @@
 package aborted
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 
@@ -22,10 +23,7 @@ type Table struct {
 
 // Add adds a range, and evicts the oldest one if the table is full.
 func (t *Table) Add(r format.AbortedRange) {
-	limit := t.Limit
-	if limit == 0 {
-		limit = RangesDefault
-	}
+	limit := cmp.Or(t.Limit, RangesDefault)
 	for t.ranges.Add(r); t.ranges.Len() > limit; {
 		t.completeFrom = max(t.completeFrom, t.ranges.RemoveOldest().Next)
 	}

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
@@ -177,12 +178,8 @@ func (o *Options) applyDefaults() error {
 		return fmt.Errorf("%w: the number of shards is %d, but must be 1 to %d", format.ErrLayout, o.Shards,
 			core.ShardsMax)
 	}
-	if o.JournalFileBytes == 0 {
-		o.JournalFileBytes = JournalFileBytesDefault
-	}
-	if o.JournalBytes == 0 {
-		o.JournalBytes = JournalFilesDefault * o.JournalFileBytes
-	}
+	o.JournalFileBytes = cmp.Or(o.JournalFileBytes, JournalFileBytesDefault)
+	o.JournalBytes = cmp.Or(o.JournalBytes, JournalFilesDefault*o.JournalFileBytes)
 	if o.JournalFileBytes < JournalFileBytesMin || o.JournalFileBytes%core.DiskAlignment != 0 ||
 		o.JournalFileBytes > 1<<30 {
 		return fmt.Errorf("%w: the journal file size is %d bytes, but must be a multiple of %d between %d and %d",

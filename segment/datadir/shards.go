@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -136,11 +137,7 @@ func (d *Dir) fillJournals(old *Dir, sources []*replay.Journal, clean bool) erro
 // copyJournal copies one old journal to the new ones: each partition's generations, checkpoint
 // values and frames, in their original order.
 func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*journalCopy) error {
-	ids := make([]core.PartitionID, 0, len(r.Partitions))
-	for id := range r.Partitions {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(r.Partitions))
 	source := replay.Source{Location: old.Journal(shard)}
 	defer source.Close()
 	for _, id := range ids {

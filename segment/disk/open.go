@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -121,15 +122,9 @@ func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, 
 }
 
 func (b Limits) withDefaults() Limits {
-	if b.OpsMax == 0 {
-		b.OpsMax = posix.DriverDefaults.OpsMax
-	}
-	if b.FilesMax == 0 {
-		b.FilesMax = posix.DriverDefaults.FilesMax
-	}
-	if b.Workers == 0 {
-		b.Workers = posix.DriverDefaults.Workers
-	}
+	b.OpsMax = cmp.Or(b.OpsMax, posix.DriverDefaults.OpsMax)
+	b.FilesMax = cmp.Or(b.FilesMax, posix.DriverDefaults.FilesMax)
+	b.Workers = cmp.Or(b.Workers, posix.DriverDefaults.Workers)
 	return b
 }
 

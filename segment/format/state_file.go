@@ -188,7 +188,7 @@ func writeVerified(files core.FS, name string, b, room []byte) error {
 	if err := WriteFile(files, name, b, true); err != nil {
 		return err
 	}
-	got, err := readInto(files, name, room)
+	got, err := readInto(files, name, room, int64(len(room)))
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrStateReadBack, err)
 	}

@@ -13,6 +13,11 @@ import (
 
 // ReadFile reads a whole small file.
 func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {
+	return readInto(files, path, nil, bytesMax)
+}
+
+// readInto is like ReadFile, but uses room if the file fits in it.
+func readInto(files core.FS, path string, room []byte, bytesMax int64) ([]byte, error) {
 	f, err := files.OpenRead(path)
 	if err != nil {
 		return nil, err
@@ -25,7 +30,13 @@ func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {
 	if size > bytesMax {
 		return nil, fmt.Errorf("%s is %d bytes long, but the limit is %d", path, size, bytesMax)
 	}
-	return readWhole(f, path, make([]byte, size))
+	if room == nil || int64(len(room)) < size {
+		room = make([]byte, size)
+	}
+	if n, err := f.ReadAt(room[:size], 0); int64(n) < size {
+		return nil, fmt.Errorf("%s: could read only %d of %d bytes: %w", path, n, size, err)
+	}
+	return room[:size], nil
 }
 
 // ReadFileHeader reads the header of a file of any size.
@@ -41,30 +52,6 @@ func ReadFileHeader(files core.FS, path string) (FileHeader, error) {
 		return FileHeader{}, err
 	}
 	return ParseFileHeader(b[:n])
-}
-
-// readInto reads a whole file of at most len(room) bytes into room.
-func readInto(files core.FS, path string, room []byte) ([]byte, error) {
-	f, err := files.OpenRead(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size > int64(len(room)) {
-		return nil, fmt.Errorf("%s is %d bytes long, but the limit is %d", path, size, len(room))
-	}
-	return readWhole(f, path, room[:size])
-}
-
-func readWhole(f core.File, path string, b []byte) ([]byte, error) {
-	if n, err := f.ReadAt(b, 0); n < len(b) {
-		return nil, fmt.Errorf("%s: could read only %d of %d bytes: %w", path, n, len(b), err)
-	}
-	return b, nil
 }
 
 // TempSuffix names a file that is not complete yet; recovery removes such files.

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 
@@ -115,9 +116,7 @@ func (d *decoder) entries() (s Entries, err error) {
 		if cut {
 			e.Level, e.StoredNext = e.Level&^levelCut, d.offset()
 		}
-		if e.Cluster == "" {
-			e.Cluster = last.Cluster
-		}
+		e.Cluster = cmp.Or(e.Cluster, last.Cluster)
 		if d.Failed || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
 			cut && e.StoredNext <= e.Next || e.RecordBytes < 0 || !e.validSize() {
 			return nil, fmt.Errorf("%w: entry %d is invalid", ErrCorrupt, len(s))

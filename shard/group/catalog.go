@@ -1,6 +1,7 @@
 package group
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 
@@ -53,11 +54,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 		}
 	}
 	g.addPatterns(found, catalog, patterns)
-	names := make([]string, 0, len(found))
-	for name := range found {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(found))
 	old := make(map[core.TopicID]*Topic, len(g.Topics))
 	for _, t := range g.Topics {
 		old[t.ID] = t

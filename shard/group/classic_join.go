@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -136,9 +137,7 @@ func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now 
 		Host: command.Host, LastHeartbeat: now, classic: &classicMember{},
 		SessionTimeout:   int64(b.SessionTimeoutMillis) * int64(time.Millisecond),
 		RebalanceTimeout: int64(b.RebalanceTimeoutMillis) * int64(time.Millisecond)}
-	if m.ID == "" {
-		m.ID = command.Kafka.NewMemberID
-	}
+	m.ID = cmp.Or(m.ID, command.Kafka.NewMemberID)
 	if m.RebalanceTimeout <= 0 {
 		m.RebalanceTimeout = m.SessionTimeout
 	}

@@ -78,9 +78,7 @@ func (o *partitionCommand) OnResponse(*mail.Message) {
 func newChange(s *Service, r *mail.Request, command cluster.Command, response any,
 	timeoutMillis uint32) *change {
 	wait := time.Duration(timeoutMillis) * time.Millisecond
-	if wait == 0 {
-		wait = s.shard.Options.RequestTimeout
-	}
+	wait = cmp.Or(wait, s.shard.Options.RequestTimeout)
 	return &change{service: s, request: *r, command: command, response: response,
 		deadline: s.shard.Now + int64(wait)}
 }

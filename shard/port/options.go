@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -111,36 +112,16 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	if o.Shards == 0 {
-		o.Shards = 1
-	}
-	if o.MemoryBytes == 0 {
-		o.MemoryBytes = 256 << 20
-	}
-	if o.ScheduleBytes == 0 {
-		o.ScheduleBytes = 4 << 20
-	}
-	if o.FetchBytesMax == 0 {
-		o.FetchBytesMax = 64 << 20
-	}
-	if o.FetchRecordsMax == 0 {
-		o.FetchRecordsMax = 1 << 30
-	}
-	if o.BatchRecordsMax == 0 {
-		o.BatchRecordsMax = 1 << 30
-	}
-	if o.RequestTimeout == 0 {
-		o.RequestTimeout = requestTimeoutDefault
-	}
-	if o.OffsetsRetention == 0 {
-		o.OffsetsRetention = offsetsRetentionDefault
-	}
-	if o.TransactionTimeoutMax == 0 {
-		o.TransactionTimeoutMax = time.Hour
-	}
-	if o.FetchWaitMax == 0 {
-		o.FetchWaitMax = fetchWaitDefault
-	}
+	o.Shards = cmp.Or(o.Shards, 1)
+	o.MemoryBytes = cmp.Or(o.MemoryBytes, 256<<20)
+	o.ScheduleBytes = cmp.Or(o.ScheduleBytes, 4<<20)
+	o.FetchBytesMax = cmp.Or(o.FetchBytesMax, 64<<20)
+	o.FetchRecordsMax = cmp.Or(o.FetchRecordsMax, 1<<30)
+	o.BatchRecordsMax = cmp.Or(o.BatchRecordsMax, 1<<30)
+	o.RequestTimeout = cmp.Or(o.RequestTimeout, requestTimeoutDefault)
+	o.OffsetsRetention = cmp.Or(o.OffsetsRetention, offsetsRetentionDefault)
+	o.TransactionTimeoutMax = cmp.Or(o.TransactionTimeoutMax, time.Hour)
+	o.FetchWaitMax = cmp.Or(o.FetchWaitMax, fetchWaitDefault)
 	o.Remote = o.Remote.withDefaults()
 	return o
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -38,10 +39,5 @@ func (s *consumer) storeToken(r *proto.SettledRange) {
 
 // holds reports whether the job at an offset is leased to the consumer.
 func (s *consumer) holds(offset int64) bool {
-	for _, v := range s.queue.levels {
-		if v.window.Holds(s.holder, offset) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.queue.levels, func(v *level) bool { return v.window.Holds(s.holder, offset) })
 }

@@ -3,7 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -203,10 +205,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 		close(c.moved)
 		c.moved = make(chan struct{})
 	}
-	watchers := make([]func(*Topic), 0, len(c.watchers))
-	for _, w := range c.watchers {
-		watchers = append(watchers, w)
-	}
+	watchers := slices.Collect(maps.Values(c.watchers))
 	c.mu.Unlock()
 	for _, t := range news {
 		for _, w := range watchers {

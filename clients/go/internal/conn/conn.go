@@ -2,7 +2,9 @@ package conn
 
 import (
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -76,10 +78,7 @@ func (c *Conn) run() {
 	c.fail(c.read())
 	others.Wait()
 	c.mu.Lock()
-	over := c.waiting
-	for _, r := range c.pending {
-		over = append(over, r)
-	}
+	over := slices.AppendSeq(c.waiting, maps.Values(c.pending))
 	c.waiting, c.pending, c.pushes = nil, nil, nil
 	err := c.err
 	c.mu.Unlock()
