@@ -40,7 +40,6 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		l.reserveIndex = l.index
 	}
 	s.noteBatch(l, e.Level, int(e.Bytes))
-	s.stats.Appends++
 	s.stats.AppendBytes += uint64(e.Bytes)
 	s.accountAppend(l, e.Level, int64(e.Bytes))
 	return nil

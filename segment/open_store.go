@@ -52,9 +52,6 @@ func OpenStore(dir *datadir.Dir, shard core.ShardID, ports Ports, options Option
 		return nil, err
 	}
 	s.stats.JournalCorruptions += uint64(found.Corruptions + found.Repaired)
-	if !found.Clean {
-		s.stats.UncleanStarts++
-	}
 	return s, nil
 }
 

@@ -62,9 +62,6 @@ type closedFrame struct {
 	slab  *core.Slab // holds its own reference
 }
 
-// Replicated reports whether the log was opened with LogOptions.Replicated.
-func (l *Log) Replicated() bool { return l.replica != nil }
-
 // lastTerm returns the term of the log's last frame; 0 without one.
 func (l *Log) lastTerm() core.Term {
 	last, _ := l.epochs.Last()

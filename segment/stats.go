@@ -2,7 +2,6 @@ package segment
 
 // Stats are a store's counters and gauges. Counters only rise.
 type Stats struct {
-	Appends         uint64 // batches
 	AppendBytes     uint64 `metric:"pulsemq_appended_bytes_total Bytes of batches submitted to the disk."`
 	Frames          uint64
 	JournalGroups   uint64 `metric:"pulsemq_journal_groups_total Group commits written to the journal."`
@@ -41,7 +40,6 @@ type Stats struct {
 
 	RecoveredFrames    uint64 // frames replayed at startup
 	RecoveredBytes     uint64 // size of those frames
-	UncleanStarts      uint64
 	TailsTruncated     uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
 	Corruptions        uint64 // corrupt ranges found
 	JournalCorruptions uint64

@@ -9,7 +9,7 @@ import (
 // Counts are a shard's produce and fetch counters since startup. They belong to the shard's thread,
 // and the loop publishes copies (Snapshot) for metrics.
 type Counts struct {
-	Requests, Produces, Fetches uint64
+	Requests uint64
 
 	Delayed          uint64 `metric:"pulsemq_delayed_batches_total Batches that had to wait for memory (see producer.overload)."`
 	Duplicates       uint64 `metric:"pulsemq_duplicates_total Retried batches that were dropped as duplicates."`

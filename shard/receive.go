@@ -23,15 +23,12 @@ func (m *Machine) Receive(r *mail.Request) {
 func (m *Machine) route(r *mail.Request) {
 	switch r.Kind {
 	case mail.RequestProduce:
-		m.counts.Produces++
 		m.traces.receiving = true
 		m.receiveForPartition(r)
 		m.traces.receiving = false
 	case mail.RequestFetch:
-		m.counts.Fetches++
 		m.receiveForPartition(r)
 	case mail.RequestFetchSet:
-		m.counts.Fetches++
 		m.reads.FetchSet(r)
 	case mail.RequestTimer:
 		m.reads.SetTimer(r)

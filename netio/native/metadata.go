@@ -135,7 +135,7 @@ func pageTopicsMax(m *proto.MetadataRequest) int {
 func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error {
 	view := s.reactor.View()
 	permission := proto.CommandMetadata.Need().Topic
-	page := metadataPage{session: s, topicsMax: pageTopicsMax(m)}
+	page := metadataPage{topicsMax: pageTopicsMax(m)}
 	switch m.Selection {
 	case proto.TopicSelectionAll:
 		if s.listed >= listedPartitionsMax {
@@ -197,7 +197,6 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) *proto.Error
 
 // metadataPage gathers topics until the page is full.
 type metadataPage struct {
-	session    *session
 	topicsMax  int
 	topics     []proto.MetadataTopic
 	partitions int

@@ -130,7 +130,6 @@ type Stats struct {
 	RecordsRead, RecordsKept int64
 	BytesRead, BytesWritten  int64
 	Keys                     int
-	BatchesUnreadable        int64 // kept as they are
 }
 
 var (
@@ -586,8 +585,7 @@ func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 		if err == format.ErrNoMemory {
 			return err
 		}
-		if err != nil {
-			c.Stats.BatchesUnreadable++
+		if err != nil { // an unreadable batch is kept as it is
 			c.payload = append(c.payload[:before], b...)
 			return nil
 		}

@@ -195,31 +195,6 @@ func (x *Index) FindTime(t int64) (IndexEntry, bool) {
 	return x.Entries[max(i-1, 0)], true
 }
 
-// Cut removes the entries at and after p. It is used when a failed write has ended the segment
-// there.
-//
-// MaxTimestamp is kept and may now be too high. A search by time may then scan this segment
-// needlessly before it moves on to the next, but it misses nothing. StateFrameBytes is also kept,
-// capped at the segment's size, so retention may keep slightly more data.
-func (x *Index) Cut(p SealedPoint) {
-	i := sort.Search(len(x.Entries), func(i int) bool {
-		return x.Entries[i].Position >= p.Position
-	})
-	x.Entries = x.Entries[:i]
-	x.End, x.LastIndex, x.NextOffset = p.Position, p.Index, p.NextOffset
-	x.StateFrameBytes = min(x.StateFrameBytes, max(0, x.End-FileHeaderBytes))
-	x.Framed = x.End
-	x.LastEntry = 0
-	if i > 0 {
-		x.LastEntry = x.Entries[i-1].Position
-	} else {
-		x.MaxTimestamp = TimestampNone
-	}
-	if x.MaxTimestampOffset >= p.NextOffset {
-		x.MaxTimestampOffset = -1
-	}
-}
-
 // ErrIndexStale reports an index that does not match its segment.
 var ErrIndexStale = errors.New("index: does not match its segment")
 

@@ -132,44 +132,6 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 	})
 }
 
-func TestIndexCut(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		x := format.NewIndex(0, 1)
-		frames := drawFrames(t, x)
-		if len(frames) == 0 {
-			return
-		}
-		cut := rapid.IntRange(0, len(frames)-1).Draw(t, "cut")
-		f := frames[cut]
-		x.Cut(format.SealedPoint{Position: f.position, Index: f.header.Index - 1,
-			NextOffset: f.header.BaseOffset})
-		if x.End != f.position || x.LastIndex != f.header.Index-1 ||
-			x.NextOffset != f.header.BaseOffset {
-			t.Fatalf("%+v", x)
-		}
-		for _, e := range x.Entries {
-			if e.Position >= f.position {
-				t.Fatalf("entry at %d behind the cut at %d", e.Position, f.position)
-			}
-		}
-		for _, g := range frames[:cut] {
-			if g.timestamp > x.MaxTimestamp {
-				t.Fatal("the bound is below a record that is left")
-			}
-		}
-		// The log continues after the truncation.
-		for _, g := range frames[cut:] {
-			x.Add(&g.header, g.position, g.timestamp)
-		}
-		for _, g := range frames {
-			if e, ok := x.Find(g.header.BaseOffset); !ok ||
-				e.Position > g.position && g.header.Span > 0 {
-				t.Fatalf("offset %d at %d: %v", g.header.BaseOffset, g.position, e)
-			}
-		}
-	})
-}
-
 func TestIndexAddAllocatesNothing(t *testing.T) {
 	x := format.NewIndex(0, 1)
 	x.Entries = make([]format.IndexEntry, 0, 4096)

@@ -31,8 +31,6 @@ type Builder struct {
 	Last format.FrameHeader
 	// Full is set when a frame didn't fit because the object has reached its limit.
 	Full bool
-	// Needs is the number of bytes that Buffers lacked for the last frame that didn't fit.
-	Needs int
 
 	header     Header
 	buffer, at int // where the next byte goes
@@ -65,7 +63,8 @@ func (b *Builder) AddFrames(frames []byte, filter aborted.Filter) (rest []byte, 
 }
 
 // Add adds a verified frame without the batches that the filter hides. It skips a frame that has no
-// offsets after Base. If the frame doesn't fit, Add sets Full or Needs and returns false.
+// offsets after Base. If the frame doesn't fit, Add returns false, and Full says whether the object
+// is full or only lacks buffers.
 func (b *Builder) Add(frame *format.FrameHeader, payload []byte, filter aborted.Filter) bool {
 	if frame.Kind != format.FrameData || frame.Span == 0 || frame.Next() <= b.Base {
 		b.Last = *frame
@@ -102,11 +101,7 @@ func (b *Builder) reserve(h *format.FrameHeader) *Block {
 	for _, buffer := range b.Buffers {
 		room += len(buffer)
 	}
-	if b.Needs = 0; b.Full {
-		return nil
-	}
-	if n > room {
-		b.Needs = n - room
+	if b.Full || n > room {
 		return nil
 	}
 	if b.Empty() {

@@ -102,8 +102,7 @@ type File struct {
 	Size   int64
 	First  uint64 // first accepted group; 0 if none is needed
 	Groups []Group
-	Frames int  // in its accepted groups
-	zeros  bool // nothing was ever written after the header
+	Frames int // in its accepted groups
 	MaxGen uint32
 	// Unreadable is the device error that prevented reading the whole file, or nil.
 	Unreadable error
@@ -182,7 +181,7 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Listed: listed, Path: name, Size: size, zeros: true}
+	f := &File{Listed: listed, Path: name, Size: size}
 	var w format.ScanWindow
 	defer w.Release()
 	w.Reset(file, size)
@@ -209,7 +208,6 @@ func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 			at += core.DiskAlignment
 			continue
 		}
-		f.zeros = false
 		h, err := format.ParseGroupHeader(b)
 		if errors.Is(err, format.ErrGroupUnknown) && salted && h.Salt == f.Header.Salt {
 			return nil, fmt.Errorf("%s at byte %d: %w", name, at, err)

@@ -1,9 +1,6 @@
 package group
 
 import (
-	"fmt"
-
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -13,7 +10,5 @@ var (
 		Text: "the group is being deleted: try again in a moment"}
 	errDeposedCoordinator = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "this node is no longer the group's coordinator (the member's assignment is newer than this node's): look up the coordinator again"}
-	ErrGroupsTopic = &proto.Error{Code: proto.CodeInvalidRequest,
-		Text: fmt.Sprintf("topic %s is internal and cannot be used for messages", core.GroupsTopic)}
 	errOverloadedGroups = port.Overloaded("too many group requests are waiting for the disk")
 )

@@ -124,7 +124,7 @@ var recovery = []mutant{
 		Name:  "journal-missing-file",
 		Rule:  "A journal file that meta/ lists and that is missing is loss, never a fresh start.",
 		Find:  "	if err != nil {\n\t\treturn nil, fmt.Errorf(\"journal of shard %d: a file that",
-		Put:   "	if err != nil && d.Layout > 0 {\n\t\treturn &File{Listed: listed, Path: name, zeros: true}, nil\n\t}\n\tif err != nil {\n\t\treturn nil, fmt.Errorf(\"journal of shard %d: a file that",
+		Put:   "	if err != nil && d.Layout > 0 {\n\t\treturn &File{Listed: listed, Path: name}, nil\n\t}\n\tif err != nil {\n\t\treturn nil, fmt.Errorf(\"journal of shard %d: a file that",
 		Tests: []string{"TestMissingJournalFileIsLoss"},
 	},
 	{

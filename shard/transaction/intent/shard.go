@@ -12,7 +12,6 @@ import (
 
 // Counts are a shard's counters since startup.
 type Counts struct {
-	JoinRequests  uint64 // requests to coordinators, not counting resent ones
 	JoinsRejected uint64
 	SelfAborts    uint64 // intents that a partition aborted because no transaction included them
 	AbortsInDoubt uint64 // the self-aborts that may have hidden committed work
@@ -138,7 +137,6 @@ func (m *Shard) send(c *coordinator, partition core.PartitionID) {
 		in.request, r.intents, body = r, append(r.intents, in), join.Append(body)
 	}
 	c.requests++
-	m.Counts.JoinRequests++
 	m.SendRPC(&r.RPC, r, &mail.Message{Kind: mail.MessageJoinTransaction, Partition: partition,
 		Body: body})
 }
