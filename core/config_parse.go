@@ -1,9 +1,6 @@
 package core
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Setting is a key and its unparsed value, with the source that they came from.
 type Setting struct {
@@ -67,21 +64,6 @@ func DefaultConfig(machine Machine) Config {
 	c, errs := ParseConfig(nil, machine)
 	Assert(errs == nil, "the defaults are valid on every machine")
 	return c
-}
-
-// Validate reports every error in a configuration that was built in code.
-func (c *Config) Validate() ConfigErrors {
-	var errs ConfigErrors
-	for _, key := range c.Keys() {
-		v := load(key.field(c))
-		if key.auto(v) {
-			continue
-		}
-		if problem := key.problem(v); problem != "" {
-			errs = append(errs, ConfigError{Key: key.Name, Value: key.format(v), Problem: problem})
-		}
-	}
-	return slices.Concat(errs, c.relationErrors(func(string) bool { return true }), c.listenerErrors())
 }
 
 // ConfigValue is one line of a printed configuration.

@@ -2,6 +2,7 @@ package core
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -303,4 +304,19 @@ func TestDataDirWithAHome(t *testing.T) {
 			t.Errorf("%q: %q", path, problem)
 		}
 	}
+}
+
+// Validate reports every error in a configuration that was built in code.
+func (c *Config) Validate() ConfigErrors {
+	var errs ConfigErrors
+	for _, key := range c.Keys() {
+		v := load(key.field(c))
+		if key.auto(v) {
+			continue
+		}
+		if problem := key.problem(v); problem != "" {
+			errs = append(errs, ConfigError{Key: key.Name, Value: key.format(v), Problem: problem})
+		}
+	}
+	return slices.Concat(errs, c.relationErrors(func(string) bool { return true }), c.listenerErrors())
 }

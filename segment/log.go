@@ -151,9 +151,6 @@ func (l *Log) StartOffset() core.Offset { return l.start }
 // EndOffset returns the offset of the next record to append.
 func (l *Log) EndOffset() core.Offset { return l.end }
 
-// WrittenOffset returns the offset below which everything is written to the journal or a segment.
-func (l *Log) WrittenOffset() core.Offset { return l.written }
-
 // DurableOffset returns the offset below which everything is fsynced.
 func (l *Log) DurableOffset() core.Offset { return l.durable }
 
@@ -185,9 +182,6 @@ func (l *Log) DurableIndex() core.Index { return l.durableIndex }
 // Term returns the term of the next frame, which clients see as the leader epoch. For a replicated
 // log it returns the term of the last frame, or 0 if there is none.
 func (l *Log) Term() core.Term { return l.term }
-
-// Generation returns the generation of the next frame.
-func (l *Log) Generation() core.Generation { return l.generation }
 
 // Epochs returns the table of terms. It is read-only.
 func (l *Log) Epochs() *format.EpochTable { return &l.epochs }

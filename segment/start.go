@@ -4,9 +4,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Clean reports whether the shard's last shutdown was clean. After Start it always returns true.
-func (s *Store) Clean() bool { return s.replay == nil || s.replay.Clean }
-
 // Start ends the startup phase. Every log of this shard must be open or quarantined.
 func (s *Store) Start() {
 	core.Assert(!s.started, "a store starts once")

@@ -133,3 +133,8 @@ func FuzzMessage(f *testing.F) {
 		}
 	})
 }
+
+// HandlesKind reports whether a kind of message is meant for a replicator.
+func HandlesKind(kind link.MessageKind) bool {
+	return kind >= messagePromiseRequest && kind <= messagePieceWindow
+}

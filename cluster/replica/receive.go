@@ -64,11 +64,6 @@ func (r *Replicator) Message(m *link.Message) error {
 	return fmt.Errorf("%w: unknown kind %#x", errMessage, uint16(m.Kind))
 }
 
-// HandlesKind reports whether a kind of message is meant for a replicator.
-func HandlesKind(kind link.MessageKind) bool {
-	return kind >= messagePromiseRequest && kind <= messagePieceWindow
-}
-
 // each calls handle for every item of a list.
 func each[T any](body []byte, parse func([]byte) (T, []byte, error), handle func(T)) error {
 	for len(body) > 0 {

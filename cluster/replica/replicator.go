@@ -123,12 +123,6 @@ func (r *Replicator) Remove(s Slot) {
 	r.free = append(r.free, s)
 }
 
-// Replica returns a replica's protocol state. The pointer is valid until the next call.
-func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
-
-// IsLeader reports whether a replica may append.
-func (r *Replicator) IsLeader(s Slot) bool { return r.partitions[s].leading() }
-
 // ApplyLeaderAssignment applies a partition's leader assignment. Call it whenever the leader
 // assignment changes.
 func (r *Replicator) ApplyLeaderAssignment(s Slot, a LeaderAssignment) {

@@ -69,9 +69,6 @@ func (s *State) IsLeader() bool { return s.role == roleLeader }
 // IsOpening reports whether this replica is assigned and waiting for promises.
 func (s *State) IsOpening() bool { return s.role == roleOpening }
 
-// CommittedIndex returns the commit index.
-func (s *State) CommittedIndex() core.Index { return s.commit }
-
 // becomeFollower makes the replica a follower.
 func (s *State) becomeFollower() {
 	s.role, s.active, s.epochStart, s.members = roleFollower, false, 0, [2 * VotersMax]quorumMember{}

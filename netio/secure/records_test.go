@@ -105,3 +105,10 @@ func TestRecordAllocatesLittle(t *testing.T) {
 		t.Error(n)
 	}
 }
+
+// Server is a configuration that serves each handshake with the newest set.
+func (s *Store) Server() *tls.Config {
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return s.Current().Server, nil
+	}}
+}

@@ -118,10 +118,3 @@ func (s *Store) ServerWithOptionalCertificate() *tls.Config {
 		return c, nil
 	}}
 }
-
-// Server is a configuration that serves each handshake with the newest set.
-func (s *Store) Server() *tls.Config {
-	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return s.Current().Server, nil
-	}}
-}

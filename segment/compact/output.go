@@ -20,11 +20,6 @@ type Output struct {
 	Replaces []Segment
 }
 
-// Segment returns the output as an input for the next pass.
-func (o *Output) Segment() Segment {
-	return Segment{Header: o.Header, End: o.End}
-}
-
 // Path returns the path that the output's file has after Swap.
 func (o *Output) Path() string {
 	return path.Join(o.Dir, format.SegmentName(o.Header.BaseOffset,

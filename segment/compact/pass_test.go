@@ -722,3 +722,8 @@ func decompressBudget(bytesMax, poolBytes int) *memory.Shared {
 	plan.Budgets[memory.Decompression].Max = bytesMax
 	return memory.NewPool(plan).Shared(memory.Decompression)
 }
+
+// Segment returns the output as an input for the next pass.
+func (o *Output) Segment() Segment {
+	return Segment{Header: o.Header, End: o.End}
+}

@@ -121,15 +121,6 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	return s.Err()
 }
 
-// Find searches batches in memory. It decompresses them, so use it only on workers or for small log
-// tails.
-func Find(batches []byte, q Query) (Hit, bool) {
-	var f timeFinder
-	f.reset(q)
-	f.batches(batches)
-	return f.hit, f.found
-}
-
 type timeFinder struct {
 	query Query
 	hit   Hit

@@ -105,3 +105,12 @@ func TestTimeLookupBomb(t *testing.T) {
 		t.Fatal(hit, ok)
 	}
 }
+
+// Find searches batches in memory. It decompresses them, so use it only on workers or for small log
+// tails.
+func Find(batches []byte, q Query) (Hit, bool) {
+	var f timeFinder
+	f.reset(q)
+	f.batches(batches)
+	return f.hit, f.found
+}

@@ -66,18 +66,6 @@ func (s Entries) Find(offset core.Offset) *Entry {
 	return &s[0]
 }
 
-// FindTime returns the first entry that ends after an offset and has a timestamp at or after t, or
-// nil.
-func (s Entries) FindTime(from core.Offset, t int64) *Entry {
-	s = s.From(from)
-	for i := range s {
-		if s[i].MaxTimestamp >= t {
-			return &s[i]
-		}
-	}
-	return nil
-}
-
 // RecordBytes returns the size of the frames in all of the entries.
 func (s Entries) RecordBytes() (n int64) {
 	for i := range s {

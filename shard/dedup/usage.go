@@ -38,9 +38,6 @@ func (s *Usage) Available(topic core.TopicID, capacity int) int {
 	return max(0, freeFactor*(capacity-s.total)-s.byTopic[topic]) / (freeFactor + 1)
 }
 
-// Total returns the number of IDs in all topics.
-func (s *Usage) Total() int { return s.total }
-
 // BeginCount begins a new count. The previous one applies until EndCount.
 func (s *Usage) BeginCount() {
 	s.next.total = 0
