@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datadir"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/inspect"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
@@ -269,7 +270,7 @@ func TestSyncGroupsFollowEachOther(t *testing.T) {
 		}
 	}
 	r.settle()
-	var js format.JournalScanner
+	var js inspect.JournalScanner
 	f, err := r.fs.OpenRead(format.JournalPath(1, 0, r.store.journal.current.number))
 	if err != nil {
 		t.Fatal(err)

@@ -112,7 +112,7 @@ func TestVerifyReportsJournalLosses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var s format.JournalScanner
+	var s inspect.JournalScanner
 	if err := s.Open(bytes.NewReader(b), int64(len(b)), nil); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package format
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -116,4 +117,43 @@ func ParseGroup(b []byte) (GroupHeader, []byte, error) {
 		return h, nil, ErrGroupBody
 	}
 	return h, body, nil
+}
+
+// EachFrame calls the given function for every frame in a group's body, in order, and passes the
+// frame's position in the body.
+//
+// A frame unknown to this build is passed with ErrFrameUnknown and no payload. It stops the
+// recovery of its own partition only. A frame with a corrupt payload is passed with ErrFramePayload
+// and no payload. A valid group can contain such a frame, because changing the shard count copies
+// frames into new groups even if they are corrupt.
+func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []byte,
+	err error) error) error {
+	for position := 0; position < len(body); {
+		h, payload, err := ParseFrame(body[position:])
+		if err != nil && !errors.Is(err, ErrFrameUnknown) && !errors.Is(err, ErrFramePayload) {
+			return fmt.Errorf("entry at byte %d of a journal write: %w", position, err)
+		}
+		if int64(position)+FrameHeaderBytes+int64(h.Bytes) > int64(len(body)) {
+			return fmt.Errorf("entry at byte %d of a journal write: %w", position, ErrFrameShort)
+		}
+		if e := each(position, &h, payload, err); e != nil {
+			return e
+		}
+		position += FrameHeaderBytes + int(h.Bytes)
+	}
+	return nil
+}
+
+// NewestGroup returns the salt and file generation of the group with the highest sequence in a
+// file. Groups from earlier uses of the file have lower sequences.
+func NewestGroup(w *ScanWindow, layout uint32, shard core.ShardID) (salt uint64, generation uint32,
+	found bool) {
+	var sequence uint64
+	for at := int64(FileHeaderBytes); at < w.Size; at += core.DiskAlignment {
+		h, err := ParseGroupHeader(w.View(at, GroupHeaderBytes))
+		if err == nil && h.Layout == layout && h.Shard == shard && h.Sequence > sequence {
+			salt, generation, sequence = h.Salt, h.FileGeneration, h.Sequence
+		}
+	}
+	return salt, generation, sequence > 0
 }

@@ -9,17 +9,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/format/formattest"
+	"github.com/pulsemq/pulsemq/segment/inspect"
 )
 
 type journalScanned struct {
 	groups []formattest.GroupPosition
-	s      *format.JournalScanner
+	s      *inspect.JournalScanner
 	err    error
 }
 
 func scanJournal(t testing.TB, b []byte, expect uint64) journalScanned {
 	t.Helper()
-	s := &format.JournalScanner{}
+	s := &inspect.JournalScanner{}
 	got := journalScanned{s: s}
 	if got.err = s.Open(bytes.NewReader(b), int64(len(b)), nil); got.err != nil {
 		return got
@@ -234,7 +235,7 @@ func TestJournalScanRejectsForeignFiles(t *testing.T) {
 	} {
 		want := w.Header
 		change(&want)
-		s := &format.JournalScanner{}
+		s := &inspect.JournalScanner{}
 		if err := s.Open(bytes.NewReader(w.Bytes), int64(len(w.Bytes)), &want); !errors.Is(err,
 			format.ErrFileForeign) || s.Next() {
 			t.Errorf("%s: %v", name, err)

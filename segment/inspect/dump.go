@@ -134,7 +134,7 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 }
 
 func dumpJournal(f core.File, size int64, name string, r *Report) {
-	var s format.JournalScanner
+	var s JournalScanner
 	if err := s.Open(f, size, nil); err != nil {
 		r.corruptf(name, "%v", err)
 		return
@@ -201,13 +201,13 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 	}
 }
 
-func journalHoleText(h format.JournalHole) string {
+func journalHoleText(h JournalHole) string {
 	return fmt.Sprintf("journal writes [%d, %d) are missing, but a later write shows that they were fsynced: %v",
 		h.First, h.Next, h.Cause)
 }
 
 // journalTail builds the report line for a journal file's torn end.
-func journalTail(name string, size int64, s *format.JournalScanner) CorruptionLine {
+func journalTail(name string, size int64, s *JournalScanner) CorruptionLine {
 	what := fmt.Sprintf("journal write %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {
 		what += fmt.Sprintf("; %d complete journal writes follow it, none of them fsynced", s.Beyond)

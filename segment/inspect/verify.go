@@ -96,7 +96,7 @@ type verifier struct {
 	floors           map[core.ShardID]uint64 // groups below these are no longer needed
 	corruptJournal   map[core.ShardID]bool   // the journal is missing synced groups
 	scanner          format.Scanner
-	journals         format.JournalScanner
+	journals         JournalScanner
 	index            format.Index
 }
 

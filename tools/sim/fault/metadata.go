@@ -8,6 +8,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/inspect"
 	"github.com/pulsemq/pulsemq/tools/sim/client"
 	"github.com/pulsemq/pulsemq/tools/sim/world"
 )
@@ -88,7 +89,7 @@ func (c *Injector) flipMetadata(n *world.Node) {
 // lastJournalWrite returns the position of a journal file's last write, or the size of any other file.
 func lastJournalWrite(file []byte) int {
 	last := len(file)
-	var s format.JournalScanner
+	var s inspect.JournalScanner
 	if s.Open(bytes.NewReader(file), int64(len(file)), nil) == nil {
 		for s.Next() {
 			last = int(s.Position)

@@ -1,4 +1,4 @@
-package format
+package inspect
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 var (
@@ -13,6 +14,8 @@ var (
 	ErrGroupStale = errors.New("journal write: left over from an earlier use of the file")
 	// ErrGroupSequence reports a valid group that does not have the next expected sequence number.
 	ErrGroupSequence = errors.New("journal write: unexpected sequence number")
+
+	errScanZeros = errors.New("a block of zeros or the end of the file")
 )
 
 // JournalHole is a range of a journal file that is missing groups which a later group records as
@@ -33,16 +36,16 @@ func (h JournalHole) String() string {
 // file's own generation and salt: older groups are left over from recycling, and client data never
 // contains the salt.
 //
-//	for js.Next() { use js.Group, js.Body, js.Position; EachFrame(js.Body, ...) }
+//	for js.Next() { use js.Group, js.Body, js.Position; format.EachFrame(js.Body, ...) }
 //
 // The status of the last group depends on the next file. If that file's first group records
 // js.Expected as synced, an end that looks torn or clean here is corruption.
 type JournalScanner struct {
-	Header FileHeader
+	Header format.FileHeader
 
 	// Group, Body and Position describe the group found by the last call to Next. Body is a view
 	// into the window and is valid until the next call.
-	Group    GroupHeader
+	Group    format.GroupHeader
 	Body     []byte
 	Position int64
 
@@ -66,7 +69,7 @@ type JournalScanner struct {
 	// including groups beyond the torn end.
 	SyncedMax uint64
 
-	window  ScanWindow
+	window  format.ScanWindow
 	err     error
 	at      int64
 	started bool
@@ -75,26 +78,26 @@ type JournalScanner struct {
 
 // Open starts a scan after the file header. If want is not nil, the file's directory ID, layout,
 // shard and file number must match it.
-func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
+func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *format.FileHeader) error {
 	w := s.window
 	w.Reset(r, size)
 	*s = JournalScanner{window: w, Holes: s.Holes[:0]}
-	h, err := ParseFileHeader(s.window.View(0, FileHeaderBytes))
+	h, err := format.ParseFileHeader(s.window.View(0, format.FileHeaderBytes))
 	if err != nil {
 		return s.fail(err)
 	}
-	if h.Kind != FileJournal {
-		return s.fail(fmt.Errorf("%w: found file kind %d where a journal (%d) is expected", ErrFileForeign,
-			h.Kind, FileJournal))
+	if h.Kind != format.FileJournal {
+		return s.fail(fmt.Errorf("%w: found file kind %d where a journal (%d) is expected", format.ErrFileForeign,
+			h.Kind, format.FileJournal))
 	}
 	if want != nil {
 		switch {
 		case h.DirectoryID != want.DirectoryID:
-			err = fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", ErrFileForeign,
+			err = fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", format.ErrFileForeign,
 				h.DirectoryID, want.DirectoryID)
 		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
 			err = fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
-				ErrFileForeign,
+				format.ErrFileForeign,
 				h.Layout, h.Shard, h.FileNumber, want.Layout, want.Shard, want.FileNumber)
 		}
 		if err != nil {
@@ -102,19 +105,19 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 		}
 	}
 	s.Header = h
-	s.at, s.End = FileHeaderBytes, FileHeaderBytes
+	s.at, s.End = format.FileHeaderBytes, format.FileHeaderBytes
 	return nil
 }
 
 // Salvage opens a journal file whose header is lost, using its newest group to tell which groups
 // belong together. It returns false if there is no group.
-func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bool {
+func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *format.FileHeader) bool {
 	w := s.window
 	w.Reset(r, size)
-	*s = JournalScanner{window: w, Holes: s.Holes[:0], Header: *want, at: FileHeaderBytes,
-		End: FileHeaderBytes}
+	*s = JournalScanner{window: w, Holes: s.Holes[:0], Header: *want, at: format.FileHeaderBytes,
+		End: format.FileHeaderBytes}
 	var found bool
-	s.Header.Salt, s.Header.FileGeneration, found = NewestGroup(&s.window, want.Layout, want.Shard)
+	s.Header.Salt, s.Header.FileGeneration, found = format.NewestGroup(&s.window, want.Layout, want.Shard)
 	s.done = !found
 	return found
 }
@@ -153,31 +156,31 @@ func (s *JournalScanner) Next() bool {
 		}
 	}
 	// Looking beyond a hole may have moved the window.
-	s.Body = s.window.View(at+GroupHeaderBytes, int(h.Bytes))
+	s.Body = s.window.View(at+format.GroupHeaderBytes, int(h.Bytes))
 	s.Group, s.Position, s.started = h, at, true
 	s.SyncedMax = max(s.SyncedMax, h.Synced)
 	s.Expected = h.Sequence + 1
-	s.at = AlignUp(at + GroupHeaderBytes + int64(h.Bytes))
+	s.at = format.AlignUp(at + format.GroupHeaderBytes + int64(h.Bytes))
 	s.End = s.at
 	return true
 }
 
 // restarts reports whether h is the first group after a restart whose recovery accepted none of the
 // groups after the scan's current point. Any groups between that point and h are then invalid.
-func (s *JournalScanner) restarts(h *GroupHeader) bool {
-	return h.Flags&GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
+func (s *JournalScanner) restarts(h *format.GroupHeader) bool {
+	return h.Flags&format.GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
 
 // parse checks whether a complete, valid journal write that carries this file's salt starts at a
 // position, and returns its header.
-func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
+func (s *JournalScanner) parse(at int64) (format.GroupHeader, error) {
 	b := s.window.View(at, core.DiskAlignment)
-	if AllZero(b) {
-		return GroupHeader{}, errScanZeros
+	if format.AllZero(b) {
+		return format.GroupHeader{}, errScanZeros
 	}
-	h, err := ParseGroupHeader(b)
-	if errors.Is(err, ErrGroupUnknown) && h.Salt == s.Header.Salt {
-		s.fail(fmt.Errorf("%w: at position %d", ErrGroupUnknown, at))
+	h, err := format.ParseGroupHeader(b)
+	if errors.Is(err, format.ErrGroupUnknown) && h.Salt == s.Header.Salt {
+		s.fail(fmt.Errorf("%w: at position %d", format.ErrGroupUnknown, at))
 		return h, err
 	}
 	if err != nil {
@@ -188,9 +191,9 @@ func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
 		return h, ErrGroupStale
 	}
 	if h.Bytes > core.JournalGroupBytesMax {
-		return h, ErrGroupBody
+		return h, format.ErrGroupBody
 	}
-	_, _, err = ParseGroup(s.window.View(at, GroupHeaderBytes+int(h.Bytes)))
+	_, _, err = format.ParseGroup(s.window.View(at, format.GroupHeaderBytes+int(h.Bytes)))
 	return h, err
 }
 
@@ -198,9 +201,9 @@ func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
 // continues at a later group in two cases. If that group records the missing one as synced, the gap
 // is corruption. If it is the first group after a restart, an earlier recovery discarded the
 // missing one. Otherwise the log ends here.
-func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
+func (s *JournalScanner) resync(cause error) (int64, format.GroupHeader, error) {
 	torn := !errors.Is(cause, errScanZeros) && !errors.Is(cause, ErrGroupStale)
-	var found GroupHeader
+	var found format.GroupHeader
 	foundAt := int64(-1)
 	beyond := 0
 	for at := s.at; at < s.window.Size && s.err == nil; {
@@ -225,28 +228,28 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 			missing = s.Expected
 		}
 		if s.SyncedMax = max(s.SyncedMax, h.Synced); s.SyncedMax >= missing &&
-			(s.started || found.Flags&GroupRestart == 0) {
+			(s.started || found.Flags&format.GroupRestart == 0) {
 			if s.window.BadLast >= s.at {
-				cause = fmt.Errorf("%w: %w", ErrUnreadable, s.window.Err)
+				cause = fmt.Errorf("%w: %w", format.ErrUnreadable, s.window.Err)
 			}
 			s.Holes = append(s.Holes, JournalHole{Start: s.at, End: foundAt, First: s.Expected,
 				Next: found.Sequence, Cause: cause})
 			return foundAt, found, nil
 		}
-		if !s.started && found.Flags&GroupRestart != 0 {
+		if !s.started && found.Flags&format.GroupRestart != 0 {
 			return foundAt, found, nil
 		}
-		at = AlignUp(at + GroupHeaderBytes + int64(h.Bytes))
+		at = format.AlignUp(at + format.GroupHeaderBytes + int64(h.Bytes))
 	}
-	if s.window.Unreadable > ScanUnreadableMax {
-		s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", ErrUnreadable, ScanUnreadableMax,
+	if s.window.Unreadable > format.ScanUnreadableMax {
+		s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", format.ErrUnreadable, format.ScanUnreadableMax,
 			s.window.Err))
 	}
 	if s.err != nil {
 		return 0, found, s.err
 	}
 	if s.window.BadLast >= s.at {
-		cause = fmt.Errorf("%w: %w", ErrUnreadable, s.window.Err)
+		cause = fmt.Errorf("%w: %w", format.ErrUnreadable, s.window.Err)
 		torn = true
 	}
 	s.Torn, s.Beyond = torn, beyond
@@ -254,43 +257,4 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 		s.TornCause = cause
 	}
 	return 0, found, cause
-}
-
-// EachFrame calls the given function for every frame in a group's body, in order, and passes the
-// frame's position in the body.
-//
-// A frame unknown to this build is passed with ErrFrameUnknown and no payload. It stops the
-// recovery of its own partition only. A frame with a corrupt payload is passed with ErrFramePayload
-// and no payload. A valid group can contain such a frame, because changing the shard count copies
-// frames into new groups even if they are corrupt.
-func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []byte,
-	err error) error) error {
-	for position := 0; position < len(body); {
-		h, payload, err := ParseFrame(body[position:])
-		if err != nil && !errors.Is(err, ErrFrameUnknown) && !errors.Is(err, ErrFramePayload) {
-			return fmt.Errorf("entry at byte %d of a journal write: %w", position, err)
-		}
-		if int64(position)+FrameHeaderBytes+int64(h.Bytes) > int64(len(body)) {
-			return fmt.Errorf("entry at byte %d of a journal write: %w", position, ErrFrameShort)
-		}
-		if e := each(position, &h, payload, err); e != nil {
-			return e
-		}
-		position += FrameHeaderBytes + int(h.Bytes)
-	}
-	return nil
-}
-
-// NewestGroup returns the salt and file generation of the group with the highest sequence in a
-// file. Groups from earlier uses of the file have lower sequences.
-func NewestGroup(w *ScanWindow, layout uint32, shard core.ShardID) (salt uint64, generation uint32,
-	found bool) {
-	var sequence uint64
-	for at := int64(FileHeaderBytes); at < w.Size; at += core.DiskAlignment {
-		h, err := ParseGroupHeader(w.View(at, GroupHeaderBytes))
-		if err == nil && h.Layout == layout && h.Shard == shard && h.Sequence > sequence {
-			salt, generation, sequence = h.Salt, h.FileGeneration, h.Sequence
-		}
-	}
-	return salt, generation, sequence > 0
 }
