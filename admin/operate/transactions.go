@@ -6,10 +6,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 )
 
 // Transaction is a transactional ID with its current or last transaction.
@@ -171,21 +169,4 @@ func BlockedMessages(d *pulsemq.TopicDescription) (blocked int64) {
 		blocked += p.ActualHighWatermark - p.HighWatermark
 	}
 	return blocked
-}
-
-// AwaitTransactions waits for a limited time until consumers can read all messages that a topic has
-// now. It returns how many of those messages open transactions still block.
-func AwaitTransactions(ctx context.Context, a *pulsemq.Admin, topic string, wait time.Duration) (int64, error) {
-	first, err := a.DescribeTopic(ctx, topic)
-	for d, deadline := first, time.Now().Add(wait); err == nil; d, err = a.DescribeTopic(ctx, topic) {
-		var blocked int64
-		for i, p := range first.Partitions[:min(len(first.Partitions), len(d.Partitions))] {
-			blocked += max(0, p.ActualHighWatermark-d.Partitions[i].HighWatermark)
-		}
-		if blocked == 0 || !time.Now().Before(deadline) {
-			return blocked, nil
-		}
-		core.Sleep(ctx, 50*time.Millisecond)
-	}
-	return 0, err
 }

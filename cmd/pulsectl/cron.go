@@ -113,7 +113,7 @@ the next three run times.`,
 				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
 					return err
 				}
-				if caveat := cron.Caveat(schedule.Cron); caveat != "" {
+				if caveat := cronCaveat(schedule.Cron); caveat != "" {
 					fmt.Fprintln(s.err, "warning:", caveat)
 				}
 				if err := s.printSchedules(schedule); err != nil || s.output == outputJSON {

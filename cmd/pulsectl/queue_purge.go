@@ -12,6 +12,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // queuePurge holds the arguments of queue purge.
@@ -130,7 +131,7 @@ func (f *queuePurge) awaitTransactions(ctx context.Context, a *pulsemq.Admin) (m
 		deadline = deadline.Add(purgeWait)
 	}
 	for name := range topics {
-		if blocked[name], err = operate.AwaitTransactions(ctx, a, name, time.Until(deadline)); err != nil {
+		if blocked[name], err = awaitTransactions(ctx, a, name, time.Until(deadline)); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", name, err)
 		}
 	}
@@ -169,4 +170,21 @@ func (f *queuePurge) count(ctx context.Context, a *pulsemq.Admin) (map[string]*p
 			f.group, f.topic)
 	}
 	return nil, fmt.Errorf("queue group %q does not consume any topic", f.group)
+}
+
+// awaitTransactions waits for a limited time until consumers can read all messages that a topic has
+// now. It returns how many of those messages open transactions still block.
+func awaitTransactions(ctx context.Context, a *pulsemq.Admin, topic string, wait time.Duration) (int64, error) {
+	first, err := a.DescribeTopic(ctx, topic)
+	for d, deadline := first, time.Now().Add(wait); err == nil; d, err = a.DescribeTopic(ctx, topic) {
+		var blocked int64
+		for i, p := range first.Partitions[:min(len(first.Partitions), len(d.Partitions))] {
+			blocked += max(0, p.ActualHighWatermark-d.Partitions[i].HighWatermark)
+		}
+		if blocked == 0 || !time.Now().Before(deadline) {
+			return blocked, nil
+		}
+		core.Sleep(ctx, 50*time.Millisecond)
+	}
+	return 0, err
 }

@@ -1,4 +1,4 @@
-package cron
+package main
 
 import (
 	"regexp"
@@ -13,9 +13,9 @@ var (
 	zeroDay     = regexp.MustCompile(`(^|,)0`)
 )
 
-// Caveat returns a note for the user if other cron implementations would run a valid expression on
+// cronCaveat returns a note for the user if other cron implementations would run a valid expression on
 // different days. Otherwise it returns "".
-func Caveat(text string) string {
+func cronCaveat(text string) string {
 	fields := strings.Fields(text)
 	if len(fields) < 5 {
 		return ""
