@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/jobarchive"
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
@@ -148,7 +149,7 @@ func (a *archiveCopy) add(ctx context.Context, number uint32, g *groupArchive, w
 	var w *writer
 	skipped := int64(math.MaxInt64)
 	p := jobstate.Native(a.job.Client.Admin(), a.topic, number, a.job.Timeout)
-	next, _, err := p.ReadArchive(ctx, g.name, g.next, func(job jobstate.ArchivedJob, r *proto.Record) (err error) {
+	next, _, err := jobarchive.Read(ctx, p, g.name, g.next, func(job jobarchive.Job, r *proto.Record) (err error) {
 		if g.copied[job.Offset] || !wanted(job.Offset) {
 			skipped = min(skipped, job.Page)
 			return nil
@@ -220,7 +221,7 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 	if err != nil {
 		return err
 	}
-	w := new(jobstate.ArchiveWriter)
+	w := new(jobarchive.Writer)
 	add := func(r *proto.Record) error {
 		job, err := deadletter.ParseProvenance(r.Headers)
 		if err != nil || !slices.ContainsFunc(t.Groups, func(g Group) bool { return g.Name == job.Group }) {
@@ -231,7 +232,7 @@ func (j *Job) restoreArchived(ctx context.Context, t *Topic) error {
 			if err = cmp.Or(err, w.Flush(ctx)); err != nil {
 				return err
 			}
-			w = &jobstate.ArchiveWriter{Partition: p, Group: job.Group, Stored: *stored}
+			w = &jobarchive.Writer{Partition: p, Group: job.Group, Stored: *stored}
 		}
 		offset, _ := slices.BinarySearch(offsets[job.Partition], job.Offset)
 		for i, h := range r.Headers {

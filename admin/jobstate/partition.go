@@ -11,6 +11,9 @@ import (
 // importRangesMax limits the ranges in one request.
 const importRangesMax = 512
 
+// PieceBytesMax limits the part of a large value that one request carries.
+const PieceBytesMax = 512 << 10
+
 // Partition is a partition in either cluster.
 type Partition struct {
 	Number uint32

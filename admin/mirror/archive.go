@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/admin/jobarchive"
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -18,7 +19,7 @@ var errArchiveChanged = errors.New("the source's archived jobs have changed whil
 // archive lists a group's archived jobs in one cluster. Its jobs are never modified.
 type archive struct {
 	origin string
-	jobs   []jobstate.ArchivedJob
+	jobs   []jobarchive.Job
 	next   int64
 }
 
@@ -33,7 +34,7 @@ func (a *archive) update(ctx context.Context, p jobstate.Partition, group string
 	}
 	// The last step is always to read the end of the archive, because jobs may move there.
 	for pruned := false; ; pruned = true {
-		next, count, err := p.ListArchive(ctx, group, list.next, func(job jobstate.ArchivedJob) { list.jobs = append(list.jobs, job) })
+		next, count, err := jobarchive.List(ctx, p, group, list.next, func(job jobarchive.Job) { list.jobs = append(list.jobs, job) })
 		if err != nil {
 			return err
 		}
@@ -46,7 +47,7 @@ func (a *archive) update(ctx context.Context, p jobstate.Partition, group string
 			continue
 		}
 		list.next = next
-		if list.jobs, err = p.Remaining(ctx, group, list.jobs); errors.Is(err, errors.ErrUnsupported) {
+		if list.jobs, err = jobarchive.Remaining(ctx, p, group, list.jobs); errors.Is(err, errors.ErrUnsupported) {
 			list = archive{origin: list.origin}
 		} else if err != nil {
 			return err
@@ -55,7 +56,7 @@ func (a *archive) update(ctx context.Context, p jobstate.Partition, group string
 }
 
 // without returns the pages of the jobs that none of the other lists has, by offset.
-func without(jobs []jobstate.ArchivedJob, others ...[]jobstate.ArchivedJob) map[int64]int64 {
+func without(jobs []jobarchive.Job, others ...[]jobarchive.Job) map[int64]int64 {
 	left := map[int64]int64{}
 	for _, job := range jobs {
 		left[job.Offset] = job.Page
@@ -138,14 +139,14 @@ func (m *Mirror) copyArchives(ctx context.Context, g *sourceGroup, keys []partit
 
 // addMissing adds the archived jobs that the destination lacks.
 func (w *jobWriter) addMissing(ctx context.Context, p *partition, stored *jobstate.State, want *jobs) error {
-	a, to := w.archivesOf(p, w.group), &jobstate.ArchiveWriter{Partition: w.atDestination(p.key), Group: w.group, Stored: *stored}
+	a, to := w.archivesOf(p, w.group), &jobarchive.Writer{Partition: w.atDestination(p.key), Group: w.group, Stored: *stored}
 	err := a.destination.update(ctx, to.Partition, w.group, stored)
 	missing := without(want.archived, a.destination.jobs)
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	_, _, err = w.sourceOf(p).ReadArchive(ctx, to.Group, slices.Min(slices.Collect(maps.Values(missing))),
-		func(job jobstate.ArchivedJob, r *proto.Record) error {
+	_, _, err = jobarchive.Read(ctx, w.sourceOf(p), to.Group, slices.Min(slices.Collect(maps.Values(missing))),
+		func(job jobarchive.Job, r *proto.Record) error {
 			if _, wanted := missing[job.Offset]; !wanted {
 				return nil
 			}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/pulsemq/pulsemq/admin/jobarchive"
 	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
@@ -27,7 +28,7 @@ func originOf(s *jobstate.State) string {
 // jobs is a queue group's state in one of the source's partitions.
 type jobs struct {
 	*jobstate.State
-	archived []jobstate.ArchivedJob
+	archived []jobarchive.Job
 }
 
 // exportJobs returns nil if the group is not a queue group in the partition.
@@ -43,7 +44,7 @@ func (r *stateReader) exportJobs(ctx context.Context, p *partition, group string
 	if err := a.update(ctx, from, group, s); err != nil {
 		return nil, err
 	}
-	return &jobs{s, slices.DeleteFunc(slices.Clone(a.jobs), func(job jobstate.ArchivedJob) bool { return s.IsDead(job.Offset) })}, nil
+	return &jobs{s, slices.DeleteFunc(slices.Clone(a.jobs), func(job jobarchive.Job) bool { return s.IsDead(job.Offset) })}, nil
 }
 
 // readJobs adds the states of their jobs to the queue groups. If that fails for a partition, it removes the

@@ -1,4 +1,5 @@
-package jobstate
+// Package jobarchive reads and writes a queue group's archive of dead jobs, for backups and mirrors (ADR 25).
+package jobarchive
 
 import (
 	"cmp"
@@ -6,54 +7,51 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/admin/jobstate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-const (
-	archiveBatchBytes = 128 << 10
-	// PieceBytesMax limits the part of a large value that one request carries.
-	PieceBytesMax = 512 << 10
-)
+const archiveBatchBytes = 128 << 10
 
-// ArchivedJob identifies a dead job in a group's archive.
-type ArchivedJob struct {
+// Job identifies a dead job in a group's archive.
+type Job struct {
 	Offset int64 // in its topic
-	Page   int64 // a position in the archive from which ReadArchive finds it
+	Page   int64 // a position in the archive from which Read finds it
 	exact  bool  // Page is the job's own position
 }
 
-// ReadArchive calls visit for a group's archived jobs from a position on. It returns the position at which to
+// Read calls visit for a group's archived jobs from a position on. It returns the position at which to
 // continue later, and the number of jobs in the whole archive at the end.
-func (p Partition) ReadArchive(ctx context.Context, group string, from int64,
-	visit func(ArchivedJob, *proto.Record) error) (next, jobs int64, _ error) {
-	return p.eachPage(ctx, group, from, proto.ArchiveViewMessages, func(at int64, page *proto.ExportJobsResponse) error {
+func Read(ctx context.Context, p jobstate.Partition, group string, from int64,
+	visit func(Job, *proto.Record) error) (next, jobs int64, _ error) {
+	return eachPage(ctx, p, group, from, proto.ArchiveViewMessages, func(at int64, page *proto.ExportJobsResponse) error {
 		return eachJob(at, page.Archived, visit)
 	})
 }
 
-// ListArchive is like ReadArchive, but transfers no messages unless the broker is older than 0.6.
-func (p Partition) ListArchive(ctx context.Context, group string, from int64, visit func(ArchivedJob)) (next, jobs int64, _ error) {
-	return p.eachPage(ctx, group, from, proto.ArchiveViewEntries, func(at int64, page *proto.ExportJobsResponse) error {
+// List is like Read, but transfers no messages unless the broker is older than 0.6.
+func List(ctx context.Context, p jobstate.Partition, group string, from int64, visit func(Job)) (next, jobs int64, _ error) {
+	return eachPage(ctx, p, group, from, proto.ArchiveViewEntries, func(at int64, page *proto.ExportJobsResponse) error {
 		for _, e := range page.Entries {
-			visit(ArchivedJob{Offset: e.Offset, Page: e.Position, exact: true})
+			visit(Job{Offset: e.Offset, Page: e.Position, exact: true})
 		}
-		return eachJob(at, page.Archived, func(job ArchivedJob, _ *proto.Record) error {
+		return eachJob(at, page.Archived, func(job Job, _ *proto.Record) error {
 			visit(job)
 			return nil
 		})
 	})
 }
 
-// Remaining returns the jobs from ListArchive that are still at their positions. It returns errors.ErrUnsupported
+// Remaining returns the jobs from List that are still at their positions. It returns errors.ErrUnsupported
 // if a broker is older than 0.6.
-func (p Partition) Remaining(ctx context.Context, group string, jobs []ArchivedJob) (kept []ArchivedJob, err error) {
-	if slices.ContainsFunc(jobs, func(job ArchivedJob) bool { return !job.exact }) {
+func Remaining(ctx context.Context, p jobstate.Partition, group string, jobs []Job) (kept []Job, err error) {
+	if slices.ContainsFunc(jobs, func(job Job) bool { return !job.exact }) {
 		return nil, errors.ErrUnsupported
 	}
-	_, _, err = p.eachPage(ctx, group, 0, proto.ArchiveViewSpans, func(_ int64, page *proto.ExportJobsResponse) error {
+	_, _, err = eachPage(ctx, p, group, 0, proto.ArchiveViewSpans, func(_ int64, page *proto.ExportJobsResponse) error {
 		if len(page.Spans) == 0 {
 			return errors.ErrUnsupported
 		}
@@ -69,7 +67,7 @@ func (p Partition) Remaining(ctx context.Context, group string, jobs []ArchivedJ
 	return kept, err
 }
 
-func (p Partition) eachPage(ctx context.Context, group string, from int64, view proto.ArchiveView,
+func eachPage(ctx context.Context, p jobstate.Partition, group string, from int64, view proto.ArchiveView,
 	visit func(at int64, page *proto.ExportJobsResponse) error) (next, jobs int64, _ error) {
 	for {
 		var page proto.ExportJobsResponse
@@ -86,7 +84,7 @@ func (p Partition) eachPage(ctx context.Context, group string, from int64, view 
 	}
 }
 
-func eachJob(page int64, batch proto.Batch, visit func(ArchivedJob, *proto.Record) error) (err error) {
+func eachJob(page int64, batch proto.Batch, visit func(Job, *proto.Record) error) (err error) {
 	if len(batch) == 0 {
 		return nil
 	}
@@ -94,24 +92,24 @@ func eachJob(page int64, batch proto.Batch, visit func(ArchivedJob, *proto.Recor
 	for err = records.Reset(batch, core.DecompressedBytesMax); err == nil && records.Next(); {
 		var job deadletter.Provenance
 		if job, err = deadletter.ParseProvenance(records.Record().Headers); err == nil {
-			err = visit(ArchivedJob{Offset: job.Offset, Page: page}, records.Record())
+			err = visit(Job{Offset: job.Offset, Page: page}, records.Record())
 		}
 	}
 	return cmp.Or(err, records.Err())
 }
 
-// ArchiveWriter adds jobs to a group's archive. It fails with pulsemq.ErrStaleEpoch if another process changes
+// Writer adds jobs to a group's archive. It fails with pulsemq.ErrStaleEpoch if another process changes
 // the archive.
-type ArchiveWriter struct {
-	Partition
+type Writer struct {
+	jobstate.Partition
 	Group  string
-	Stored State // the group's state in the partition
+	Stored jobstate.State // the group's state in the partition
 
 	builder proto.BatchBuilder
 }
 
-// Add adds a record from ReadArchive. It may wait for Flush.
-func (w *ArchiveWriter) Add(ctx context.Context, r *proto.Record) error {
+// Add adds a record from Read. It may wait for Flush.
+func (w *Writer) Add(ctx context.Context, r *proto.Record) error {
 	if w.builder.BytesWith(r) > archiveBatchBytes {
 		if err := w.Flush(ctx); err != nil {
 			return err
@@ -121,18 +119,18 @@ func (w *ArchiveWriter) Add(ctx context.Context, r *proto.Record) error {
 }
 
 // Flush stores the jobs that have been added.
-func (w *ArchiveWriter) Flush(ctx context.Context) error {
+func (w *Writer) Flush(ctx context.Context) error {
 	if w.builder.Count() == 0 {
 		return nil
 	}
 	batch, err := w.builder.Build()
 	checksum := proto.CRC(batch)
-	for start := 0; err == nil && start < len(batch); start += PieceBytesMax {
+	for start := 0; err == nil && start < len(batch); start += jobstate.PieceBytesMax {
 		err = w.Call(ctx, func(id pulsemq.TopicID) proto.Message {
 			return &proto.ImportJobsRequest{Group: w.Group, TopicID: id, Partition: w.Number, OwnerEpoch: w.Stored.Epoch,
 				Layout: w.Stored.Layout, Archived: &proto.ArchivedBatch{JobsBefore: w.Stored.Archived,
 					BatchBytes: uint32(len(batch)), BatchChecksum: checksum, PieceStart: uint32(start),
-					Piece: batch[start:min(len(batch), start+PieceBytesMax)]}}
+					Piece: batch[start:min(len(batch), start+jobstate.PieceBytesMax)]}}
 		}, new(proto.ImportJobsResponse))
 	}
 	if err == nil {
