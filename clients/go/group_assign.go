@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -129,11 +130,7 @@ func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
 func (g *GroupConsumer) keys() []partKey {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	keys := make([]partKey, 0, len(g.owned))
-	for key := range g.owned {
-		keys = append(keys, key)
-	}
-	return keys
+	return slices.Collect(maps.Keys(g.owned))
 }
 
 func (g *GroupConsumer) stopReading(keys []partKey) {
@@ -209,9 +206,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 	redirected := false
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
 		if failures > 0 && !redirected {
-			select {
-			case <-time.After(groupRetry.After(failures)):
-			case <-ctx.Done():
+			if !sleep(ctx, groupRetry.After(failures)) {
 				return
 			}
 		}

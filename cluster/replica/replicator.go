@@ -40,10 +40,10 @@ type Replicator struct {
 	linksLost  int
 
 	copies    []*logCopy
-	copyQueue ring[*logCopy]
+	copyQueue core.Queue[*logCopy]
 	// copyBudget is the bytes that learners may still be sent. It is negative after an overshoot.
 	copyBudget int64
-	throttled  ring[followerID] // learners waiting for budget
+	throttled  core.Queue[followerID] // learners waiting for budget
 	// pieceReadBytes is the size of the pieces that are being read for all followers.
 	pieceReadBytes int
 
@@ -122,12 +122,6 @@ func (r *Replicator) Remove(s Slot) {
 		commitNotice: p.commitNotice, confirmState: p.confirmState}
 	r.free = append(r.free, s)
 }
-
-// Replica returns a replica's protocol state. The pointer is valid until the next call.
-func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
-
-// IsLeader reports whether a replica may append.
-func (r *Replicator) IsLeader(s Slot) bool { return r.partitions[s].leading() }
 
 // ApplyLeaderAssignment applies a partition's leader assignment. Call it whenever the leader
 // assignment changes.

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 
@@ -65,18 +66,6 @@ func (s Entries) Find(offset core.Offset) *Entry {
 	return &s[0]
 }
 
-// FindTime returns the first entry that ends after an offset and has a timestamp at or after t, or
-// nil.
-func (s Entries) FindTime(from core.Offset, t int64) *Entry {
-	s = s.From(from)
-	for i := range s {
-		if s[i].MaxTimestamp >= t {
-			return &s[i]
-		}
-	}
-	return nil
-}
-
 // RecordBytes returns the size of the frames in all of the entries.
 func (s Entries) RecordBytes() (n int64) {
 	for i := range s {
@@ -108,23 +97,21 @@ func (s Entries) append(b []byte) []byte {
 // entries reads a list of entries, which must end the input.
 func (d *decoder) entries() (s Entries, err error) {
 	var last Entry
-	for n := d.u16(); n > 0; n-- {
-		e := Entry{Level: d.u8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.u32()),
+	for n := d.U16(); n > 0; n-- {
+		e := Entry{Level: d.U8(), Cluster: d.text(), Name: d.name(), Base: d.offset(), Size: int64(d.U32()),
 			RecordBytes: d.i64(), MaxTimestamp: d.i64(), FirstAppendTime: d.i64(), LastAppendTime: d.i64()}
 		cut := e.Level&levelCut != 0
 		if cut {
 			e.Level, e.StoredNext = e.Level&^levelCut, d.offset()
 		}
-		if e.Cluster == "" {
-			e.Cluster = last.Cluster
-		}
-		if d.short || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
+		e.Cluster = cmp.Or(e.Cluster, last.Cluster)
+		if d.Failed || !ValidCluster(e.Cluster) || e.Base < last.Next || e.Next <= e.Base ||
 			cut && e.StoredNext <= e.Next || e.RecordBytes < 0 || !e.validSize() {
 			return nil, fmt.Errorf("%w: entry %d is invalid", ErrCorrupt, len(s))
 		}
 		s, last = append(s, e), e
 	}
-	if !d.finished() {
+	if !d.Finished() {
 		return nil, fmt.Errorf("%w: the list of entries has the wrong length", ErrCorrupt)
 	}
 	return s, nil
