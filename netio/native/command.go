@@ -44,7 +44,7 @@ func (s *session) handle(p []byte) {
 	case proto.CommandAcknowledgeAlert:
 		e = s.callOperator(h.RequestID, &proto.AcknowledgeAlertRequest{}, p)
 	case proto.CommandDescribeReplicas:
-		s.describeReplicas(h.RequestID, p)
+		e = s.describeReplicas(h.RequestID, p)
 	case proto.CommandDescribeCluster, proto.CommandAlterCluster:
 		e = s.admin(h.RequestID, h.Command, p)
 	case proto.CommandSubscribe:
@@ -75,7 +75,7 @@ func (s *session) handle(p []byte) {
 	case proto.CommandLease:
 		e = s.lease(h.RequestID, p)
 	case proto.CommandSettle:
-		s.settleLeases(h.RequestID, p)
+		e = s.settleLeases(h.RequestID, p)
 	case proto.CommandDescribeQueue:
 		e = s.describeQueue(h.RequestID, p)
 	case proto.CommandDescribeDeadLetters:

@@ -8,11 +8,10 @@ import (
 
 // describeReplicas handles DESCRIBE_REPLICAS. It sends one shard request per partition that this
 // node leads.
-func (s *session) describeReplicas(id uint64, p []byte) {
+func (s *session) describeReplicas(id uint64, p []byte) *proto.Error {
 	var m proto.DescribeReplicasRequest
 	if err := m.Decode(p); err != nil {
-		s.reject(id, proto.AsError(err))
-		return
+		return proto.AsError(err)
 	}
 	parts := &replicaParts{reactor: s.reactor}
 	view, listed := s.reactor.View(), 0
@@ -26,6 +25,7 @@ func (s *session) describeReplicas(id uint64, p []byte) {
 	if sc := s.gather(id, len(parts.led), parts); sc != nil {
 		sc.advance()
 	}
+	return nil
 }
 
 type replicaParts struct {

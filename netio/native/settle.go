@@ -8,29 +8,25 @@ import (
 )
 
 // settleLeases passes SETTLE to the owner of the partition.
-func (s *session) settleLeases(id uint64, p []byte) {
+func (s *session) settleLeases(id uint64, p []byte) *proto.Error {
 	m, e := s.reactor.settleDecoder.decode(p)
 	if e == nil {
 		e = validateSettleRanges(&m)
 	}
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	r, e := s.groupScope(proto.CommandSettle, m.Group)
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	_, partition, e := r.Partition(m.TopicID, m.Partition)
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	transaction, e := s.transactionOf(m.Transaction)
 	if e != nil {
-		s.reject(id, e)
-		return
+		return e
 	}
 	body := s.reactor.settleBodies.get(&m)
 	body.Transaction = transaction
@@ -39,8 +35,9 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: body,
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
-		s.reject(id, netio.ErrOverloaded)
+		return netio.ErrOverloaded
 	}
+	return nil
 }
 
 // respondToSettle sends a shard's results to the client.
