@@ -169,7 +169,7 @@ var topicKeys = []TopicKey{
 		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
 		func(c *TopicConfig) any { return &c.Overload }},
 	{"leader.racks", "", Domain{Kind: KindText, Noun: "list of racks", Check: rackListProblem},
-		"Comma-separated racks (broker.rack) in which the topic's leaders should be, in any order. Other racks lead only while these can't. If this is empty, no rack is preferred. pulsectl cluster prefer-racks sets the default.",
+		"Comma-separated racks (broker.rack) in which the topic's leaders should be, in any order. Other racks lead only while no replica in these can, so run pulsectl cluster balance after a change. If this is empty, no rack is preferred. pulsectl cluster prefer-racks sets the default.",
 		func(c *TopicConfig) any { return &c.LeaderRacks }},
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
 		"How many jobs a queue group may have in flight in a partition. Jobs that wait for a retry, a snooze, their key or the dead-letter topic don't count.",
