@@ -35,16 +35,17 @@ func (w *writeCount) sent(q *mail.Request) {
 	}
 }
 
+// answered also counts errors, which don't name their request's kind. At worst, a pause then ends early.
 func (w *writeCount) answered(a *mail.Response) {
-	if a.Kind == mail.ResponseProduce && w.awaited > 0 {
+	if (a.Kind == mail.ResponseProduce || a.Kind == mail.ResponseError) && w.awaited > 0 {
 		w.awaited--
 	}
 }
 
-// worthGathering reports whether a round has left several writes to commit, and its clients don't already send
-// many at a time.
+// worthGathering reports whether a round has read several sockets and left several writes to commit, and its
+// clients don't already send many at a time.
 func (w *writeCount) worthGathering(socketEvents int) bool {
-	return w.awaited > 0 && w.round > 1 && w.round <= mail.SmallCount*socketEvents
+	return w.awaited > 0 && min(w.round, socketEvents) > 1 && w.round <= mail.SmallCount*socketEvents
 }
 
 // gather waits for the rest of the current pause, if any. It returns true if a kick has interrupted it.

@@ -70,6 +70,7 @@ func TestRoundsThatCauseNoPause(t *testing.T) {
 		request                  mail.Request
 	}{
 		"a lone write":        {1, 1, 300, durableWrite},
+		"a single client":     {1, 2, 300, durableWrite},
 		"fetches":             {8, 1, 300, mail.Request{Kind: mail.RequestFetch}},
 		"writes without acks": {8, 1, 300, mail.Request{Kind: mail.RequestProduce, Acks: uint8(proto.AcksNone)}},
 		"pipelined writes":    {2, mail.SmallCount + 1, 300, durableWrite},
@@ -116,5 +117,22 @@ func TestAStalledWriteDelaysOnlyOneRound(t *testing.T) {
 	l.acknowledge()
 	if l.acknowledge(); l.gatherTimeLeft(l.now) > 0 {
 		t.Error("the second round waits for the writes of the first")
+	}
+}
+
+func TestARejectedWriteIsNotAwaited(t *testing.T) {
+	l := newGatheringLoop()
+	l.round(2, 1, 300, durableWrite)
+	l.reactor.links[0].Responses.Push(mail.Response{Kind: mail.ResponseError})
+	if l.acknowledge(); l.gatherTimeLeft(l.now) > 0 {
+		t.Error("the pause continues after an error and an ack")
+	}
+}
+
+func TestOptimizingForCPUDoesNotThrottlePipelinedBatches(t *testing.T) {
+	l := newGatheringLoop()
+	l.optimizeFor = core.OptimizeCPU
+	if got := l.round(1, 5, 8<<10, durableWrite); got != 0 {
+		t.Errorf("the loop pauses for %v", got)
 	}
 }

@@ -81,7 +81,10 @@ func (l *loop) received(fd, bytes int) {
 	l.roundEvents++
 	frames := int(l.reactor.Stats.FramesReceived - l.frames)
 	l.frames = l.reactor.Stats.FramesReceived
-	if bytes >= bulkBytes || bytes > max(frames, 1)*mail.SmallBytes {
+	if frames == 0 || l.optimizeFor == core.OptimizeCPU { // that mode's long pauses would also limit pipelined requests
+		frames = 1
+	}
+	if bytes >= bulkBytes || bytes > frames*mail.SmallBytes {
 		l.noteBulk()
 	}
 	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= mail.SmallBytes
