@@ -101,7 +101,7 @@ func TestOptimizingForCPUDoesNotThrottleBulkTransfers(t *testing.T) {
 	if pause := pauseAfter(100); pause != gatherTime {
 		t.Errorf("the loop pauses for %v after the transfer has ended, want %v", pause, gatherTime)
 	}
-	r.Stats.BytesSent += bulkSentBytes
+	r.Stats.BytesSent += bulkBytes
 	if pause := pauseAfter(100); pause != 0 {
 		t.Errorf("the loop pauses for %v after a large response, want no pause", pause)
 	}

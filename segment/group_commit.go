@@ -8,6 +8,10 @@ import (
 // follower. Under load, the store therefore spaces its groups, and keeps frames open until the next
 // group starts. A request that is alone waits for neither (ADR 9).
 
+// IdleWaitNanosMax is the longest time for which an idle journal waits for writes that are expected. It is enough to
+// wake another shard and to receive its message.
+const IdleWaitNanosMax = 250e3
+
 // spacingCommits is the time between the starts of two shared groups, in commit times. A request thus
 // waits for the next group no longer than for the disk, however fast the disk is.
 const spacingCommits = 2
@@ -16,6 +20,7 @@ const spacingCommits = 2
 func (j *journal) measureCommit() {
 	now := j.observeSync(true, j.issuedAt)
 	j.queue.CommitEnded(j.issuedAt, now)
+	j.lastCommitNanos = now - j.issuedAt
 	j.commitNanos += (min(now-j.issuedAt, j.options.SpacingNanos) - j.commitNanos) / 8
 }
 
@@ -42,6 +47,17 @@ func (j *journal) spacing() int64 { return min(spacingCommits*j.commitNanos, j.o
 
 // Spacing returns the current time between the starts of two shared groups, in nanoseconds.
 func (s *Store) Spacing() int64 { return s.journal.spacing() }
+
+// DelayCommit keeps an idle journal from starting its next group, because the caller expects a frame that would
+// otherwise wait for that group's fsync. The delay is at most half of a commit time, and further calls don't extend it.
+func (s *Store) DelayCommit(now int64) {
+	if j := s.journal; j.delayedUntil == 0 && !j.busy() {
+		j.delayedUntil = now + min(j.lastCommitNanos/2, IdleWaitNanosMax)
+	}
+}
+
+// ResumeCommit ends the delay of DelayCommit early.
+func (s *Store) ResumeCommit(now int64) { s.journal.delayedUntil = min(s.journal.delayedUntil, now) }
 
 // closeFrames closes the open frames, which lets them be written and replicated.
 func (s *Store) closeFrames() {

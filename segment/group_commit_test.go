@@ -280,3 +280,24 @@ func TestBacklogOfSmallBatchesBypassesTheJournal(t *testing.T) {
 		})
 	}
 }
+
+func TestACommitDelayIsBounded(t *testing.T) {
+	for _, c := range []struct{ commit, delay int64 }{{40e3, 20e3}, {10e6, IdleWaitNanosMax}} {
+		r, _ := newSpacedLeader(t)
+		r.appendTurn(1)
+		r.clock.advance(c.commit)
+		r.store.Flush(r.clock.mono)
+		r.finishIO()
+		before, due := r.store.stats.JournalGroups, r.clock.mono+c.delay
+		r.store.DelayCommit(r.clock.mono)
+		if r.appendTurn(1); r.store.stats.JournalGroups != before || r.store.FlushDue() != due {
+			t.Fatalf("%+v: the next flush is due at %d, want the group to wait until %d", c, r.store.FlushDue(), due)
+		}
+		r.clock.advance(c.delay)
+		r.store.DelayCommit(r.clock.mono)
+		if r.appendTurn(0); r.store.stats.JournalGroups != before+1 {
+			t.Errorf("%+v: a second call extended the delay", c)
+		}
+		r.finishIO()
+	}
+}

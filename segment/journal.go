@@ -115,6 +115,9 @@ type journal struct {
 	groupBytes  int   // a moving average; see measureGroup
 	commitNanos int64 // the moving average of the time that a group with an fsync takes
 
+	lastCommitNanos int64 // the time that the last group with an fsync took
+	delayedUntil    int64 // monotonic, or 0 if nothing has delayed the next group; see Store.DelayCommit
+
 	spareGroups    []*journalGroup // idle groups, for reuse
 	inFlight       int
 	inFlightGroups []*journalGroup // groups in flight, in sequence order
@@ -213,11 +216,14 @@ func (g *groupLoad) shared() bool { return g.waiting > 1 || g.previous > 1 }
 // spacedUntil returns the monotonic time before which the next group should not start, or 0 if it
 // has no reason to wait.
 func (j *journal) spacedUntil() int64 {
-	if !j.load.shared() || j.stopping || j.logs.journalSync || len(j.logs.checkpoints) > 0 ||
+	if j.stopping || j.logs.journalSync || len(j.logs.checkpoints) > 0 ||
 		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
 		return 0
 	}
-	return j.issuedAt + j.spacing()
+	if !j.load.shared() {
+		return j.delayedUntil
+	}
+	return max(j.delayedUntil, j.issuedAt+j.spacing())
 }
 
 // busy reports whether the next group has to wait for operations in flight.
@@ -494,7 +500,7 @@ func (j *journal) issue(g *journalGroup) {
 	}
 	j.measureGroup(int(format.AlignUp(int64(g.used))))
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
-	j.load = groupLoad{previous: j.load.waiting}
+	j.load, j.delayedUntil = groupLoad{previous: j.load.waiting}, 0
 	g.sequence = j.sequence
 	end := int(format.AlignUp(int64(g.used)))
 	clear(g.slab.Bytes[g.used:end])

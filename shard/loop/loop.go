@@ -38,9 +38,6 @@ const (
 	// runtime first searches for other work to run.
 	parkQuietMax = int64(time.Second)
 
-	// groupSpacing is the longest time by which a loaded shard spaces its journal groups (ADR 9).
-	groupSpacing = int64(250 * time.Microsecond)
-
 	// trimIdle is how long a shard is idle before it returns free memory to the kernel,
 	// trimBytesPerPark at a time.
 	trimIdle         = time.Minute

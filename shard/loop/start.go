@@ -16,6 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/ring/thread"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/background"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/ledger"
@@ -151,7 +152,7 @@ func newNode(o Options) *Node {
 	if o.Scheduler == nil {
 		o.Scheduler = NewScheduler(o.Config, o.Clock)
 	}
-	spacing := groupSpacing
+	spacing := int64(segment.IdleWaitNanosMax)
 	if o.Config.Broker.OptimizeFor == core.OptimizeLatency {
 		spacing = 0
 	}

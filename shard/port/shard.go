@@ -86,3 +86,9 @@ func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
 	s.Wheel.Init(s.Now)
 	s.messages.init(s.Wall)
 }
+
+// DelayCommit briefly postpones the shard's next fsync, so that an expected entry can share it.
+func (s *Shard) DelayCommit() { s.store.DelayCommit(s.Now) }
+
+// ResumeCommit ends the delay of DelayCommit early.
+func (s *Shard) ResumeCommit() { s.store.ResumeCommit(s.Now) }

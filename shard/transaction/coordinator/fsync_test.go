@@ -225,3 +225,34 @@ func TestSequentialFsyncsOfATransaction(t *testing.T) {
 		}
 	}
 }
+
+// The first join must not start an fsync that the joins from other shards then wait behind.
+func TestJoinsFromSeveralShardsShareAnFsync(t *testing.T) {
+	const shards = 3
+	n := &timedNode{Node: shardtest.New(t, shards)}
+	partitions := n.Create("t", shards).Partitions // one is on the coordinator's shard
+	k := &timedClient{n: n}
+	transact := func(partitions []core.TopicPartition) int {
+		n.rest()
+		start := n.rounds
+		var writes []mail.Request
+		for _, p := range partitions {
+			writes = append(writes, k.p.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Value: 10}))
+		}
+		n.await(writes...)
+		k.command(mail.TransactionCommand{Op: mail.TransactionEnd, Commit: true, NewEpoch: true})
+		return n.rounds - start
+	}
+	for name, seen := "a", map[core.ShardID]bool{}; len(seen) < shards; name += "a" {
+		n.Held = false
+		k.p = n.NewTransactionalProducer(name)
+		home := core.ShardOf(k.p.Coordinator(), shards)
+		seen[home] = true
+		for size := shards; size > 0; size-- {
+			transact(partitions[:size]) // it must also commit if an expected join never comes
+			if rounds := transact(partitions[:size]); rounds != 2 {
+				t.Errorf("with the coordinator on shard %d, %d writes waited for %d disk operations, want 2", home, size, rounds)
+			}
+		}
+	}
+}

@@ -113,7 +113,23 @@ func (c *Coordinator) join(j *mail.Join) mail.JoinResult {
 	c.begin(id)
 	c.write(appendIntent(c.shard.scratch, id.key, &intent{key, j.Kind, j.First}))
 	c.watches.note(id.producer, j.Partition, j.First)
+	c.gatherJoins(id)
 	return mail.JoinGranted
+}
+
+// gatherJoins lets a transaction's joins share an fsync. An SDK sends its writes in parallel, but their joins
+// arrive in different turns. A delay would not help a replicated log, whose followers start their own fsyncs.
+func (c *Coordinator) gatherJoins(id *identity) {
+	p := c.partition
+	if id.expectedJoins < 2 || !id.forSDK() || len(p.Topic.Partitions[p.Number].Voters) > 1 {
+		return
+	}
+	switch len(id.open.intents) {
+	case 1:
+		c.shard.DelayCommit()
+	case int(id.expectedJoins):
+		c.shard.ResumeCommit()
+	}
 }
 
 // expects reports whether a new intent of the current epoch belongs to the current transaction. In

@@ -46,6 +46,7 @@ type identity struct {
 	parked           []*call
 	use              *list.Element // in Coordinator.byUse[class]
 	class            useClass
+	expectedJoins    int32    // the number of intents in its previous transaction
 	session          *session // nil unless a connection uses the ID
 	inSession        *list.Element
 	owner            string // the principal that last used it, or ""

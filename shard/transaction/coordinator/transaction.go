@@ -73,6 +73,7 @@ func (c *Coordinator) abort(id *identity, how ending) { c.store(id, c.conclude(i
 func (c *Coordinator) conclude(id *identity, how ending, bump bool) status {
 	c.begin(id)
 	t := id.open
+	id.expectedJoins = int32(len(t.intents))
 	c.shard.Wheel.Disarm(&t.timer)
 	c.write(appendDecide(c.shard.scratch, id.key, how))
 	t.countMarkers()
