@@ -92,6 +92,8 @@ func attachReactors(t testing.TB, node *Node) []*testReactor {
 }
 
 func tryStart(disks Disks, config *core.Config, log *bytes.Buffer) (*Node, error) {
+	// A shard keeps its Go processor, so other goroutines need their own, as in the broker.
+	runtime.GOMAXPROCS(runtime.NumCPU() + config.Broker.Shards)
 	if log == nil {
 		log = new(bytes.Buffer)
 	}
