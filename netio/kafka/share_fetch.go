@@ -51,9 +51,10 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 			s.reactor.settings.FetchWaitMax)}
 	p := &plan{session: s}
 	for _, t := range m.Topics {
+		topic := s.topicByID(t.TopicID, proto.RightConsume)
 		for _, requested := range t.Partitions {
 			r := f.result(t.TopicID, requested.Partition)
-			if part, e := h.part(t.TopicID, requested.Partition); e == netio.ErrOverloaded {
+			if part, e := h.partOf(topic, requested.Partition); e == netio.ErrOverloaded {
 				// A client lists a partition only once in a session, so it needs a new session to try again.
 				h.close()
 				s.respond(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})

@@ -129,7 +129,11 @@ func (s *session) shareSessionFor(group, member string, epoch int32) (*shareSess
 
 // part finds or adds a partition.
 func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.Error) {
-	topic := h.session.topicByID(id, proto.RightConsume)
+	return h.partOf(h.session.topicByID(id, proto.RightConsume), number)
+}
+
+// partOf is like part, for a topic that has already been looked up.
+func (h *shareSession) partOf(topic authorizedTopic, number int32) (*sharePart, *proto.Error) {
 	partition, e := h.session.partition(topic, number)
 	switch {
 	case partition != nil && h.byID[partition.ID] != nil:
@@ -147,7 +151,7 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 	}
 	h.reserved += sharePartBytes
 	p := &sharePart{topic: topic.Topic, number: number}
-	h.parts, h.byID[partition.ID], h.byKey[shareKey{id, number}] = append(h.parts, p), p, p
+	h.parts, h.byID[partition.ID], h.byKey[shareKey{topic.ID, number}] = append(h.parts, p), p, p
 	return p, nil
 }
 
