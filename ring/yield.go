@@ -32,15 +32,12 @@ type Yielder struct{ at int64 }
 // Idle is called with a monotonic time when the loop has nothing to do. It starts a new time slice
 // if a sleep of the given length would outlast the current one, and returns the time that is left.
 func (y *Yielder) Idle(now, sleep int64) (left int64) {
-	if y.Due(now, sleep) {
+	if now+sleep-y.at >= TimeSlice || now < y.at {
 		y.at = now
 		goyield()
 	}
 	return y.at + TimeSlice - now
 }
-
-// Due reports whether Idle would yield.
-func (y *Yielder) Due(now, sleep int64) bool { return now+sleep-y.at >= TimeSlice || now < y.at }
 
 // BeforeWait is called before the loop waits for an event. It returns how long the loop may sleep in
 // an ordinary system call. If no event has arrived by then, the loop must release its P.

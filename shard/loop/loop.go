@@ -265,45 +265,34 @@ func (l *Loop) hasInput() bool {
 	return l.workers.ready() || l.nextSnapshot != nil || l.stopping.Load() && !l.stopped
 }
 
-// park waits until there may be work for a turn. If the thread is woken only to submit the disk operations of an
-// inline turn, it does that and sleeps again in one system call.
+// park spins for a while and then parks until there may be work.
 func (l *Loop) park() error {
-	toSubmit, err := l.sleep()
-	if err == nil && toSubmit && !l.machine.Busy() && !l.yield.Due(l.clock.Monotonic(), parkBusyMax) {
-		_, err = l.sleep()
-	}
-	if err == nil {
-		err = l.driver.Flush() // without waiting for the next turn
-	}
-	if err != nil {
-		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
-	}
-	return nil
-}
-
-// sleep spins for a while and then sleeps. It reports whether inline turns have left disk operations to submit.
-func (l *Loop) sleep() (toSubmit bool, err error) {
 	start, timeout := l.clock.Monotonic(), l.parkTimeout()
 	if l.spinForWork(start, timeout) {
-		return false, nil
+		return nil
 	}
 	now := l.clock.Monotonic()
 	if timeout -= now - start; timeout <= 0 {
-		return false, nil
+		return nil
 	}
 	l.waker.PrepareToPark()
 	defer l.waker.Unpark()
 	if l.hasInput() {
-		return false, nil
+		return nil
 	}
 	l.lend(now + timeout)
 	if timeout <= ring.TimeSlice {
 		timeout = min(timeout, l.yield.Idle(now, min(timeout, parkBusyMax)))
 	}
-	err = l.driver.Park(timeout)
-	toSubmit = l.reclaim()
+	err := l.driver.Park(timeout)
+	if l.reclaim(); err == nil {
+		err = l.driver.Flush() // submit what an inline turn left, without waiting for the next turn
+	}
+	if err != nil {
+		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
+	}
 	l.spinner.Parked(time.Duration(l.clock.Monotonic() - start))
-	return toSubmit, err
+	return nil
 }
 
 // lend lets other threads run turns while the shard's thread is parked, at most until the given
@@ -315,14 +304,11 @@ func (l *Loop) lend(until int64) {
 	l.parked.Store(l.spin == SpinNever)
 }
 
-// reclaim takes the loop back, after any inline turn in progress has finished. It reports whether inline turns
-// have left disk operations.
-func (l *Loop) reclaim() (toSubmit bool) {
+// reclaim takes the loop back, after any inline turn in progress has finished.
+func (l *Loop) reclaim() {
 	l.parked.Store(false)
 	l.owner.Lock()
-	toSubmit = l.disk.chains.Len() > 0
 	l.disk.drain()
-	return toSubmit
 }
 
 // parkTimeout returns how long an idle loop may sleep. Any longer sleep counts as a stall.

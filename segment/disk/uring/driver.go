@@ -210,10 +210,6 @@ func (d *Driver) Park(timeout int64) error {
 	if d.enterErr != nil {
 		return d.enterErr
 	}
-	if d.kernel.nextCompletionIs(wakerUserData) { // the new poll reports this kick again if it is still unread
-		d.kernel.popCompletion()
-		d.polling = false
-	}
 	if !d.polling {
 		// Poll instead of reading, because a read of a non-blocking eventfd returns immediately.
 		entry := d.kernel.prepare()

@@ -197,11 +197,6 @@ func (k *kernel) popCompletion() (user uint64, result int32, ok bool) {
 	return user, result, true
 }
 
-// nextCompletionIs reports whether the oldest completion has the given user data.
-func (k *kernel) nextCompletionIs(user uint64) bool {
-	return !k.completionsEmpty() && k.cqes[*k.cqHead&uint32(len(k.cqes)-1)].UserData() == user
-}
-
 func (k *kernel) completionsEmpty() bool { return *k.cqHead == atomic.LoadUint32(k.cqTail) }
 
 func (k *kernel) close() error {

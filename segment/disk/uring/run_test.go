@@ -444,19 +444,3 @@ func TestChainAsTheKernelSeesIt(t *testing.T) {
 	}
 	b.reap(4)
 }
-
-// The shard parks twice without reaping if it is woken only to submit.
-func TestAnOldKickDoesNotEndTheNextPark(t *testing.T) {
-	b := newBench(t)
-	for _, kick := range []bool{true, true, false} {
-		if b.waker.PrepareToPark(); kick {
-			b.waker.Kick()
-		}
-		if err := b.Park(0); err != nil {
-			t.Fatal(err)
-		}
-		if b.waker.Unpark(); b.kernel.completionsEmpty() == kick {
-			t.Errorf("with a kick: %v, woken: %v", kick, !kick)
-		}
-	}
-}
