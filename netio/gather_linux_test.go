@@ -14,7 +14,7 @@ import (
 
 var durableWrite = mail.Request{Kind: mail.RequestProduce, Acks: uint8(proto.AcksDurable)}
 
-// gatheringLoop is a loop without sockets, whose time stands still.
+// gatheringLoop is a loop with a fixed clock and no sockets.
 type gatheringLoop struct {
 	*loop
 	now time.Time
