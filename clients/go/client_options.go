@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"time"
@@ -136,35 +135,17 @@ func ClientDial(dial func(ctx context.Context, network, address string) (net.Con
 
 // validate reports all invalid options at once.
 func (c *clientConfig) validate() error {
-	var faults []error
-	for _, text := range []struct{ option, value string }{{"ClientName", c.name},
-		{"ClientVersion", c.version}} {
-		if len(text.value) > 255 {
-			faults = append(faults, fmt.Errorf("%s is %d bytes long; the limit is 255",
-				text.option, len(text.value)))
-		}
-	}
-	for _, d := range []struct {
-		option string
-		value  time.Duration
-	}{
-		{"ClientDialTimeout", c.dialTimeout}, {"ClientRequestTimeout", c.requestTimeout},
-		{"ClientKeepalive", c.keepalive}, {"ClientReconnect min", c.reconnectMin},
-		{"ClientMetadataAge", c.metadataAge}, {"ClientFlushTimeout", c.flushTimeout},
-	} {
-		if d.value < time.Millisecond {
-			faults = append(faults, fmt.Errorf("%s is %v; it must be at least 1ms", d.option, d.value))
-		}
-	}
-	if c.reconnectMax < c.reconnectMin {
-		faults = append(faults, fmt.Errorf("the max argument of ClientReconnect is %v; it must not be less than min (%v)",
-			c.reconnectMax, c.reconnectMin))
-	}
-	if c.dial == nil {
-		faults = append(faults, errors.New("ClientDial is nil; omit the option to use plain TCP"))
-	}
-	if c.logger == nil {
-		faults = append(faults, errors.New("ClientLogger is nil; omit the option to use the default"))
-	}
-	return errors.Join(faults...)
+	return errors.Join(
+		invalidIf(len(c.name) > 255, "ClientName is %d bytes long; the limit is 255", len(c.name)),
+		invalidIf(len(c.version) > 255, "ClientVersion is %d bytes long; the limit is 255", len(c.version)),
+		checkMin("ClientDialTimeout", c.dialTimeout, time.Millisecond),
+		checkMin("ClientRequestTimeout", c.requestTimeout, time.Millisecond),
+		checkMin("ClientKeepalive", c.keepalive, time.Millisecond),
+		checkMin("ClientReconnect min", c.reconnectMin, time.Millisecond),
+		checkMin("ClientMetadataAge", c.metadataAge, time.Millisecond),
+		checkMin("ClientFlushTimeout", c.flushTimeout, time.Millisecond),
+		invalidIf(c.reconnectMax < c.reconnectMin,
+			"the max argument of ClientReconnect is %v; it must not be less than min (%v)", c.reconnectMax, c.reconnectMin),
+		invalidIf(c.dial == nil, "ClientDial is nil; omit the option to use plain TCP"),
+		invalidIf(c.logger == nil, "ClientLogger is nil; omit the option to use the default"))
 }

@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -161,33 +160,18 @@ func ConsumerRetry(min, max time.Duration) ConsumerOption {
 
 // validate reports all invalid options at once.
 func (c *consumerConfig) validate() error {
-	var faults []error
-	between := func(option string, n, low, high int) {
-		if n < low || n > high {
-			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and %d", option, n, low, high))
-		}
-	}
-	between("ConsumerMode", int(c.mode), int(ConsumerPull), int(ConsumerPush))
-	between("ConsumerReset", int(c.reset), int(ConsumerResetError), int(consumerResetAt))
-	if c.reset == consumerResetAt {
-		if err := StartTime(c.resetAt).validate(); err != nil {
-			faults = append(faults, fmt.Errorf("ConsumerResetAt: %w", err))
-		}
-	}
-	between("ConsumerFetchBytes", c.fetchBytes, 1, 1<<30)
-	between("ConsumerFetchBytesMin", c.fetchBytesMin, 0, 1<<30)
-	between("ConsumerFetchRecords", c.fetchRecords, 1, 1<<30)
-	between("ConsumerFetchConcurrency", c.fetchConcurrency, 1, 1<<16)
-	between("ConsumerBufferBytes", c.bufferBytes, 1, 1<<40)
-	between("ConsumerPollRecords", c.pollRecords, 1, 1<<30)
-	between("ConsumerRecordBytesMax", c.recordBytesMax, 1, 1<<31-1)
-	if c.fetchWait < 0 || c.fetchWait > time.Hour {
-		faults = append(faults, fmt.Errorf("ConsumerFetchWait is %v; it must be between 0 and 1h", c.fetchWait))
-	}
-	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
-		faults = append(faults,
-			fmt.Errorf("ConsumerRetry is (%v, %v); min must be at least 1ms, and max must not be less than min", c.retryMin,
-				c.retryMax))
-	}
-	return errors.Join(faults...)
+	resetErr := StartTime(c.resetAt).validate()
+	return errors.Join(
+		checkRange("ConsumerMode", int(c.mode), int(ConsumerPull), int(ConsumerPush)),
+		checkRange("ConsumerReset", int(c.reset), int(ConsumerResetError), int(consumerResetAt)),
+		invalidIf(c.reset == consumerResetAt && resetErr != nil, "ConsumerResetAt: %w", resetErr),
+		checkRange("ConsumerFetchBytes", c.fetchBytes, 1, 1<<30),
+		checkRange("ConsumerFetchBytesMin", c.fetchBytesMin, 0, 1<<30),
+		checkRange("ConsumerFetchRecords", c.fetchRecords, 1, 1<<30),
+		checkRange("ConsumerFetchConcurrency", c.fetchConcurrency, 1, 1<<16),
+		checkRange("ConsumerBufferBytes", c.bufferBytes, 1, 1<<40),
+		checkRange("ConsumerPollRecords", c.pollRecords, 1, 1<<30),
+		checkRange("ConsumerRecordBytesMax", c.recordBytesMax, 1, 1<<31-1),
+		invalidIf(c.fetchWait < 0 || c.fetchWait > time.Hour, "ConsumerFetchWait is %v; it must be between 0 and 1h", c.fetchWait),
+		checkBackoff("ConsumerRetry", c.retryMin, c.retryMax))
 }

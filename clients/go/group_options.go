@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -166,21 +165,10 @@ func GroupReads(options ...ConsumerOption) GroupOption { return GroupConsumerOpt
 
 // validate reports all invalid options at once.
 func (c *groupConfig) validate(group string) error {
-	faults := c.memberConfig.faults(group, "Group")
-	for _, d := range []struct {
-		option   string
-		d        time.Duration
-		min, max time.Duration
-	}{{"GroupRebalanceTimeout", c.rebalance, 500 * time.Millisecond, time.Hour},
-		{"GroupMaxPollInterval", c.maxPoll, time.Second, 24 * time.Hour},
-		{"GroupAutoCommit", c.commit, 0, time.Hour}} {
-		if d.d < d.min || d.d > d.max {
-			faults = append(faults, fmt.Errorf("%s is %v; it must be between %v and %v", d.option, d.d, d.min,
-				d.max))
-		}
-	}
-	if err := c.start.validate(); err != nil {
-		faults = append(faults, err)
-	}
+	faults := append(c.memberConfig.faults(group, "Group"),
+		checkRange("GroupRebalanceTimeout", c.rebalance, 500*time.Millisecond, time.Hour),
+		checkRange("GroupMaxPollInterval", c.maxPoll, time.Second, 24*time.Hour),
+		checkRange("GroupAutoCommit", c.commit, 0, time.Hour),
+		c.start.validate())
 	return errors.Join(faults...)
 }

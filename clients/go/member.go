@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -24,20 +23,13 @@ type memberConfig struct {
 	unheard bool // the last heartbeat got no response; heartbeat goroutine only
 }
 
-// faults returns the validation errors. Option names in them start with prefix.
-func (c *memberConfig) faults(group, prefix string) (faults []error) {
-	if group == "" || len(group) > 255 {
-		faults = append(faults, fmt.Errorf("group name %q must be 1 to 255 bytes long", group))
+// faults returns the result of each check. Option names in the errors start with prefix.
+func (c *memberConfig) faults(group, prefix string) []error {
+	return []error{
+		invalidIf(group == "" || len(group) > 255, "group name %q must be 1 to 255 bytes long", group),
+		invalidIf(len(c.topics) == 0 && c.pattern == "", "no topics to consume; set %sTopics or %sPattern", prefix, prefix),
+		checkRange(prefix+"SessionTimeout", c.session, 500*time.Millisecond, 30*time.Minute),
 	}
-	if len(c.topics) == 0 && c.pattern == "" {
-		faults = append(faults,
-			fmt.Errorf("no topics to consume; set %sTopics or %sPattern", prefix, prefix))
-	}
-	if c.session < 500*time.Millisecond || c.session > 30*time.Minute {
-		faults = append(faults, fmt.Errorf("%sSessionTimeout is %v; it must be between %v and %v", prefix,
-			c.session, 500*time.Millisecond, 30*time.Minute))
-	}
-	return faults
 }
 
 // join asks the coordinator to add a member, and returns its ID. An attempt without a response may still

@@ -2,10 +2,7 @@ package pulsemq
 
 import (
 	"errors"
-	"fmt"
 	"time"
-
-	"github.com/pulsemq/pulsemq/proto"
 )
 
 // A ProducerOption configures [Client.NewProducer].
@@ -135,38 +132,21 @@ func ProducerPartitioner(p Partitioner) ProducerOption {
 
 // validate reports all invalid options at once.
 func (c *producerConfig) validate() error {
-	var faults []error
-	between := func(option string, n, low, high int) {
-		if n < low || n > high {
-			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and %d", option, n, low, high))
-		}
+	var codecErr error
+	if !c.compression.Valid() {
+		codecErr = ErrUnsupportedCompression.Errorf("ProducerCompression is %d; it must be none, gzip, snappy, lz4 or zstd",
+			uint8(c.compression))
 	}
-	between("ProducerBatchBytes", c.batchBytes, 1, 1<<30)
-	between("ProducerBatchRecords", c.batchRecords, 1, 1<<24)
-	between("ProducerInFlight", c.inFlight, 1, producerInFlightMax)
-	between("ProducerBufferBytes", c.bufferBytes, 1, 1<<40)
-	between("ProducerBufferMessages", c.bufferMessages, 1, 1<<31)
-	if c.linger < 0 {
-		faults = append(faults, fmt.Errorf("ProducerLinger is %v; it cannot be negative", c.linger))
-	}
-	if c.deliveryTimeout < time.Millisecond {
-		faults = append(faults, fmt.Errorf("ProducerDeliveryTimeout is %v; it must be at least 1ms",
-			c.deliveryTimeout))
-	}
-	if c.linger >= c.deliveryTimeout {
-		faults = append(faults,
-			fmt.Errorf("ProducerLinger is %v; it must be less than the delivery timeout (%v)",
-				c.linger, c.deliveryTimeout))
-	}
-	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
-		faults = append(faults,
-			fmt.Errorf("ProducerRetry is (%v, %v); min must be at least 1ms, and max must not be less than min", c.retryMin,
-				c.retryMax))
-	}
-	if !proto.Codec(c.compression).Valid() {
-		faults = append(faults,
-			ErrUnsupportedCompression.Errorf("ProducerCompression is %d; it must be none, gzip, snappy, lz4 or zstd",
-				uint8(c.compression)))
-	}
-	return errors.Join(faults...)
+	return errors.Join(
+		checkRange("ProducerBatchBytes", c.batchBytes, 1, 1<<30),
+		checkRange("ProducerBatchRecords", c.batchRecords, 1, 1<<24),
+		checkRange("ProducerInFlight", c.inFlight, 1, producerInFlightMax),
+		checkRange("ProducerBufferBytes", c.bufferBytes, 1, 1<<40),
+		checkRange("ProducerBufferMessages", c.bufferMessages, 1, 1<<31),
+		invalidIf(c.linger < 0, "ProducerLinger is %v; it cannot be negative", c.linger),
+		checkMin("ProducerDeliveryTimeout", c.deliveryTimeout, time.Millisecond),
+		invalidIf(c.linger >= c.deliveryTimeout,
+			"ProducerLinger is %v; it must be less than the delivery timeout (%v)", c.linger, c.deliveryTimeout),
+		checkBackoff("ProducerRetry", c.retryMin, c.retryMax),
+		codecErr)
 }

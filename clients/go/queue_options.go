@@ -2,7 +2,6 @@ package pulsemq
 
 import (
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -126,30 +125,13 @@ func QueueOnError(f func(*QueueMessage, error)) QueueOption {
 
 // validate reports all invalid options at once.
 func (c *queueConfig) validate(group string) error {
-	faults := c.memberConfig.faults(group, "Queue")
-	for _, n := range []struct {
-		option string
-		n, min int
-	}{{"QueueConcurrency", c.concurrency, 1}, {"QueuePrefetch", c.prefetch, 0}} {
-		if n.n < n.min || n.n > 100_000 {
-			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and 100000", n.option, n.n,
-				n.min))
-		}
-	}
-	if c.ackTimeout != 0 && (c.ackTimeout < leaseTimeoutMin || c.ackTimeout > leaseTimeoutMax) {
-		faults = append(faults,
-			fmt.Errorf("QueueAckTimeout is %v; it must be between 100ms and 24h, or 0 for the configured default",
-				c.ackTimeout))
-	}
-	if c.onDemand && c.atMostOnce {
-		faults = append(faults, errors.New("QueueOnDemand and QueueAtMostOnce cannot be combined"))
-	}
-	if c.handleMax < time.Second {
-		faults = append(faults, fmt.Errorf("QueueHandleTimeout is %v; it must be at least 1s",
-			c.handleMax))
-	}
-	if err := c.start.validate(); err != nil {
-		faults = append(faults, err)
-	}
+	faults := append(c.memberConfig.faults(group, "Queue"),
+		checkRange("QueueConcurrency", c.concurrency, 1, 100_000),
+		checkRange("QueuePrefetch", c.prefetch, 0, 100_000),
+		invalidIf(c.ackTimeout != 0 && (c.ackTimeout < leaseTimeoutMin || c.ackTimeout > leaseTimeoutMax),
+			"QueueAckTimeout is %v; it must be between 100ms and 24h, or 0 for the configured default", c.ackTimeout),
+		invalidIf(c.onDemand && c.atMostOnce, "QueueOnDemand and QueueAtMostOnce cannot be combined"),
+		checkMin("QueueHandleTimeout", c.handleMax, time.Second),
+		c.start.validate())
 	return errors.Join(faults...)
 }
