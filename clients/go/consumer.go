@@ -35,14 +35,14 @@ type Consumer struct {
 	follow map[string][16]byte
 	// Partitions with something to return, in turn order. See part.list.
 	ready       []*part
-	some        chan struct{} // closed when ready or the end may have changed
-	bytes       int64         // prefetched or requested
-	fetches     int           // FETCH requests in flight
-	hungry      []*part       // partitions waiting for bytes or fetches to drop
-	feeding     bool          // a hungry partition has the turn
-	unpacking   *part         // Poll is decoding its first item without the lock
-	pausedAhead bool          // paused partitions may hold some of bytes
-	reuse       *reuse        // nil if the application owns records permanently
+	some        signal  // fires when ready or the end may have changed
+	bytes       int64   // prefetched or requested
+	fetches     int     // FETCH requests in flight
+	hungry      []*part // partitions waiting for bytes or fetches to drop
+	feeding     bool    // a hungry partition has the turn
+	unpacking   *part   // Poll is decoding its first item without the lock
+	pausedAhead bool    // paused partitions may hold some of bytes
+	reuse       *reuse  // nil if the application owns records permanently
 }
 
 // partKey names a partition.
@@ -68,7 +68,6 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 		ended:      make(chan struct{}),
 		parts:      map[partKey]*part{},
 		follow:     map[string][16]byte{},
-		some:       make(chan struct{}),
 	}
 	if config.reuse {
 		k.reuse = &reuse{bytesMax: config.bufferBytes}
@@ -166,7 +165,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 				// The offset is past the end. Fetch anyway, so that the broker reports it.
 				p.end = begin[i] + 1
 			} else if begin[i] == p.end {
-				k.signal()
+				k.some.fire()
 			}
 		}
 	}
@@ -282,7 +281,7 @@ func (k *Consumer) Unassign(topic string, partition uint32) {
 		p.discard()
 		p.removed = true
 		delete(k.parts, key)
-		k.signal()
+		k.some.fire()
 	}
 }
 
@@ -298,7 +297,7 @@ func (k *Consumer) UnassignTopic(topic string) {
 			delete(k.parts, key)
 		}
 	}
-	k.signal()
+	k.some.fire()
 }
 
 // Pause stops returning a partition's messages until [Consumer.Resume] is called. Prefetched
@@ -418,12 +417,6 @@ func (k *Consumer) refresh() {
 	}
 }
 
-// signal wakes a waiting Poll. The caller must hold the lock.
-func (k *Consumer) signal() {
-	close(k.some)
-	k.some = make(chan struct{})
-}
-
 // Close stops the consumer and waits for it to shut down. A blocked Poll returns [ErrClosed]. It is
 // safe to call Close more than once.
 func (k *Consumer) Close() error {
@@ -442,7 +435,7 @@ func (k *Consumer) Close() error {
 		delete(k.parts, key)
 	}
 	k.closed = true
-	k.signal()
+	k.some.fire()
 	k.mu.Unlock()
 	k.unwatch()
 	k.cancel()
@@ -473,6 +466,6 @@ func (k *Consumer) startAt(t *cluster.Topic, number uint32, at handedOut, end in
 	p.positionEpoch, p.nextEpoch = at.epoch, at.epoch
 	if k.config.stopAtEnd {
 		p.end = max(end, at.offset)
-		k.signal()
+		k.some.fire()
 	}
 }

@@ -84,9 +84,7 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 		return
 	}
 	g.stopReading(keys)
-	select {
-	case <-g.runCallback(bound, g.config.revoked, g.revoke(keys)):
-	case <-ctx.Done():
+	if waitFor(ctx, g.runCallback(bound, g.config.revoked, g.revoke(keys))) != nil {
 		return
 	}
 	if g.config.commit > 0 {
@@ -103,27 +101,16 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 // of the available time. After that, other members get the partitions and reprocess the unfinished
 // records.
 func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
-	patience := time.NewTimer(g.config.rebalance * 3 / 4)
-	defer patience.Stop()
-	for {
-		g.mu.Lock()
-		busy := slices.ContainsFunc(keys, func(key partKey) bool {
+	ctx, cancel := context.WithTimeout(ctx, g.config.rebalance*3/4)
+	defer cancel()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
+		return slices.ContainsFunc(keys, func(key partKey) bool {
 			_, handed := g.atHand.handed[key]
 			return handed || g.owned[key] != nil && g.owned[key].acks.open != nil
 		})
-		moved := g.atHand.moved.wait()
-		g.mu.Unlock()
-		if !busy {
-			return
-		}
-		select {
-		case <-moved:
-		case <-patience.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // keys returns the partitions that the member owns.
@@ -318,9 +305,7 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 	}
 	g.mu.Unlock()
 	sortGroupPartitions(positions)
-	select {
-	case <-g.runCallback(ctx, g.config.assigned, positions):
-	case <-ctx.Done():
+	if waitFor(ctx, g.runCallback(ctx, g.config.assigned, positions)) != nil {
 		return
 	}
 	g.commitStarts(ctx, got, found)

@@ -53,15 +53,7 @@ func (c *callbacks) idle(ctx context.Context) bool {
 	c.mu.Lock()
 	running := c.running
 	c.mu.Unlock()
-	if !running {
-		return true
-	}
-	select {
-	case <-c.add(func() {}):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return !running || waitFor(ctx, c.add(func() {})) == nil
 }
 
 // rebalance holds the callbacks for one kind of assignment change.

@@ -61,13 +61,10 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 		if inLoop || inCallback {
 			return nil // the first Close may be waiting for this caller
 		}
-		select {
-		case <-g.over:
-			return g.overErr
-		case <-patience.Done():
-			return fmt.Errorf("pulsemq: group %q is still closing: %w", g.group,
-				patience.Err())
+		if err := waitFor(patience, g.over); err != nil {
+			return fmt.Errorf("pulsemq: group %q is still closing: %w", g.group, err)
 		}
+		return g.overErr
 	}
 	defer close(g.over)
 	g.event()
@@ -140,20 +137,11 @@ func insist(ctx context.Context, begun time.Time, do func() error) error {
 // finished waits until the application has finished its current record in a loop and, with drain,
 // the records from the last Poll. It returns false if ctx ends first.
 func (g *GroupConsumer) finished(ctx context.Context, drain bool) bool {
-	for {
-		g.mu.Lock()
-		busy := g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
-		moved := g.atHand.moved.wait()
-		g.mu.Unlock()
-		if !busy {
-			return true
-		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return false
-		}
-	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.atHand.moved.waitWhile(ctx, &g.mu, func() bool {
+		return g.atHand.looping || drain && (g.atHand.commits > 0 || g.unprocessed())
+	})
 }
 
 // unprocessed reports whether any record from the last Poll is not yet counted as processed. The

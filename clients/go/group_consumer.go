@@ -91,23 +91,6 @@ func (p *groupPart) groupPlace(key partKey) GroupPartition {
 	return GroupPartition{key.topic, key.number, at}
 }
 
-// signal wakes all goroutines waiting for a change. The caller must hold a lock.
-type signal struct{ changed chan struct{} }
-
-func (s *signal) wait() <-chan struct{} {
-	if s.changed == nil {
-		s.changed = make(chan struct{})
-	}
-	return s.changed
-}
-
-func (s *signal) fire() {
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
-}
-
 // ErrNoOffset means that the group has no committed offset for a partition. It occurs only with
 // [GroupStartNone] or [QueueStartNone].
 var ErrNoOffset = errors.New("pulsemq: the group has no committed offset")
@@ -165,9 +148,7 @@ func (g *GroupConsumer) WaitAssigned(ctx context.Context) ([]GroupPartition, err
 		case ready:
 			return g.Assignment(), nil
 		}
-		select {
-		case <-settling:
-		case <-ctx.Done():
+		if waitFor(ctx, settling) != nil {
 			return nil, fmt.Errorf("pulsemq: group %q: %s: %w", g.group, why, ctx.Err())
 		}
 	}

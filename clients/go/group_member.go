@@ -75,22 +75,15 @@ var errStuck = errors.New("pulsemq: Poll was not called within GroupMaxPollInter
 
 // waitForPoll waits for a stuck application to poll again.
 func (g *GroupConsumer) waitForPoll() bool {
-	for {
-		g.mu.Lock()
-		h := &g.atHand
-		if !h.stuck || h.polling { // it may have resumed while the member was leaving
-			h.stuck = false
-			g.mu.Unlock()
-			return true
-		}
-		moved := h.moved.wait()
-		g.mu.Unlock()
-		select {
-		case <-moved:
-		case <-g.ctx.Done():
-			return false
-		}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	h := &g.atHand
+	// The application may have resumed while the member was leaving.
+	if !h.moved.waitWhile(g.ctx, &g.mu, func() bool { return h.stuck && !h.polling }) {
+		return false
 	}
+	h.stuck = false
+	return true
 }
 
 // join adds the member to its group, and returns its first assignment.
@@ -119,10 +112,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			select {
 			case a := <-newest:
 				g.apply(ctx, a, func() bool { return len(newest) > 0 })
-				select {
-				case applied <- struct{}{}:
-				default:
-				}
+				wakeUp(applied)
 			case <-ctx.Done():
 				return
 			}

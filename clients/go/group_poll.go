@@ -156,10 +156,7 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		case errors.Is(err, errWoken):
 			continue
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
-			select { // an empty result is not the end
-			case <-g.events:
-			case <-ctx.Done():
-			}
+			_ = waitFor(ctx, g.events) // an empty result is not the end
 			continue
 		case errors.As(err, &about):
 			g.skip(about)
@@ -267,12 +264,7 @@ func (g *GroupConsumer) hasAll() bool {
 }
 
 // event wakes a waiting Poll.
-func (g *GroupConsumer) event() {
-	select {
-	case g.events <- struct{}{}:
-	default:
-	}
-}
+func (g *GroupConsumer) event() { wakeUp(g.events) }
 
 func (g *GroupConsumer) away(loop bool) {
 	g.mu.Lock()

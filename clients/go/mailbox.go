@@ -29,7 +29,7 @@ func (m *mailbox[T]) push(values ...T) {
 		*chunk, values = append(*chunk, values[:n]...), values[n:]
 	}
 	m.mu.Unlock()
-	m.signal()
+	wakeUp(m.wake)
 }
 
 // openChunk returns the last chunk, after adding one if there is no room.
@@ -50,14 +50,7 @@ func (m *mailbox[T]) close() {
 	m.mu.Lock()
 	m.closing = true
 	m.mu.Unlock()
-	m.signal()
-}
-
-func (m *mailbox[T]) signal() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
+	wakeUp(m.wake)
 }
 
 // serve calls handle with the waiting values until the mailbox is closed.

@@ -160,7 +160,7 @@ func (p *part) list() {
 		p.turnsAhead = 0
 		k.ready = append(k.ready, p)
 	}
-	k.signal()
+	k.some.fire()
 }
 
 // head is the time of the next record to be returned, in Unix milliseconds.

@@ -185,7 +185,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		p := k.turn()
 		if p == nil {
 			end := k.config.stopAtEnd && k.atEnd()
-			some := k.some
+			some := k.some.wait()
 			k.mu.Unlock()
 			if end {
 				return taken{}, ErrEndOfLog
@@ -204,7 +204,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			if !i.err.Stopped {
 				p.position, p.positionEpoch = i.err.Next, -1
 			}
-			k.signal()
+			k.some.fire()
 			k.mu.Unlock()
 			return taken{}, i.err
 		}
@@ -249,7 +249,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		}
 		if n == 0 {
 			p.position, p.positionEpoch = t.through, t.epoch // skip batches emptied by compaction
-			k.signal()
+			k.some.fire()
 		}
 		p.list()
 		k.mu.Unlock()

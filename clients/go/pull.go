@@ -183,6 +183,6 @@ func (p *part) fetched(r *proto.FetchResponse, payload []byte, first bool) {
 	if p.end >= 0 && first && !r.More && r.HighWatermark >= p.end {
 		// No records remain before the end, because compaction removed them.
 		p.ended = true
-		p.consumer.signal()
+		p.consumer.some.fire()
 	}
 }

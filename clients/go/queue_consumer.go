@@ -60,7 +60,7 @@ type QueueConsumer struct {
 	// Outcomes and extensions left over from closed connections.
 	adrift    map[proto.TopicPartition][]*QueueOutcome
 	following int           // calls to follow that are connecting
-	some      chan struct{} // closed when there may be something for Poll
+	some      signal        // fires when there may be something for Poll
 	arrived   chan struct{} // has an element when one Poll should look for a job
 	timeout   time.Duration // the shortest lease seen; 0 none
 	// Signaled when timeout gets shorter.
@@ -102,7 +102,7 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 		decompress: c.config.decompress,
 		group:      group, config: config,
 		parts: map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
-		some: make(chan struct{}), beats: make(chan struct{}, 1),
+		beats:    make(chan struct{}, 1),
 		reporter: make(chan struct{}, 1), arrived: make(chan struct{}, 1),
 		pace: newPace(&config), ended: make(chan struct{}),
 	}
@@ -213,14 +213,14 @@ func (q *QueueConsumer) wait(ctx context.Context) (job *QueueMessage, _ error) {
 		case len(q.reported) > 0:
 			reported := q.reported[0]
 			q.reported = q.reported[1:]
-			q.signal() // there may be more, for others
+			q.some.fire() // there may be more, for others
 			return nil, reported
 		}
 		q.ackAhead()
 		if m := q.next(); m != nil {
 			return m, nil
 		}
-		some := q.some
+		some := q.some.wait()
 		q.mu.Unlock()
 		select {
 		case <-some:
@@ -295,7 +295,7 @@ func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 	} else {
 		m.lease.drop(m) // it was never handed out
 	}
-	q.signal()
+	q.some.fire()
 }
 
 // Messages returns an iterator that polls for jobs. A job that the loop body does not settle is
@@ -372,21 +372,11 @@ func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, r
 	}
 }
 
-// signal wakes every Poll. It is called with the lock held.
-func (q *QueueConsumer) signal() {
-	close(q.some)
-	q.some = make(chan struct{})
-}
-
 // wakePoll wakes one Poll if a job is ready. That Poll wakes the next one when it returns, so a single job
 // doesn't wake every idle handler. The caller must hold the lock.
 func (q *QueueConsumer) wakePoll() {
-	if len(q.ready) == 0 || q.polls == 0 {
-		return
-	}
-	select {
-	case q.arrived <- struct{}{}:
-	default:
+	if len(q.ready) > 0 && q.polls > 0 {
+		wakeUp(q.arrived)
 	}
 }
 
@@ -396,10 +386,7 @@ func (q *QueueConsumer) report(m *QueueMessage, err error) {
 		return
 	}
 	q.reports = append(q.reports, queueReport{m, err})
-	select {
-	case q.reporter <- struct{}{}:
-	default:
-	}
+	wakeUp(q.reporter)
 }
 
 // notify calls QueueOnError.
@@ -484,7 +471,7 @@ func (q *QueueConsumer) stop(p *queuePart, err error) {
 		about.Base, about.Next = rejection.Offsets.Earliest, rejection.Offsets.Earliest
 	}
 	q.reported = append(q.reported, about)
-	q.signal()
+	q.some.fire()
 }
 
 // begin resolves the group's start offset in a partition.
@@ -579,7 +566,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 			q.follow(tp)
 		}
 	}
-	q.signal()
+	q.some.fire()
 	q.mu.Unlock()
 	defer close(q.ended)
 	defer q.client.leave(q)
@@ -647,36 +634,19 @@ func done(group *sync.WaitGroup) <-chan struct{} {
 	return over
 }
 
-// waitFor waits until over is closed or ctx ends.
-func waitFor(ctx context.Context, over <-chan struct{}) error {
-	select {
-	case <-over:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // awaitRemovals waits for the brokers to confirm that they have stopped leasing. Jobs that
 // are in transit arrive in the meantime and are released. Closing the subscription first would
 // count an attempt for each of them. It also waits for connections to new leaders.
 func (q *QueueConsumer) awaitRemovals(ctx context.Context) {
-	for {
-		q.mu.Lock()
-		pending, changed := q.following > 0, q.some
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.some.waitWhile(ctx, &q.mu, func() bool {
+		pending := q.following > 0
 		for l := range q.all {
 			pending = pending || l.asking
 		}
-		q.mu.Unlock()
-		if !pending {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
+		return pending
+	})
 }
 
 // settled waits until every outcome has reached the broker.

@@ -58,7 +58,7 @@ func (q *QueueConsumer) follow(tp proto.TopicPartition) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.following--
-		q.signal()
+		q.some.fire()
 		if live != nil && q.joined && q.over.Err() == nil && len(q.adrift[tp]) > 0 {
 			l := q.leasingAt(live.Hello.NodeID, live)
 			l.names[tp], l.ids[key] = key.topic, tp.TopicID

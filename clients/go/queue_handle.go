@@ -80,15 +80,7 @@ func (q *QueueConsumer) remaining() *QueueMessage {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.acked) == 0 && q.acking > 0 && q.over.Err() == nil {
-		some := q.some
-		q.mu.Unlock()
-		select {
-		case <-some:
-		case <-q.over.Done():
-		}
-		q.mu.Lock()
-	}
+	q.some.waitWhile(q.over, &q.mu, func() bool { return len(q.acked) == 0 && q.acking > 0 })
 	return q.next()
 }
 

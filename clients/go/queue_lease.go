@@ -361,7 +361,7 @@ func (l *leasing) retire() {
 // idle closes a retired subscription at the broker once nothing is held or in flight.
 func (l *leasing) idle() {
 	if l.consumer.closed {
-		l.consumer.signal() // for awaitRemovals
+		l.consumer.some.fire() // for awaitRemovals
 	}
 	if !l.retired || l.ended || l.asking || len(l.held) > 0 || len(l.remove) > 0 && l.id != 0 {
 		return
@@ -386,7 +386,7 @@ func (l *leasing) over(err error) {
 	for _, s := range l.settlers {
 		s.fail(err)
 	}
-	q.signal()
+	q.some.fire()
 }
 
 // loseAll marks messages as lost after the broker has reclaimed their leases.

@@ -35,7 +35,7 @@ func (q *QueueConsumer) belong() {
 			q.loseAll()
 			q.mu.Lock()
 			q.fatal = err
-			q.signal()
+			q.some.fire()
 			q.mu.Unlock()
 			return
 		}
@@ -158,12 +158,7 @@ func (q *QueueConsumer) leaseLasts(timeout time.Duration) {
 }
 
 // wakeExtend makes extend check the leases now.
-func (q *QueueConsumer) wakeExtend() {
-	select {
-	case q.beats <- struct{}{}:
-	default:
-	}
-}
+func (q *QueueConsumer) wakeExtend() { wakeUp(q.beats) }
 
 // extend renews the leases of messages in progress. A prefetched message that has waited for half
 // of its lease is released, since another worker may be free.

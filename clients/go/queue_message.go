@@ -267,14 +267,12 @@ func (s *QueueOutcome) Wait(ctx context.Context) error {
 	}
 	done := s.done
 	s.consumer.mu.Unlock()
-	select {
-	case <-done:
-		s.consumer.mu.Lock()
-		defer s.consumer.mu.Unlock()
-		return s.err
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := waitFor(ctx, done); err != nil {
+		return err
 	}
+	s.consumer.mu.Lock()
+	defer s.consumer.mu.Unlock()
+	return s.err
 }
 
 // finish reports the outcome's result. The caller must hold the consumer's lock.

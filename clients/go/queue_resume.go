@@ -146,7 +146,7 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 		m.extendAt, m.until = time.Now().Add(q.timeout/2), time.Now().Add(m.AckTimeout)
 		if m.begun.IsZero() {
 			q.ready = append(q.ready, m)
-			q.signal()
+			q.some.fire()
 		} else if l.id == 0 { // see follow
 			q.wakeExtend()
 		}

@@ -66,12 +66,7 @@ func (s *scheduler) look(t task) {
 
 // signal wakes the scheduler. All its events share one channel, because a select costs several times
 // as much as a receive.
-func (s *scheduler) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *scheduler) signal() { wakeUp(s.wake) }
 
 // stepNow is like look, but runs the task on the calling goroutine if no other step is running.
 func (s *scheduler) stepNow(t task) {
