@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Client holds a cluster's metadata and the connections that its producers, consumers and Admin
@@ -140,7 +141,12 @@ func (c *Client) Close() error {
 func (c *Client) Admin() *Admin { return &Admin{client: c} }
 
 // member is a user that is removed from its group when its session times out.
-type member interface{ sessionTimeout() time.Duration }
+type member interface {
+	sessionTimeout() time.Duration
+	join() (*proto.GroupAssignment, error)
+	live(first *proto.GroupAssignment) error
+	loseAll()
+}
 
 func (g *GroupConsumer) sessionTimeout() time.Duration { return g.config.session }
 func (q *QueueConsumer) sessionTimeout() time.Duration { return q.config.session }

@@ -21,32 +21,12 @@ func (g *GroupConsumer) belong() {
 	g.mu.Lock()
 	g.absent = absent
 	g.mu.Unlock()
-	for failures := 0; g.ctx.Err() == nil; {
-		if !g.waitForPoll() {
-			return
-		}
-		assignment, err := g.join()
-		if err == nil {
-			failures = 0
-			err = g.live(assignment)
-		}
-		switch {
-		case g.ctx.Err() != nil:
-			return
-		case memberOver(err), errors.Is(err, errStuck):
-			g.loseAll()
-			continue
-		case err != nil && !memberMayGoOn(err):
-			g.loseAll()
-			g.mu.Lock()
-			g.fatal = err
-			g.settling.fire()
-			g.mu.Unlock()
-			g.event()
-			return
-		}
-		failures++
-		sleep(g.ctx, groupRetry.After(failures))
+	if err := stayInGroup(g.ctx, g); err != nil {
+		g.mu.Lock()
+		g.fatal = err
+		g.settling.fire()
+		g.mu.Unlock()
+		g.event()
 	}
 }
 
@@ -88,6 +68,9 @@ func (g *GroupConsumer) waitForPoll() bool {
 
 // join adds the member to its group, and returns its first assignment.
 func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
+	if !g.waitForPoll() {
+		return nil, g.ctx.Err()
+	}
 	id, response, err := g.config.join(g.joining, g.ctx, g.client, g.group, GroupStream)
 	if err != nil {
 		return nil, err
@@ -101,7 +84,6 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 // live sends heartbeats and applies assignments until the membership ends.
 func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	ctx, cancel := context.WithCancel(g.ctx)
-	defer cancel()
 	newest := make(chan *proto.GroupAssignment, 1)
 	applied := make(chan struct{}, 1)
 	var applier sync.WaitGroup
@@ -137,7 +119,10 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 				return ctx.Err()
 			}
 		}
-		response, err := g.heartbeat(ctx)
+		g.mu.Lock()
+		request := &proto.HeartbeatRequest{Group: g.group, MemberID: g.memberID, MemberEpoch: g.epoch, Applied: g.applied}
+		g.mu.Unlock()
+		response, err := g.config.heartbeat(ctx, g.client, request)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -163,20 +148,6 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			}
 		}
 	}
-}
-
-func (g *GroupConsumer) heartbeat(ctx context.Context) (*proto.HeartbeatResponse, error) {
-	wait := g.config.heartbeatWait()
-	g.mu.Lock()
-	request := &proto.HeartbeatRequest{Group: g.group, MemberID: g.memberID,
-		InstanceID: g.config.instance, MemberEpoch: g.epoch, Applied: g.applied,
-		WaitMs: uint32(wait.Milliseconds())}
-	g.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, wait+g.config.session/2)
-	defer cancel()
-	response, err := askCoordinator[proto.HeartbeatResponse](ctx, g.client, g.group, request)
-	g.config.unheard = err != nil
-	return response, err
 }
 
 // leaveStuck leaves the group because the application has stopped polling.

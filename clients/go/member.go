@@ -58,14 +58,44 @@ func (c *memberConfig) join(ctx, background context.Context, client *Client, gro
 	return id, response, err
 }
 
-// heartbeatWait returns how long a heartbeat long-polls for a new assignment. The heartbeat after a
+// stayInGroup joins a group, and rejoins it whenever the membership ends. It returns a permanent failure, or
+// nil when ctx ends.
+func stayInGroup(ctx context.Context, m member) error {
+	for failures := 0; ctx.Err() == nil; {
+		assignment, err := m.join()
+		if err == nil {
+			failures = 0
+			err = m.live(assignment)
+		}
+		switch {
+		case ctx.Err() != nil:
+		case memberOver(err), errors.Is(err, errStuck):
+			m.loseAll()
+		case err != nil && !memberMayGoOn(err):
+			m.loseAll()
+			return err
+		default:
+			failures++
+			sleep(ctx, groupRetry.After(failures))
+		}
+	}
+	return nil
+}
+
+// heartbeat sends a request that long-polls for a new assignment. The heartbeat after a
 // failure does not wait: if connections keep dropping, no response would arrive in time, and the
 // member would assume that it had been removed.
-func (c *memberConfig) heartbeatWait() time.Duration {
+func (c *memberConfig) heartbeat(ctx context.Context, client *Client, r *proto.HeartbeatRequest) (*proto.HeartbeatResponse, error) {
+	wait := min(c.session/4, 5*time.Second)
 	if c.unheard {
-		return 0
+		wait = 0
 	}
-	return min(c.session/4, 5*time.Second)
+	r.InstanceID, r.WaitMs = c.instance, uint32(wait.Milliseconds())
+	ctx, cancel := context.WithTimeout(ctx, wait+c.session/2)
+	defer cancel()
+	response, err := askCoordinator[proto.HeartbeatResponse](ctx, client, r.Group, r)
+	c.unheard = err != nil
+	return response, err
 }
 
 // memberOver reports whether a member must rejoin because it was removed or its group was deleted.

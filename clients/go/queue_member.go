@@ -18,29 +18,11 @@ func (q *QueueConsumer) belong() {
 	q.mu.Lock()
 	q.known = known
 	q.mu.Unlock()
-	for failures := 0; q.ctx.Err() == nil; {
-		assignment, err := q.join()
-		if err == nil {
-			failures = 0
-			err = q.live(assignment)
-		}
-		switch {
-		case q.ctx.Err() != nil:
-			return
-		case memberOver(err):
-			// Started jobs can still be settled, because they are leased to the old member ID.
-			q.loseAll()
-			continue
-		case err != nil && !memberMayGoOn(err):
-			q.loseAll()
-			q.mu.Lock()
-			q.fatal = err
-			q.some.fire()
-			q.mu.Unlock()
-			return
-		}
-		failures++
-		sleep(q.ctx, groupRetry.After(failures))
+	if err := stayInGroup(q.ctx, q); err != nil {
+		q.mu.Lock()
+		q.fatal = err
+		q.some.fire()
+		q.mu.Unlock()
 	}
 }
 
@@ -61,7 +43,10 @@ func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 	q.apply(first)
 	applied, heard := first.Version, time.Now()
 	for failures := 0; ; {
-		response, err := q.heartbeat(applied)
+		q.mu.Lock()
+		request := &proto.HeartbeatRequest{Group: q.group, MemberID: q.memberID, MemberEpoch: q.epoch, Applied: applied}
+		q.mu.Unlock()
+		response, err := q.config.heartbeat(q.ctx, q.client, request)
 		switch {
 		case q.ctx.Err() != nil:
 			return q.ctx.Err()
@@ -82,20 +67,6 @@ func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 			return q.ctx.Err()
 		}
 	}
-}
-
-func (q *QueueConsumer) heartbeat(applied int64) (*proto.HeartbeatResponse, error) {
-	wait := q.config.heartbeatWait()
-	q.mu.Lock()
-	request := &proto.HeartbeatRequest{Group: q.group, MemberID: q.memberID,
-		InstanceID: q.config.instance, MemberEpoch: q.epoch, Applied: applied,
-		WaitMs: uint32(wait.Milliseconds())}
-	q.mu.Unlock()
-	ctx, cancel := context.WithTimeout(q.ctx, wait+q.config.session/2)
-	defer cancel()
-	response, err := askCoordinator[proto.HeartbeatResponse](ctx, q.client, q.group, request)
-	q.config.unheard = err != nil
-	return response, err
 }
 
 // apply leases from the partitions of an assignment, and from no others.
@@ -136,7 +107,7 @@ func (q *QueueConsumer) drop(p *queuePart) {
 }
 
 // loseAll handles the member's removal from the group. Prefetched messages are released, and
-// started ones continue.
+// started ones continue. They can still be settled, because they are leased to the old member ID.
 func (q *QueueConsumer) loseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
