@@ -173,7 +173,7 @@ func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescriptio
 			Doc: c.Doc})
 	}
 	if len(elsewhere) > 0 {
-		if err := a.learn(ctx, name); err != nil {
+		if _, err := a.client.cluster.Refresh(ctx, name); err != nil { // for the leaders' addresses
 			return TopicDescription{}, err
 		}
 	}
@@ -214,10 +214,7 @@ func describeStorage(s *proto.PartitionStorage) *PartitionStorage {
 		return nil
 	}
 	d := &PartitionStorage{Verifying: s.Verifying, SealedBytes: s.SealedBytes,
-		DamagesTotal: s.DamagesTotal}
-	if s.VerifiedMs >= 0 {
-		d.VerifiedSince = time.UnixMilli(s.VerifiedMs)
-	}
+		DamagesTotal: s.DamagesTotal, VerifiedSince: optionalTime(s.VerifiedMs)}
 	for _, one := range s.Damages {
 		d.Damages = append(d.Damages, StoredDamage{Base: one.Range.BaseOffset,
 			Next:  one.Range.NextOffset,
@@ -272,7 +269,7 @@ func (a *Admin) verifyTopic(ctx context.Context, name string) ([]Verification, e
 		}
 		leader, asked := elsewhere[hint.NodeID]
 		if !asked {
-			if leader.err = a.learn(ctx, name); leader.err == nil {
+			if _, leader.err = a.client.cluster.Refresh(ctx, name); leader.err == nil { // for the leader's address
 				leader.response, leader.err = askNode[proto.VerifyTopicResponse](ctx, a, hint.NodeID,
 					&proto.VerifyTopicRequest{TopicID: response.TopicID})
 			}
@@ -396,12 +393,9 @@ func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 		if int(partition) >= len(t.Partitions) {
 			return partitionError(topic, partition, len(t.Partitions))
 		}
-		var live *conn.Conn
-		if leader := t.Partitions[partition].Leader; leader == 0 {
-			err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader", topic,
-				partition)
-		} else if live, err = c.Leader(ctx, cluster.RoleProduce, leader); err == nil {
-			err = a.client.respondedBy(leader, f(live, t))
+		live, err := a.client.leaderOf(ctx, t, partition)
+		if err == nil {
+			err = a.client.respondedBy(t.Partitions[partition].Leader, f(live, t))
 		}
 		if !r.again(ctx, err) {
 			return err
@@ -411,11 +405,7 @@ func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 
 // staleMetadata reports whether an error says that the metadata used is out of date.
 func staleMetadata(err error) bool {
-	code, ok := proto.CodeOf(err)
-	if !ok {
-		return false
-	}
-	switch code {
+	switch code, _ := proto.CodeOf(err); code {
 	case ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrUnknownTopic,
 		ErrInvalidPartition:
 		return true
@@ -429,10 +419,12 @@ func partitionError(topic string, partition uint32, partitions int) error {
 			partition, topic, partitions, partitions-1).Text}
 }
 
-// learn fetches a topic's metadata and the brokers' addresses.
-func (a *Admin) learn(ctx context.Context, topic string) error {
-	_, err := a.client.cluster.Refresh(ctx, topic)
-	return err
+// optionalTime converts a response's Unix milliseconds, which are negative if there is no time.
+func optionalTime(ms int64) time.Time {
+	if ms < 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
 }
 
 // timeoutMs returns the broker-side timeout: the context's remaining time, less a margin for the

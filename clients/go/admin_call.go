@@ -75,3 +75,14 @@ func readOnly(command proto.Command) bool {
 	}
 	return false
 }
+
+// callNode is like askNode, but makes a single attempt. It doesn't use the consumers' connection, where the
+// request would wait behind slow fetch responses.
+func callNode[R any, P responseMessage[R]](ctx context.Context, c *cluster.Cluster, node uint32,
+	request proto.Message) (*R, error) {
+	live, err := c.Leader(ctx, cluster.RoleProduce, node)
+	if err != nil {
+		return nil, err
+	}
+	return conn.Call[R, P](ctx, live, request)
+}

@@ -235,7 +235,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		for i, partition := range left {
 			ask[i] = numbers[partition]
 		}
-		results, err := listOffsets(ctx, k.client, topic, spec, ask)
+		results, err := k.client.Admin().ListOffsets(ctx, topic, spec, ask...)
 		var again, missing []int
 		for i, r := range results {
 			partition := left[i]

@@ -37,8 +37,7 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	if errors.Is(err, ErrNotLeader) && failures <= electionRetries {
 		wait = min(wait, max(backoff.Min, leaderRetry.After(failures)))
 	}
-	var rejection *proto.Error
-	if errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[*proto.Error](err); ok {
 		wait = max(wait, time.Duration(rejection.WaitMs)*time.Millisecond)
 	}
 	return wait
@@ -52,6 +51,17 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// leaderID returns the node that leads a partition.
+func leaderID(t *cluster.Topic, number uint32) (uint32, error) {
+	switch {
+	case int(number) >= len(t.Partitions):
+		return 0, partitionError(t.Name, number, len(t.Partitions))
+	case t.Partitions[number].Leader == 0:
+		return 0, ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader", t.Name, number)
+	}
+	return t.Partitions[number].Leader, nil
 }
 
 // cachedLeader returns a partition's cached metadata. Leader is 0 if it is unknown.

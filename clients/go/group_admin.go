@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -221,10 +222,8 @@ func (a *Admin) DescribeGroup(ctx context.Context, group string) (GroupDescripti
 	if err != nil {
 		return GroupDescription{}, err
 	}
-	d := GroupDescription{Group: group, Kind: response.Kind, State: response.State, Epoch: response.Epoch}
-	if response.EmptySinceMs >= 0 {
-		d.EmptySince = time.UnixMilli(response.EmptySinceMs)
-	}
+	d := GroupDescription{Group: group, Kind: response.Kind, State: response.State, Epoch: response.Epoch,
+		EmptySince: optionalTime(response.EmptySinceMs)}
 	for _, m := range response.Members {
 		d.Members = append(d.Members, GroupMember{
 			ID: m.MemberID, Instance: m.InstanceID, ClientName: m.ClientName, Host: m.Host,
@@ -379,14 +378,9 @@ func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partK
 			}
 			topics[k.topic] = t
 		}
-		switch {
-		case int(k.number) >= len(t.Partitions):
-			fail(item, partitionError(k.topic, k.number, len(t.Partitions)))
-		case t.Partitions[k.number].Leader == 0:
-			fail(item, ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
-				k.topic, k.number))
-		default:
-			leader := t.Partitions[k.number].Leader
+		if leader, err := leaderID(t, k.number); err != nil {
+			fail(item, err)
+		} else {
 			found[leader] = append(found[leader], item)
 		}
 	}
@@ -434,10 +428,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 		all.Go(func() {
 			request := &proto.CommitOffsetRequest{Group: group, Seek: seek}
 			for _, k := range list {
-				t := c.cluster.Cached(k.key.topic)
-				if t == nil {
-					t = &cluster.Topic{}
-				}
+				t := cmp.Or(c.cluster.Cached(k.key.topic), &cluster.Topic{})
 				request.Items = append(request.Items,
 					proto.CommitOffsetItem{TopicID: t.ID, Partition: k.key.number,
 						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch, Metadata: k.metadata})

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
-	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -271,11 +270,7 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 		request.Items = append(request.Items,
 			proto.FetchOffsetsItem{TopicID: topic.ID, Partition: t.key.number, OwnerEpoch: t.owner})
 	}
-	live, err := g.client.cluster.Leader(ctx, cluster.RoleProduce, leader)
-	if err != nil {
-		return nil, err
-	}
-	response, err := conn.Call[proto.FetchOffsetsResponse](ctx, live, request)
+	response, err := callNode[proto.FetchOffsetsResponse](ctx, g.client.cluster, leader, request)
 	if err == nil && len(response.Items) != len(list) {
 		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(response.Items),
 			len(list))

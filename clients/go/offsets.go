@@ -4,10 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
-	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -16,14 +14,8 @@ import (
 // applies to the whole topic or request.
 func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	partitions ...uint32) ([]PartitionOffset, error) {
-	return listOffsets(ctx, a.client, topic, spec, partitions)
-}
-
-// listOffsets sends one request per leader for all of its partitions, and retries partitions that
-// have moved.
-func listOffsets(ctx context.Context, client *Client, topic string,
-	spec OffsetSpec, partitions []uint32) ([]PartitionOffset, error) {
-	c := client.cluster
+	// Each leader gets one request for all of its partitions. Partitions that have moved are retried.
+	c := a.client.cluster
 	t, err := c.Refresh(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -41,7 +33,7 @@ func listOffsets(ctx context.Context, client *Client, topic string,
 		}
 		results[i].Partition, ask[i] = p, i
 	}
-	for r := (failover{client: client}); ; {
+	for r := (failover{client: a.client}); ; {
 		listOffsetsOnce(ctx, c, t, spec, results, ask)
 		ask = slices.DeleteFunc(ask, func(i int) bool {
 			number, err := int(results[i].Partition), results[i].Err
@@ -63,15 +55,9 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 	byLeader := map[uint32][]int{}
 	for _, i := range ask {
 		results[i] = PartitionOffset{Partition: results[i].Partition, Offset: -1, LeaderEpoch: -1}
-		number := int(results[i].Partition)
-		switch {
-		case number >= len(t.Partitions):
-			results[i].Err = partitionError(t.Name, results[i].Partition, len(t.Partitions))
-		case t.Partitions[number].Leader == 0:
-			results[i].Err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
-				t.Name, number)
-		default:
-			leader := t.Partitions[number].Leader
+		if leader, err := leaderID(t, results[i].Partition); err != nil {
+			results[i].Err = err
+		} else {
 			byLeader[leader] = append(byLeader[leader], i)
 		}
 	}
@@ -86,7 +72,10 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			response, err := listOffsetsOf(ctx, c, leader, request)
+			response, err := callNode[proto.ListOffsetsResponse](ctx, c, leader, request)
+			if err == nil && len(response.Items) != len(positions) {
+				err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(response.Items), len(positions))
+			}
 			for n, i := range positions {
 				if err != nil {
 					results[i].Err = err
@@ -101,27 +90,10 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, t *cluster.Topic,
 					if spec.actual {
 						results[i].Offset = max(found.Offset, found.ActualHighWatermark)
 					}
-					if found.TimestampMs >= 0 {
-						results[i].Timestamp = time.UnixMilli(found.TimestampMs)
-					}
+					results[i].Timestamp = optionalTime(found.TimestampMs)
 				}
 			}
 		})
 	}
 	leaders.Wait()
-}
-
-func listOffsetsOf(ctx context.Context, c *cluster.Cluster, leader uint32,
-	request *proto.ListOffsetsRequest) (*proto.ListOffsetsResponse, error) {
-	// On the consume connection, the lookup would wait behind slow fetch responses.
-	live, err := c.Leader(ctx, cluster.RoleProduce, leader)
-	if err != nil {
-		return nil, err
-	}
-	response, err := conn.Call[proto.ListOffsetsResponse](ctx, live, request)
-	if err == nil && len(response.Items) != len(request.Items) {
-		err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(response.Items),
-			len(request.Items))
-	}
-	return response, err
 }

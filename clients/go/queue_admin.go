@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
-	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -133,12 +131,8 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 }
 
 func queueBlocker(r *proto.QueueBlocker) QueueBlocker {
-	b := QueueBlocker{Offset: r.Offset, Attempt: int(r.Attempt), State: r.State,
-		MemberID: r.MemberID, Reason: r.Reason}
-	if r.UntilMs >= 0 {
-		b.Until = time.UnixMilli(r.UntilMs)
-	}
-	return b
+	return QueueBlocker{Offset: r.Offset, Attempt: int(r.Attempt), State: r.State,
+		MemberID: r.MemberID, Reason: r.Reason, Until: optionalTime(r.UntilMs)}
 }
 
 // DiscardDead discards a partition's dead jobs in the offset range [base, next) and returns their
@@ -185,9 +179,5 @@ func askPartition[R any, P responseMessage[R]](ctx context.Context, a *Admin, to
 	if int(partition) >= len(t.Partitions) {
 		return nil, partitionError(topic, partition, len(t.Partitions))
 	}
-	live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, t.Partitions[partition].Leader)
-	if err != nil {
-		return nil, err
-	}
-	return conn.Call[R, P](ctx, live, request(t.ID))
+	return callNode[R, P](ctx, a.client.cluster, t.Partitions[partition].Leader, request(t.ID))
 }

@@ -498,17 +498,13 @@ func (q *QueueConsumer) begin(p *queuePart, rejection *proto.Error) {
 func (q *QueueConsumer) beginAt(p *queuePart, start Start) {
 	p.checking = true
 	q.goroutines.Go(func() {
-		found, err := listOffsets(q.ctx, q.client, p.topic,
-			OffsetSpec{kind: proto.OffsetKindTimestamp, ms: start.ms}, []uint32{p.number})
+		a := q.client.Admin()
+		found, err := a.ListOffsets(q.ctx, p.topic, OffsetSpec{kind: proto.OffsetKindTimestamp, ms: start.ms}, p.number)
+		if err == nil && found[0].Err == nil && found[0].Offset < 0 {
+			found, err = a.ListOffsets(q.ctx, p.topic, OffsetLatest(), p.number)
+		}
 		if err == nil {
 			err = found[0].Err
-		}
-		if err == nil && found[0].Offset < 0 {
-			found, err = listOffsets(q.ctx, q.client, p.topic,
-				OffsetSpec{kind: proto.OffsetKindLatest}, []uint32{p.number})
-			if err == nil {
-				err = found[0].Err
-			}
 		}
 		q.mu.Lock()
 		defer q.mu.Unlock()

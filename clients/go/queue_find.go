@@ -105,11 +105,7 @@ func (a *Admin) findJobStep(ctx context.Context, topic string,
 }
 
 func jobStatus(j *proto.JobStatus) JobStatus {
-	s := JobStatus{State: j.State, Partition: j.Partition, Offset: j.Offset, Attempts: int(j.Attempts),
+	return JobStatus{State: j.State, Partition: j.Partition, Offset: j.Offset, Attempts: int(j.Attempts),
 		MemberID: j.MemberID, Error: j.Reason, Stack: j.Stack, DeadLetterTopic: j.DeadLetterTopic,
-		DeadLetterPartition: j.DeadLetterPartition, DeadLetterOffset: j.DeadLetterOffset}
-	if j.UntilMs >= 0 {
-		s.Until = time.UnixMilli(j.UntilMs)
-	}
-	return s
+		DeadLetterPartition: j.DeadLetterPartition, DeadLetterOffset: j.DeadLetterOffset, Until: optionalTime(j.UntilMs)}
 }

@@ -164,10 +164,7 @@ func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 		return Scheduled{}, err
 	}
 	page := Scheduled{Waiting: int64(response.Waiting), Bytes: int64(response.WaitingBytes),
-		CancelsPending: int(response.CancelsPending), Cursor: response.Cursor}
-	if response.NextDueMs >= 0 {
-		page.Next = time.UnixMilli(response.NextDueMs)
-	}
+		CancelsPending: int(response.CancelsPending), Cursor: response.Cursor, Next: optionalTime(response.NextDueMs)}
 	if t := response.InTransit; t != nil {
 		page.TransitFrom, page.TransitTo = time.UnixMilli(t.FromMs), time.UnixMilli(t.ToMs)
 	}

@@ -72,13 +72,9 @@ func (c *Client) txCoordinator(ctx context.Context, id string) (*conn.Conn, erro
 
 // leaderOf connects to a partition's leader.
 func (c *Client) leaderOf(ctx context.Context, t *cluster.Topic, number uint32) (*conn.Conn, error) {
-	if int(number) >= len(t.Partitions) {
-		return nil, partitionError(t.Name, number, len(t.Partitions))
-	}
-	leader := t.Partitions[number].Leader
-	if leader == 0 {
-		return nil, ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader", t.Name,
-			number)
+	leader, err := leaderID(t, number)
+	if err != nil {
+		return nil, err
 	}
 	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 }
