@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -119,11 +120,7 @@ func ClientLogger(l *slog.Logger) ClientOption {
 
 // warn logs a warning meant for the application's developer.
 func (c *clientConfig) warn(message string, args ...any) {
-	l := c.warnings
-	if l == nil {
-		l = slog.Default()
-	}
-	l.Warn(message, args...)
+	cmp.Or(c.warnings, slog.Default()).Warn(message, args...)
 }
 
 // ClientDial replaces the TCP dialer, for example to use a proxy or in tests. dial is called with

@@ -116,7 +116,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 	}
 	whole := len(numbers) == 0
 	if !add && !k.assigned(topic, numbers[0]) {
-		return k.notAssigned(topic, numbers[0])
+		return notAssigned(topic, numbers[0])
 	}
 	t, err := k.client.cluster.Refresh(ctx, topic)
 	if err != nil {
@@ -154,7 +154,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 		p := k.parts[partKey{topic, n}]
 		if p == nil {
 			if !add {
-				return k.notAssigned(topic, n)
+				return notAssigned(topic, n)
 			}
 			p = k.newPart(topic, n)
 		}
@@ -194,7 +194,7 @@ func (k *Consumer) assigned(topic string, number uint32) bool {
 	return k.parts[partKey{topic, number}] != nil
 }
 
-func (k *Consumer) notAssigned(topic string, number uint32) error {
+func notAssigned(topic string, number uint32) error {
 	return ErrInvalidRequest.Errorf("partition %d of topic %q is not assigned to this consumer",
 		number, topic)
 }
@@ -207,6 +207,13 @@ func (k *Consumer) newPart(topic string, number uint32) *part {
 	return p
 }
 
+// removePart is called with the lock held.
+func (k *Consumer) removePart(p *part) {
+	p.discard()
+	p.removed = true
+	delete(k.parts, p.key())
+}
+
 // offsets resolves a start position to an offset in each partition. It retries retriable errors
 // until ctx ends.
 func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, at Start) ([]int64,
@@ -215,10 +222,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 	spec := OffsetEarliest()
 	switch at.kind {
 	case startOffset:
-		for i := range found {
-			found[i] = at.offset
-		}
-		return found, nil
+		return slices.Repeat([]int64{at.offset}, len(numbers)), nil
 	case startLatest:
 		spec = OffsetLatest()
 	case startActualEnd:
@@ -255,8 +259,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 			}
 			// No record is that recent, so start at the end. Records appended later are read even
 			// if their timestamps are earlier.
-			again, spec = missing, OffsetLatest()
-			left = again
+			left, spec = missing, OffsetLatest()
 			continue
 		}
 		deleted := k.config.stopAtEnd && len(results) == 0 && errors.Is(err, ErrUnknownTopic) // it has no end to wait for
@@ -276,11 +279,8 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 func (k *Consumer) Unassign(topic string, partition uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	key := partKey{topic, partition}
-	if p := k.parts[key]; p != nil {
-		p.discard()
-		p.removed = true
-		delete(k.parts, key)
+	if p := k.parts[partKey{topic, partition}]; p != nil {
+		k.removePart(p)
 		k.some.fire()
 	}
 }
@@ -292,9 +292,7 @@ func (k *Consumer) UnassignTopic(topic string) {
 	delete(k.follow, topic)
 	for key, p := range k.parts {
 		if key.topic == topic {
-			p.discard()
-			p.removed = true
-			delete(k.parts, key)
+			k.removePart(p)
 		}
 	}
 	k.some.fire()
@@ -317,7 +315,7 @@ func (k *Consumer) pause(topic string, number uint32, paused bool) error {
 	defer k.mu.Unlock()
 	p := k.parts[partKey{topic, number}]
 	if p == nil {
-		return k.notAssigned(topic, number)
+		return notAssigned(topic, number)
 	}
 	p.paused = paused
 	if paused {
@@ -429,10 +427,8 @@ func (k *Consumer) Close() error {
 	for _, s := range k.subscriptions {
 		s.close()
 	}
-	for key, p := range k.parts {
-		p.discard()
-		p.removed = true
-		delete(k.parts, key)
+	for _, p := range k.parts {
+		k.removePart(p)
 	}
 	k.closed = true
 	k.some.fire()

@@ -1,9 +1,6 @@
 package pulsemq
 
-import (
-	"sync"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // deliverer reports the results of finished batches, in order, on its own goroutine. It passes the
 // application's callbacks to another goroutine, so that they cannot block it. The producer's buffer
@@ -91,30 +88,23 @@ func (d *deliverer) deliver(p *Producer, b *batch) {
 
 // flush counts what a Flush waits for.
 type flush struct {
-	mu   sync.Mutex
-	left int
+	left atomic.Int64
 	done chan struct{} // closed at 0
 }
 
 // newFlush starts the count at one. The caller finishes that one after adding everything else.
-func newFlush() *flush { return &flush{left: 1, done: make(chan struct{})} }
-
-func (f *flush) add() {
-	f.mu.Lock()
-	f.left++
-	f.mu.Unlock()
+func newFlush() *flush {
+	f := &flush{done: make(chan struct{})}
+	f.add()
+	return f
 }
 
+func (f *flush) add() { f.left.Add(1) }
+
 func (f *flush) finish() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.left--; f.left == 0 {
+	if f.left.Add(-1) == 0 {
 		close(f.done)
 	}
 }
 
-func (f *flush) finished() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.left == 0
-}
+func (f *flush) finished() bool { return f.left.Load() == 0 }

@@ -114,8 +114,7 @@ func Retriable(err error) bool {
 		errors.Is(err, ErrOutcomeUnknown) {
 		return false
 	}
-	var code proto.Code
-	if errors.As(err, &code) {
+	if code, ok := proto.CodeOf(err); ok {
 		return code.Retriable()
 	}
 	for _, e := range []error{ErrUnreachable, ErrDisconnected, ErrRequestTimeout,

@@ -66,7 +66,7 @@ func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partitio
 	}
 	c, ok := g.commitOf(partKey{topic, partition}, offset, -1)
 	if !ok {
-		return g.notOwned(topic, partition)
+		return notAssigned(topic, partition)
 	}
 	at, err := g.commitExactly(ctx, c)
 	if err == nil && at != offset {

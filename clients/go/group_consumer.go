@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -178,7 +177,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	starting := p != nil && p.starting
 	g.mu.Unlock()
 	if p == nil {
-		return g.notOwned(topic, partition)
+		return notAssigned(topic, partition)
 	}
 	if starting {
 		if done, err := g.beginAt(ctx, key, p, to); done || err != nil {
@@ -196,7 +195,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	defer g.mu.Unlock()
 	if g.owned[key] != p { // it was revoked in the meantime
 		g.reader.Unassign(topic, partition)
-		return g.notOwned(topic, partition)
+		return notAssigned(topic, partition)
 	}
 	p.began = g.reader.positionOf(key)
 	return nil
@@ -239,7 +238,7 @@ func (g *GroupConsumer) pause(topic string, partition uint32, paused bool) error
 	p := g.owned[partKey{topic, partition}]
 	switch {
 	case p == nil:
-		return g.notOwned(topic, partition)
+		return notAssigned(topic, partition)
 	case p.starting:
 		p.paused = paused
 		return nil
@@ -247,11 +246,6 @@ func (g *GroupConsumer) pause(topic string, partition uint32, paused bool) error
 		return nil // no more of its records will be returned
 	}
 	return g.reader.pause(topic, partition, paused)
-}
-
-func (g *GroupConsumer) notOwned(topic string, partition uint32) error {
-	return ErrInvalidRequest.Errorf("partition %d of topic %q is not assigned to this consumer", partition,
-		topic)
 }
 
 // MemberID returns the consumer's ID in the group. The ID changes when the consumer rejoins.
@@ -283,7 +277,5 @@ func sortGroupPartitions(all []GroupPartition) {
 }
 
 func newMemberID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // it never fails
-	return hex.EncodeToString(b[:])
+	return hex.EncodeToString(random(16))
 }

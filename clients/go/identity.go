@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 	"github.com/pulsemq/pulsemq/proto"
@@ -16,13 +17,7 @@ import (
 type identity struct {
 	id    int64
 	epoch int16
-	used  map[partitionName]bool // guarded by the producer's mu
-}
-
-// partitionName identifies a partition by topic name, regardless of the topic's ID.
-type partitionName struct {
-	topic     string
-	partition uint32
+	used  map[partKey]bool // guarded by the producer's mu
 }
 
 // currentIdentity returns an identity for q to start with. It returns nil while one is being
@@ -30,7 +25,7 @@ type partitionName struct {
 func (p *Producer) currentIdentity(q *queue) *identity {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i, at := p.identity, (partitionName{q.topic.name, q.partition}); i != nil && !i.used[at] {
+	if i, at := p.identity, (partKey{q.topic.name, q.partition}); i != nil && !i.used[at] {
 		i.used[at] = true
 		return i
 	}
@@ -59,26 +54,23 @@ func (p *Producer) askIdentity() {
 			return
 		}
 		p.mu.Lock()
-		waiters := p.identityWaiters
+		waiters := slices.Clone(p.identityWaiters)
 		if err == nil {
 			p.identity = &identity{id: response.ProducerID, epoch: response.ProducerEpoch,
-				used: map[partitionName]bool{}}
+				used: map[partKey]bool{}}
 			p.identityWaiters = nil
 		}
-		waiters = append([]*queue(nil), waiters...)
 		p.mu.Unlock()
-		for _, q := range waiters {
-			q.mu.Lock()
-			if err != nil {
-				q.lastErr = err
-			}
-			q.mu.Unlock()
-			if err == nil {
+		if err == nil {
+			for _, q := range waiters {
 				p.look(q)
 			}
-		}
-		if err == nil {
 			return
+		}
+		for _, q := range waiters {
+			q.mu.Lock()
+			q.lastErr = err
+			q.mu.Unlock()
 		}
 		if !sleep(p.ctx, p.backoff.After(failures)) {
 			return

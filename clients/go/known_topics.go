@@ -76,10 +76,7 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		if err == nil {
 			return known, absent
 		}
-		if !memberMayGoOn(err) {
-			return nil, absent
-		}
-		if !sleep(ctx, groupRetry.After(failures)) {
+		if !memberMayGoOn(err) || !sleep(ctx, groupRetry.After(failures)) {
 			return nil, absent
 		}
 	}

@@ -316,9 +316,8 @@ func (p *part) onRejected(err error) {
 		k.retryLater(p, time.Now(), err) // the connection ended
 		return
 	}
-	var rejection *proto.Error
-	errors.As(err, &rejection)
-	if rejection == nil {
+	rejection, ok := errors.AsType[*proto.Error](err)
+	if !ok {
 		rejection = &proto.Error{Code: code}
 	}
 	switch {

@@ -39,14 +39,11 @@ func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 			switch {
 			case k.loopOver(ctx, err):
 				return
-			case errors.As(err, &about):
-				if !yield(nil, err) {
+			case err != nil:
+				if !yield(nil, err) || !errors.As(err, &about) {
 					return
 				}
 				continue
-			case err != nil:
-				yield(nil, err)
-				return
 			}
 			for i := range t.records {
 				if !k.handOut(&t, i, true) {

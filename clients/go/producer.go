@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -215,10 +216,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 	look, taken, err := q.append(&r, kind, now, size, to)
 	if !taken || err != nil {
 		p.buffer.give(int64(size), 1)
-		if err == nil {
-			err = ErrClosed
-		}
-		return err
+		return cmp.Or(err, ErrClosed)
 	}
 	switch {
 	case !look:
@@ -476,12 +474,10 @@ func (p *Producer) endClose(err error) error {
 		}
 	}
 	p.deliverer.close()
-	grace := time.NewTimer(closeGrace)
-	defer grace.Stop()
 	blocked := false
 	select {
 	case <-p.deliverer.callbacks.done:
-	case <-grace.C:
+	case <-time.After(closeGrace):
 		blocked = true
 		err = errors.Join(err,
 			fmt.Errorf("pulsemq: close: a callback has been running for over %v; the remaining callbacks will run after it returns",

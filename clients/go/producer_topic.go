@@ -101,13 +101,15 @@ func (t *producerTopic) unstick(bytes int64) {
 	if len(partitions) > 1 && uint32(n) == t.sticky.Load() {
 		n = (n + 1) % len(partitions)
 	}
-	for range partitions {
-		if partitions[n].Leader != 0 {
-			break
-		}
+	t.sticky.Store(nextWithLeader(partitions, n))
+}
+
+// nextWithLeader returns the first partition from n on that has a leader, wrapping around, or else n.
+func nextWithLeader(partitions []cluster.Partition, n int) uint32 {
+	for left := len(partitions); left > 0 && partitions[n].Leader == 0; left-- {
 		n = (n + 1) % len(partitions)
 	}
-	t.sticky.Store(uint32(n))
+	return uint32(n)
 }
 
 // checkTopic determines whether a topic that the broker doesn't know was deleted or recreated. was
@@ -174,8 +176,7 @@ func (p *Producer) lookup(ctx context.Context, name string) (*producerTopic, err
 	if t := old[name]; t != nil {
 		return t, nil
 	}
-	grown := make(map[string]*producerTopic, len(old)+1)
-	maps.Copy(grown, old)
+	grown := maps.Clone(old)
 	t := newProducerTopic(p, meta)
 	grown[name] = t
 	p.topics.Store(&grown)
@@ -191,11 +192,7 @@ func (p *Producer) forget(t *producerTopic) {
 	if old[t.name] != t {
 		return
 	}
-	shrunk := make(map[string]*producerTopic, len(old))
-	for k, v := range old {
-		if v != t {
-			shrunk[k] = v
-		}
-	}
+	shrunk := maps.Clone(old)
+	delete(shrunk, t.name)
 	p.topics.Store(&shrunk)
 }

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -164,10 +165,7 @@ func (q *queue) closed(b *batch) error {
 // unacknowledged returns the error for an unacknowledged message: why the wait ended, how far the
 // message got, and what blocked it.
 func (q *queue) unacknowledged(b *batch, end error) error {
-	cause := q.lastErr // the current obstacle
-	if cause == nil {
-		cause = b.cause
-	}
+	cause := cmp.Or(q.lastErr, b.cause) // the current obstacle comes first
 	state := "the message was never sent"
 	if b.attempts > 0 {
 		state = fmt.Sprintf("the message may have been stored (send attempts: %d)", b.attempts)
@@ -379,9 +377,7 @@ func (q *queue) send(b *batch, live *conn.Conn, id [16]byte, epoch int32, now ti
 // drop takes a batch out of ready, where it is first.
 func (q *queue) drop(b *batch) {
 	if len(q.ready) > 0 && q.ready[0] == b {
-		n := copy(q.ready, q.ready[1:])
-		q.ready[n] = nil
-		q.ready = q.ready[:n]
+		q.ready = slices.Delete(q.ready, 0, 1)
 	}
 }
 

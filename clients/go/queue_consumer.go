@@ -281,10 +281,8 @@ func (q *QueueConsumer) ackAhead() {
 		}
 		q.acking++
 		m.settled = true
-		m.final = QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
-			attempt: uint32(m.Attempt), outcome: proto.SettlementAck}
-		m.lease.settle(proto.TopicPartition{TopicID: m.lease.topic(m), Partition: m.Partition},
-			&m.final)
+		m.final = m.newOutcome(proto.SettlementAck)
+		m.lease.settle(m.lease.partitionOf(m), &m.final)
 	}
 }
 
@@ -317,14 +315,11 @@ func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, e
 			switch {
 			case errors.Is(err, ErrClosed) || err != nil && ctx.Err() != nil:
 				return
-			case errors.As(err, &about):
-				if !yield(nil, err) {
+			case err != nil:
+				if !yield(nil, err) || !errors.As(err, &about) {
 					return
 				}
 				continue
-			case err != nil:
-				yield(nil, err)
-				return
 			}
 			if !yield(m, nil) {
 				q.leave(m)
@@ -440,8 +435,7 @@ func (p *queuePart) onRejected(err error) {
 	if q.parts[p.key()] != p || q.closed {
 		return
 	}
-	var rejection *proto.Error
-	errors.As(err, &rejection)
+	rejection, _ := errors.AsType[*proto.Error](err)
 	switch {
 	case rejection == nil:
 		q.retryLater(p, time.Now(), err) // the connection ended
@@ -466,8 +460,7 @@ func (p *queuePart) onRejected(err error) {
 func (q *QueueConsumer) stop(p *queuePart, err error) {
 	p.stopped = true
 	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true}
-	var rejection *proto.Error
-	if errors.As(err, &rejection) && rejection.Offsets != nil {
+	if rejection, ok := errors.AsType[*proto.Error](err); ok && rejection.Offsets != nil {
 		about.Base, about.Next = rejection.Offsets.Earliest, rejection.Offsets.Earliest
 	}
 	q.reported = append(q.reported, about)

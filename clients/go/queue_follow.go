@@ -30,7 +30,7 @@ func (q *QueueConsumer) extendUnsubscribed(now time.Time) (found bool) {
 	for l := range q.all {
 		for m := range l.held {
 			if m.begun.IsZero() || m.abandoned || m.handedOff || now.Sub(m.begun)+followTimeout >= q.config.handleMax ||
-				l.parts[proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition}] != nil {
+				l.parts[l.partitionOf(m)] != nil {
 				continue
 			}
 			if found = true; m.until.Sub(now) <= m.AckTimeout { // never shorten a lease

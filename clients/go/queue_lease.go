@@ -106,9 +106,8 @@ func (l *leasing) release(m *QueueMessage) {
 		return
 	}
 	m.settled = true
-	m.final = QueueOutcome{consumer: l.consumer, message: m, base: m.Offset, next: m.Offset + 1,
-		attempt: uint32(m.Attempt), outcome: proto.SettlementRelease}
-	l.settle(proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition}, &m.final)
+	m.final = m.newOutcome(proto.SettlementRelease)
+	l.settle(l.partitionOf(m), &m.final)
 	l.drop(m)
 }
 
@@ -137,6 +136,10 @@ func (l *leasing) credit() int {
 }
 
 func (l *leasing) topic(m *QueueMessage) [16]byte { return l.ids[partKey{m.Topic, m.Partition}] }
+
+func (l *leasing) partitionOf(m *QueueMessage) proto.TopicPartition {
+	return proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition}
+}
 
 func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) proto.Message {
 	credit := l.credit()
@@ -280,7 +283,7 @@ func (l *leasing) push(payload []byte) {
 // snoozed, and tooLarge says so.
 func unpack(d *proto.LeasedPush, topic string,
 	decompress decompressor) (messages []*QueueMessage, others []QueueOutcome, tooLarge error) {
-	ranges := d.Leases
+	ranges := append([]proto.LeasedRange(nil), d.Leases...)
 	// other settles everything up to an offset.
 	other := func(up int64, outcome proto.Settlement, reason string) {
 		for len(ranges) > 0 && ranges[0].BaseOffset < up {
@@ -293,7 +296,6 @@ func unpack(d *proto.LeasedPush, topic string,
 			}
 		}
 	}
-	ranges = append([]proto.LeasedRange(nil), ranges...)
 	for rest := d.Batches; len(rest) > 0 && len(ranges) > 0; {
 		b, after, err := proto.NextBatch(rest)
 		if err != nil {

@@ -175,9 +175,7 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 				time.AfterFunc(m.until.Sub(now), func() { q.overdue(m) })
 			default:
 				m.extendAt, m.until = now.Add(q.timeout/2), now.Add(m.AckTimeout)
-				l.settle(proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition},
-					&QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
-						attempt: uint32(m.Attempt), outcome: proto.SettlementExtend})
+				l.settle(l.partitionOf(m), new(m.newOutcome(proto.SettlementExtend)))
 			}
 		}
 	}

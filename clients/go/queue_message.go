@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,15 +148,10 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		return &QueueOutcome{consumer: q, over: true,
 			err: fmt.Errorf("%w: %v", ErrSettled, m.final.outcome)}
 	}
-	*s = QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
-		attempt: uint32(m.Attempt),
-		outcome: outcome, delay: millis(delay), reason: cut(reason, settleReasonBytesMax)}
+	*s = m.newOutcome(outcome)
+	s.delay, s.reason = millis(delay), cut(reason, settleReasonBytesMax)
 	if m.settled = outcome != proto.SettlementExtend; !m.settled {
-		length := delay
-		if length == 0 {
-			length = m.AckTimeout
-		}
-		m.until = time.Now().Add(length)
+		m.until = time.Now().Add(cmp.Or(delay, m.AckTimeout))
 	}
 	if tracer := q.client.config.tracer; tracer != nil && m.settled {
 		s.traced = tracer.Settle(q.group, &m.Record, outcome.String())
@@ -163,7 +159,7 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	if m.lost != nil {
 		s.finish(m.lost)
 	} else {
-		m.lease.settle(proto.TopicPartition{TopicID: m.lease.topic(m), Partition: m.Partition}, s)
+		m.lease.settle(m.lease.partitionOf(m), s)
 	}
 	if m.settled { // after the outcome, so a released job is leased before newer ones
 		q.pace.handled(m, time.Now())
@@ -251,6 +247,11 @@ type QueueOutcome struct {
 	over      bool
 	err       error
 	done      chan struct{} // created by the first waiter
+}
+
+func (m *QueueMessage) newOutcome(outcome proto.Settlement) QueueOutcome {
+	return QueueOutcome{consumer: m.consumer, message: m, base: m.Offset, next: m.Offset + 1,
+		attempt: uint32(m.Attempt), outcome: outcome}
 }
 
 // Wait blocks until the outcome is durable on the broker. [ErrLeaseLost] means that the lease had

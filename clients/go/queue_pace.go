@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -40,11 +41,8 @@ type pace struct {
 }
 
 func newPace(c *queueConfig) pace {
-	p := pace{fixed: c.prefetch, least: c.concurrency, credit: c.concurrency, fastest: map[uint32]time.Duration{}}
-	if p.fixed > 0 {
-		p.credit = p.fixed
-	}
-	return p
+	return pace{fixed: c.prefetch, least: c.concurrency, credit: cmp.Or(c.prefetch, c.concurrency),
+		fastest: map[uint32]time.Duration{}}
 }
 
 // horizon returns the amount of work to prefetch.

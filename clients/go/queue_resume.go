@@ -58,10 +58,9 @@ func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 			continue
 		}
 		m.adrift = true
-		q.setAdrift(proto.TopicPartition{TopicID: l.topic(m), Partition: m.Partition},
-			&QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
-				attempt: uint32(m.Attempt), outcome: proto.SettlementExtend, delay: m.resumeDelay(),
-				resumes: true})
+		s := m.newOutcome(proto.SettlementExtend)
+		s.delay, s.resumes = m.resumeDelay(), true
+		q.setAdrift(l.partitionOf(m), &s)
 	}
 	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool { return m.adrift })
 }

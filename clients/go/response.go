@@ -59,13 +59,8 @@ func (q *queue) stored(b *batch, r *proto.ProduceResponse) {
 
 // remove takes a batch out of inFlight.
 func (q *queue) remove(b *batch) {
-	for i, other := range q.inFlight {
-		if other == b {
-			n := copy(q.inFlight[i:], q.inFlight[i+1:])
-			q.inFlight[i+n] = nil
-			q.inFlight = q.inFlight[:i+n]
-			return
-		}
+	if i := slices.Index(q.inFlight, b); i >= 0 {
+		q.inFlight = slices.Delete(q.inFlight, i, i+1)
 	}
 }
 
@@ -186,7 +181,6 @@ func (q *queue) outOfStep(b *batch, code proto.Code, err error) {
 		b.maybeStored = false
 	}
 	b.retry = true
-	q.recovering = true
 	q.lastErr = err
 }
 
@@ -251,10 +245,8 @@ func (q *queue) learn(err error) {
 // recover moves failed batches back to the front of the queue once no response is outstanding. It
 // returns false until then.
 func (q *queue) recover() bool {
-	for _, b := range q.inFlight {
-		if !b.retry {
-			return false
-		}
+	if slices.ContainsFunc(q.inFlight, func(b *batch) bool { return !b.retry }) {
+		return false
 	}
 	var front []*batch
 	for _, b := range append(q.inFlight, q.ready...) {

@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,9 +131,7 @@ func (tx *Tx) tooLate() error {
 
 // fail records err if it is the first failure, and returns the first failure.
 func (tx *Tx) fail(err error) error {
-	if tx.err == nil {
-		tx.err = err
-	}
+	tx.err = cmp.Or(tx.err, err)
 	return tx.err
 }
 
@@ -144,10 +143,7 @@ func (tx *Tx) finish(returned error) error {
 		return nil
 	}
 	tx.done = true
-	err := returned
-	if err == nil {
-		err = tx.err
-	}
+	err := cmp.Or(returned, tx.err)
 	unknown := false
 	if err == nil {
 		unknown, err = tx.commit()

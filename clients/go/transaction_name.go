@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,10 +135,7 @@ func (n *txName) end(ctx context.Context, c *Client, commit bool) (sent int, err
 	request := &proto.EndTransactionRequest{Transaction: n.ref, Commit: commit}
 	err = c.txRetry(ctx, proto.TransactionsTopic, 0, func() error {
 		live, err := c.txCoordinator(ctx, n.ref.Name)
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		sent++

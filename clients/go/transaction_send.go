@@ -147,18 +147,11 @@ func (tx *Tx) stickyPartition(t *cluster.Topic) uint32 {
 	if number, ok := tx.sticky[t.Name]; ok {
 		return number
 	}
-	n := rand.IntN(len(t.Partitions))
-	for range t.Partitions {
-		if t.Partitions[n].Leader != 0 {
-			break
-		}
-		n = (n + 1) % len(t.Partitions)
-	}
 	if tx.sticky == nil {
 		tx.sticky = map[string]uint32{}
 	}
-	tx.sticky[t.Name] = uint32(n)
-	return uint32(n)
+	tx.sticky[t.Name] = nextWithLeader(t.Partitions, rand.IntN(len(t.Partitions)))
+	return tx.sticky[t.Name]
 }
 
 // reportBatches gives the tracer the result of the buffered messages, and discards them.
