@@ -34,6 +34,9 @@ func (l *Link) dialThrough(ctx context.Context, address string) (*conn.Conn, err
 			return nil, err
 		}
 		if err = l.cluster.connected(l, c); err == nil {
+			if l.node == 0 {
+				l.cluster.Link(l.role, c.Hello.NodeID).adopt(c)
+			}
 			return c, nil
 		}
 		c.Close()

@@ -53,8 +53,8 @@ type Cluster struct {
 // linkKey is a broker by its id, or a seed by its address, in a role.
 type linkKey struct {
 	role Role
-	node uint32
-	seed string
+	node uint32 // 0 for a seed
+	seed string // its address, when node is 0
 }
 
 // New returns a Cluster that has not connected yet. hook receives connection events and may be nil.
@@ -121,7 +121,7 @@ func (c *Cluster) link(key linkKey) *Link {
 	defer c.mu.Unlock()
 	l := c.links[key]
 	if l == nil {
-		l = &Link{cluster: c, role: key.role, node: key.node, seed: key.seed}
+		l = &Link{cluster: c, linkKey: key}
 		c.links[key] = l
 	}
 	return l
@@ -143,23 +143,17 @@ func (c *Cluster) addresses(node uint32) (advertised, responded string, err erro
 func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	hello := new.Hello
 	c.mu.Lock()
-	for old := range c.conns {
-		if old.Err() != nil {
-			delete(c.conns, old)
-		}
-	}
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.conns, func(old *conn.Conn, _ struct{}) bool { return old.Err() != nil })
 	if c.closed {
-		c.mu.Unlock()
 		return conn.ErrClosed
 	}
 	if c.id != "" && c.id != hello.ClusterID {
-		if l.node != 0 && c.responded[l.node] != new.Address {
-			c.mu.Unlock() // another cluster, at an address where this broker never responded
+		if l.node != 0 && c.responded[l.node] != new.Address { // another cluster, at an address where this broker never responded
 			return fmt.Errorf("%s, the advertised address of node %d, belongs to cluster %q instead of %q; check the node's network.advertised-host and network.advertised-port",
 				new.Address, l.node, hello.ClusterID, c.id)
 		}
 		if len(c.conns) > 0 {
-			c.mu.Unlock()
 			return fmt.Errorf("the broker list mixes two clusters: %s belongs to %q, and the other brokers belong to %q",
 				new.Address, hello.ClusterID, c.id)
 		}
@@ -172,17 +166,12 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 		clear(c.responded)
 	}
 	if l.node != 0 && l.node != hello.NodeID {
-		c.mu.Unlock()
 		return &otherBroker{new.Address, hello.NodeID, l.node}
 	}
 	c.id = hello.ClusterID
 	c.limits = &hello.Limits
 	c.conns[new] = struct{}{}
 	c.responded[hello.NodeID] = new.Address
-	c.mu.Unlock()
-	if l.node == 0 {
-		c.Link(l.role, hello.NodeID).adopt(new)
-	}
 	return nil
 }
 

@@ -26,10 +26,8 @@ const (
 // Invariant: an open connection is never replaced. A consumer that sees a new connection assumes that
 // its subscription ended with the old one, and would ignore the jobs that are still leased there.
 type Link struct {
+	linkKey
 	cluster *Cluster
-	role    Role
-	node    uint32 // 0 for a seed
-	seed    string // its address, when node is 0
 
 	mu       sync.Mutex
 	current  *conn.Conn
@@ -291,10 +289,8 @@ func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -92,9 +92,6 @@ func (c *Cluster) unreachable() error {
 			failures = append(failures, err)
 		}
 	}
-	if len(failures) == 0 {
-		return nil
-	}
 	return allFailed(failures)
 }
 

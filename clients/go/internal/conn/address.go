@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -41,14 +42,12 @@ func ParseAddresses(list string) ([]string, error) {
 		rest = strings.TrimSuffix(list[i+3:], "/")
 	}
 	var addresses []string
-	seen := map[string]bool{}
 	for part := range strings.SplitSeq(rest, ",") {
 		address, err := parseAddress(strings.TrimSpace(part))
 		if err != nil {
 			return nil, fmt.Errorf("broker list %q: %w", list, err)
 		}
-		if !seen[address] {
-			seen[address] = true
+		if !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
 		}
 	}

@@ -83,9 +83,7 @@ func (c *Conn) run() {
 	err := c.err
 	c.mu.Unlock()
 	for _, r := range over {
-		if !r.abandoned {
-			r.Done(nil, err)
-		}
+		r.Done(nil, err)
 	}
 	close(c.done)
 }
@@ -121,14 +119,11 @@ func (c *Conn) Start(r *Request) error {
 func (c *Conn) Abandon(r *Request) (unsent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, w := range c.waiting {
-		if w == r {
-			c.waiting = append(c.waiting[:i], c.waiting[i+1:]...)
-			r.abandoned = true
-			return true
-		}
+	i := slices.Index(c.waiting, r)
+	if i >= 0 {
+		c.waiting = slices.Delete(c.waiting, i, i+1)
 	}
-	return false
+	return i >= 0
 }
 
 // Notify sends a message that has no response and does not count against the window.

@@ -45,7 +45,6 @@ type Request struct {
 	payloadBytes int
 	deadline     time.Time // set when it is written
 	trafficStart int64     // Conn.traffic at that time
-	abandoned    bool
 }
 
 // pushHandler holds the Push and Buffer of the request that created a subscription.
@@ -53,9 +52,6 @@ type pushHandler struct {
 	receive func(payload []byte)
 	buffer  func(bytes int) []byte
 }
-
-// ID is the request's id on the wire. It is known when Done or Push is called.
-func (r *Request) ID() uint64 { return r.id }
 
 // headAppender is a message that ends with bulk bytes.
 type headAppender interface {

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"net"
+	"slices"
 	"time"
 )
 
@@ -117,9 +118,7 @@ func (c *Conn) gather(heads []byte, pieces []piece) ([]byte, []piece) {
 		}
 		bytes += r.payloadBytes
 	}
-	n := copy(c.waiting, c.waiting[taken:])
-	clear(c.waiting[n:])
-	c.waiting = c.waiting[:n]
+	c.waiting = slices.Delete(c.waiting, 0, taken)
 	c.writing = len(heads) > 0
 	return heads, pieces
 }
