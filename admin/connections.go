@@ -66,7 +66,7 @@ func (l *connectionLimit) note(c net.Conn, state http.ConnState) {
 // is interrupted only if its address has more.
 func (l *connectionLimit) victim(newcomer net.Conn) net.Conn {
 	own := l.byAddress[l.open[newcomer].address]
-	var victim net.Conn
+	victim := newcomer
 	var worst *connection
 	for c, one := range l.open {
 		if n := l.byAddress[one.address]; c == newcomer || n < own || n == own && one.active {
@@ -75,9 +75,6 @@ func (l *connectionLimit) victim(newcomer net.Conn) net.Conn {
 		if worst == nil || l.goesBefore(one, worst) {
 			victim, worst = c, one
 		}
-	}
-	if victim == nil {
-		return newcomer
 	}
 	return victim
 }

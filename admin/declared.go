@@ -159,8 +159,5 @@ func (p *page) declared(from any, tag string, labels ...label) {
 
 // of returns the metric's value in a struct.
 func (d *declaration) of(v reflect.Value) float64 {
-	if len(d.field) == 1 {
-		return number(v.Field(d.field[0])) / d.per
-	}
 	return number(v.FieldByIndex(d.field)) / d.per
 }

@@ -87,9 +87,7 @@ func (h *Health) Progress() Progress {
 func (h *Health) serveAlive(w http.ResponseWriter, _ *http.Request) {
 	var problems []error
 	for _, check := range h.checks {
-		if err := check(); err != nil {
-			problems = append(problems, err)
-		}
+		problems = append(problems, check())
 	}
 	if err := errors.Join(problems...); err != nil {
 		writeJSON(w, http.StatusServiceUnavailable,

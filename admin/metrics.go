@@ -84,14 +84,13 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	}
 	m.shards(p, now)
 	if m.options.Security != nil {
-		sample := m.options.Security()
-		p.declared(&sample, ofProcess)
+		p.declared(m.options.Security(), ofProcess)
 	}
 	if m.options.Remote != nil {
 		m.remote(p)
 	}
 	if m.options.Node != nil {
-		m.node(p)
+		p.declared(m.options.Node.NodeSample(), ofProcess)
 	}
 	if losses := m.options.Losses; losses != nil {
 		losses.write(p)
@@ -195,9 +194,4 @@ func (m *Metrics) shards(p *page, now time.Time) {
 		remoteTopics(p, remote)
 		groups.write(p)
 	}
-}
-
-func (m *Metrics) node(p *page) {
-	n := m.options.Node.NodeSample()
-	p.declared(&n, ofProcess)
 }

@@ -20,14 +20,9 @@ const (
 // groupSums sums each group's metrics across shards. There are no per-partition series, because
 // their number would be groups times partitions. `pulsectl group lag` shows each partition.
 type groupSums struct {
-	byName map[string]*groupSum
-	others groupSum
+	byName map[string]*samples
+	others samples
 	groups int // total number of groups
-}
-
-type groupSum struct {
-	name    string
-	samples samples
 }
 
 // backlog is a group's lag, but of a queue group only the jobs that wait for a worker. One job that is waiting
@@ -40,38 +35,38 @@ type backlog struct {
 // to groups that sort after the first groupSeriesMax.
 func (g *groupSums) add(s *shard.Snapshot) {
 	if g.byName == nil {
-		g.byName = make(map[string]*groupSum)
-		g.others.samples.add(&group.Members{}, ofGroup)
+		g.byName = make(map[string]*samples)
+		g.others.add(&group.Members{}, ofGroup)
 	}
 	g.groups += s.Groups
 	for i := range s.Lags {
-		g.sum(s.Lags[i].Group).samples.add(&s.Lags[i], ofGroup)
-		g.sum(s.Lags[i].Group).samples.add(&backlog{s.Lags[i].Records}, ofGroup)
+		g.sum(s.Lags[i].Group).add(&s.Lags[i], ofGroup)
+		g.sum(s.Lags[i].Group).add(&backlog{s.Lags[i].Records}, ofGroup)
 	}
-	g.others.samples.add(&s.LagOthers, ofGroup)
-	g.others.samples.add(&backlog{s.LagOthers.Records - s.QueueOthers.LagWithoutJobs}, ofGroup)
+	g.others.add(&s.LagOthers, ofGroup)
+	g.others.add(&backlog{s.LagOthers.Records - s.QueueOthers.LagWithoutJobs}, ofGroup)
 	for i := range s.Queues {
-		g.sum(s.Queues[i].Group).samples.add(&s.Queues[i], ofGroup)
-		g.sum(s.Queues[i].Group).samples.add(&backlog{-s.Queues[i].LagWithoutJobs}, ofGroup)
+		g.sum(s.Queues[i].Group).add(&s.Queues[i], ofGroup)
+		g.sum(s.Queues[i].Group).add(&backlog{-s.Queues[i].LagWithoutJobs}, ofGroup)
 	}
 	if s.QueueOthers.Windows > 0 {
-		g.others.samples.add(&s.QueueOthers, ofGroup)
+		g.others.add(&s.QueueOthers, ofGroup)
 	}
 	named := 0
 	for i := range s.Members {
-		g.sum(s.Members[i].Group).samples.add(&s.Members[i], ofGroup)
+		g.sum(s.Members[i].Group).add(&s.Members[i], ofGroup)
 		named += s.Members[i].Members
 	}
-	g.others.samples.add(&group.Members{Members: max(0, s.GroupMembers-named)}, ofGroup)
+	g.others.add(&group.Members{Members: max(0, s.GroupMembers-named)}, ofGroup)
 }
 
-func (g *groupSums) sum(name string) *groupSum {
+func (g *groupSums) sum(name string) *samples {
 	s := g.byName[name]
 	if s == nil {
-		s = &groupSum{name: name}
-		s.samples.add(&group.Members{}, ofGroup)
-		s.samples.add(&progress.Lag{}, ofGroup)
-		s.samples.add(&backlog{}, ofGroup)
+		s = new(samples)
+		s.add(&group.Members{}, ofGroup)
+		s.add(&progress.Lag{}, ofGroup)
+		s.add(&backlog{}, ofGroup)
 		g.byName[name] = s
 	}
 	return s
@@ -82,14 +77,14 @@ func (g *groupSums) write(p *page) {
 	for i, name := range names {
 		s := g.byName[name]
 		if i < groupSeriesMax {
-			p.series(s.samples, label{"group", name})
+			p.series(*s, label{"group", name})
 			continue
 		}
-		g.others.samples.merge(s.samples)
+		g.others.merge(*s)
 	}
 	without := max(0, g.groups-groupSeriesMax, len(names)-groupSeriesMax)
 	if without > 0 {
-		p.series(g.others.samples, label{"group", groupOthers})
+		p.series(g.others, label{"group", groupOthers})
 	}
 	p.gauge("pulsemq_groups_without_series",
 		"Groups without their own time series, because the series limit was reached.",

@@ -75,14 +75,6 @@ func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	}
 }
 
-// sampleNow takes a sample even if the last one is fresh.
-func (m *Monitor) sampleNow() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.sampled = time.Time{}
-	m.sample()
-}
-
 // AcknowledgeAlert serves ACKNOWLEDGE_ALERT.
 func (m *Monitor) AcknowledgeAlert(name, subject string) (bool, error) {
 	<-m.ready
@@ -100,7 +92,10 @@ func (m *Monitor) AcknowledgeAlert(name, subject string) (bool, error) {
 	if err != nil {
 		return false, proto.CodeStorageError.Errorf("the alert was not cleared: %v", err)
 	}
-	m.sampleNow()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sampled = time.Time{} // take a sample even if the last one is fresh
+	m.sample()
 	return cleared, nil
 }
 
@@ -133,9 +128,8 @@ func record(h *history.Store, now time.Duration, values map[history.Key]float64)
 func keep(key history.Key) []history.Resolution {
 	switch strings.TrimPrefix(key.Metric, "pulsemq_") {
 	case "messages_produced_total", "messages_consumed_total", "bytes_produced_total",
-		"bytes_consumed_total", "connections", "disk_free_bytes", "arena_in_use_bytes":
-		return history.Day
-	case "shard_turn_gap_seconds_bucket":
+		"bytes_consumed_total", "connections", "disk_free_bytes", "arena_in_use_bytes",
+		"shard_turn_gap_seconds_bucket", "scheduled_damages_total", "remote_corrupt_blocks_total":
 		return history.Day
 	case "fsync_seconds_bucket":
 		if strings.HasPrefix(key.Subject, "journal/") {
@@ -156,8 +150,6 @@ func keep(key history.Key) []history.Resolution {
 		return history.TenMinutes
 	case "group_queue_trimmed_total":
 		return history.CoarseHour
-	case "scheduled_damages_total", "remote_corrupt_blocks_total":
-		return history.Day
 	}
 	switch {
 	case !alert.NeedsHistory(key):

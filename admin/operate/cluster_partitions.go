@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"fmt"
 	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -32,6 +33,10 @@ type ClusterFollower struct {
 type partitionName struct {
 	topic  string
 	number uint32
+}
+
+func (n partitionName) String() string {
+	return fmt.Sprintf("topic %s partition %d", n.topic, n.number)
 }
 
 // PartitionFilter selects partitions to list. The zero value matches all partitions.

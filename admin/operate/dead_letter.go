@@ -1,14 +1,15 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // DeadLetterTopic is a topic that other topics or queue groups use for dead-lettered messages.
@@ -25,53 +26,45 @@ const describersMax = 16
 
 // DeadLetterTopics returns the dead-letter topics, sorted by name.
 func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic, error) {
-	var mu sync.Mutex
-	var failed error
-	found := map[string]*DeadLetterTopic{}
-	descriptions := map[string][]pulsemq.PartitionDescription{}
-	var work sync.WaitGroup
-	room := make(chan struct{}, describersMax)
+	var names []string
 	for topic, err := range a.Topics(ctx) {
 		if err != nil {
-			work.Wait()
 			return nil, err
 		}
-		room <- struct{}{}
-		work.Go(func() {
-			defer func() { <-room }()
-			d, err := a.DescribeTopic(ctx, topic.Name)
-			mu.Lock()
-			defer mu.Unlock()
-			if errors.Is(err, pulsemq.ErrUnknownTopic) {
-				return // it was just deleted
-			}
-			if err != nil {
-				failed = errors.Join(failed, err)
-				return
-			}
-			descriptions[topic.Name] = d.Partitions
-			if name := settingOf(&d, "dead.letter.topic"); name != "" {
-				if found[name] == nil {
-					found[name] = &DeadLetterTopic{Topic: name}
-				}
-				found[name].Sources = append(found[name].Sources, topic.Name)
-			}
-		})
+		names = append(names, topic.Name)
 	}
-	work.Wait()
-	if failed != nil {
-		return nil, failed
+	var mu sync.Mutex
+	found := map[string]*DeadLetterTopic{}
+	descriptions := map[string][]pulsemq.PartitionDescription{}
+	targets, errs := inParallel(names, func(name string) (string, error) {
+		d, err := a.DescribeTopic(ctx, name)
+		if errors.Is(err, pulsemq.ErrUnknownTopic) {
+			return "", nil // it was just deleted
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		descriptions[name] = d.Partitions
+		return settingOf(&d, proto.TopicConfigDeadLetterTopic), err
+	})
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	for i, target := range targets {
+		if target != "" {
+			found[target] = cmp.Or(found[target], &DeadLetterTopic{Topic: target})
+			found[target].Sources = append(found[target].Sources, names[i])
+		}
 	}
 	if err := addGroupTargets(ctx, a, found, descriptions); err != nil {
 		return nil, err
 	}
 	var all []*DeadLetterTopic
-	for name, d := range found {
+	for _, d := range byName(found) {
 		slices.Sort(d.Sources)
-		partitions := descriptions[name]
+		partitions := descriptions[d.Topic]
 		if slices.ContainsFunc(partitions, unavailable) {
 			var err error
-			if partitions, err = partitionsOf(ctx, a, name, AllPartitions); err != nil {
+			if partitions, err = partitionsOf(ctx, a, d.Topic, AllPartitions); err != nil {
 				return nil, err
 			}
 		}
@@ -80,9 +73,6 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 		}
 		all = append(all, d)
 	}
-	slices.SortFunc(all, func(a, b *DeadLetterTopic) int {
-		return strings.Compare(a.Topic, b.Topic)
-	})
 	return all, nil
 }
 

@@ -97,22 +97,17 @@ func (f *DeadLetterFilter) holds(l *DeadLetter) bool {
 	if header, is := strings.CutPrefix(f.name, "header."); is {
 		return slices.ContainsFunc(l.Headers, func(h pulsemq.Header) bool { return h.Key == header && string(h.Value) == f.value })
 	}
-	if f.name == messageFilter {
+	switch f.name {
+	case messageFilter:
 		return *f == positionFilter(l.Partition, l.Offset)
-	}
-	if f.name == anyIDFilter {
+	case anyIDFilter:
 		return hasID(l.Record, f.value)
-	}
-	if f.name == "state" {
+	case "state":
 		return l.State.String() == f.value
-	}
-	if f.name == "key" {
+	case "key":
 		return l.Key != nil && string(l.Key) == f.value
 	}
-	if l.Foreign != nil {
-		return false
-	}
-	return l.field(f.name) == f.value
+	return l.Foreign == nil && l.field(f.name) == f.value
 }
 
 // field returns the value that a filter on the provenance or the ID compares.
@@ -144,10 +139,5 @@ func (l *DeadLetter) field(name string) string {
 
 // AllHold reports whether a dead-lettered message matches all filters.
 func AllHold(filters []DeadLetterFilter, l *DeadLetter) bool {
-	for i := range filters {
-		if !filters[i].holds(l) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(filters, func(f DeadLetterFilter) bool { return !f.holds(l) })
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -167,13 +166,12 @@ func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummar
 
 // distinct returns the sorted names that the queues have in one of their lists.
 func distinct(queues []QueueSummary, names func(QueueSummary) []string) []string {
-	set := map[string]bool{}
+	var all []string
 	for _, q := range queues {
-		for _, name := range names(q) {
-			set[name] = true
-		}
+		all = append(all, names(q)...)
 	}
-	return slices.Sorted(maps.Keys(set))
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // inParallel calls ask for each item, describersMax at a time.

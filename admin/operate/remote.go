@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -184,10 +185,7 @@ func timeOrZero(ms int64) time.Time {
 
 // failureText returns a short reason for a failed request to a node.
 func failureText(err error) string {
-	if text := DialFailure(err); text != "" {
-		return text
-	}
-	return strings.ReplaceAll(err.Error(), "pulsemq: ", "")
+	return cmp.Or(DialFailure(err), strings.ReplaceAll(err.Error(), "pulsemq: ", ""))
 }
 
 // RemotePartitions returns the tiered storage of a topic's partitions, indexed by partition number. It

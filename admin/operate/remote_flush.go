@@ -19,7 +19,7 @@ type RemoteFlush struct {
 
 	// targets holds the index that each partition's restore point must reach. An index means the same
 	// to every leader, so a flush survives an election.
-	targets map[remotePartitionName]uint64
+	targets map[partitionName]uint64
 	// asked is set while all partitions have a target.
 	asked bool
 	// epoch is the version of the metadata that must be in the bucket, or 0 until it is known.
@@ -86,13 +86,13 @@ func withGroupsTopic(ctx context.Context, topics []pulsemq.RemoteTopic,
 
 func (f *RemoteFlush) check(topics []pulsemq.RemoteTopic) (progress RemoteProgress, _ error) {
 	if f.targets == nil {
-		f.targets = map[remotePartitionName]uint64{}
+		f.targets = map[partitionName]uint64{}
 	}
 	flushed := !f.asked
 	f.asked = true
 	for _, t := range topics {
 		for i := range t.Partitions {
-			p, name := &t.Partitions[i], remotePartitionName{t.Name, uint32(i)}
+			p, name := &t.Partitions[i], partitionName{t.Name, uint32(i)}
 			// The groups' topic has no setting. It starts to upload when the mode becomes active.
 			groups := t.Name == core.GroupsTopic && (f.Topic == "" || p.Err != nil)
 			if !t.Enabled && !p.Uploading && !groups {

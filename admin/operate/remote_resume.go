@@ -97,7 +97,7 @@ func ResumeRemote(ctx context.Context, a *pulsemq.Admin, topic string, execute, 
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			if p.Err != nil && err == nil {
-				err = fmt.Errorf("cannot resume %v: %w", remotePartitionName{t.Name, p.Partition}, p.Err)
+				err = fmt.Errorf("cannot resume %v: %w", partitionName{t.Name, p.Partition}, p.Err)
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func (s *RemoteStatus) unknownFence() error {
 		for _, p := range t.Partitions {
 			if p.Error != "" {
 				return pulsemq.ErrPartitionUnavailable.Errorf("cannot find out whether %v is fenced: %s",
-					remotePartitionName{t.Topic, p.Partition}, p.Error)
+					partitionName{t.Topic, p.Partition}, p.Error)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ type RemoteVerification struct {
 	Topic string
 
 	// epochs holds the leader epoch in which each partition was asked. A new leader is asked again.
-	epochs map[remotePartitionName]int32
+	epochs map[partitionName]int32
 	asked  bool
 	topics []pulsemq.RemoteTopic // as of the last step
 }
@@ -38,13 +38,13 @@ func (v *RemoteVerification) Status(ctx context.Context, a *pulsemq.Admin) (Remo
 
 func (v *RemoteVerification) check(topics []pulsemq.RemoteTopic) (progress RemoteProgress, failed error) {
 	if v.epochs == nil {
-		v.epochs = map[remotePartitionName]int32{}
+		v.epochs = map[partitionName]int32{}
 	}
 	started, missing := !v.asked, 0
 	v.asked, v.topics = true, topics
 	for _, t := range topics {
 		for i := range t.Partitions {
-			p, name := &t.Partitions[i], remotePartitionName{t.Name, uint32(i)}
+			p, name := &t.Partitions[i], partitionName{t.Name, uint32(i)}
 			if !t.Enabled && !p.Uploading && p.RemoteBytes == 0 && p.Err == nil {
 				continue
 			}

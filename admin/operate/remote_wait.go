@@ -12,16 +12,6 @@ import (
 // RemotePoll is the pause between the steps of a flush or a verification.
 const RemotePoll = 250 * time.Millisecond
 
-// remotePartitionName identifies a partition during a flush or a verification.
-type remotePartitionName struct {
-	topic  string
-	number uint32
-}
-
-func (n remotePartitionName) String() string {
-	return fmt.Sprintf("topic %s partition %d", n.topic, n.number)
-}
-
 // RemoteProgress says how far a flush or a verification has come.
 type RemoteProgress struct {
 	Partitions int    `json:"partitions" doc:"The number of partitions that take part."`
@@ -44,7 +34,7 @@ func (p *RemoteProgress) wait(trouble bool, format string, args ...any) {
 }
 
 // waitFor counts a partition as pending.
-func (p *RemoteProgress) waitFor(name remotePartitionName, from *pulsemq.RemotePartition) {
+func (p *RemoteProgress) waitFor(name partitionName, from *pulsemq.RemotePartition) {
 	p.Pending++
 	switch {
 	case from.Err != nil:
@@ -59,7 +49,7 @@ func (p *RemoteProgress) waitFor(name remotePartitionName, from *pulsemq.RemoteP
 }
 
 // fencing returns an error if a partition cannot make progress until an operator resumes it.
-func fencing(name remotePartitionName, p *pulsemq.RemotePartition) error {
+func fencing(name partitionName, p *pulsemq.RemotePartition) error {
 	switch {
 	case p.Mode == report.RemoteFenced:
 		return pulsemq.ErrInvalidRequest.Errorf("the cluster is fenced; for the next steps, run pulsectl remote resume")
