@@ -70,7 +70,6 @@ type Destination struct {
 	Request     uint64 // request ID, echoed in the response
 	LeaderEpoch core.LeaderEpoch
 	Acks        proto.Acks
-	Version     uint8
 	AnySequence bool  // an unknown producer may start at any sequence
 	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
 	TrustTime   bool  // with RepairTime: a plausible max timestamp in a compressed batch is not checked
@@ -117,7 +116,6 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	in.request = mail.Request{
 		Kind:        mail.RequestProduce,
 		Acks:        uint8(to.Acks),
-		Version:     to.Version,
 		AnySequence: to.AnySequence,
 		RepairTime:  to.RepairTime,
 		TrustTime:   to.TrustTime,
@@ -257,7 +255,6 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q := r.nextRequest(shard)
 	q.Kind = mail.RequestProduce
 	q.Acks = uint8(to.Acks)
-	q.Version = to.Version
 	q.AnySequence = to.AnySequence
 	q.RepairTime = to.RepairTime
 	q.TrustTime = to.TrustTime

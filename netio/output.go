@@ -327,7 +327,6 @@ func (c *Conn) flushRecords() {
 			slices = append(slices, slice)
 		}
 		r.Stats.FramesSent++
-		r.Stats.BatchBytesSent += uint64(size)
 	}
 	write()
 	clear(r.slices[:])

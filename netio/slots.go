@@ -77,5 +77,4 @@ func (r *Reactor) release(c *Conn) {
 	entry.conn = nil
 	r.free = append(r.free, c.ref.Slot)
 	r.Stats.Connections--
-	r.Stats.ConnectionsClosed++
 }

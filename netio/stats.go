@@ -12,21 +12,16 @@ import (
 type Stats struct {
 	Connections       int64  `metric:"pulsemq_connections Open client connections."`
 	ConnectionsOpened uint64 `metric:"pulsemq_connections_opened_total Client connections accepted."`
-	ConnectionsClosed uint64
-	Handshakes        uint64
-	Producers         int64 `metric:"pulsemq_producers Open connections that have produced messages."`
-	Consumers         int64 `metric:"pulsemq_consumers Open connections that have fetched or subscribed."`
-	Subscriptions     int64 `metric:"pulsemq_subscriptions Open subscriptions."`
+	Producers         int64  `metric:"pulsemq_producers Open connections that have produced messages."`
+	Consumers         int64  `metric:"pulsemq_consumers Open connections that have fetched or subscribed."`
+	Subscriptions     int64  `metric:"pulsemq_subscriptions Open subscriptions."`
 
 	BytesReceived      uint64 `metric:"pulsemq_network_bytes_received_total Bytes received from clients."`
 	BytesSent          uint64 `metric:"pulsemq_network_bytes_sent_total Bytes sent to clients."`
 	FramesReceived     uint64 `metric:"pulsemq_frames_received_total Frames received from clients."`
 	FramesSent         uint64 `metric:"pulsemq_frames_sent_total Frames sent to clients."`
 	BatchesReceived    uint64
-	BatchBytesReceived uint64
 	RecordsReceived    uint64
-	BatchBytesSent     uint64
-	Duplicates         uint64
 	SlabsRejected      uint64 `metric:"pulsemq_slabs_refused_total Batches rejected because no payload memory was free."`
 	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Failed writes to client connections."`
 	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Total flow-control window granted to connections."`
@@ -70,7 +65,6 @@ func (s *Stats) init() {
 func (s *Stats) ingested(b proto.Batch) {
 	s.RecordsReceived += uint64(b.Count())
 	s.BatchesReceived++
-	s.BatchBytesReceived += uint64(len(b))
 }
 
 // Fail counts an error that is sent.

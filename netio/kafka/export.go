@@ -47,7 +47,7 @@ func (p *plan) addExport(command proto.Command, payload []byte, done resultFunc)
 		return proto.AsError(err)
 	}
 	add := func(topic authorizedTopic, number uint32, kind mail.RequestKind, body any) {
-		p.add(topic, int32(number), mail.Request{Kind: kind, Version: 1, LeaderEpoch: -1, Body: body}, done)
+		p.add(topic, int32(number), mail.Request{Kind: kind, LeaderEpoch: -1, Body: body}, done)
 	}
 	switch m := m.(type) {
 	case *proto.ExportJobsRequest:

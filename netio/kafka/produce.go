@@ -252,9 +252,6 @@ func (s *session) produced(x *exchange, part int, a *mail.Response) {
 		return
 	}
 	s.forgetFirstBatch(x, part)
-	if a.Duplicate {
-		s.reactor.Stats.Duplicates++
-	}
 	p := &x.parts[part]
 	p.baseOffset, p.appendTime, p.logStartOffset = int64(a.Offset), a.Timestamp,
 		int64(a.LogStartOffset)

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bytes"
 	"crypto/rand"
 	"slices"
 
@@ -9,15 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // alterAccess passes changes of users and grants to the shard of the metadata partition.
-func (s *session) alterAccess(id uint64, p []byte) *proto.Error {
-	var m proto.AlterAccessRequest
-	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers alias the input
-		return proto.AsError(err)
-	}
+func (s *session) alterAccess(id uint64, m *proto.AlterAccessRequest) *proto.Error {
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
 		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch}
@@ -32,16 +26,11 @@ func (s *session) alterAccess(id uint64, p []byte) *proto.Error {
 			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
 			netio.SocketName)
 	}
-	request := mail.Request{
-		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
-		Wait: s.timeout(m.TimeoutMs), Received: r.Now(), Body: a,
-	}
-	if !s.send(r.Shard(core.MetadataPartition), &request) {
-		return netio.ErrOverloaded
+	c := &change{message: "users or grants were changed", attrs: []any{"changes", accessChanges(expected.Changes)}}
+	if e := s.forwardAdmin(id, a, m.TimeoutMs, c); e != nil {
+		return e
 	}
 	s.conn.BeginAccessChange()
-	s.trackChange(id, &change{message: "users or grants were changed",
-		attrs: []any{"changes", accessChanges(expected.Changes)}})
 	return nil
 }
 
@@ -57,11 +46,7 @@ func (s *session) locksOut(a *access.Alteration) bool {
 }
 
 // describeAccess responds from the current policy.
-func (s *session) describeAccess(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeAccessRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeAccess(id uint64, m *proto.DescribeAccessRequest) *proto.Error {
 	caller, policy := s.conn.Identity(), s.reactor.Policy()
 	response := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
 		Complete: s.conn.May(proto.ResourceCluster, "", proto.RightSecure)}

@@ -1,12 +1,15 @@
 package native
 
 import (
+	"bytes"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 // handle serves a complete request. p is valid only during the call. A handler that returns an
-// error has not responded, and handle rejects its request.
+// error has not responded, and handle rejects its request. The handlers of frequent commands decode
+// the payload themselves, to save allocations.
 func (s *session) handle(p []byte) {
 	h := s.in.header
 	var e *proto.Error
@@ -15,88 +18,92 @@ func (s *session) handle(p []byte) {
 		s.hello(h.RequestID, p)
 	case proto.CommandAuth:
 		s.auth(h.RequestID, p)
-	case proto.CommandAlterAccess:
-		e = s.alterAccess(h.RequestID, p)
-	case proto.CommandDescribeAccess:
-		e = s.describeAccess(h.RequestID, p)
 	case proto.CommandPing:
 		s.ping(h.RequestID, p)
 	case proto.CommandCredit:
 		s.credit(h.RequestID, p)
-	case proto.CommandMetadata:
-		e = s.metadata(h.RequestID, p)
 	case proto.CommandFetch:
 		e = s.fetch(h.RequestID, p)
-	case proto.CommandListOffsets:
-		e = s.listOffsets(h.RequestID, p)
-	case proto.CommandDescribeTopic:
-		e = s.describeTopic(h.RequestID, p)
-	case proto.CommandVerifyTopic:
-		e = s.verifyTopic(h.RequestID, p)
-	case proto.CommandDescribeRemote:
-		e = s.describeRemote(h.RequestID, p)
-	case proto.CommandAlterRemote:
-		e = s.alterRemote(h.RequestID, p)
-	case proto.CommandDescribeBroker:
-		e = s.callOperator(h.RequestID, &proto.DescribeBrokerRequest{}, p)
-	case proto.CommandCloseConnection:
-		e = s.callOperator(h.RequestID, &proto.CloseConnectionRequest{}, p)
-	case proto.CommandAcknowledgeAlert:
-		e = s.callOperator(h.RequestID, &proto.AcknowledgeAlertRequest{}, p)
-	case proto.CommandDescribeReplicas:
-		e = s.describeReplicas(h.RequestID, p)
-	case proto.CommandDescribeCluster, proto.CommandAlterCluster:
-		e = s.admin(h.RequestID, h.Command, p)
 	case proto.CommandSubscribe:
 		e = s.subscribe(h.RequestID, p)
-	case proto.CommandDeleteRecords:
-		e = s.deleteRecords(h.RequestID, p)
-	case proto.CommandCancelScheduled:
-		e = s.schedule(h.RequestID, &proto.CancelScheduledRequest{}, p)
-	case proto.CommandDescribeScheduled:
-		e = s.schedule(h.RequestID, &proto.DescribeScheduledRequest{}, p)
-	case proto.CommandAlterSchedule:
-		e = s.schedule(h.RequestID, &proto.AlterScheduleRequest{}, p)
-	case proto.CommandExportScheduled:
-		e = s.schedule(h.RequestID, &proto.ExportScheduledRequest{}, p)
-	case proto.CommandImportScheduled:
-		e = s.schedule(h.RequestID, &proto.ImportScheduledRequest{}, p)
 	case proto.CommandCommitOffset:
 		e = s.commitOffset(h.RequestID, p)
-	case proto.CommandFetchOffsets:
-		e = s.fetchOffsets(h.RequestID, p)
-	case proto.CommandJoinGroup, proto.CommandHeartbeat, proto.CommandLeaveGroup,
-		proto.CommandFenceGroup, proto.CommandListGroups,
-		proto.CommandDescribeGroup, proto.CommandDeleteGroup, proto.CommandDeleteOffsets:
-		e = s.groupCommand(h.RequestID, h.Command, p)
-	case proto.CommandInitTransaction, proto.CommandEndTransaction, proto.CommandDescribeTransactions,
-		proto.CommandAbortTransaction:
-		e = s.transactionCommand(h.RequestID, h.Command, p)
 	case proto.CommandLease:
 		e = s.lease(h.RequestID, p)
 	case proto.CommandSettle:
 		e = s.settleLeases(h.RequestID, p)
-	case proto.CommandDescribeQueue:
-		e = s.describeQueue(h.RequestID, p)
-	case proto.CommandDescribeDeadLetters:
-		e = s.describeDeadLetters(h.RequestID, p)
-	case proto.CommandMarkDeadLetters:
-		e = s.markDeadLetters(h.RequestID, p)
-	case proto.CommandExportJobs:
-		e = s.exportJobs(h.RequestID, p)
-	case proto.CommandImportJobs:
-		e = s.importJobs(h.RequestID, p)
-	case proto.CommandFindJob:
-		e = s.findJob(h.RequestID, p)
-	case proto.CommandDescribeQueueConfig:
-		e = s.describeQueueConfig(h.RequestID, p)
-	case proto.CommandCreateTopic, proto.CommandDeleteTopic, proto.CommandAlterTopic,
-		proto.CommandInitProducer, proto.CommandAlterQueue:
-		e = s.admin(h.RequestID, h.Command, p)
+	case proto.CommandAlterAccess, proto.CommandImportJobs, proto.CommandDescribeBroker, proto.CommandCloseConnection,
+		proto.CommandAcknowledgeAlert, proto.CommandCancelScheduled, proto.CommandDescribeScheduled,
+		proto.CommandAlterSchedule, proto.CommandExportScheduled, proto.CommandImportScheduled:
+		e = s.decodeAndHandle(h.RequestID, h.Command, bytes.Clone(p)) // another thread may use their byte slices
 	default:
-		core.Assert(false, "every command with a rule has a handler")
+		e = s.decodeAndHandle(h.RequestID, h.Command, p)
 	}
 	if e != nil {
 		s.reject(h.RequestID, e)
 	}
+}
+
+// decodeAndHandle serves a request as a new message, which a shard may keep. Its byte slices alias p.
+func (s *session) decodeAndHandle(id uint64, command proto.Command, p []byte) *proto.Error {
+	m := proto.NewRequest(command)
+	if err := m.Decode(p); err != nil {
+		return proto.AsError(err)
+	}
+	switch m := m.(type) {
+	case *proto.AlterAccessRequest:
+		return s.alterAccess(id, m)
+	case *proto.DescribeAccessRequest:
+		return s.describeAccess(id, m)
+	case *proto.MetadataRequest:
+		return s.metadata(id, m)
+	case *proto.ListOffsetsRequest:
+		return s.listOffsets(id, m)
+	case *proto.DescribeTopicRequest:
+		return s.describeTopic(id, m)
+	case *proto.VerifyTopicRequest:
+		return s.verifyTopic(id, m)
+	case *proto.DescribeRemoteRequest:
+		return s.describeRemote(id, m)
+	case *proto.AlterRemoteRequest:
+		return s.alterRemote(id, m)
+	case *proto.DescribeBrokerRequest, *proto.CloseConnectionRequest, *proto.AcknowledgeAlertRequest:
+		return s.callOperator(id, m)
+	case *proto.DescribeReplicasRequest:
+		return s.describeReplicas(id, m)
+	case *proto.DeleteRecordsRequest:
+		return s.deleteRecords(id, m)
+	case *proto.CancelScheduledRequest, *proto.DescribeScheduledRequest, *proto.AlterScheduleRequest,
+		*proto.ExportScheduledRequest, *proto.ImportScheduledRequest:
+		return s.schedule(id, m)
+	case *proto.FetchOffsetsRequest:
+		return s.fetchOffsets(id, m)
+	case *proto.ListGroupsRequest:
+		return s.listGroups(id, m)
+	case *proto.JoinGroupRequest, *proto.HeartbeatRequest, *proto.LeaveGroupRequest, *proto.FenceGroupRequest,
+		*proto.DescribeGroupRequest, *proto.DeleteGroupRequest, *proto.DeleteOffsetsRequest:
+		return s.groupCommand(id, m)
+	case *proto.InitTransactionRequest, *proto.EndTransactionRequest, *proto.DescribeTransactionsRequest,
+		*proto.AbortTransactionRequest:
+		return s.sendTransaction(id, m, command == proto.CommandInitTransaction)
+	case *proto.DescribeQueueRequest:
+		return s.describeQueue(id, m)
+	case *proto.DescribeDeadLettersRequest:
+		return s.describeDeadLetters(id, m)
+	case *proto.MarkDeadLettersRequest:
+		return s.markDeadLetters(id, m)
+	case *proto.ExportJobsRequest:
+		return s.exportJobs(id, m)
+	case *proto.ImportJobsRequest:
+		return s.importJobs(id, m)
+	case *proto.FindJobRequest:
+		return s.findJob(id, m)
+	case *proto.DescribeQueueConfigRequest:
+		return s.describeQueueConfig(id, m)
+	case *proto.CreateTopicRequest, *proto.DeleteTopicRequest, *proto.AlterTopicRequest, *proto.InitProducerRequest,
+		*proto.AlterQueueRequest, *proto.DescribeClusterRequest, *proto.AlterClusterRequest:
+		return s.admin(id, m)
+	}
+	core.Assert(false, "every command with a rule has a handler")
+	return nil
 }

@@ -1,28 +1,18 @@
 package native
 
 import (
-	"bytes"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // exportJobs handles EXPORT_JOBS.
-func (s *session) exportJobs(id uint64, p []byte) *proto.Error {
-	m := new(proto.ExportJobsRequest)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) exportJobs(id uint64, m *proto.ExportJobsRequest) *proto.Error {
 	return s.sendCopyJobs(id, m, m.Group, m.TopicID, m.Partition)
 }
 
 // importJobs handles IMPORT_JOBS.
-func (s *session) importJobs(id uint64, p []byte) *proto.Error {
-	m := new(proto.ImportJobsRequest)
-	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
-		return proto.AsError(err)
-	}
+func (s *session) importJobs(id uint64, m *proto.ImportJobsRequest) *proto.Error {
 	if e := s.checkImportLevel(); e != nil {
 		return e
 	}
@@ -57,7 +47,5 @@ func (s *session) sendCopyJobs(id uint64, m proto.Message, group string, topic [
 	if e != nil {
 		return e
 	}
-	request := mail.Request{Kind: mail.RequestCopyJobs, Version: 1, ID: id, Partition: partition.ID,
-		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
-	return s.forward(&request, nil)
+	return s.forward(id, &mail.Request{Kind: mail.RequestCopyJobs, Partition: partition.ID, LeaderEpoch: -1, Body: m}, nil)
 }

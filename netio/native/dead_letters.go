@@ -2,17 +2,12 @@ package native
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // describeDeadLetters handles DESCRIBE_DEAD_LETTERS.
-func (s *session) describeDeadLetters(id uint64, p []byte) *proto.Error {
-	m := new(proto.DescribeDeadLettersRequest)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeDeadLetters(id uint64, m *proto.DescribeDeadLettersRequest) *proto.Error {
 	if e := s.checkOldBackup(m.TopicID); e != nil {
 		return e
 	}
@@ -20,11 +15,7 @@ func (s *session) describeDeadLetters(id uint64, p []byte) *proto.Error {
 }
 
 // markDeadLetters handles MARK_DEAD_LETTERS.
-func (s *session) markDeadLetters(id uint64, p []byte) *proto.Error {
-	m := new(proto.MarkDeadLettersRequest)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) markDeadLetters(id uint64, m *proto.MarkDeadLettersRequest) *proto.Error {
 	view := s.reactor.View()
 	transaction, e := s.transactionOf(m.Transaction)
 	if view.Level() < core.LevelJobs {
@@ -51,10 +42,9 @@ func (s *session) markDeadLetters(id uint64, p []byte) *proto.Error {
 // sendDeadLetters passes a request to its partition.
 func (s *session) sendDeadLetters(id uint64, topics scope, topic [16]byte, number uint32, body *mail.CommittedOffset) *proto.Error {
 	body.Op = mail.OffsetDeadLetters
-	request := mail.Request{ID: id, Received: s.reactor.Now()}
-	shard, e := topics.offsetRequest(&request, topic, number, body)
-	if e == nil && !s.send(shard, &request) {
-		e = netio.ErrOverloaded
+	_, partition, e := topics.Partition(topic, number)
+	if e != nil {
+		return e
 	}
-	return e
+	return s.forward(id, &mail.Request{Kind: mail.RequestGroupOffset, Partition: partition.ID, LeaderEpoch: -1, Body: body}, nil)
 }

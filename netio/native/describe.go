@@ -11,11 +11,7 @@ import (
 )
 
 // describeTopic handles DESCRIBE_TOPIC. It sends one shard request per partition.
-func (s *session) describeTopic(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeTopicRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeTopic(id uint64, m *proto.DescribeTopicRequest) *proto.Error {
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		// Programs ask this to learn whether a topic exists, so it is not one of the client's errors.
@@ -30,19 +26,17 @@ func (s *session) describeTopic(id uint64, p []byte) *proto.Error {
 	if e != nil {
 		return e
 	}
-	parts := &describeParts{topicParts: topicParts{s.scope(), mail.RequestDescribe, s.in.header.Version, topic}}
-	sc := s.gather(id, len(topic.Partitions), parts)
-	if sc == nil {
-		return nil
+	parts := &describeParts{topicParts: topicParts{s.scope(), mail.RequestDescribe, topic}}
+	if sc := s.gather(id, len(topic.Partitions), parts); sc != nil {
+		parts.response = proto.DescribeTopicResponse{
+			TopicID:    topic.ID,
+			Name:       topic.Name,
+			Replicas:   uint16(topic.Factor(len(s.reactor.View().Brokers()))),
+			Partitions: make([]proto.PartitionDescription, len(topic.Partitions)),
+			Configs:    topicConfigs(topic),
+		}
+		sc.advance()
 	}
-	parts.response = proto.DescribeTopicResponse{
-		TopicID:    topic.ID,
-		Name:       topic.Name,
-		Replicas:   uint16(topic.Factor(len(s.reactor.View().Brokers()))),
-		Partitions: make([]proto.PartitionDescription, len(topic.Partitions)),
-		Configs:    topicConfigs(topic),
-	}
-	sc.advance()
 	return nil
 }
 
@@ -110,22 +104,15 @@ func (d *describeParts) finish() proto.Message { return &d.response }
 
 // topicConfigs lists a topic's settings in the order of their keys.
 func topicConfigs(topic *core.Topic) []proto.TopicConfigEntry {
-	docs := make(map[string]string)
-	for _, key := range core.TopicKeys() {
-		docs[key.Name] = key.Doc
-	}
 	settings := topic.Config.List(topic.Overrides)
-	slices.SortFunc(settings, func(a, b core.TopicSetting) int {
-		return strings.Compare(a.Name, b.Name)
-	})
 	entries := make([]proto.TopicConfigEntry, len(settings))
-	for i, setting := range settings {
+	for i, key := range core.TopicKeys() {
 		source := proto.ConfigSourceDefault
-		if setting.Source == core.SourceTopic {
+		if settings[i].Source == core.SourceTopic {
 			source = proto.ConfigSourceTopic
 		}
-		entries[i] = proto.TopicConfigEntry{Key: setting.Name, Value: setting.Value, Source: source,
-			Doc: docs[setting.Name]}
+		entries[i] = proto.TopicConfigEntry{Key: key.Name, Value: settings[i].Value, Source: source, Doc: key.Doc}
 	}
+	slices.SortFunc(entries, func(a, b proto.TopicConfigEntry) int { return strings.Compare(a.Key, b.Key) })
 	return entries
 }

@@ -10,11 +10,7 @@ import (
 
 // describeQueue handles DESCRIBE_QUEUE. It sends one shard request per requested partition, or one
 // per shard if the request's All field is set.
-func (s *session) describeQueue(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeQueueRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeQueue(id uint64, m *proto.DescribeQueueRequest) *proto.Error {
 	topics, e := s.offsetScope(proto.CommandDescribeQueue, m.Group, len(m.Items))
 	if e != nil {
 		return e
@@ -37,7 +33,7 @@ func (s *session) describeQueue(id uint64, p []byte) *proto.Error {
 
 type queueParts struct {
 	scope    scope
-	request  proto.DescribeQueueRequest
+	request  *proto.DescribeQueueRequest
 	response proto.DescribeQueueResponse
 }
 
@@ -47,10 +43,8 @@ func (d *queueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) 
 	if e != nil {
 		return 0, e
 	}
-	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueue, 1,
-		partition.ID, -1, d.scope.settings.RequestTimeout, d.request.Group
-	q.Offset, q.RecordsMax = core.Offset(d.request.RetryingFrom), d.request.RetryingMax
-	return d.scope.Shard(partition.ID), nil
+	q.Body, q.Offset, q.RecordsMax = d.request.Group, core.Offset(d.request.RetryingFrom), d.request.RetryingMax
+	return d.scope.route(q, mail.RequestQueue, partition.ID), nil
 }
 
 func (d *queueParts) failed(i int, e *proto.Error) {

@@ -8,11 +8,7 @@ import (
 
 // describeReplicas handles DESCRIBE_REPLICAS. It sends one shard request per partition that this
 // node leads.
-func (s *session) describeReplicas(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeReplicasRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeReplicas(id uint64, m *proto.DescribeReplicasRequest) *proto.Error {
 	parts := &replicaParts{reactor: s.reactor}
 	view, listed := s.reactor.View(), 0
 	view.TopicsAfter(m.AfterTopic, func(t *core.Topic) bool {
@@ -58,9 +54,7 @@ func (d *replicaParts) add(t *core.Topic, view core.View) {
 }
 
 func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
-	q.Kind, q.Partition, q.LeaderEpoch = mail.RequestReplicas, d.led[i].id, -1
-	q.Wait = d.reactor.settings.RequestTimeout
-	return d.reactor.Shard(q.Partition), nil
+	return d.reactor.route(q, mail.RequestReplicas, d.led[i].id), nil
 }
 
 // failed ignores a shard's error, so the partition is reported as if this node did not lead it.

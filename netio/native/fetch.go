@@ -35,7 +35,6 @@ func (s *session) fetch(id uint64, p []byte) *proto.Error {
 	}
 	request := mail.Request{
 		Kind:        mail.RequestFetch,
-		Version:     s.in.header.Version,
 		ID:          id,
 		Partition:   partition.ID,
 		LeaderEpoch: core.LeaderEpoch(m.LeaderEpoch),
@@ -52,7 +51,7 @@ func (s *session) fetch(id uint64, p []byte) *proto.Error {
 		s.delayed.Push(delayedFetch{shard, request}) // bounded by the window's requests
 		return nil
 	}
-	if !s.send(shard, &request) {
+	if !s.conn.TrySubmit(shard, &request) {
 		return netio.ErrOverloaded
 	}
 	return nil
@@ -70,7 +69,7 @@ func bounded(requested uint32, limit int) uint32 {
 func (s *session) sendDelayed() {
 	for s.delayed.Len() > 0 && s.state == stateOpen && !s.conn.Full() {
 		f := s.delayed.Pop()
-		if !s.send(f.shard, &f.request) {
+		if !s.conn.TrySubmit(f.shard, &f.request) {
 			s.reject(f.request.ID, netio.ErrOverloaded)
 		}
 	}

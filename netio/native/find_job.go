@@ -12,11 +12,7 @@ import (
 const findJobOffsetBytesMax = 1024
 
 // findJob passes FIND_JOB to the owner of the partition.
-func (s *session) findJob(id uint64, p []byte) *proto.Error {
-	m := new(proto.FindJobRequest)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) findJob(id uint64, m *proto.FindJobRequest) *proto.Error {
 	r, e := s.groupScope(proto.CommandFindJob, m.Group)
 	var partition *core.TopicPartition
 	if e == nil {
@@ -29,9 +25,7 @@ func (s *session) findJob(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	m.ID, m.Cursor = bytes.Clone(m.ID), bytes.Clone(m.Cursor) // the frame is about to be reused
-	request := mail.Request{Kind: mail.RequestFindJob, Version: 1, ID: id, Partition: partition.ID,
-		LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
-	return s.forward(&request, nil)
+	return s.forward(id, &mail.Request{Kind: mail.RequestFindJob, Partition: partition.ID, LeaderEpoch: -1, Body: m}, nil)
 }
 
 func validateFindJob(m *proto.FindJobRequest) *proto.Error {

@@ -57,9 +57,8 @@ func (s *session) parseHeader(b []byte) []byte {
 	}
 	header, ok, err := proto.DecodeFrameHeader(at, limit)
 	if err != nil {
-		var broken *proto.FrameError
 		e := proto.AsError(err)
-		if errors.As(err, &broken) && broken.Code == proto.CodeFrameTooLarge {
+		if broken, ok := errors.AsType[*proto.FrameError](err); ok && broken.Code == proto.CodeFrameTooLarge {
 			e = &proto.Error{Code: broken.Code, Text: err.Error(), Limit: uint64(limit)}
 		}
 		s.end(0, e)
@@ -135,34 +134,28 @@ func (s *session) beginFrame() {
 	rule := &rules[h.Command&0x7f]
 	switch {
 	case !rule.known:
-		s.fail(h.RequestID,
-			proto.CodeUnknownCommand.Errorf("unsupported command %d; the HELLO response lists the supported commands",
-				uint8(h.Command)))
-		s.in.skip()
+		s.refuse(proto.CodeUnknownCommand.Errorf("unsupported command %d; the HELLO response lists the supported commands",
+			uint8(h.Command)))
 		return
 	case h.RequestID&proto.ServerIDBit != 0:
-		s.fail(h.RequestID,
-			proto.CodeInvalidRequest.Errorf("request ID %d has its top bit set, which is reserved for requests from the broker",
-				h.RequestID))
-		s.in.skip()
+		s.refuse(proto.CodeInvalidRequest.Errorf("request ID %d has its top bit set, which is reserved for requests from the broker",
+			h.RequestID))
 		return
 	case h.Command == proto.CommandHello:
 		s.reservePayload(h)
 		return // HELLO gets a response at any version
 	case h.Version < rule.versions.VersionMin || h.Version > rule.versions.VersionMax:
-		s.fail(h.RequestID, &proto.Error{
+		s.refuse(&proto.Error{
 			Code: proto.CodeUnsupportedVersion,
 			Text: fmt.Sprintf("version %d of %v is not supported: use versions %d to %d", h.Version,
 				h.Command,
 				rule.versions.VersionMin, rule.versions.VersionMax),
 			Versions: &rule.versions,
 		})
-		s.in.skip()
 		return
 	}
 	if e := s.allowCommand(h.Command); e != nil {
-		s.fail(h.RequestID, e)
-		s.in.skip()
+		s.refuse(e)
 		return
 	}
 	s.conn.Client.Commands[h.Command&0x7f] = h.Version
@@ -191,6 +184,12 @@ func (s *session) beginFrame() {
 	}
 }
 
+// refuse sends an error for the current frame, which is not pending, and skips its payload.
+func (s *session) refuse(e *proto.Error) {
+	s.fail(s.in.header.RequestID, e)
+	s.in.skip()
+}
+
 // requestTooLarge returns the error for a payload that is too large to buffer on the heap.
 func requestTooLarge(h *proto.FrameHeader) *proto.Error {
 	e := proto.CodeFrameTooLarge.Errorf("a payload of %d bytes is too large for %v: only PRODUCE may exceed %d bytes",
@@ -208,10 +207,8 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	}
 	switch {
 	case s.inFlight.find(h.RequestID) != nil:
-		s.fail(h.RequestID,
-			proto.CodeInvalidRequest.Errorf("request ID %d is already in use by a request in flight",
-				h.RequestID))
-		s.in.skip()
+		s.refuse(proto.CodeInvalidRequest.Errorf("request ID %d is already in use by a request in flight",
+			h.RequestID))
 		return false
 	case s.inFlight.count >= s.reactor.settings.WindowRequests:
 		s.end(h.RequestID, &proto.Error{
@@ -240,10 +237,8 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 // request that gets a response.
 func (s *session) beginResponse(h *proto.FrameHeader) {
 	if h.Command != proto.CommandPing || h.RequestID&proto.ServerIDBit == 0 {
-		s.fail(h.RequestID,
-			proto.CodeMalformedRequest.Errorf("unexpected response to %v: the broker sent no such request",
-				h.Command))
-		s.in.skip()
+		s.refuse(proto.CodeMalformedRequest.Errorf("unexpected response to %v: the broker sent no such request",
+			h.Command))
 		return
 	}
 	if s.window.barrier != 0 && h.RequestID == s.window.barrier {

@@ -2,25 +2,13 @@ package native
 
 import (
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // groupCommand sends a group command to the group's coordinator, which owns the partition of
-// core.GroupsTopic that the group's name hashes to. The message is newly allocated, because the
-// shard keeps it beyond this event.
-func (s *session) groupCommand(id uint64, command proto.Command, p []byte) *proto.Error {
-	m := proto.NewRequest(command)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
-	if list, ok := m.(*proto.ListGroupsRequest); ok {
-		// Copy the cursor. It points into the input buffer, which is invalid after this socket
-		// event.
-		list.Cursor = append([]byte(nil), list.Cursor...)
-		return s.listGroups(id, list)
-	}
+// core.GroupsTopic that the group's name hashes to.
+func (s *session) groupCommand(id uint64, m proto.Message) *proto.Error {
 	name, creates := groupOf(m)
 	if problem := core.GroupNameProblem(name); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
@@ -43,7 +31,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) *prot
 	// too, and just be missing from this node's outdated metadata. Try to create the topic to find
 	// out.
 	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
-		return s.createInternalTopic(id, m, &mail.CreateGroupsTopic{})
+		return s.awaitCreation(id, m, &mail.CreateGroupsTopic{})
 	default:
 		return proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name))
 	}
@@ -80,44 +68,23 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 	if m.Command() == proto.CommandListGroups {
 		command.Visible = s.conn.Permissions().SeesGroup
 	}
-	request := mail.Request{
-		Kind: mail.RequestGroup, Version: 1, ID: id, Partition: partition.ID, LeaderEpoch: -1,
-		Wait: r.settings.RequestTimeout, Received: r.Now(),
-		Body: command,
+	q := mail.Request{Kind: mail.RequestGroup, Partition: partition.ID, LeaderEpoch: -1, Body: command}
+	if e := s.forward(id, &q, nil); e != nil {
+		return e
 	}
-	if !s.send(r.Shard(partition.ID), &request) {
-		return netio.ErrOverloaded
-	}
-	if m.Command() == proto.CommandLeaveGroup {
+	switch m := m.(type) {
+	case *proto.LeaveGroupRequest:
 		s.leaves++
-	}
-	if m, ok := m.(*proto.FenceGroupRequest); ok {
+	case *proto.FenceGroupRequest:
 		s.trackChange(id, &change{message: "a group was fenced so that its offsets can be reset",
 			attrs: []any{"group", m.Group}})
-	}
-	if m, ok := m.(*proto.DeleteOffsetsRequest); ok {
+	case *proto.DeleteOffsetsRequest:
 		if topic := command.View.TopicByID(m.TopicID); topic != nil {
 			s.trackChange(id, &change{message: "a group's offsets were deleted", attrs: []any{"group", m.Group, "topic", topic.Name}})
 		}
-	}
-	if m, ok := m.(*proto.DeleteGroupRequest); ok {
+	case *proto.DeleteGroupRequest:
 		s.trackChange(id, &change{message: "a group was deleted", attrs: []any{"group", m.Group}})
 	}
-	return nil
-}
-
-// createInternalTopic creates the coordinators' topic for the first group or transaction. The command
-// resumes afterward.
-func (s *session) createInternalTopic(id uint64, m proto.Message, create any) *proto.Error {
-	request := mail.Request{
-		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
-		Wait: s.reactor.settings.RequestTimeout, Received: s.reactor.Now(),
-		Body: create,
-	}
-	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
-		return netio.ErrOverloaded
-	}
-	s.awaitCreation(id, m)
 	return nil
 }
 
@@ -125,6 +92,7 @@ func (s *session) createInternalTopic(id uint64, m proto.Message, create any) *p
 // cursor is the partition number in two bytes, followed by the last group's name.
 func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) *proto.Error {
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
+	m.Cursor = append([]byte(nil), m.Cursor...) // the frame is about to be reused
 	number := 0
 	if n := len(m.Cursor); n > 0 {
 		if n < 2 || topic == nil {

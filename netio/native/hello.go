@@ -44,7 +44,6 @@ func (s *session) hello(id uint64, p []byte) {
 		s.predatesTransactions = predates(&m, proto.CommandInitTransaction)
 		s.predatesArchives = predates(&m, proto.CommandExportJobs)
 		s.state = stateOpen
-		r.Stats.Handshakes++
 	}
 	settings := &r.settings
 	s.push(id, s.withLogin(&proto.HelloResponse{

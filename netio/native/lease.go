@@ -8,8 +8,7 @@ import (
 
 // lease creates, changes or closes a subscription that pushes leased records to a member.
 func (s *session) lease(id uint64, p []byte) *proto.Error {
-	add := &leaseAdditions{timeout: s.reactor.settings.RequestTimeout}
-	m := &add.request
+	m := new(proto.LeaseRequest)
 	if err := m.Decode(p); err != nil {
 		return proto.AsError(err)
 	}
@@ -21,7 +20,7 @@ func (s *session) lease(id uint64, p []byte) *proto.Error {
 		return e
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
-		release: m.Release, remove: m.Remove, credit: uint64(m.CreditRecords), additions: add}
+		release: m.Release, remove: m.Remove, credit: uint64(m.CreditRecords), additions: (*leaseAdditions)(m)}
 	return c.begin(s, true, func(sub *subscription) credit {
 		sub.group, sub.member = m.Group, m.MemberID
 		return newRecordCredit(sub)
@@ -29,20 +28,17 @@ func (s *session) lease(id uint64, p []byte) *proto.Error {
 }
 
 // leaseAdditions are the partitions that a LEASE adds.
-type leaseAdditions struct {
-	timeout int64 // of the requests to shards
-	request proto.LeaseRequest
-}
+type leaseAdditions proto.LeaseRequest
 
-func (a *leaseAdditions) count() int { return len(a.request.Add) }
+func (a *leaseAdditions) count() int { return len(a.Add) }
 
 func (a *leaseAdditions) partition(i int) (topic [16]byte, number, cookie uint32) {
-	add := &a.request.Add[i]
+	add := &a.Add[i]
 	return add.TopicID, add.Partition, 0
 }
 
 func (a *leaseAdditions) build(sub *subscription, i int, q *mail.Request) *proto.Error {
-	add := &a.request.Add[i]
+	add := &a.Add[i]
 	switch {
 	case add.OwnerEpoch < 0:
 		return proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment",
@@ -51,12 +47,12 @@ func (a *leaseAdditions) build(sub *subscription, i int, q *mail.Request) *proto
 		return proto.CodeInvalidRequest.Errorf("invalid start_offset %d: must be an offset, or -1 to set no starting offset for the group",
 			add.StartOffset)
 	}
-	q.Kind, q.Version, q.Wait = mail.RequestLease, 1, a.timeout
+	q.Kind, q.Wait = mail.RequestLease, sub.session.reactor.settings.RequestTimeout
 	q.LeaderEpoch = core.LeaderEpoch(add.LeaderEpoch)
 	q.Body = &mail.Lease{
 		Group: sub.group, Member: sub.member, Owner: add.OwnerEpoch,
-		Start: core.Offset(add.StartOffset), TimeoutMillis: a.request.AckTimeoutMs,
-		Workers: a.request.Workers,
+		Start: core.Offset(add.StartOffset), TimeoutMillis: a.AckTimeoutMs,
+		Workers: a.Workers,
 	}
 	return nil
 }

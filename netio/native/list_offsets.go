@@ -7,12 +7,9 @@ import (
 )
 
 // listOffsets handles LIST_OFFSETS. It sends one shard request per item in the client's request.
-func (s *session) listOffsets(id uint64, p []byte) *proto.Error {
-	parts := &offsetParts{scope: s.scope(), version: s.in.header.Version}
-	if err := parts.request.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
-	count := len(parts.request.Items)
+func (s *session) listOffsets(id uint64, m *proto.ListOffsetsRequest) *proto.Error {
+	parts := &offsetParts{scope: s.scope(), request: m}
+	count := len(m.Items)
 	if count > scatterPartsMax {
 		return proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
 			count, scatterPartsMax)
@@ -26,8 +23,7 @@ func (s *session) listOffsets(id uint64, p []byte) *proto.Error {
 
 type offsetParts struct {
 	scope    scope
-	version  uint8
-	request  proto.ListOffsetsRequest
+	request  *proto.ListOffsetsRequest
 	response proto.ListOffsetsResponse
 }
 
@@ -41,11 +37,8 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	if e != nil {
 		return 0, e
 	}
-	q.Kind = mail.RequestListOffset
-	q.Version = o.version
-	q.Partition = partition.ID
+	shard := o.scope.route(q, mail.RequestListOffset, partition.ID)
 	q.LeaderEpoch = core.LeaderEpoch(item.LeaderEpoch)
-	q.Wait = o.scope.settings.RequestTimeout
 	switch item.Kind {
 	case proto.OffsetKindEarliest:
 		q.Lookup = mail.LookupEarliest
@@ -57,7 +50,7 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	case proto.OffsetKindMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	}
-	return o.scope.Shard(partition.ID), nil
+	return shard, nil
 }
 
 func (o *offsetParts) failed(i int, e *proto.Error) {

@@ -3,6 +3,7 @@ package native
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"net"
 	"strconv"
 
@@ -26,28 +27,24 @@ const (
 )
 
 // metadata responds from the View. It involves a shard only to auto-create topics.
-func (s *session) metadata(id uint64, p []byte) *proto.Error {
-	m := &proto.MetadataRequest{}
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) metadata(id uint64, m *proto.MetadataRequest) *proto.Error {
 	if !m.Selection.Valid() {
 		return proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
 			uint8(m.Selection))
 	}
-	if m.Selection == proto.TopicSelectionNames && s.autoCreate(id, m) {
-		return nil
+	if missing := s.topicsToCreate(m); len(missing) > 0 {
+		m.Cursor = bytes.Clone(m.Cursor) // it aliases the frame, which is about to be reused
+		return s.awaitCreation(id, m, &proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: missing})
 	}
 	return s.metadataPage(id, m)
 }
 
-// autoCreate creates the missing topics in a request, and returns false if there are none. It
+// topicsToCreate returns the missing topics that a request auto-creates, and audits their creation. It
 // checks only the names on the current page, because a request may contain a million.
-func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
-	missing := &proto.MetadataRequest{Selection: proto.TopicSelectionNames}
+func (s *session) topicsToCreate(m *proto.MetadataRequest) (missing []string) {
 	first, ok := parseListCursor(m.Cursor)
-	if !ok || first > len(m.Names) {
-		return false // metadataPage reports the error
+	if m.Selection != proto.TopicSelectionNames || !ok || first > len(m.Names) {
+		return nil // metadataPage reports an invalid cursor
 	}
 	names := m.Names[first:]
 	for _, name := range names[:min(len(names), pageTopicsMax(m))] {
@@ -55,40 +52,26 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 			continue
 		}
 		if target, ok := proto.ScheduledFor(name); ok && s.checkScheduleTopic(target) == nil {
-			missing.Names = append(missing.Names, name)
+			missing = append(missing, name)
 		} else if s.reactor.settings.AutoCreate && core.TopicNameProblem(name) == "" &&
 			s.conn.May(proto.ResourceTopic, name, access.Create) && s.conn.May(proto.ResourceTopic, name, proto.RightSee) {
 			s.conn.Audit(core.AuditChange, core.AuditUnknown, "topic:"+name, "topics.auto-create")
-			missing.Names = append(missing.Names, name)
+			missing = append(missing, name)
 		}
 	}
-	if len(missing.Names) == 0 {
-		return false
-	}
-	m.Cursor = bytes.Clone(m.Cursor) // it aliases the frame, which is about to be reused
-	request := mail.Request{
-		Kind:      mail.RequestAdmin,
-		Version:   s.in.header.Version,
-		ID:        id,
-		Partition: core.MetadataPartition,
-		Wait:      s.reactor.settings.RequestTimeout,
-		Received:  s.reactor.Now(),
-		Body:      missing,
-	}
-	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
-		s.reject(id, netio.ErrOverloaded)
-		return true
-	}
-	s.awaitCreation(id, m)
-	return true
+	return missing
 }
 
-// awaitCreation parks a request until its topics have been created.
-func (s *session) awaitCreation(id uint64, m proto.Message) {
+// awaitCreation asks the metadata shard to create topics, and parks the request m until the shard responds.
+func (s *session) awaitCreation(id uint64, m proto.Message, create any) *proto.Error {
+	if e := s.forwardAdmin(id, create, 0, nil); e != nil {
+		return e
+	}
 	if s.creating == nil {
 		s.creating = make(map[uint64]proto.Message)
 	}
 	s.creating[id] = m
+	return nil
 }
 
 // autoCreated resumes a parked request with a View that includes its new topics. It returns false
@@ -220,7 +203,7 @@ func (p *metadataPage) list(m *proto.MetadataRequest, count int, add func(i int)
 	for i := first; i < count; i++ {
 		if len(p.topics) >= p.topicsMax ||
 			len(p.topics) > 0 && p.partitions >= metadataPagePartitionsMax {
-			p.cursor = listCursor(i)
+			p.cursor = binary.BigEndian.AppendUint32(nil, uint32(i))
 			return
 		}
 		add(i)
@@ -275,17 +258,13 @@ func (s *session) brokers() []proto.MetadataBroker {
 	return list
 }
 
-// listCursor and parseListCursor convert between a list index and a cursor.
-func listCursor(i int) []byte {
-	return []byte{byte(i >> 24), byte(i >> 16), byte(i >> 8), byte(i)}
-}
-
+// parseListCursor returns the list index in a cursor.
 func parseListCursor(b []byte) (int, bool) {
 	switch len(b) {
 	case 0:
 		return 0, true
 	case 4:
-		return int(b[0])<<24 | int(b[1])<<16 | int(b[2])<<8 | int(b[3]), true
+		return int(binary.BigEndian.Uint32(b)), true
 	}
 	return 0, false
 }

@@ -83,9 +83,8 @@ func (r scope) offsetRequest(q *mail.Request, topic [16]byte, number uint32,
 	if e != nil {
 		return 0, e
 	}
-	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestGroupOffset, 1,
-		partition.ID, -1, r.settings.RequestTimeout, body
-	return r.Shard(partition.ID), nil
+	q.Body = body
+	return r.route(q, mail.RequestGroupOffset, partition.ID), nil
 }
 
 func (c *commitParts) failed(i int, e *proto.Error) {
@@ -101,11 +100,7 @@ func (c *commitParts) finish() proto.Message { return &c.response }
 
 // fetchOffsets handles FETCH_OFFSETS. It sends one shard request per requested partition, or one
 // per shard if the request's All field is set.
-func (s *session) fetchOffsets(id uint64, p []byte) *proto.Error {
-	var m proto.FetchOffsetsRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) fetchOffsets(id uint64, m *proto.FetchOffsetsRequest) *proto.Error {
 	as := proto.CommandFetchOffsets
 	for _, item := range m.Items {
 		if item.OwnerEpoch >= 0 { // this takes over ownership of the partition
@@ -134,7 +129,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) *proto.Error {
 
 type fetchOffsetParts struct {
 	scope    scope
-	request  proto.FetchOffsetsRequest
+	request  *proto.FetchOffsetsRequest
 	response proto.FetchOffsetsResponse
 }
 

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 
@@ -34,11 +33,9 @@ func WithOperator(l netio.Listener, o Operator) netio.Listener {
 }
 
 // callOperator passes a request to the Operator.
-func (s *session) callOperator(id uint64, m proto.Message, p []byte) *proto.Error {
+func (s *session) callOperator(id uint64, m proto.Message) *proto.Error {
 	r := s.reactor
-	switch err := m.Decode(bytes.Clone(p)); {
-	case err != nil:
-		return proto.AsError(err)
+	switch {
 	case r.operator == nil:
 		return proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command())
 	case r.operations == operationsMax:

@@ -107,7 +107,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 		}
 	}
 	to.Topic, to.Partition = topic, partition
-	to.Request, to.Version = s.in.header.RequestID, s.in.header.Version
+	to.Request = s.in.header.RequestID
 	to.LeaderEpoch, to.Acks = core.LeaderEpoch(head.LeaderEpoch), head.Acks
 	to.Wait = s.timeout(head.TimeoutMs)
 	s.conn.Client.Produced(topic.Name)

@@ -8,11 +8,7 @@ import (
 
 // describeQueueConfig handles DESCRIBE_QUEUE_CONFIG. It responds from this node's copy of the
 // metadata.
-func (s *session) describeQueueConfig(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeQueueConfigRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeQueueConfig(id uint64, m *proto.DescribeQueueConfigRequest) *proto.Error {
 	view, response := s.reactor.View(), &proto.DescribeQueueConfigResponse{}
 	if m.Group == "" {
 		for g := range view.QueueGroups {

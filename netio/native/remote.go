@@ -9,11 +9,7 @@ import (
 )
 
 // describeRemote handles DESCRIBE_REMOTE.
-func (s *session) describeRemote(id uint64, p []byte) *proto.Error {
-	var m proto.DescribeRemoteRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) describeRemote(id uint64, m *proto.DescribeRemoteRequest) *proto.Error {
 	parts := &remoteParts{session: s}
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, proto.RightSee); e != nil {
 		return e
@@ -23,11 +19,7 @@ func (s *session) describeRemote(id uint64, p []byte) *proto.Error {
 }
 
 // alterRemote handles ALTER_REMOTE.
-func (s *session) alterRemote(id uint64, p []byte) *proto.Error {
-	m := &proto.AlterRemoteRequest{}
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) alterRemote(id uint64, m *proto.AlterRemoteRequest) *proto.Error {
 	if m.Action > proto.RemoteActionResume {
 		return proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 (flush), 1 (verify) or 2 (resume)",
 			m.Action)
@@ -40,7 +32,7 @@ func (s *session) alterRemote(id uint64, p []byte) *proto.Error {
 		permission = proto.RightNone
 	}
 	if resume && m.Topic == "" {
-		return s.resumeCluster(id, m)
+		return s.forwardAdmin(id, m, 0, &change{message: "the cluster's uploads were resumed", attrs: []any{"cluster", "remote"}})
 	}
 	parts := &remoteParts{session: s, action: m.Action}
 	if e := parts.selectTopics(m.Topic, m.AfterTopic, permission); e != nil {
@@ -51,15 +43,6 @@ func (s *session) alterRemote(id uint64, p []byte) *proto.Error {
 	}
 	parts.start(id)
 	return nil
-}
-
-// resumeCluster sends the request to the metadata service.
-func (s *session) resumeCluster(id uint64, m *proto.AlterRemoteRequest) *proto.Error {
-	r := s.reactor
-	request := mail.Request{Kind: mail.RequestAdmin,
-		Version: s.in.header.Version, ID: id, Partition: core.MetadataPartition,
-		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: m}
-	return s.forward(&request, &change{message: "the cluster's uploads were resumed", attrs: []any{"cluster", "remote"}})
 }
 
 // remoteParts sends one shard request for each selected partition that this node leads.

@@ -45,9 +45,10 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 			delete(s.rejected, a.ID)
 			return
 		}
+		core.Assert(a.Err != nil, "a failure reply must contain an error")
 		// Send the error even if no response is expected: a PRODUCE without acks still gets
 		// failures.
-		s.failResponse(a.ID, errorOf(a))
+		s.failResponse(a.ID, a.Err)
 		return
 	}
 	if !waiting {
@@ -70,9 +71,6 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 			Duplicate:      a.Duplicate,
 		}
 		m.Dropped, _ = a.Body.(*proto.DroppedRecords)
-		if a.Duplicate {
-			s.reactor.Stats.Duplicates++
-		}
 		s.push(a.ID, m)
 	case mail.ResponseTrim:
 		m := &scratch.deleteRecords
@@ -93,10 +91,4 @@ func (s *session) HandleResponse(shard core.ShardID, a *mail.Response) {
 	default:
 		core.Assert(false, "a shard's reply must be of a known kind")
 	}
-}
-
-// errorOf returns the error of a failed shard response.
-func errorOf(a *mail.Response) *proto.Error {
-	core.Assert(a.Err != nil, "a failure reply must contain an error")
-	return a.Err
 }

@@ -35,10 +35,9 @@ type parts interface {
 
 // topicParts builds one shard request of the same kind for each partition of a topic.
 type topicParts struct {
-	scope   scope
-	kind    mail.RequestKind
-	version uint8
-	topic   *core.Topic
+	scope scope
+	kind  mail.RequestKind
+	topic *core.Topic
 }
 
 func (t *topicParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
@@ -46,12 +45,13 @@ func (t *topicParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) 
 	if e := t.scope.CheckLeader(partition); e != nil {
 		return 0, e
 	}
-	q.Kind = t.kind
-	q.Version = t.version
-	q.Partition = partition.ID
-	q.LeaderEpoch = -1
-	q.Wait = t.scope.settings.RequestTimeout
-	return t.scope.Shard(partition.ID), nil
+	return t.scope.route(q, t.kind, partition.ID), nil
+}
+
+// route addresses a part's request to a partition in any leader epoch, and returns the partition's shard.
+func (r *reactor) route(q *mail.Request, kind mail.RequestKind, partition core.PartitionID) core.ShardID {
+	q.Kind, q.Partition, q.LeaderEpoch, q.Wait = kind, partition, -1, r.settings.RequestTimeout
+	return r.Shard(partition)
 }
 
 // scatter serves a request with a netio.Scatter, and responds when all parts have finished.
@@ -136,7 +136,7 @@ func (sc *scatter) advance() {
 func (sc *scatter) SendPart(i int) (bool, *proto.Error) {
 	q := mail.Request{ID: sc.partID(i), Received: sc.session.reactor.Now()}
 	shard, e := sc.parts.build(i, &q)
-	if e != nil || !sc.session.send(shard, &q) {
+	if e != nil || !sc.session.conn.TrySubmit(shard, &q) {
 		return false, e
 	}
 	if sc.sent != nil {

@@ -1,8 +1,6 @@
 package native
 
 import (
-	"bytes"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -11,10 +9,7 @@ import (
 
 // schedule forwards a command about a topic's scheduled messages to the partition that stores them,
 // which belongs to a separate schedule topic.
-func (s *session) schedule(id uint64, m proto.Message, p []byte) *proto.Error {
-	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
-		return proto.AsError(err)
-	}
+func (s *session) schedule(id uint64, m proto.Message) *proto.Error {
 	var (
 		topicID   core.TopicID
 		timeoutMs uint32
@@ -66,10 +61,8 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) *proto.Error {
 		done = &change{message: "a recurring schedule was changed",
 			attrs: []any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
 	}
-	request := mail.Request{Kind: mail.RequestSchedule, Version: s.in.header.Version, ID: id,
-		Partition: partition.ID, LeaderEpoch: -1, Wait: s.timeout(timeoutMs),
-		Received: s.reactor.Now(), Body: m}
-	return s.forward(&request, done)
+	return s.forward(id, &mail.Request{Kind: mail.RequestSchedule, Partition: partition.ID, LeaderEpoch: -1,
+		Wait: s.timeout(timeoutMs), Body: m}, done)
 }
 
 // checkScheduleTopic returns why this connection cannot create target's schedule topic, or nil.

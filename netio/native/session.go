@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -199,20 +200,22 @@ func (s *session) endPending(id uint64) bool {
 	return ok
 }
 
-// send passes a request to the owner of its partition.
-func (s *session) send(shard core.ShardID, request *mail.Request) bool {
-	return s.conn.TrySubmit(shard, request)
-}
-
-// forward passes a client's request to the shard of its partition, which responds to it. If c is not
-// nil, it is logged when the request finishes.
-func (s *session) forward(request *mail.Request, c *change) *proto.Error {
-	id := request.ID
-	if !s.send(s.reactor.Shard(request.Partition), request) {
+// forward passes a client's request to the shard of its partition, which responds to it. If q has no
+// Wait, it gets the default timeout. If c is not nil, it is logged when the request finishes.
+func (s *session) forward(id uint64, q *mail.Request, c *change) *proto.Error {
+	r := s.reactor
+	q.ID, q.Received, q.Wait = id, r.Now(), cmp.Or(q.Wait, r.settings.RequestTimeout)
+	if !s.conn.TrySubmit(r.Shard(q.Partition), q) {
 		return netio.ErrOverloaded
 	}
 	s.trackChange(id, c)
 	return nil
+}
+
+// forwardAdmin is like forward, for the metadata shard.
+func (s *session) forwardAdmin(id uint64, body any, timeoutMs uint32, c *change) *proto.Error {
+	return s.forward(id, &mail.Request{Kind: mail.RequestAdmin, Partition: core.MetadataPartition,
+		Wait: s.timeout(timeoutMs), Body: body}, c)
 }
 
 // timeout returns a request's timeout in nanoseconds.

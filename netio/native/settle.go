@@ -31,10 +31,10 @@ func (s *session) settleLeases(id uint64, p []byte) *proto.Error {
 	body := s.reactor.settleBodies.get(&m)
 	body.Transaction = transaction
 	request := mail.Request{
-		Kind: mail.RequestSettle, Version: 1, ID: id, Partition: partition.ID, LeaderEpoch: -1,
+		Kind: mail.RequestSettle, ID: id, Partition: partition.ID, LeaderEpoch: -1,
 		Wait: r.settings.RequestTimeout, Received: r.Now(), Body: body,
 	}
-	if !s.send(r.Shard(partition.ID), &request) {
+	if !s.conn.TrySubmit(r.Shard(partition.ID), &request) {
 		return netio.ErrOverloaded
 	}
 	return nil

@@ -8,36 +8,31 @@ import (
 
 // subscribe creates, changes or closes a subscription that pushes all records.
 func (s *session) subscribe(id uint64, p []byte) *proto.Error {
-	add := &subscribeAdditions{version: s.in.header.Version}
-	m := &add.request
+	m := new(proto.SubscribeRequest)
 	if err := m.Decode(p); err != nil {
 		return proto.AsError(err)
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
-		remove: m.Remove, credit: m.CreditBytes, additions: add}
+		remove: m.Remove, credit: m.CreditBytes, additions: (*subscribeAdditions)(m)}
 	return c.begin(s, false, newByteCredit)
 }
 
 // subscribeAdditions are the partitions that a SUBSCRIBE adds.
-type subscribeAdditions struct {
-	version uint8
-	request proto.SubscribeRequest
-}
+type subscribeAdditions proto.SubscribeRequest
 
-func (a *subscribeAdditions) count() int { return len(a.request.Add) }
+func (a *subscribeAdditions) count() int { return len(a.Add) }
 
 func (a *subscribeAdditions) partition(i int) (topic [16]byte, number, cookie uint32) {
-	add := &a.request.Add[i]
+	add := &a.Add[i]
 	return add.TopicID, add.Partition, add.Cookie
 }
 
 func (a *subscribeAdditions) build(_ *subscription, i int, q *mail.Request) *proto.Error {
-	add := &a.request.Add[i]
+	add := &a.Add[i]
 	if add.Offset < 0 {
 		return negativeOffset(add.Offset)
 	}
 	q.Kind = mail.RequestSubscribe
-	q.Version = a.version
 	q.Offset = core.Offset(add.Offset)
 	q.LeaderEpoch = core.LeaderEpoch(add.LeaderEpoch)
 	q.LastEpoch = core.LeaderEpoch(add.LastEpoch)

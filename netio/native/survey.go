@@ -41,7 +41,7 @@ func (v *survey[T]) start(s *session, id uint64, items int) *proto.Error {
 func (v *survey[T]) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	v.shards[i].Group = v.group
 	q.Kind, q.Offset, q.RecordsMax = v.request.Kind, v.request.Offset, v.request.RecordsMax
-	q.Version, q.LeaderEpoch, q.Wait, q.Body = 1, -1, v.scope.settings.RequestTimeout, &v.shards[i]
+	q.LeaderEpoch, q.Wait, q.Body = -1, v.scope.settings.RequestTimeout, &v.shards[i]
 	return core.ShardID(i), nil
 }
 

@@ -6,13 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// admin sends a metadata command to the shard of the metadata partition. The message is newly
-// allocated, because the shard keeps it beyond this event.
-func (s *session) admin(id uint64, command proto.Command, p []byte) *proto.Error {
-	m := proto.NewRequest(command)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+// admin sends a metadata command to the shard of the metadata partition.
+func (s *session) admin(id uint64, m proto.Message) *proto.Error {
 	if e := s.allowChange(m); e != nil {
 		return e
 	}
@@ -29,26 +24,11 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) *proto.Error
 	case *proto.AlterQueueRequest:
 		timeoutMs = m.TimeoutMs
 	}
-	r := s.reactor
-	request := mail.Request{
-		Kind:      mail.RequestAdmin,
-		Version:   s.in.header.Version,
-		ID:        id,
-		Partition: core.MetadataPartition,
-		Wait:      s.timeout(timeoutMs),
-		Received:  r.Now(),
-		Body:      m,
-	}
-	return s.forward(&request, s.topicChange(m))
+	return s.forwardAdmin(id, m, timeoutMs, s.topicChange(m))
 }
 
 // deleteRecords passes DELETE_RECORDS to the owner of the partition.
-func (s *session) deleteRecords(id uint64, p []byte) *proto.Error {
-	r := s.reactor
-	var m proto.DeleteRecordsRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) deleteRecords(id uint64, m *proto.DeleteRecordsRequest) *proto.Error {
 	topic, partition, e := s.scope().Partition(m.TopicID, m.Partition)
 	if e == nil && m.BeforeOffset < -1 {
 		e = proto.CodeInvalidRequest.Errorf("invalid before_offset %d: must be an offset, or -1 for the high watermark",
@@ -59,14 +39,11 @@ func (s *session) deleteRecords(id uint64, p []byte) *proto.Error {
 	}
 	request := mail.Request{
 		Kind:        mail.RequestTrim,
-		Version:     s.in.header.Version,
-		ID:          id,
 		Partition:   partition.ID,
 		LeaderEpoch: core.LeaderEpoch(m.LeaderEpoch),
 		Offset:      core.Offset(m.BeforeOffset),
 		Wait:        s.timeout(m.TimeoutMs),
-		Received:    r.Now(),
 	}
-	return s.forward(&request, &change{message: "records were deleted", routine: topic.Config.Mirror,
+	return s.forward(id, &request, &change{message: "records were deleted", routine: topic.Config.Mirror,
 		attrs: []any{"topic", topic.Name, "partition", m.Partition, "before_offset", m.BeforeOffset}})
 }

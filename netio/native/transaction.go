@@ -22,15 +22,6 @@ const transactionsPageMax = 1000
 // of its principal.
 const transactionalIDBytesMax = 1024
 
-// transactionCommand serves the commands that go to a transaction coordinator.
-func (s *session) transactionCommand(id uint64, command proto.Command, p []byte) *proto.Error {
-	m := proto.NewRequest(command)
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
-	return s.sendTransaction(id, m, command == proto.CommandInitTransaction)
-}
-
 // sendTransaction passes a request to its coordinator. If core.TransactionsTopic does not exist and
 // create is set, it creates the topic, and the request resumes afterward.
 func (s *session) sendTransaction(id uint64, m proto.Message, create bool) *proto.Error {
@@ -52,22 +43,18 @@ func (s *session) sendTransaction(id uint64, m proto.Message, create bool) *prot
 		return e
 	}
 	command.View, command.Owner = r.View(), s.conn.IDOwner()
-	if !s.send(r.Shard(partition.ID), &mail.Request{Kind: mail.RequestTransaction, Version: 1, ID: id,
-		Partition: partition.ID, LeaderEpoch: -1, Wait: r.settings.RequestTimeout, Received: r.Now(),
-		Body: command}) {
-		return netio.ErrOverloaded
-	}
+	var c *change
 	if command.Op == mail.TransactionAbort {
-		s.trackChange(id, &change{message: "a transaction was aborted", attrs: []any{"transaction", command.ID}})
+		c = &change{message: "a transaction was aborted", attrs: []any{"transaction", command.ID}}
 	}
-	return nil
+	return s.forward(id, &mail.Request{Kind: mail.RequestTransaction, Partition: partition.ID, LeaderEpoch: -1, Body: command}, c)
 }
 
 func (s *session) withoutTransactionsTopic(id uint64, m proto.Message, command *mail.TransactionCommand,
 	create bool) *proto.Error {
 	switch {
 	case create:
-		return s.createInternalTopic(id, m, &mail.CreateTransactionsTopic{})
+		return s.awaitCreation(id, m, &mail.CreateTransactionsTopic{})
 	case command.Op == mail.TransactionInit:
 		return netio.ErrOverloaded // another request is creating it
 	case command.Op == mail.TransactionList:

@@ -6,23 +6,17 @@ import (
 )
 
 // verifyTopic handles VERIFY_TOPIC. It sends one shard request per partition.
-func (s *session) verifyTopic(id uint64, p []byte) *proto.Error {
-	var m proto.VerifyTopicRequest
-	if err := m.Decode(p); err != nil {
-		return proto.AsError(err)
-	}
+func (s *session) verifyTopic(id uint64, m *proto.VerifyTopicRequest) *proto.Error {
 	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil {
 		return e
 	}
-	parts := &verifyParts{topicParts: topicParts{s.scope(), mail.RequestVerify, s.in.header.Version, topic}}
-	sc := s.gather(id, len(topic.Partitions), parts)
-	if sc == nil {
-		return nil
+	parts := &verifyParts{topicParts: topicParts{s.scope(), mail.RequestVerify, topic}}
+	if sc := s.gather(id, len(topic.Partitions), parts); sc != nil {
+		parts.response = proto.VerifyTopicResponse{TopicID: topic.ID, Name: topic.Name,
+			Partitions: make([]proto.VerifyPartition, len(topic.Partitions))}
+		sc.advance()
 	}
-	parts.response = proto.VerifyTopicResponse{TopicID: topic.ID, Name: topic.Name,
-		Partitions: make([]proto.VerifyPartition, len(topic.Partitions))}
-	sc.advance()
 	return nil
 }
 
