@@ -75,15 +75,6 @@ func (s *session) brokersExcept(omit func(core.NodeID) bool) []kmsg.MetadataResp
 	return list
 }
 
-func (s *session) broker(node core.NodeID) (kmsg.MetadataResponseBroker, bool) {
-	for _, b := range s.brokers() {
-		if b.NodeID == int32(node) {
-			return b, true
-		}
-	}
-	return kmsg.MetadataResponseBroker{}, false
-}
-
 // describeCluster reports this node as the controller, like Metadata, because every node accepts
 // changes.
 func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {

@@ -89,13 +89,14 @@ func (s *session) coordinatorOf(kind int8, key string, denied *proto.Error) kmsg
 	if topic == nil {
 		return rejected(codeCoordinatorNotAvailable, notReady.Text)
 	}
-	broker, ok := s.broker(topic.Partitions[number].Leader)
-	if !ok {
+	brokers, leader := s.brokers(), int32(topic.Partitions[number].Leader)
+	i := slices.IndexFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader })
+	if i < 0 {
 		return rejected(codeCoordinatorNotAvailable,
 			"the coordinator is down or has no Kafka listener (kafka.port)")
 	}
-	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: broker.NodeID,
-		Host: broker.Host, Port: broker.Port}
+	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: leader,
+		Host: brokers[i].Host, Port: brokers[i].Port}
 }
 
 // groupPartition returns the partition that stores a group. The topic is nil until the first group

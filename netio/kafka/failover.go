@@ -57,22 +57,11 @@ func (w *failoverWait) awaitsSuccessor() bool {
 
 // needsSuccessorOf reports whether a node leads a requested partition that another replica can take over.
 func (w *failoverWait) needsSuccessorOf(node core.NodeID) (found bool) {
-	check := func(t *core.Topic) {
-		found = found || t != nil && w.session.canSee(t.Name) && slices.ContainsFunc(t.Partitions, func(p core.TopicPartition) bool {
+	w.session.eachRequestedTopic(w.request, func(t *core.Topic) {
+		found = found || w.session.canSee(t.Name) && slices.ContainsFunc(t.Partitions, func(p core.TopicPartition) bool {
 			return p.Leader == node && len(p.Voters) > 1
 		})
-	}
-	if wantsAllTopics(w.request) {
-		w.session.eachTopic(check)
-	}
-	view := w.session.reactor.View()
-	for i := range w.request.Topics {
-		if t := &w.request.Topics[i]; byID(t) {
-			check(view.TopicByID(t.TopicID))
-		} else {
-			check(view.TopicByName(*t.Topic))
-		}
-	}
+	})
 	return found
 }
 

@@ -73,22 +73,8 @@ func (s *session) responseCost(m kmsg.Request) int {
 	return min(bytes, s.reactor.Memory.Requests.EstimateMax())
 }
 
-func (s *session) metadataCost(metadata *kmsg.MetadataRequest) (bytes int) {
-	count := func(t *core.Topic) {
-		if t != nil {
-			bytes += numberBytes * (1 + len(t.Partitions))
-		}
-	}
-	if wantsAllTopics(metadata) {
-		s.eachTopic(count)
-	}
-	for _, t := range metadata.Topics {
-		if byID(&t) {
-			count(s.reactor.View().TopicByID(t.TopicID))
-		} else {
-			count(s.reactor.View().TopicByName(*t.Topic))
-		}
-	}
+func (s *session) metadataCost(m *kmsg.MetadataRequest) (bytes int) {
+	s.eachRequestedTopic(m, func(t *core.Topic) { bytes += numberBytes * (1 + len(t.Partitions)) })
 	return bytes
 }
 

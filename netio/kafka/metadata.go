@@ -38,30 +38,14 @@ func (s *session) serveMetadata(m *kmsg.MetadataRequest) {
 			}
 		}
 	}
-	if len(missing) > 0 {
-		s.scatter(1, &autoCreateParts{session: s, request: m, missing: missing})
+	if len(missing) == 0 {
+		s.respond(s.metadataResponse(m))
 		return
 	}
-	s.respond(s.metadataResponse(m))
-}
-
-// autoCreateParts creates the missing topics of a Metadata request and then responds.
-type autoCreateParts struct {
-	session *session
-	request *kmsg.MetadataRequest
-	missing []string
-}
-
-func (t *autoCreateParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
-	return t.session.admin(q, &proto.MetadataRequest{Selection: proto.TopicSelectionNames,
-		Names: t.missing})
-}
-
-func (t *autoCreateParts) done(int, *mail.Response, *proto.Error) {} // the View shows the outcome
-
-func (t *autoCreateParts) finish() kmsg.Response {
-	t.session.reactor.Refresh()
-	return t.session.metadataResponse(t.request)
+	p := &plan{session: s}
+	p.admin(&proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: missing},
+		func(*mail.Response, *proto.Error) { s.reactor.Refresh() }) // the View shows the outcome
+	p.then(func() kmsg.Response { return s.metadataResponse(m) })
 }
 
 // metadataResponse builds the response to a Metadata request.
@@ -103,6 +87,25 @@ func (s *session) eachTopic(visit func(*core.Topic)) {
 		}
 		return true
 	})
+}
+
+// eachRequestedTopic visits the existing topics that a request asks for. It doesn't authorize those that
+// the request lists.
+func (s *session) eachRequestedTopic(m *kmsg.MetadataRequest, visit func(*core.Topic)) {
+	if wantsAllTopics(m) {
+		s.eachTopic(visit)
+	}
+	for i := range m.Topics {
+		var topic *core.Topic
+		if t := &m.Topics[i]; byID(t) {
+			topic = s.reactor.View().TopicByID(t.TopicID)
+		} else {
+			topic = s.reactor.View().TopicByName(*t.Topic)
+		}
+		if topic != nil {
+			visit(topic)
+		}
+	}
 }
 
 // byID reports whether a topic is requested by ID. The Java client sends an empty name with an ID.

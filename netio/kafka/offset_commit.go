@@ -35,7 +35,7 @@ func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
 	w.results = append(w.results, offsetResult{index, result})
 }
 
-// addCommit adds an offset to commit, or sets the result to the reason why it is invalid.
+// addCommit adds an offset to commit or delete, or sets the result to the reason why it is invalid.
 func (w *offsetWrites) addCommit(topic authorizedTopic, p *kmsg.OffsetCommitRequestTopicPartition,
 	result *int16) {
 	// Replace invalid UTF-8, as Kafka does, because native clients accept only valid text.
@@ -128,16 +128,8 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 		results := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			switch {
-			case topic.err != nil:
-				results[i].ErrorCode = int16(codeOf(topic.err))
-			case !hasOffsets(topic, p.Partition):
-				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
-			default:
-				w.add(mail.GroupOffset{Topic: topic.Topic,
-					Number: core.PartitionNumber(p.Partition),
-					Offset: -1, LastEpoch: -1}, &results[i].ErrorCode)
-			}
+			w.addCommit(topic, &kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: -1, LeaderEpoch: -1},
+				&results[i].ErrorCode)
 		}
 		response.Topics = append(response.Topics,
 			kmsg.OffsetDeleteResponseTopic{Topic: t.Topic, Partitions: results})

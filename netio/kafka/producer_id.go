@@ -16,31 +16,19 @@ func (s *session) initProducerID(m *kmsg.InitProducerIDRequest) {
 		s.initTransactions(m)
 		return
 	}
-	s.scatter(1, &producerIDParts{session: s, response: kmsg.NewPtrInitProducerIDResponse()})
-}
-
-type producerIDParts struct {
-	session  *session
-	response *kmsg.InitProducerIDResponse
-}
-
-func (w *producerIDParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
-	if c := w.session.conn; !c.May(proto.ResourceCluster, "", access.IdempotentWrite) &&
-		c.AllowAnyTopic(proto.RightProduce) != nil {
-		return 0, errClusterNotAllowed
+	p, response := &plan{session: s}, &kmsg.InitProducerIDResponse{ProducerID: -1, ProducerEpoch: -1}
+	done := func(a *mail.Response, e *proto.Error) {
+		if response.ErrorCode = groupCodeOf(e); e == nil { // clients retry coordinator errors
+			given, ok := a.Body.(*proto.InitProducerResponse)
+			core.Assert(ok, "a request for a producer ID must return one")
+			response.ProducerID, response.ProducerEpoch = given.ProducerID, given.ProducerEpoch
+		}
 	}
-	return w.session.admin(q, &proto.InitProducerRequest{})
-}
-
-func (w *producerIDParts) done(_ int, a *mail.Response, e *proto.Error) {
-	w.response.ProducerID, w.response.ProducerEpoch = -1, -1
-	if e != nil {
-		w.response.ErrorCode = groupCodeOf(e) // clients retry coordinator errors
-		return
+	if s.conn.May(proto.ResourceCluster, "", access.IdempotentWrite) || s.conn.AllowAnyTopic(proto.RightProduce) == nil {
+		p.admin(&proto.InitProducerRequest{}, done)
+	} else {
+		s.reactor.Stats.Fail(errClusterNotAllowed.Code)
+		done(nil, errClusterNotAllowed)
 	}
-	given, ok := a.Body.(*proto.InitProducerResponse)
-	core.Assert(ok, "a request for a producer ID must return one")
-	w.response.ProducerID, w.response.ProducerEpoch = given.ProducerID, given.ProducerEpoch
+	p.respond(response)
 }
-
-func (w *producerIDParts) finish() kmsg.Response { return w.response }

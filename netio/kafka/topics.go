@@ -117,16 +117,11 @@ func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	d := &deleteTopicsParts{session: s, timeout: m.TimeoutMillis,
 		response: kmsg.NewPtrDeleteTopicsResponse()}
 	d.response.Topics = []kmsg.DeleteTopicsResponseTopic{}
-	add := func(name *string, id core.TopicID) {
-		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.Topic, t.TopicID = name, id
-		d.response.Topics = append(d.response.Topics, t)
-	}
 	for i := range m.TopicNames {
-		add(&m.TopicNames[i], core.TopicID{})
+		d.response.Topics = append(d.response.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &m.TopicNames[i]})
 	}
-	for i := range m.Topics {
-		add(m.Topics[i].Topic, m.Topics[i].TopicID)
+	for _, t := range m.Topics {
+		d.response.Topics = append(d.response.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID})
 	}
 	s.scatter(len(d.response.Topics), d)
 }
