@@ -22,16 +22,17 @@ const (
 
 // acceptor accepts connections from listening sockets.
 type acceptor struct {
-	log      *slog.Logger
-	stopping chan struct{} // closed when accepting stops
-	failures atomic.Uint64
-	running  sync.WaitGroup
-	enrolls  chan struct{} // semaphore for registrations in progress
+	log        *slog.Logger
+	stopping   chan struct{} // closed when accepting stops
+	failures   atomic.Uint64
+	running    sync.WaitGroup
+	enrolls    chan struct{} // semaphore for registrations in progress
+	rejections chan struct{} // semaphore for refused connections that are being sent an error
 }
 
 func newAcceptor(log *slog.Logger) acceptor {
 	return acceptor{log: log, stopping: make(chan struct{}),
-		enrolls: make(chan struct{}, enrollsMax)}
+		enrolls: make(chan struct{}, enrollsMax), rejections: make(chan struct{}, rejectionsMax)}
 }
 
 // run accepts connections until the socket is closed. admit must call enrolled once the connection

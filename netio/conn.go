@@ -57,9 +57,6 @@ type Conn struct {
 	throttle throttle
 }
 
-// Reactor returns the reactor that serves the connection.
-func (c *Conn) Reactor() *Reactor { return c.reactor }
-
 // Ref returns the reference by which shards identify the connection.
 func (c *Conn) Ref() mail.ConnRef { return c.ref }
 

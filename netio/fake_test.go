@@ -130,7 +130,7 @@ func (s *echoSession) Tick() {
 	if _, slow := s.conn.Slow(); slow {
 		s.say([]byte("slow"))
 	}
-	if s.conn.Reactor().Phase() == Closing {
+	if s.conn.reactor.Phase() == Closing {
 		s.say([]byte("bye"))
 		s.conn.End()
 	}

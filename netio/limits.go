@@ -35,13 +35,12 @@ func limitKeyOf(a *net.TCPAddr) limitKey {
 
 // connectionLimits counts connections. It is locked when a connection opens or closes.
 type connectionLimits struct {
-	mu         sync.Mutex
-	max        int
-	perIPMax   int
-	count      int
-	perIP      map[limitKey]int
-	rejected   uint64
-	rejections int
+	mu       sync.Mutex
+	max      int
+	perIPMax int
+	count    int
+	perIP    map[limitKey]int
+	rejected uint64
 
 	log      *slog.Logger // nil if rejections are not logged
 	loggedAt time.Time
@@ -105,22 +104,6 @@ func (c *connectionLimits) release(key limitKey) {
 	if c.perIP[key]--; c.perIP[key] == 0 {
 		delete(c.perIP, key)
 	}
-}
-
-func (c *connectionLimits) beginRejection() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.rejections >= rejectionsMax {
-		return false
-	}
-	c.rejections++
-	return true
-}
-
-func (c *connectionLimits) endRejection() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rejections--
 }
 
 func tooManyConnections(limit int, why string) *proto.Error {

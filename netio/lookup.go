@@ -8,16 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Partition finds a partition that this node may lead (see CheckMayLead).
-func (r *Reactor) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
-	*proto.Error) {
-	topic := r.view.TopicByID(core.TopicID(id))
-	if topic == nil {
-		return nil, nil, r.UnlessStale(UnknownTopicID(core.TopicID(id)))
-	}
-	return r.partitionOf(topic, number)
-}
-
+// partitionOf finds a partition that this node may lead (see CheckMayLead).
 func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
 	if uint64(number) >= uint64(len(topic.Partitions)) {

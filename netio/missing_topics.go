@@ -27,9 +27,6 @@ type requestSpan struct{ first, last int64 }
 // TopicMissing records that a client has asked for a topic that does not exist, and expects the
 // broker to create it.
 func (r *Reactor) TopicMissing(name string) {
-	if r.missing == nil {
-		r.missing = missingTopics{}
-	}
 	r.missing.record(name, r.view, r.uptime)
 }
 

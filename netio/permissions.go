@@ -89,7 +89,7 @@ func (c *Conn) AllowTopicID(id core.TopicID, permission proto.Right) (*core.Topi
 	return nil, c.reactor.UnlessStale(UnknownTopicID(id))
 }
 
-// AllowPartition is like Reactor.Partition, but also checks a permission on the topic.
+// AllowPartition finds a partition that this node may lead, and checks a permission on its topic.
 func (c *Conn) AllowPartition(id core.TopicID, number uint32, permission proto.Right) (*core.Topic,
 	*core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, permission)

@@ -125,6 +125,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		returns:     make([]*mail.Batches, len(o.Links)),
 		writeBuffer: make([]byte, 0, writeBufferBytes),
 		tasks:       make(chan func(), tasksMax),
+		missing:     missingTopics{},
 		packs:       make(packs, len(o.Links)),
 		partial:     make([]partialBatches, len(o.Links)),
 	}

@@ -163,8 +163,7 @@ func (s *Server) Start() error {
 			s.admit(conn, s.socketListeners[i], enrolled)
 		})
 	}
-	s.ticking.Add(1)
-	go s.tick()
+	s.ticking.Go(s.tick)
 	return nil
 }
 
@@ -234,12 +233,14 @@ func (s *Server) reject(conn *net.TCPConn, listener int, rejection *proto.Error)
 
 // sendLast writes the given final bytes and then closes the connection, in the background.
 func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
-	if !s.limits.beginRejection() {
+	select {
+	case s.accept.rejections <- struct{}{}:
+	default:
 		conn.Close()
 		return
 	}
 	go func() {
-		defer s.limits.endRejection()
+		defer func() { <-s.accept.rejections }()
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(rejectionTimeout))
 		if _, err := conn.Write(last); err != nil {
@@ -254,7 +255,6 @@ func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 
 // tick periodically makes every reactor check its deadlines.
 func (s *Server) tick() {
-	defer s.ticking.Done()
 	interval := tickInterval
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -368,14 +368,9 @@ func (s *Server) Stats() []*Stats {
 		l.wake.Kick()
 	}
 	list := make([]*Stats, 0, len(s.loops))
-	for start := time.Now(); ; time.Sleep(time.Millisecond) {
-		fresh := true
-		for _, l := range s.loops {
-			fresh = fresh && l.reactor.snapshots.fresh()
-		}
-		if fresh || time.Since(start) > statsWaitMax {
-			break
-		}
+	stale := func(l *loop) bool { return !l.reactor.snapshots.fresh() }
+	for start := time.Now(); slices.ContainsFunc(s.loops, stale) && time.Since(start) <= statsWaitMax; {
+		time.Sleep(time.Millisecond)
 	}
 	for _, l := range s.loops {
 		list = append(list, l.reactor.snapshots.newest.Load())

@@ -81,10 +81,7 @@ func (l *listener) accept(loopOf func(core.ShardID) *Loop) {
 		}
 		if err != nil {
 			l.warn(err)
-			select {
-			case <-l.stopping.Done():
-			case <-time.After(acceptPause):
-			}
+			core.Sleep(l.stopping, acceptPause)
 			continue
 		}
 		ctx, cancel := context.WithCancel(l.stopping)

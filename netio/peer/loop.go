@@ -211,9 +211,7 @@ func (l *Loop) dial(k *link.Link) {
 		return
 	}
 	address := k.Address()
-	l.goroutines.Add(1)
-	go func() {
-		defer l.goroutines.Done()
+	l.goroutines.Go(func() {
 		dialer := net.Dialer{Timeout: dialTimeout}
 		socket, err := dialer.DialContext(l.stopping, "tcp", address)
 		c := &conn{link: k, remote: address}
@@ -229,7 +227,7 @@ func (l *Loop) dial(k *link.Link) {
 		if err != nil {
 			l.Do(func() { l.peers.Failed(k, err) })
 		}
-	}()
+	})
 }
 
 // enroll gives a socket to the loop.

@@ -110,8 +110,7 @@ func (r *Router) Closed(s *link.Session, err error) {
 		r.log.Info("lost the connection to another node", "node", int(s.Peer().Node),
 			"reason", err.Error())
 	}
-	var rejection *link.Rejection
-	if errors.As(err, &rejection) && s.Shard() == link.Control {
+	if rejection, ok := errors.AsType[*link.Rejection](err); ok && s.Shard() == link.Control {
 		r.handleRejection(rejection)
 		r.checkSecondCluster(s, rejection)
 	}
