@@ -13,7 +13,7 @@ const reclaimBatch = 64
 
 // Arena is a core.SlabSource for one thread, its owner. Any other threads can release its slabs.
 type Arena struct {
-	space *space
+	*space
 	// reclaiming lists the slabs that the owner has taken from released, but has not freed yet.
 	reclaiming *core.Slab
 
@@ -105,25 +105,8 @@ func (a *Arena) reclaim(limit int) int {
 	return total
 }
 
-// Gauges may be called from any thread.
-func (a *Arena) Gauges() Gauges { return a.space.gauges() }
-
 // Close unmaps the address space. Every slab must have been released.
 func (a *Arena) Close() error {
 	a.reclaim(math.MaxInt)
 	return a.space.close()
 }
-
-// Untimed makes Shrink ignore how long it takes, and turns prefaulting off, so that a simulation is deterministic.
-func (a *Arena) Untimed() { a.space.untimed() }
-
-// Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
-// first Get.
-func (a *Arena) Poison() { a.space.poison = true }
-
-// Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
-// process.
-func (a *Arena) Abandon() error { return a.space.teardown(keepAbandoned) }
-
-// Scarce reports whether less than a quarter of the budget is left.
-func (a *Arena) Scarce() bool { return a.space.scarce() }

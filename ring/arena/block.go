@@ -80,14 +80,9 @@ func (b *block) carve(class int, bytes []byte, home core.SlabAllocator) {
 	b.used = 0
 	count := len(b.slabs)
 	for i := range b.free {
-		switch {
-		case count >= 64:
-			b.free[i] = ^uint64(0)
-			count -= 64
-		default:
-			b.free[i] = 1<<count - 1
-			count = 0
-		}
+		n := min(count, 64)
+		b.free[i] = ^uint64(0) >> (64 - n)
+		count -= n
 	}
 }
 

@@ -7,7 +7,8 @@ type Gauges struct {
 	ResidentBytes int64 // blocks whose memory may be resident
 }
 
-func (s *space) gauges() Gauges {
+// Gauges may be called from any thread.
+func (s *space) Gauges() Gauges {
 	return Gauges{
 		ReservedBytes: int64(len(s.bytes)),
 		InUseBytes:    s.inUse.Load(),

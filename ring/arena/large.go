@@ -1,6 +1,7 @@
 package arena
 
 import (
+	"slices"
 	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -67,14 +68,11 @@ func (s *space) mapLarge(count int) *largeSlab {
 	bytes := mapping[skip : skip+count*blockBytes : skip+count*blockBytes]
 	preferHuge(bytes)
 	l.slab = core.NewSlab(bytes, s.releaser)
-	at := 0
-	for at < len(s.largeSlabs) && s.largeSlabs[at] != nil {
-		at++
+	if at := slices.Index(s.largeSlabs, nil); at >= 0 {
+		s.largeSlabs[at] = l
+	} else {
+		s.largeSlabs = append(s.largeSlabs, l)
 	}
-	if at == len(s.largeSlabs) {
-		s.largeSlabs = append(s.largeSlabs, nil)
-	}
-	s.largeSlabs[at] = l
 	s.resident.Add(int64(count) * blockBytes)
 	return l
 }

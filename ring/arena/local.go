@@ -3,7 +3,7 @@ package arena
 import "github.com/pulsemq/pulsemq/core"
 
 // Local is a core.SlabSource whose slabs are allocated and released on the same thread.
-type Local struct{ space *space }
+type Local struct{ *space }
 
 var (
 	_ core.SlabSource    = (*Local)(nil)
@@ -38,25 +38,8 @@ func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(min(bytesMax, l
 // It reports whether the owner should call it again after ShrinkPauseNanos.
 func (l *Local) Shrink(now int64) (more bool) { return l.space.shrink(now) }
 
-// Gauges may be called from any thread.
-func (l *Local) Gauges() Gauges { return l.space.gauges() }
-
 // Close unmaps the address space. Every slab must have been released.
 func (l *Local) Close() error { return l.space.close() }
-
-// Untimed is like Arena.Untimed.
-func (l *Local) Untimed() { l.space.untimed() }
-
-// Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
-// first Get.
-func (l *Local) Poison() { l.space.poison = true }
-
-// Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
-// process.
-func (l *Local) Abandon() error { return l.space.teardown(keepAbandoned) }
-
-// Scarce reports whether less than a quarter of the budget is left.
-func (l *Local) Scarce() bool { return l.space.scarce() }
 
 // Spare returns how much more can be allocated before the arena is Scarce.
 func (l *Local) Spare() int64 { return l.space.spare() }

@@ -54,7 +54,8 @@ func (s *space) shrink(now int64) (more bool) {
 	return u.due > 0
 }
 
-func (s *space) untimed() {
+// Untimed makes Shrink ignore how long it takes, and turns prefaulting off, so that a simulation is deterministic.
+func (s *space) Untimed() {
 	s.clock = func() time.Time { return time.Time{} }
 	s.stopPrefaulter()
 }

@@ -14,7 +14,8 @@ import (
 // plus prefaulted blocks. Smaller arenas use only power-of-two classes.
 const largeArenaBlocks = 128
 
-// space manages an arena's mapping, blocks and block lists. Only one thread uses it.
+// space manages an arena's mapping, blocks and block lists. Only one thread uses it. Arena and Local
+// share its exported methods.
 type space struct {
 	mapping  []byte // as returned by mmap
 	bytes    []byte // the aligned part, divided into blocks
@@ -247,6 +248,10 @@ func (s *space) close() error {
 	return s.teardown(unreserve)
 }
 
+// Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
+// process.
+func (s *space) Abandon() error { return s.teardown(keepAbandoned) }
+
 // teardown passes the mapping to dispose and unmaps large slabs, even if slabs are in use. Later
 // calls do nothing.
 func (s *space) teardown(dispose func(mapping []byte) error) error {
@@ -264,11 +269,15 @@ func (s *space) teardown(dispose func(mapping []byte) error) error {
 	return err
 }
 
+// Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
+// first Get.
+func (s *space) Poison() { s.poison = true }
+
 // poisonByte is the byte that released slabs are filled with after Poison.
 const poisonByte = 0xdb
 
-// scarce reports whether less than a quarter of the budget is left. Any thread may call it.
-func (s *space) scarce() bool { return s.spare() < 0 }
+// Scarce reports whether less than a quarter of the budget is left. Any thread may call it.
+func (s *space) Scarce() bool { return s.spare() < 0 }
 
 func (s *space) spare() int64 { return int64(len(s.bytes))/4*3 - s.outstanding.Load() }
 
