@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 
@@ -19,20 +18,14 @@ func (b *broker) cluster() (*loop.Cluster, error) {
 	if !c.Cluster.Enabled() {
 		return nil, nil
 	}
-	clients := net.JoinHostPort(c.Network.AdvertisedHost, strconv.Itoa(c.Network.AdvertisedPort))
+	clients, err := advertisedAddress(c.Network.AdvertisedHost, strconv.Itoa(c.Network.AdvertisedPort))
 	nodes := c.Cluster.Advertised
-	if c.Network.AdvertisedHost == "" || nodes == "" {
-		host, err := os.Hostname()
-		if err != nil {
-			return nil, err
-		}
-		if c.Network.AdvertisedHost == "" {
-			clients = net.JoinHostPort(host, strconv.Itoa(c.Network.AdvertisedPort))
-		}
-		if nodes == "" {
-			_, port, _ := net.SplitHostPort(c.Cluster.Listen)
-			nodes = net.JoinHostPort(host, port)
-		}
+	if err == nil && nodes == "" {
+		_, port, _ := net.SplitHostPort(c.Cluster.Listen)
+		nodes, err = advertisedAddress("", port)
+	}
+	if err != nil {
+		return nil, err
 	}
 	kafka, err := b.bindKafka()
 	if err != nil {

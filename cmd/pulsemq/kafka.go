@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"net"
-	"os"
 	"strconv"
 	"syscall"
 
@@ -38,10 +36,6 @@ func (b *broker) bindKafka() ([]core.Listener, error) {
 		return nil, err
 	}
 	b.kafka = append(b.kafka, listener)
-	host := c.AdvertisedHost
-	if host == "" {
-		host, err = os.Hostname()
-	}
-	return []core.Listener{{Name: core.ListenerKafka,
-		Address: net.JoinHostPort(host, strconv.Itoa(cmp.Or(c.AdvertisedPort, port)))}}, err
+	address, err := advertisedAddress(c.AdvertisedHost, strconv.Itoa(cmp.Or(c.AdvertisedPort, port)))
+	return []core.Listener{{Name: core.ListenerKafka, Address: address}}, err
 }

@@ -35,20 +35,26 @@ func (b *broker) listeners() []netio.Listener {
 	return list
 }
 
+// advertisedAddress joins a host and a port. An empty host stands for this machine's name.
+func advertisedAddress(host, port string) (address string, err error) {
+	if host == "" {
+		host, err = os.Hostname()
+	}
+	return net.JoinHostPort(host, port), err
+}
+
 // advertiseNamedListeners returns the addresses that other nodes give to the named listeners' clients.
 func advertiseNamedListeners(c *core.Config) (list []core.Listener, err error) {
 	for _, l := range c.NamedListeners() {
-		protocol, host := core.ListenerClients, l.AdvertisedHost
+		protocol := core.ListenerClients
 		if l.Protocol == core.ProtocolKafka {
 			protocol = core.ListenerKafka
 		}
-		if host == "" {
-			if host, err = os.Hostname(); err != nil {
-				return nil, err
-			}
+		address, err := advertisedAddress(l.AdvertisedHost, strconv.Itoa(l.AdvertisedPort))
+		if err != nil {
+			return nil, err
 		}
-		list = append(list, core.Listener{Name: core.NamedListener(protocol, l.Name),
-			Address: net.JoinHostPort(host, strconv.Itoa(l.AdvertisedPort))})
+		list = append(list, core.Listener{Name: core.NamedListener(protocol, l.Name), Address: address})
 	}
 	return list, nil
 }

@@ -35,10 +35,7 @@ func limitMemory(c *core.Config, log *slog.Logger) brokerMemory {
 // keepHeadroom measures the heap and applies memory.Split.Headroom until ctx ends.
 func (m brokerMemory) keepHeadroom(ctx context.Context) {
 	var samples memory.HeapSamples
-	for wait := memory.HeapCheckEvery; ; {
-		if !core.Sleep(ctx, wait) {
-			return
-		}
+	for wait := memory.HeapCheckEvery; core.Sleep(ctx, wait); {
 		samples.Add(measureHeap())
 		var arenasResident int64
 		if node := m.node.Load(); node != nil {

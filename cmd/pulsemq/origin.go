@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/origin"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/loop"
 )
 
@@ -55,9 +56,7 @@ func (b *broker) distrustCopy(ctx context.Context, cluster *loop.Cluster) (start
 
 // trustCopyAfter records the copy only at the end of the wait, so that a restart doesn't cut the wait short.
 func (b *broker) trustCopyAfter(ctx context.Context, wait time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(wait):
+	if core.Sleep(ctx, wait) {
 		b.writeOrigin(origin.RecordNode)
 		b.log.Info("elections now trust this node's copied data directory")
 	}

@@ -34,28 +34,21 @@ Exit codes: 0 if the bucket works, 1 if it doesn't, 2 for invalid usage or confi
 	}
 	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *output != "text" && *output != "json" {
-			return fmt.Errorf("--output %q: must be text or json", *output)
-		}
-		loaded, err := loadOrReport(cmd.ErrOrStderr(), *sources)
+		b, err := openOfflineBucket(cmd, *sources, *output)
 		if err != nil {
 			return err
 		}
-		store, err := bucket.Open(&loaded.Config)
-		if err != nil {
-			return failure{exitUsage, err}
-		}
-		if dir := loaded.Config.Storage.DataDir; loaded.Config.Remote.URL == "" {
+		if dir := b.config.Storage.DataDir; b.config.Remote.URL == "" {
 			if _, err := os.Stat(dir); err != nil {
 				return failure{exitUsage, fmt.Errorf("remote.url is not set, and the data directory %s does not exist yet: set remote.url, or start the broker once", dir)}
 			}
 		}
-		location, results := bucket.Location(&loaded.Config), bucket.Check(cmd.Context(), store)
-		write, warning := writeCheckText, missingCluster(cmd.Context(), &loaded.Config, store, results)
+		results := bucket.Check(cmd.Context(), b.store)
+		write, warning := writeCheckText, missingCluster(cmd.Context(), b.config, b.store, results)
 		if *output == "json" {
 			write = writeCheckJSON
 		}
-		if err := write(cmd.OutOrStdout(), location, results); err != nil || results[len(results)-1].Err != nil {
+		if err := write(cmd.OutOrStdout(), b.location, results); err != nil || results[len(results)-1].Err != nil {
 			return failure{exitFailure, err}
 		}
 		_, err = io.WriteString(cmd.ErrOrStderr(), warning)

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -23,4 +25,25 @@ cluster's tiered topics, use "pulsectl remote status".`,
 	cmd.AddCommand(newRemoteCheck(sources), newRemoteList(sources), newRemoteRestore(sources),
 		newRemoteRelease(sources), newRemotePrune(sources))
 	return cmd
+}
+
+// oneArgument is like cobra.ExactArgs(1), with the given error text.
+func oneArgument(usage string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return errors.New(usage)
+		}
+		return nil
+	}
+}
+
+// printable is a command's result, which can also be encoded as JSON.
+type printable interface{ writeText(io.Writer) error }
+
+// printReport prints a result in the format that --output selects.
+func printReport(cmd *cobra.Command, output string, report printable) error {
+	if output == "json" {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(report)
+	}
+	return report.writeText(cmd.OutOrStdout())
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -41,16 +40,14 @@ usage or configuration.`,
 		if err != nil {
 			return err
 		}
-		var report interface{ writeText(io.Writer) error }
+		var report printable
 		if len(args) == 0 {
 			report, err = listClusters(cmd.Context(), b)
 		} else {
 			report, err = listTopics(cmd.Context(), b, args[0])
 		}
-		if err == nil && *output == "json" {
-			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
-		} else if err == nil {
-			err = report.writeText(cmd.OutOrStdout())
+		if err == nil {
+			err = printReport(cmd, *output, report)
 		}
 		if err != nil {
 			return failure{exitFailure, err}

@@ -23,7 +23,7 @@ const (
 	offlinePauseMax = 8 * time.Second
 )
 
-// offlineBucket is the bucket as pulsemq remote list and restore use it.
+// offlineBucket is the bucket as the subcommands of pulsemq remote use it.
 type offlineBucket struct {
 	config   *core.Config
 	store    bucket.Store

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -28,12 +26,7 @@ offsets. Without --execute, nothing is changed.
 
 Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 		Example: "  pulsemq remote prune 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return errors.New("prune needs one argument, the old cluster's ID: pulsemq remote list shows the IDs")
-			}
-			return nil
-		},
+		Args:    oneArgument("prune needs one argument, the old cluster's ID: pulsemq remote list shows the IDs"),
 	}
 	execute := cmd.Flags().Bool("execute", false, "delete the objects instead of counting them")
 	force := cmd.Flags().Bool("force", false, "prune the cluster even if it has uploaded since it was restored")
@@ -53,10 +46,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration.`,
 			}
 		}
 		report := pruneReport{*execute, totalOf(p.Unused), totalOf(p.Kept), append([]string{}, p.Unknown...)}
-		if *output == "json" {
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(report)
-		}
-		return report.writeText(cmd.OutOrStdout())
+		return printReport(cmd, *output, report)
 	}
 	return cmd
 }

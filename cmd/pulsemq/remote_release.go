@@ -1,8 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 
@@ -26,12 +24,7 @@ restored cluster loses their messages. Without --execute, nothing is changed.
 Exit codes: 0 on success, 1 on failure or if the cluster has no hold, 2 for invalid usage
 or configuration.`,
 		Example: "  pulsemq remote release 19aff87248b4c8b64e3fa289049db252 --config /etc/pulsemq.yaml --execute",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return errors.New("release needs one argument, the restored cluster's ID: pulsemq remote list shows the holds")
-			}
-			return nil
-		},
+		Args:    oneArgument("release needs one argument, the restored cluster's ID: pulsemq remote list shows the holds"),
 	}
 	execute := cmd.Flags().Bool("execute", false, "release the hold instead of showing it")
 	output := cmd.Flags().StringP("output", "o", "text", "output format: text or json")
@@ -53,10 +46,7 @@ or configuration.`,
 			return failure{exitFailure, b.explain(err)}
 		}
 		report := releaseReport{listedHoldOf(*hold), *execute}
-		if *output == "json" {
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(report)
-		}
-		return report.writeText(cmd.OutOrStdout())
+		return printReport(cmd, *output, report)
 	}
 	return cmd
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -56,12 +55,7 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 --verify finds that messages are lost.`,
 		Example: `  pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml
   pulsemq remote restore 6f1c9a0e52d84b7f8a3e1d20c4b5967a --config /etc/pulsemq.yaml --execute`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return errors.New("restore needs one argument, the cluster's ID: pulsemq remote list shows the IDs")
-			}
-			return nil
-		},
+		Args: oneArgument("restore needs one argument, the cluster's ID: pulsemq remote list shows the IDs"),
 	}
 	var o restore.Options
 	flags := cmd.Flags()
@@ -91,10 +85,8 @@ Exit codes: 0 on success, 1 on failure, 2 for invalid usage or configuration, 3 
 		context.AfterFunc(ctx, release) // a second signal ends the cleanup
 		o.Cluster, o.KeepExpired, o.Hold = args[0], true, !*rehearsal
 		report, err := restoreCluster(ctx, b, o, *execute, *fence, cmd.ErrOrStderr())
-		if err == nil && *output == "json" {
-			err = json.NewEncoder(cmd.OutOrStdout()).Encode(report)
-		} else if err == nil {
-			err = report.writeText(cmd.OutOrStdout())
+		if err == nil {
+			err = printReport(cmd, *output, report)
 		}
 		if err != nil {
 			return failure{exitFailure, err}

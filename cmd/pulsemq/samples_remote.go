@@ -1,8 +1,6 @@
 package main
 
 import (
-	"time"
-
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
@@ -17,15 +15,12 @@ func (b *broker) remoteSample() admin.RemoteSample {
 		Report: report.Remote{Node: uint32(b.config.Broker.NodeID),
 			Mode: status.Mode.String(), Usable: status.Usable(now), Problem: status.Problem, Foreign: status.Foreign,
 			Controller: status.Controller, Epoch: b.node.Views.Load().Epoch(), UploadedEpoch: status.Uploaded,
-			Pending: status.Pending, FenceReason: status.FenceReason},
+			Uploaded: uploadTime(status.UploadedAt), Pending: status.Pending, FenceReason: status.FenceReason},
 		Active: status.Mode == port.RemoteActive, Fenced: status.Mode == port.RemoteFenced,
 		Unavailable: status.Problem != "", Holds: int64(len(status.Holds)),
 	}
 	for _, h := range status.Holds {
 		sample.Report.Holds = append(sample.Report.Holds, report.RemoteHold{Holder: h.Holder, Since: uploadTime(h.Since)})
-	}
-	if status.UploadedAt != 0 {
-		sample.Report.Uploaded = time.UnixMilli(status.UploadedAt).UTC()
 	}
 	if status.Pending {
 		sample.PendingNanos = max(now-status.PendingSince, 0)

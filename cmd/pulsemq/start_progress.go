@@ -2,6 +2,7 @@ package main
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,10 +78,8 @@ func (p *startProgress) note(one loop.Progress) {
 	for _, s := range p.shards {
 		sum.PartitionsDone += s.Partitions
 		sum.PartitionsTotal += s.Total
-		for i, stage := range startStages {
-			if s.Stage == stage {
-				slowest = min(slowest, i)
-			}
+		if i := slices.Index(startStages, s.Stage); i >= 0 {
+			slowest = min(slowest, i)
 		}
 	}
 	sum.Stage = startStages[slowest]

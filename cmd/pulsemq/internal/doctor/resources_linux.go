@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/admin/words"
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -21,9 +22,9 @@ func (h *host) checkCPUs() Check {
 	}
 	topology := config.ReadTopology(h.root, cpus)
 	b := &h.config.Broker
-	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", count(len(cpus), "CPU"),
-		count(topology.Cores(), "core"), count(len(topology), "NUMA node"), count(b.Shards, "shard"),
-		count(b.Reactors, "reactor"))
+	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", words.Counted(len(cpus), "CPU"),
+		words.Counted(topology.Cores(), "core"), words.Counted(len(topology), "NUMA node"), words.Counted(b.Shards, "shard"),
+		words.Counted(b.Reactors, "reactor"))
 	switch threads := b.Shards + b.Reactors; {
 	case len(cpus) == 1:
 		return warning(detail, "Give the broker at least 2 CPUs.")
@@ -145,11 +146,4 @@ func (h *host) checkLockedMemory() Check {
 			"Raise the limit with ulimit -l, LimitMEMLOCK= or docker --ulimit memlock.")
 	}
 	return ok(core.Size(limit).String())
-}
-
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
