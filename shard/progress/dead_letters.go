@@ -148,14 +148,28 @@ func (cs *Log) mark(r *mail.Request, m *proto.MarkDeadLettersRequest) {
 		cs.shard.Reject(r, err)
 		return
 	}
-	w := &markRequest{Write: Write{Entry: e, Growth: cs.Table.Growth(&e)}, log: cs}
-	cs.shard.StartTimeout(&w.RequestTimeout, r)
+	pending := new(port.RequestTimeout)
+	cs.shard.StartTimeout(pending, r)
+	respond := func(err *proto.Error) {
+		switch {
+		case !pending.Stop():
+		case err != nil:
+			cs.shard.Reject(&pending.Request, err)
+		default:
+			cs.shard.Reply(&pending.Request, &proto.MarkDeadLettersResponse{Marked: slices.Clone(e.Marks)})
+		}
+	}
 	if transaction != nil {
-		cs.Stage(transaction.ID, &e, nil, w.respond)
+		cs.Stage(transaction.ID, &e, nil, respond)
 		return
 	}
-	w.Waiter, cs.marking = w, append(cs.marking, &w.Entry)
-	cs.Write(&w.Write)
+	w := &Write{Entry: e, Growth: cs.Table.Growth(&e)}
+	w.Waiter = WaiterFunc(func(_ offsetstate.Outcome, err *proto.Error) {
+		cs.marking = slices.DeleteFunc(cs.marking, func(other *offsetstate.Entry) bool { return other == &w.Entry })
+		respond(err)
+	})
+	cs.marking = append(cs.marking, &w.Entry)
+	cs.Write(w)
 }
 
 // admitMarks returns an error if an entry exceeds a limit. A full partition still accepts an entry that
@@ -177,29 +191,4 @@ func (cs *Log) admitMarks(e *offsetstate.Entry) *proto.Error {
 		return err
 	}
 	return cs.checkRoom(e.Group, cs.Table.Growth(e))
-}
-
-// markRequest is a MARK_DEAD_LETTERS whose entry is being written.
-type markRequest struct {
-	Write
-	port.RequestTimeout
-	log *Log
-}
-
-// Written responds to a request outside a transaction.
-func (w *markRequest) Written(*Write, offsetstate.Outcome) { w.respond(nil) }
-
-// Failed responds to a request whose entry was lost.
-func (w *markRequest) Failed(_ *Write, err *proto.Error) { w.respond(err) }
-
-func (w *markRequest) respond(err *proto.Error) {
-	cs := w.log
-	cs.marking = slices.DeleteFunc(cs.marking, func(e *offsetstate.Entry) bool { return e == &w.Entry })
-	switch {
-	case !w.Stop():
-	case err != nil:
-		cs.shard.Reject(&w.Request, err)
-	default:
-		cs.shard.Reply(&w.Request, &proto.MarkDeadLettersResponse{Marked: slices.Clone(w.Entry.Marks)})
-	}
 }

@@ -83,6 +83,16 @@ type waiter interface {
 	Failed(*Write, *proto.Error)
 }
 
+// WaiterFunc is a waiter for infrequent writes, which can afford a closure. The outcome is valid only if
+// err is nil.
+type WaiterFunc func(outcome offsetstate.Outcome, err *proto.Error)
+
+// Written calls f with the outcome.
+func (f WaiterFunc) Written(_ *Write, outcome offsetstate.Outcome) { f(outcome, nil) }
+
+// Failed calls f with the error.
+func (f WaiterFunc) Failed(_ *Write, err *proto.Error) { f(0, err) }
+
 // QueueGroups observes the changes to a partition's queue groups that they did not write themselves.
 type QueueGroups interface {
 	// Changed is called after an entry has started, reset or deleted a group.

@@ -187,33 +187,25 @@ func (cs *Log) claimForFetch(r *mail.Message) bool {
 	if known, _ := cs.Table.Get(r.Group); r.Owner <= max(known.Owner, 0) || cs.Table.Window(r.Group) != nil {
 		return false
 	}
-	w := &fetchClaim{log: cs, fetch: *r}
-	w.Entry = offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.Owner}
-	w.Growth, w.Waiter = cs.Table.Growth(&w.Entry), w
+	fetch := *r
+	w := &Write{Entry: offsetstate.Entry{Kind: offsetstate.Own, Group: r.Group, Epoch: r.Owner}}
+	w.Growth = cs.Table.Growth(&w.Entry)
+	w.Waiter = WaiterFunc(func(_ offsetstate.Outcome, err *proto.Error) {
+		if err != nil {
+			cs.shard.RespondToRPC(fetch.From, fetch.RequestID, mail.Message{Code: err.Code})
+		} else {
+			cs.GetOffset(&fetch)
+		}
+	})
 	switch err := cs.checkRoom(r.Group, w.Growth); {
 	case err != nil && err.Code == proto.CodeGroupFull: // the group has no owner here, and no room for one
 		return false
 	case err != nil:
-		w.Failed(nil, err)
+		w.Waiter.Failed(w, err)
 	case cs.Writes >= WritesMax || cs.shard.claims.Len() >= claimsMax:
-		w.Failed(nil, ErrOverloaded)
+		w.Waiter.Failed(w, ErrOverloaded)
 	default:
-		cs.Write(&w.Write)
+		cs.Write(w)
 	}
 	return true
-}
-
-// fetchClaim is a claim that a fetch of stable offsets waits for.
-type fetchClaim struct {
-	Write
-	log   *Log
-	fetch mail.Message
-}
-
-// Written continues the fetch.
-func (w *fetchClaim) Written(*Write, offsetstate.Outcome) { w.log.GetOffset(&w.fetch) }
-
-// Failed fails the fetch.
-func (w *fetchClaim) Failed(_ *Write, err *proto.Error) {
-	w.log.shard.RespondToRPC(w.fetch.From, w.fetch.RequestID, mail.Message{Code: err.Code})
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
-	"github.com/pulsemq/pulsemq/shard/progress"
 	"github.com/pulsemq/pulsemq/shard/progress/offsetstate"
 )
 
@@ -130,34 +129,17 @@ func (s *groupStarter) stop() {
 // finds that out and deletes it here too.
 func (p *Partition) startGroup(r *mail.Message) {
 	b := &mail.Lease{Group: r.Group, Owner: r.Owner, Start: p.Replica.LogStartOffset()}
-	w := &startWrite{shard: p.shard, from: r.From, requestID: r.RequestID}
-	if err := p.leasable(b); err != nil {
-		w.Failed(nil, err)
+	from, requestID := r.From, r.RequestID
+	respond := func(_ offsetstate.Outcome, err *proto.Error) {
+		var response mail.Message
+		if err != nil {
+			response.Code = err.Code
+		}
+		p.shard.RespondToRPC(from, requestID, response)
+	}
+	if err := p.leasable(b); err != nil || p.Offsets.Table.Window(r.Group) != nil {
+		respond(offsetstate.Done, err)
 		return
 	}
-	if p.Offsets.Table.Window(r.Group) != nil {
-		w.Written(nil, offsetstate.Done)
-		return
-	}
-	w.Write = p.beginEntry(b)
-	w.Waiter = w
-	p.Offsets.Write(&w.Write)
-}
-
-// startWrite is the pending write that starts a group for another partition's groupStarter.
-type startWrite struct {
-	progress.Write
-	shard     *Shard
-	from      mail.Address
-	requestID uint64
-}
-
-// Written responds once the entry is durable.
-func (w *startWrite) Written(*progress.Write, offsetstate.Outcome) {
-	w.shard.RespondToRPC(w.from, w.requestID, mail.Message{})
-}
-
-// Failed responds with an error.
-func (w *startWrite) Failed(_ *progress.Write, err *proto.Error) {
-	w.shard.RespondToRPC(w.from, w.requestID, mail.Message{Code: err.Code})
+	p.beginGroup(b, respond)
 }

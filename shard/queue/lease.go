@@ -122,14 +122,13 @@ func (p *Partition) Lease(r *mail.Request) {
 		s.start(r)
 		return
 	}
-	w := &queueBegin{consumer: s, Write: p.beginEntry(b)}
-	w.Waiter = w
-	m.StartTimeout(&w.RequestTimeout, r)
-	p.Offsets.Write(&w.Write)
+	pending := new(port.RequestTimeout)
+	m.StartTimeout(pending, r)
+	p.beginGroup(b, func(outcome offsetstate.Outcome, err *proto.Error) { s.groupBegun(pending, outcome, err) })
 }
 
-// beginEntry returns the write that starts a group in the partition.
-func (p *Partition) beginEntry(b *mail.Lease) progress.Write {
+// beginGroup writes the entry that starts a group in the partition.
+func (p *Partition) beginGroup(b *mail.Lease, done progress.WaiterFunc) {
 	header := window.Header{Owner: b.Owner, Time: p.shard.StampMillis()}
 	start := int64(max(b.Start, 0)) // ignored if the group already has an offset
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
@@ -140,7 +139,8 @@ func (p *Partition) beginEntry(b *mail.Lease) progress.Write {
 	}
 	w := progress.Write{Entry: offsetstate.Entry{Kind: offsetstate.Queue, Group: b.Group, Epoch: b.Owner, Queue: body}}
 	w.Growth, w.WindowGrowth = p.Offsets.Table.QueueGrowth(b.Group)
-	return w
+	w.Waiter = done
+	p.Offsets.Write(&w)
 }
 
 // queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's
@@ -194,35 +194,20 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	return p.ReserveState(ledger.Jobs, window.MemoryBytesMin, ledger.NewState.Holding(p.notedMemory))
 }
 
-// queueBegin is the pending write that starts a group in a partition for its first member.
-type queueBegin struct {
-	progress.Write
-	port.RequestTimeout
-	consumer *consumer
-}
-
-// Written starts the consumer once the group's first entry is durable.
-func (b *queueBegin) Written(_ *progress.Write, outcome offsetstate.Outcome) {
-	s, q, m := b.consumer, b.consumer.queue, b.consumer.queue.shard()
-	switch {
-	case !b.Stop(): // the request has already timed out
-		s.end(false)
+// groupBegun starts the consumer once the group's first entry is durable, or ends it if that entry was lost.
+func (s *consumer) groupBegun(pending *port.RequestTimeout, outcome offsetstate.Outcome, err *proto.Error) {
+	switch q := s.queue; {
+	case !pending.Stop(): // the request has already timed out
+	case err != nil:
+		q.shard().Reject(&pending.Request, err)
 	case outcome == offsetstate.Stale:
-		now, _ := q.partition.Offsets.Table.Get(q.name)
-		m.Reject(&b.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
-		s.end(false)
+		q.shard().Reject(&pending.Request, progress.StaleOwner(q.name, q.partition.Partition, s.owner, q.header().Owner))
 	default:
 		core.Assert(outcome == offsetstate.Done, "a begin entry that was just encoded must apply cleanly")
-		s.start(&b.Request)
+		s.start(&pending.Request)
+		return
 	}
-}
-
-// Failed responds with an error if the entry was lost.
-func (b *queueBegin) Failed(_ *progress.Write, err *proto.Error) {
-	if b.Stop() {
-		b.consumer.queue.shard().Reject(&b.Request, err)
-	}
-	b.consumer.end(false)
+	s.end(false)
 }
 
 // start responds to the request and makes the consumer wait for records.
