@@ -43,40 +43,26 @@ func (c *Coordinator) heartbeatShare(r *mail.Request, b *kmsg.ShareGroupHeartbea
 	return c.heartbeatConsumer(r, beat, Queue, command)
 }
 
-// shareGroupRPC is a request that waits for a coordinator, which may be on another node.
-type shareGroupRPC struct {
-	port.RPC
-	shard   *Shard
-	request mail.Request
-	timer   port.Timer
-}
-
-// ForwardShareGroup handles mail.RequestShareGroup.
+// ForwardShareGroup handles mail.RequestShareGroup. It asks the coordinator, which may be on another node.
 func (m *Shard) ForwardShareGroup(r *mail.Request) {
-	b, q := r.Body.(*mail.ShareGroup), &shareGroupRPC{shard: m, request: *r}
-	m.Wheel.Arm(&q.timer, q, m.Now+int64(offsetsTimeout))
-	m.SendRPC(&q.RPC, q, &mail.Message{Kind: mail.MessageShareGroup, Partition: r.Partition,
+	request, b := *r, r.Body.(*mail.ShareGroup)
+	call := m.NewFanout(func(response *mail.Message) {
+		if response.Code != proto.CodeNone {
+			m.Reject(&request, response.Code.Errorf("group %s: %v", core.Quote(b.Group),
+				response.Code))
+			return
+		}
+		b.Epoch = response.Owner
+		b.Settings, _ = parseShareSettings(response.Body)
+		m.Reply(&request, b)
+	})
+	call.Send(&mail.Message{Kind: mail.MessageShareGroup, Partition: r.Partition,
 		Group: b.Group, Body: append(appendShareSettings(nil, b.Settings), b.Member...)})
-}
-
-// OnResponse forwards the coordinator's response.
-func (q *shareGroupRPC) OnResponse(response *mail.Message) {
-	q.shard.Wheel.Disarm(&q.timer)
-	b := q.request.Body.(*mail.ShareGroup)
-	if response.Code != proto.CodeNone {
-		q.shard.Reject(&q.request, response.Code.Errorf("group %s: %v", core.Quote(b.Group),
-			response.Code))
-		return
-	}
-	b.Epoch = response.Owner
-	b.Settings, _ = parseShareSettings(response.Body)
-	q.shard.Reply(&q.request, b)
-}
-
-// Expire fails the request with a timeout.
-func (q *shareGroupRPC) Expire() {
-	q.Cancel()
-	q.shard.Reject(&q.request, port.ErrTimedOutRequest)
+	call.Await(offsetsTimeout, func(complete bool) {
+		if !complete {
+			m.Reject(&request, port.ErrTimedOutRequest)
+		}
+	})
 }
 
 // ShareGroup handles mail.MessageShareGroup. A request that changes the settings gets no response

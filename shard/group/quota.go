@@ -33,16 +33,7 @@ type groupCount struct {
 	request mail.Request
 	group   string
 
-	timer       port.Timer
-	rpcs        []groupCountRPC
-	outstanding int // RPCs without a response
-
 	existing, waiting int
-}
-
-type groupCountRPC struct {
-	port.RPC
-	count *groupCount
 }
 
 // CheckQuota checks the quota for a request that would create the named group, and then dispatches
@@ -53,20 +44,19 @@ func (m *Shard) CheckQuota(r *mail.Request, group string) *proto.Error {
 	}
 	command := r.Body.(*mail.GroupCommand)
 	coordinators := command.View.TopicByName(core.GroupsTopic).Partitions
-	c := &groupCount{shard: m, request: *r, group: group, rpcs: make([]groupCountRPC, len(coordinators))}
+	c := &groupCount{shard: m, request: *r, group: group}
 	m.quotaChecks = append(m.quotaChecks, c)
-	m.Wheel.Arm(&c.timer, c, m.Now+int64(groupCountTimeout))
+	counts := m.NewFanout(func(response *mail.Message) {
+		c.existing += int(response.Records)
+		c.waiting += int(response.Owner)
+	})
 	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
 	for i := range coordinators {
-		if coordinators[i].ID != r.Partition && m.staysDown(&coordinators[i]) {
-			continue
+		if p := &coordinators[i]; p.ID == r.Partition || !m.staysDown(p) {
+			counts.Send(&mail.Message{Kind: mail.MessageCountGroups, Partition: p.ID, Body: body})
 		}
-		q := &c.rpcs[i]
-		q.count = c
-		c.outstanding++
-		m.SendRPC(&q.RPC, q,
-			&mail.Message{Kind: mail.MessageCountGroups, Partition: coordinators[i].ID, Body: body})
 	}
+	counts.Await(groupCountTimeout, func(bool) { c.decide() })
 	return nil
 }
 
@@ -95,20 +85,9 @@ func (m *Shard) CountGroups(of *Coordinator, r *mail.Message) {
 	m.RespondToRPC(r.From, r.RequestID, response)
 }
 
-// OnResponse adds one coordinator's count to the total.
-func (q *groupCountRPC) OnResponse(response *mail.Message) {
-	c := q.count
-	c.existing += int(response.Records)
-	c.waiting += int(response.Owner)
-	if c.outstanding--; c.outstanding == 0 {
-		c.decide()
-	}
-}
-
 // decide ends the check, and accepts or rejects the waiting request.
 func (c *groupCount) decide() {
 	m := c.shard
-	m.Wheel.Disarm(&c.timer)
 	m.quotaChecks = slices.DeleteFunc(m.quotaChecks, func(other *groupCount) bool { return other == c })
 	command := c.request.Body.(*mail.GroupCommand)
 	switch quota := command.Quota; {
@@ -124,12 +103,4 @@ func (c *groupCount) decide() {
 		command.Quota = nil
 		m.Route(&c.request)
 	}
-}
-
-// Expire decides without the coordinators that have not responded.
-func (c *groupCount) Expire() {
-	for i := range c.rpcs {
-		c.rpcs[i].Cancel()
-	}
-	c.decide()
 }

@@ -1,24 +1,16 @@
 package queue
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/handover"
 )
 
 // A Kafka share consumer sends a job's outcome only to the node that leased the job, and never resends it.
 // If that node no longer leads the partition, it forwards the outcome.
-
-// forwardedSettle is a SETTLE request that waits for the leader's response.
-type forwardedSettle struct {
-	shard     *Shard
-	request   mail.Request
-	notLeader *proto.Error
-	rpc       port.RPC
-	timer     port.Timer
-}
 
 // Forward sends a request that has failed here to the partition's leader, if the request asks for that. It
 // reports whether it did.
@@ -28,35 +20,21 @@ func (m *Shard) Forward(r *mail.Request, err *proto.Error) bool {
 		!m.levelEnabled(core.LevelHandover) {
 		return false
 	}
-	f := &forwardedSettle{shard: m, request: *r, notLeader: err}
-	m.Wheel.Arm(&f.timer, f, min(m.Deadline(r), m.Now+int64(handoverTimeout)))
-	m.SendRPC(&f.rpc, f, &mail.Message{Kind: mail.MessageSettle, Partition: r.Partition,
+	request, code := *r, proto.CodeNotLeader // the code stays if no leader responds
+	call := m.NewFanout(func(response *mail.Message) { code = response.Code })
+	call.Send(&mail.Message{Kind: mail.MessageSettle, Partition: r.Partition,
 		Body: handover.EncodeSettle(b.Group, b.Ranges)})
-	return true
-}
-
-// OnResponse responds to the client.
-func (f *forwardedSettle) OnResponse(response *mail.Message) {
-	m, ranges := f.shard, f.request.Body.(*mail.Settle).Ranges
-	m.Wheel.Disarm(&f.timer)
-	switch response.Code {
-	case proto.CodeNone:
-		results := make([]proto.SettledResult, len(ranges))
-		for i, r := range ranges {
-			results[i].Settled = uint32(r.NextOffset - r.BaseOffset)
+	call.Await(min(time.Duration(m.Deadline(r)-m.Now), handoverTimeout), func(bool) {
+		switch code {
+		case proto.CodeNone:
+			m.respondToSettle(&request, allSettled(b.Ranges))
+		case proto.CodeLeaseLost:
+			m.Reject(&request, proto.CodeLeaseLost.Errorf("lease lost: some of these jobs are no longer leased to this consumer"))
+		default:
+			m.Reject(&request, err)
 		}
-		m.respondToSettle(&f.request, results)
-	case proto.CodeLeaseLost:
-		m.Reject(&f.request, proto.CodeLeaseLost.Errorf("lease lost: some of these jobs are no longer leased to this consumer"))
-	default:
-		m.Reject(&f.request, f.notLeader)
-	}
-}
-
-// Expire fails the request, because no leader has responded.
-func (f *forwardedSettle) Expire() {
-	f.rpc.Cancel()
-	f.shard.Reject(&f.request, f.notLeader)
+	})
+	return true
 }
 
 // forwarder identifies a mail.MessageSettle.

@@ -46,10 +46,7 @@ func (q *queueGroup) hold(r *mail.Request, b *mail.Settle) {
 	for _, op := range ops {
 		q.levels[op.Level].window.TakeForHold(op.Base, op.Next)
 	}
-	results := make([]proto.SettledResult, len(b.Ranges))
-	for i, r := range b.Ranges {
-		results[i].Settled = uint32(r.NextOffset - r.BaseOffset)
-	}
+	results := allSettled(b.Ranges)
 	pending := new(port.RequestTimeout)
 	m.StartTimeout(pending, r)
 	cs.Stage(b.Transaction.ID, entry, retried, func(err *proto.Error) {

@@ -270,6 +270,15 @@ func emptyResults(b *mail.Settle) []proto.SettledResult {
 	return make([]proto.SettledResult, len(b.Ranges))
 }
 
+// allSettled returns the results for ranges whose outcomes have all taken effect.
+func allSettled(ranges []proto.SettledRange) []proto.SettledResult {
+	results := make([]proto.SettledResult, len(ranges))
+	for i, r := range ranges {
+		results[i].Settled = uint32(r.NextOffset - r.BaseOffset)
+	}
+	return results
+}
+
 // respondToSettle hands the results and the request's body to the reactor. The shard must not use them afterward.
 func (m *Shard) respondToSettle(r *mail.Request, results []proto.SettledResult) {
 	body := r.Body
