@@ -3,7 +3,6 @@ package queue
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -14,20 +13,14 @@ const filterBytesMin = 16 << 10
 // batchFilter removes unleased records from a delivery's batches. Consumers take the records of a
 // large batch a few at a time, and would otherwise receive and decode the whole batch each time.
 type batchFilter struct {
-	shard   *port.Shard
-	batches *mail.Batches
-	leases  []proto.LeasedRange
-	owner   filterOwner
-	filter  proto.BatchFilter
-	out     []byte
+	grant  *grant
+	filter proto.BatchFilter
+	out    []byte
 }
-
-// filterOwner continues a delivery after its batches have been filtered.
-type filterOwner interface{ filterDone() }
 
 // Run filters the batches on a worker goroutine. The shard leaves the delivery alone until Done.
 func (c *batchFilter) Run() {
-	leases := c.leases
+	leases := c.grant.leased.Ranges
 	c.filter.PositionsOnly = true
 	leased := func(r *proto.Record) bool {
 		for len(leases) > 0 && leases[0].NextOffset <= r.Offset {
@@ -35,7 +28,7 @@ func (c *batchFilter) Run() {
 		}
 		return len(leases) > 0 && leases[0].BaseOffset <= r.Offset
 	}
-	for _, rest := range c.batches.Slices {
+	for _, rest := range c.grant.batches.Slices {
 		for len(rest) > 0 {
 			batch, after, err := proto.NextBatch(rest)
 			core.Assert(err == nil, "a log read must return whole batches")
@@ -55,9 +48,11 @@ func (c *batchFilter) Run() {
 
 // Done swaps in the filtered batches if they are smaller, and continues the delivery.
 func (c *batchFilter) Done() {
-	if n := len(c.out); n > 0 && n < c.batches.Bytes {
-		c.shard.Unpin(c.batches)
-		c.batches.Slices, c.batches.Bytes = append(c.batches.Slices, c.out), n
+	g, q := c.grant, c.grant.consumer.queue
+	if n := len(c.out); n > 0 && n < g.batches.Bytes {
+		q.shard().Unpin(g.batches)
+		g.batches.Slices, g.batches.Bytes = append(g.batches.Slices, c.out), n
 	}
-	c.owner.filterDone()
+	g.consumer.subscription.AdjustReservation(&g.Delivery, port.Pinned(g.batches.Slabs, g.batches.Bytes))
+	g.end(g.level.removed || q.partition.Retired || q.shard().Stopping)
 }

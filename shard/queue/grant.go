@@ -143,13 +143,21 @@ func (g *grant) leaseBatches(r *segment.Read) {
 // skip settles the offsets that were reserved for this delivery but are in none of the batches
 // read.
 func (g *grant) skip(from, to int64) {
+	g.closeClaimed(from, to, func(base, end int64, _ uint16) {
+		g.level.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+	})
+}
+
+// closeClaimed keeps the claimed records in [from, to) from being delivered. It calls addOp for each run with
+// the same attempt count, and addOp must queue the op that decides what happens to the run.
+func (g *grant) closeClaimed(from, to int64, addOp func(base, end int64, attempts uint16)) {
 	for from < to {
-		base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
+		base, end, attempts := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
 		if base >= end {
 			return
 		}
 		g.level.window.Close(g.span.Tag, base, end)
-		g.level.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+		addOp(base, end, attempts)
 		from = end
 	}
 }
@@ -237,21 +245,13 @@ func (g *grant) stored(stale bool) {
 }
 
 // startFilter submits a background job to filter the batches if that is worthwhile, and reports
-// whether it did. The delivery then continues in filterDone.
+// whether it did. The delivery then continues in batchFilter.Done.
 func (g *grant) startFilter() bool {
 	if g.batches.Bytes < filterBytesMin || g.batched < 2*int(g.leased.Records) {
 		return false
 	}
 	// If the worker pool is busy, the batches are sent unfiltered.
-	return g.consumer.queue.shard().Ports.Workers.Submit(&batchFilter{shard: g.consumer.queue.partition.Shard, batches: g.batches,
-		leases: g.leased.Ranges, owner: g})
-}
-
-// filterDone continues the delivery with the filtered batches.
-func (g *grant) filterDone() {
-	q := g.consumer.queue
-	g.consumer.subscription.AdjustReservation(&g.Delivery, port.Pinned(g.batches.Slabs, g.batches.Bytes))
-	g.end(g.level.removed || q.partition.Retired || q.shard().Stopping)
+	return g.consumer.queue.shard().Ports.Workers.Submit(&batchFilter{grant: g})
 }
 
 // end pushes the records. If the worker has left, it never saw them, so the attempt is undone.
@@ -262,16 +262,10 @@ func (g *grant) end(stale bool) {
 	}
 	if !stale {
 		for _, r := range g.leased.Ranges {
-			for from := r.BaseOffset; ; {
-				base, end, attempts := g.level.window.Claimed(g.span.Tag, from, r.NextOffset)
-				if base >= end {
-					break
-				}
-				g.level.window.Close(g.span.Tag, base, end)
+			g.closeClaimed(r.BaseOffset, r.NextOffset, func(base, end int64, attempts uint16) {
 				g.level.add(window.Op{Kind: window.Retry, Base: base, Next: end,
 					Attempts: attempts - 1})
-				from = end
-			}
+			})
 		}
 	}
 	g.abort()
@@ -307,16 +301,10 @@ func (g *grant) Failed(err *proto.Error) {
 			g.drop()
 			return
 		}
-		for from := max(g.span.Base, d.BaseOffset); ; {
-			base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(g.span.Next, d.NextOffset))
-			if base >= end {
-				break
-			}
-			g.level.window.Close(g.span.Tag, base, end)
+		g.closeClaimed(max(g.span.Base, d.BaseOffset), d.NextOffset, func(base, end int64, _ uint16) {
 			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end,
 				Reason: window.Corrupt})
-			from = end
-		}
+		})
 		g.drop()
 		q.enqueue()
 		return
