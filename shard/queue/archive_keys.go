@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -184,9 +185,9 @@ func (c *keyCheck) endRead(next core.Offset, err *proto.Error, then func()) {
 // scan updates the values from the read. It may run on a worker goroutine.
 func (c *keyCheck) scan() (failure *proto.Error) {
 	var records proto.RecordIterator
-	eachBatch(c.read.Slices, func(b proto.Batch) {
+	for b := range expiry.Batches(&c.read) {
 		if b.Count() == 0 {
-			return
+			continue
 		}
 		err := records.Reset(b, core.DecompressedBytesMax)
 		records.IgnoreAppendTime() // a requeued job is sent with its original timestamp
@@ -205,7 +206,7 @@ func (c *keyCheck) scan() (failure *proto.Error) {
 			failure = proto.CodeCorruptRecord.Errorf("the batch at offset %d cannot be checked for newer values of the jobs' keys, because it cannot be decoded",
 				b.BaseOffset())
 		}
-	})
+	}
 	return failure
 }
 

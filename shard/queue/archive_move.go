@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
@@ -150,11 +151,11 @@ func (t *archiveMove) keepOverdue() bool {
 		return false
 	}
 	newest, end := proto.Batch(t.source.Slices[0]).MaxTimestamp()+v.overdue().Milliseconds(), int64(math.MaxInt64)
-	eachBatch(t.source.Slices, func(b proto.Batch) {
+	for b := range expiry.Batches(&t.source) {
 		if b.MaxTimestamp() > newest && b.BaseOffset() > v.dead.offset {
 			end = min(end, b.BaseOffset())
 		}
-	})
+	}
 	t.jobs = slices.DeleteFunc(t.jobs, func(job window.RecordInfo) bool { return job.Offset >= end })
 	return true
 }

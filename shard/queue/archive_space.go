@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -68,9 +69,7 @@ func (p *Partition) surveyArchive() {
 
 // surveyLater is called when archived jobs may have ended.
 func (a *archiver) surveyLater() {
-	if a.space.surveyAt == 0 {
-		a.space.surveyAt = a.partition.shard.Now + int64(surveyDelay)
-	}
+	a.space.surveyAt = cmp.Or(a.space.surveyAt, a.partition.shard.Now+int64(surveyDelay))
 	a.checkAfter(archiveCheckInterval)
 }
 
@@ -179,9 +178,7 @@ func (a *archiver) nextRewrite() (oldest *queueGroup) {
 	if n := len(s.readers); oldest == nil {
 		s.rewriteBelow, s.waitUntil = 0, 0
 	} else if now := a.partition.shard.Now; n > 0 && now < s.readers[n-1].until {
-		if s.waitUntil == 0 {
-			s.waitUntil = now + int64(readersWaitMax)
-		}
+		s.waitUntil = cmp.Or(s.waitUntil, now+int64(readersWaitMax))
 		if now < s.waitUntil {
 			a.checkAfter(archiveCheckInterval)
 			return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 )
 
 // runKind says how one priority level treats a range of records.
@@ -47,25 +48,25 @@ func (s *classifier) mustDecode(b proto.Batch) bool {
 	return b.HasAttributes() || (s.keyed || s.selector != nil) && s.level == 0
 }
 
-func (s *classifier) needsDecompression(slices [][]byte) (any bool) {
-	eachBatch(slices, func(b proto.Batch) {
+func (s *classifier) needsDecompression(r *segment.Read) (any bool) {
+	for b := range expiry.Batches(r) {
 		any = any || b.Codec() != proto.CodecNone && s.mustDecode(b)
-	})
+	}
 	return any
 }
 
 // classify appends the runs found in a read.
 func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
-	eachBatch(r.Slices, func(b proto.Batch) {
+	for b := range expiry.Batches(r) {
 		if b.Count() == 0 { // a gap, such as an aborted transaction
-			return
+			continue
 		}
 		s.add(run{next: b.BaseOffset(), kind: runOther})
 		// A batch that can't be decoded is delivered as is, and the worker gets the error.
 		if (!s.mustDecode(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {
 			s.add(run{next: b.NextOffset(), kind: runOwn})
 		}
-	})
+	}
 	s.add(run{next: int64(r.Next), kind: runOther})
 }
 
@@ -127,15 +128,4 @@ func keyHash(key []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(key)
 	return max(h.Sum64(), 1)
-}
-
-func eachBatch(slices [][]byte, each func(proto.Batch)) {
-	for _, rest := range slices {
-		for len(rest) > 0 {
-			batch, after, err := proto.NextBatch(rest)
-			core.Assert(err == nil, "a log read must return whole batches")
-			each(batch)
-			rest = after
-		}
-	}
 }

@@ -193,7 +193,7 @@ func TestQueueSurvivesCrashes(t *testing.T) {
 						// Remove the leases that have expired from the model. The worker may keep
 						// the others.
 						q := n.Machines[0].Parts(id).Queue.ByName()["g"]
-						if info, ok := q.Window().Blocker(o); !ok || info.Offset != o ||
+						if info, ok := q.Window().Find(o, nil); !ok || info.Offset != o ||
 							!info.Leased || info.Lease <= n.Clock.Monotonic() {
 							delete(b.holder, o)
 						}

@@ -273,8 +273,8 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 		return
 	}
 	first := core.Offset(b.records[0].Offset)
-	var outside *segment.RangeError
-	var corrupt *segment.CorruptError
+	_, trimmed := errors.AsType[*segment.RangeError](r.Err)
+	_, corrupt := errors.AsType[*segment.CorruptError](r.Err)
 	switch {
 	case r.Err == nil && r.Bytes > 0:
 		b.compose()
@@ -285,12 +285,10 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	case r.Offset != first: // the failure may concern a record later in the round
 		b.exact = true
 		b.retry()
-	case errors.As(r.Err, &corrupt) && !p.FailOverCorruptRead(r):
+	case corrupt && !p.FailOverCorruptRead(r):
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
-	case errors.As(r.Err, &outside):
-		b.rejectFirst(window.Op{Kind: window.Settle}) // trimmed
-	case r.Err == nil && r.Next > first: // nothing but frames without records
+	case trimmed, r.Err == nil && r.Next > first: // the latter has nothing but frames without records
 		b.rejectFirst(window.Op{Kind: window.Settle})
 	default:
 		b.fail()
@@ -435,10 +433,7 @@ func (b *deadLetterWriter) retry() {
 func (b *deadLetterWriter) fail() {
 	b.partition.shard.DeadLetters.DeadLetterFailures++
 	b.finish()
-	wait := deadLetterRetryMax
-	if b.failures < 10 {
-		wait = min(wait, deadLetterRetryMin<<b.failures)
-	}
+	wait := min(deadLetterRetryMin<<min(b.failures, 10), deadLetterRetryMax)
 	b.failures++
 	b.pause(wait)
 }

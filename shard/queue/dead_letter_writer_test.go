@@ -196,7 +196,7 @@ func TestDeadLetterIsRetried(t *testing.T) {
 				t.Errorf("%d failures were counted", failed)
 			}
 			d.apply()
-			if l, ok := d.w.Blocker(0); ok != (len(c.deadLetters) < 3) ||
+			if l, ok := d.w.Find(0, nil); ok != (len(c.deadLetters) < 3) ||
 				ok && (l.State != window.Dead || l.Reason != window.Corrupt) {
 				t.Errorf("left is %+v", l)
 			}
@@ -255,7 +255,7 @@ func TestRecordThatCannotBeDeadLetteredStaysInItsPartition(t *testing.T) {
 	if got := deadLetters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{0, 1, 2}) {
 		t.Errorf("letters of %v", got)
 	}
-	if l, ok := d.w.Blocker(0); !ok || l.Offset != 3 || l.State != window.Dead ||
+	if l, ok := d.w.Find(0, nil); !ok || l.Offset != 3 || l.State != window.Dead ||
 		l.Reason != window.Corrupt || l.Text != "why 3" {
 		t.Errorf("the corrupt record is %+v", l)
 	}
@@ -296,7 +296,7 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 	d.die(3, 4)
 	n.RunUntilIdle()
 	d.apply()
-	l, ok := d.w.Blocker(3)
+	l, ok := d.w.Find(3, nil)
 	if !ok || l.State != window.Dead || l.Reason != window.Rejected || l.Text != "why 3" ||
 		d.w.Dead() != 2 || d.w.DeadLettering() != 0 {
 		t.Errorf("%+v, %d dead", l, d.w.Dead())

@@ -240,13 +240,10 @@ func (q *queueGroup) discardOps() {
 // resets its offsets or deletes it.
 func (p *Partition) Changed(e *offsetstate.Entry) {
 	w := p.Offsets.Table.Window(e.Group)
-	q := p.byName[e.Group]
-	if q == nil {
-		if w == nil {
-			return
-		}
-		q = p.queueFor(e.Group)
+	if w == nil && p.byName[e.Group] == nil {
+		return
 	}
+	q := p.queueFor(e.Group)
 	switch {
 	case e.Kind == offsetstate.Queue:
 		if !q.started() {
@@ -255,21 +252,18 @@ func (p *Partition) Changed(e *offsetstate.Entry) {
 		}
 	case w == nil && !q.started():
 		return
-	case w == nil:
-		q.forgetArchived()
-		q.endDeadLetters()
-		q.loadLevels()
-		q.discardOps()
-		q.loadFilters()
-		q.failConsumers(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
-			core.Quote(q.name)))
-		q.dropDeparted()
 	default:
 		q.forgetArchived()
 		q.endDeadLetters()
 		q.loadLevels()
 		q.discardOps()
 		q.loadFilters()
+		if w == nil {
+			q.failConsumers(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
+				core.Quote(q.name)))
+			q.dropDeparted()
+			break
+		}
 		q.levels[0].trimmed, q.levels[0].shedding, q.levels[0].notingKeys = 0, false, false
 		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.consumers) {

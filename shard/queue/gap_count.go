@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 )
 
 const (
@@ -119,12 +120,12 @@ func (c *gapCounter) ReadDone(r *segment.Read) {
 	case r.Err != nil || r.Next <= r.Offset:
 		c.budget = 0
 	case c.selector == nil:
-		eachBatch(r.Slices, func(b proto.Batch) {
+		for b := range expiry.Batches(r) {
 			if b.Count() > 0 {
 				c.add(b.BaseOffset(), b.BaseOffset()-c.next)
 				c.add(b.NextOffset(), 0)
 			}
-		})
+		}
 		c.add(int64(r.Next), int64(r.Next)-c.next)
 	case c.queue.shard().Ports.Workers.Submit(c):
 		return
@@ -138,16 +139,16 @@ func (c *gapCounter) ReadDone(r *segment.Read) {
 func (c *gapCounter) Run() {
 	var records proto.RecordIterator
 	c.matched = 0
-	eachBatch(c.read.Slices, func(b proto.Batch) {
+	for b := range expiry.Batches(&c.read) {
 		if b.Count() == 0 || records.Reset(b, core.DecompressedBytesMax) != nil {
-			return
+			continue
 		}
 		for records.Next() {
 			if r := records.Record(); r.Offset >= int64(c.read.Offset) && c.selector.selects(b, r) {
 				c.matched++
 			}
 		}
-	})
+	}
 }
 
 // Done notes the records that the filter skips as a single gap.

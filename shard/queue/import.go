@@ -30,11 +30,8 @@ func (q *queueGroup) passive() bool {
 
 // runsJobsHere is like !passive, but ignores workers that have had no job. A mirror starts a group with one of those.
 func (q *queueGroup) runsJobsHere() bool {
-	runs := !q.partition.Topic.Config.Mirror
-	for _, c := range q.consumers {
-		runs = runs || c.leaseDeadline != 0
-	}
-	return runs && !q.importing
+	hasHadJob := func(s *consumer) bool { return s.leaseDeadline != 0 }
+	return !q.importing && (!q.partition.Topic.Config.Mirror || slices.ContainsFunc(q.consumers, hasHadJob))
 }
 
 // jobImport is an IMPORT_JOBS whose entry is being written.

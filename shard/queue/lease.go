@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"encoding/binary"
+	"hash/fnv"
 	"maps"
 	"slices"
 	"time"
@@ -146,17 +148,10 @@ func (p *Partition) beginGroup(b *mail.Lease, done progress.WaiterFunc) {
 // queueIdentity returns an ID for a group's new window. It differs from the IDs of the group's
 // earlier windows in this partition.
 func (p *Partition) queueIdentity(group string) uint64 {
-	const prime = 1_099_511_628_211
-	h := uint64(14_695_981_039_346_656_037)
-	for _, part := range []uint64{uint64(p.shard.Wall), uint64(p.shard.Now), uint64(p.ID)} {
-		for range 8 {
-			h, part = (h^part&0xff)*prime, part>>8
-		}
-	}
-	for i := range len(group) {
-		h = (h ^ uint64(group[i])) * prime
-	}
-	return h
+	h := fnv.New64a()
+	_ = binary.Write(h, binary.LittleEndian, []int64{p.shard.Wall, p.shard.Now, int64(p.ID)})
+	_, _ = h.Write([]byte(group))
+	return h.Sum64()
 }
 
 // leasable returns an error if a member can't lease from the partition.

@@ -230,7 +230,7 @@ func (s *scanner) ReadDone(r *segment.Read) {
 		s.failed(p.ReadError(r))
 	case r.Next <= r.Offset:
 		q.stall()
-	case !s.classifier.needsDecompression(r.Slices):
+	case !s.classifier.needsDecompression(r):
 		s.classifier.classify(r, &p.shard.Records)
 	case p.shard.Ports.Workers.Submit(s):
 		return

@@ -40,7 +40,7 @@ func TestLastErrorsSurviveLogsAndSnapshots(t *testing.T) {
 			!bytes.Equal(restored.AppendSnapshot(nil), snapshot) {
 			t.Fatalf("the snapshot %x does not restore the window: %v", snapshot, err)
 		}
-		for l, ok := restored.Blocker(0); ok; l, ok = restored.Blocker(l.Offset + 1) {
+		for l, ok := restored.Find(0, nil); ok; l, ok = restored.Find(l.Offset+1, nil) {
 			if l.Text != want[l.Offset] {
 				t.Fatalf("record %d has the error %q, want %q", l.Offset, l.Text, want[l.Offset])
 			}

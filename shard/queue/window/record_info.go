@@ -53,12 +53,9 @@ func (l RecordInfo) IsLive() bool { return l.State != Dead }
 // Retrying reports whether the record waits for a retry delay or a snooze to end.
 func (l RecordInfo) Retrying() bool { return l.State == Delayed }
 
-// Blocker returns the first unsettled record at or after from. An unsettled record before the
-// window's start (Low) is always dead.
-func (w *Window) Blocker(from int64) (RecordInfo, bool) { return w.Find(from, nil) }
-
-// Find is like Blocker, but returns only a record that the filter accepts. A nil filter accepts
-// all. The filter must not depend on Reason or Text.
+// Find returns the first unsettled record at or after from that the filter accepts. A nil filter accepts
+// all. The filter must not depend on Reason or Text. An unsettled record before the window's start (Low)
+// is always dead.
 func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool) {
 	for i := range w.deadRanges {
 		if p := &w.deadRanges[i]; p.next > from {

@@ -193,9 +193,7 @@ func (w *Window) appendRuns(b []byte, end slot) []byte {
 		}
 		base, d := w.offsetOf(i), first
 		for i++; i < end; i++ {
-			if d.state == DeadLettering {
-				d.at++
-			}
+			d = d.repeated()
 			if w.durable(i) != d || w.width(i) > 1 {
 				break
 			}
@@ -334,9 +332,8 @@ func (w *Window) readRuns(r *reader) {
 				r.fail(fmt.Errorf("the window starts at a record that is already finished"))
 				break
 			}
-			if w.restore(d); d.state == DeadLettering {
-				d.at++
-			}
+			w.restore(d)
+			d = d.repeated()
 			left--
 		}
 		w.next += slotless
