@@ -27,23 +27,19 @@ func (g *Group) appendClassic(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(append(b, byte(phase)), uint64(c.generation))
 	b = appendText(appendText(b, c.protocolType), c.protocol)
-	leader, ok := g.memberIndex(c.leader)
-	if !ok {
-		leader = -1
-	}
-	b = binary.AppendUvarint(b, uint64(leader+1))
+	b = appendMember(b, g.Member(c.leader)) // appendTopics has indexed the members
 	for _, m := range g.Members {
 		assignment := m.classic.assignment
 		if c.outline || phase == classicSyncing {
 			assignment = nil
 		}
-		b = appendText(b, string(assignment))
+		b = appendText(b, assignment)
 		b = binary.AppendUvarint(b, uint64(len(m.classic.protocols)))
 		for _, p := range m.classic.protocols {
 			if b = appendText(b, p.Name); c.outline {
 				b = appendText(b, omittedMetadata)
 			} else {
-				b = appendText(b, string(p.Metadata))
+				b = appendText(b, p.Metadata)
 			}
 		}
 	}

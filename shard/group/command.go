@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -44,7 +45,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	case *proto.FenceGroupRequest:
 		err = c.fence(r, body)
 	case *proto.ListGroupsRequest:
-		err = c.listGroups(r, body, command.Visible)
+		c.listGroups(r, body, command.Visible)
 	case *proto.DescribeGroupRequest:
 		err = c.describe(r, body, command.View)
 	case *proto.DeleteGroupRequest:
@@ -117,9 +118,7 @@ func validateTimeout(name string, millis uint32, lowest, limit time.Duration) *p
 
 // validateJoin validates a join request.
 func validateJoin(b *proto.JoinGroupRequest) *proto.Error {
-	invalid := func(format string, args ...any) *proto.Error {
-		return proto.CodeInvalidRequest.Errorf(format, args...)
-	}
+	invalid := proto.CodeInvalidRequest.Errorf
 	for _, f := range []struct {
 		name, text string
 		most       int
@@ -176,11 +175,9 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err != nil {
 		return err
 	}
-	if e.Kind != Kind(b.Kind) {
-		if len(e.Members) > 0 || e.record != nil && e.Kind != Kind(b.Kind) {
-			return proto.CodeGroupKindMismatch.Errorf("group %s is a %s group: join it as one, or use another group name",
-				core.Quote(b.Group), proto.GroupKind(e.Kind))
-		}
+	if e.Kind != Kind(b.Kind) && (len(e.Members) > 0 || e.record != nil) {
+		return proto.CodeGroupKindMismatch.Errorf("group %s is a %s group: join it as one, or use another group name",
+			core.Quote(b.Group), proto.GroupKind(e.Kind))
 	}
 	if err := e.endClassicProtocol(); err != nil {
 		return err
@@ -195,8 +192,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if rejected != nil {
 		full := proto.CodeGroupFull.Errorf("group %s: %v", core.Quote(b.Group), rejected)
 		full.Limit = core.GroupMembersMax
-		var room *TooLargeError
-		if errors.As(rejected, &room) {
+		if room, ok := errors.AsType[*TooLargeError](rejected); ok {
 			full.Limit = uint64(max(0, room.Max))
 		}
 		if c.reportLimit(e); e.record == nil && !e.dirty { // the group was created for this member
@@ -318,11 +314,8 @@ func (e *groupState) state() proto.GroupState {
 // listGroups responds with a page of groups, sorted by name, starting after the cursor. The
 // returned cursor is the last name, or empty if this coordinator has no more.
 func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
-	visible func(string) bool) *proto.Error {
-	limit := groupsPageMax
-	if b.PageGroupsMax > 0 {
-		limit = int(min(b.PageGroupsMax, groupsPageMax))
-	}
+	visible func(string) bool) {
+	limit := cmp.Or(int(min(b.PageGroupsMax, groupsPageMax)), groupsPageMax)
 	response := &proto.ListGroupsResponse{}
 	from, found := slices.BinarySearch(c.sorted, string(b.Cursor))
 	if found {
@@ -343,7 +336,6 @@ func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
 		})
 	}
 	c.reply(r, nil, response, nil)
-	return nil
 }
 
 func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest,

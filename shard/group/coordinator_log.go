@@ -60,16 +60,10 @@ func (g *Group) hasRestoredMembers() bool {
 
 // FlushGroups stores the groups that changed in this turn.
 func (m *Shard) FlushGroups() {
-	kept := m.groupsDirty[:0]
-	for _, c := range m.groupsDirty {
-		if c.partition.Retired || c.flush() {
-			c.flushScheduled = false
-			continue
-		}
-		kept = append(kept, c)
-	}
-	clear(m.groupsDirty[len(kept):])
-	m.groupsDirty = kept
+	m.groupsDirty = slices.DeleteFunc(m.groupsDirty, func(c *Coordinator) bool {
+		c.flushScheduled = !c.partition.Retired && !c.flush()
+		return !c.flushScheduled
+	})
 }
 
 // flush appends the dirty records, and reports whether all were stored.
@@ -131,11 +125,7 @@ func (c *Coordinator) abandonFlush(err error) bool {
 }
 
 func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
-	b = append(b, kind)
-	b = binary.AppendUvarint(b, uint64(len(name)))
-	b = append(b, name...)
-	b = binary.AppendUvarint(b, uint64(len(body)))
-	return append(b, body...)
+	return appendText(appendText(append(b, kind), name), body)
 }
 
 func (c *Coordinator) failNewReplies(err *proto.Error) {
@@ -175,18 +165,16 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 		return fmt.Errorf("stored groups (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), groupFrameVersion)
 	}
-	for rest := payload[1:]; len(rest) > 0; {
-		kind := rest[0]
-		name, after, ok := cutText(rest[1:])
-		if !ok {
+	for r := (recordReader{b: payload[1:]}); len(r.b) > 0; {
+		kind, name := r.byte(), r.bytes(uint64(r.int()))
+		if r.bad {
 			return errors.New("stored groups: an entry is truncated")
 		}
-		body, after, ok := cutText(after)
-		if !ok {
+		body := r.bytes(uint64(r.int()))
+		if r.bad {
 			return fmt.Errorf("stored groups: the entry for group %s is truncated",
 				core.Quote(string(name)))
 		}
-		rest = after
 		switch {
 		case kind == groupEntryRecord:
 			g, err := parseRecord(string(name), body, c.shard().Now)
@@ -209,14 +197,6 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 		}
 	}
 	return nil
-}
-
-func cutText(b []byte) (head, rest []byte, ok bool) {
-	n, width := binary.Uvarint(b)
-	if width <= 0 || n > uint64(len(b)-width) {
-		return nil, nil, false
-	}
-	return b[width : width+int(n)], b[width+int(n):], true
 }
 
 // AppendState appends the logged records: the epoch floor (i64), then a frame's payload.

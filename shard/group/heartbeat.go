@@ -74,7 +74,7 @@ func assignment(g *Group, m *Member) proto.GroupAssignment {
 	settled := true
 	topics := partitionsWhere(g, m, func(p *Partition) bool {
 		if g.Kind == Queue {
-			return p.HasWorker(m)
+			return slices.Contains(p.Workers, m)
 		}
 		settled = settled && (p.Target != m || p.Holder == m)
 		return p.Holder == m && p.Target == m

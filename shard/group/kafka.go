@@ -47,7 +47,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 			return c.offsets(r, b, command)
 		}
 	case *kmsg.ListGroupsRequest:
-		c.listKafka(r, b)
+		c.reply(r, nil, filterListing(c.kafkaListings(), b), nil)
 	case *kmsg.DescribeGroupsRequest:
 		return c.describeClassic(r, command.Kafka.Group)
 	case *kmsg.ConsumerGroupDescribeRequest:

@@ -225,7 +225,7 @@ func (e *groupState) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 		state.owned = make(map[topicPartition]bool)
 		for _, t := range b.Topics {
 			for _, number := range t.Partitions {
-				if id := (topicPartition{t.TopicID, number}); e.holder(id) == m {
+				if id := (topicPartition{t.TopicID, number}); e.partition(id).Holder == m {
 					state.owned[id] = true
 				}
 			}
@@ -275,9 +275,6 @@ func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
 	}
 	return false
 }
-
-// holder returns the member that holds a partition, or nil.
-func (g *Group) holder(id topicPartition) *Member { return g.partition(id).Holder }
 
 // partition returns a partition's assignment, which is zero if the group does not read it.
 func (g *Group) partition(id topicPartition) Partition {

@@ -39,10 +39,6 @@ func (e *groupState) kafkaListing() kmsg.ListGroupsResponseGroup {
 	return g
 }
 
-func (c *Coordinator) listKafka(r *mail.Request, b *kmsg.ListGroupsRequest) {
-	c.reply(r, nil, filterListing(c.kafkaListings(), b), nil)
-}
-
 func (c *Coordinator) kafkaListings() (groups []kmsg.ListGroupsResponseGroup) {
 	for _, name := range c.sorted {
 		groups = append(groups, c.ByName[name].kafkaListing())

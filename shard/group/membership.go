@@ -10,22 +10,18 @@ import (
 
 // Join adds a member or updates its subscription. The pattern must already be validated.
 func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error) {
-	m := g.Member(j.ID)
-	s, err := g.admit(j, cmp.Or(m, g.StaticMember(j.Instance)))
-	if err != nil {
+	m := cmp.Or(g.Member(j.ID), g.StaticMember(j.Instance))
+	s, err := g.admit(j, m)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if m == nil {
-		m = g.StaticMember(j.Instance)
-		switch {
-		case m != nil:
-			g.replaceStatic(m, j)
-		default:
-			m = &Member{ID: j.ID, Instance: j.Instance, Epoch: g.nextEpoch()}
-			m.Version = m.Epoch
-			g.insertMember(m)
-			g.EmptySince = 0
-		}
+	case m == nil:
+		m = &Member{ID: j.ID, Instance: j.Instance, Epoch: g.nextEpoch()}
+		m.Version = m.Epoch
+		g.insertMember(m)
+		g.EmptySince = 0
+	case m.ID != j.ID:
+		g.replaceStatic(m, j)
 	}
 	m.LastHeartbeat, m.Away = now, false
 	if m.SessionTimeout != j.SessionTimeout || m.RebalanceTimeout != j.RebalanceTimeout ||

@@ -145,6 +145,3 @@ func busiest(members []*Member) int {
 	}
 	return best
 }
-
-// HasWorker reports whether a member may lease jobs from the partition.
-func (p *Partition) HasWorker(m *Member) bool { return slices.Contains(p.Workers, m) }

@@ -150,7 +150,7 @@ func appendShared(b []byte, p *Partition, readers int) []byte {
 	return b
 }
 
-func appendText(b []byte, text string) []byte {
+func appendText[T string | []byte](b []byte, text T) []byte {
 	b = binary.AppendUvarint(b, uint64(len(text)))
 	return append(b, text...)
 }
@@ -333,12 +333,8 @@ func (r *recordReader) shared(g *Group) []*Member {
 }
 
 func (r *recordReader) member(g *Group) *Member {
-	n := r.int()
-	if n > int64(len(g.Members)) {
-		r.bad = true
+	if n := r.index(len(g.Members) + 1); n > 0 {
+		return g.Members[n-1]
 	}
-	if n == 0 || r.bad {
-		return nil
-	}
-	return g.Members[n-1]
+	return nil
 }
