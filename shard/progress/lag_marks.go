@@ -2,6 +2,7 @@ package progress
 
 import (
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -91,13 +92,7 @@ func (l *LagMarks) trim(oldest core.Offset) {
 
 // indexAfter returns the index of the first mark whose end is after offset, or len(l).
 func (l LagMarks) indexAfter(offset core.Offset) int {
-	i, _ := slices.BinarySearchFunc(l, offset, func(m lagMark, offset core.Offset) int {
-		if m.end > offset {
-			return 1
-		}
-		return -1
-	})
-	return i
+	return sort.Search(len(l), func(i int) bool { return l[i].end > offset })
 }
 
 // age returns the minimum age of the record at an offset, and whether it could be much older.

@@ -158,16 +158,10 @@ func (cs *Log) Register() {
 
 // Flush appends the turn's entries, one frame for each partition.
 func (m *Shard) Flush() {
-	kept := m.dirty[:0]
-	for _, cs := range m.dirty {
-		if cs.Retired || cs.flush() {
-			cs.flushScheduled = false
-			continue
-		}
-		kept = append(kept, cs)
-	}
-	clear(m.dirty[len(kept):])
-	m.dirty = kept
+	m.dirty = slices.DeleteFunc(m.dirty, func(cs *Log) bool {
+		cs.flushScheduled = !cs.Retired && !cs.flush()
+		return !cs.flushScheduled
+	})
 }
 
 // flush appends one frame, and reports whether nothing is left to append.

@@ -359,20 +359,17 @@ func (t *Table) RestoreQueues(b []byte) error {
 		return fmt.Errorf("queue state of %d bytes: unsupported format; this build reads version %d",
 			len(b), queueSnapshotVersion)
 	}
-	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]
-	for range count {
-		group, after, ok := cut16(rest)
-		if !ok || len(after) < 8+4 || uint64(binary.BigEndian.Uint32(after[8:])) > uint64(len(after)-12) {
+	d := core.Decoder{Rest: b[2:]}
+	for range d.U32() {
+		group, startEpoch, size := readText(&d), int64(d.U64()), d.U32()
+		if !d.Require(uint64(size) <= uint64(len(d.Rest))) {
 			return bad("it is truncated")
 		}
-		startEpoch := int64(binary.BigEndian.Uint64(after))
-		after = after[8:]
-		n := int(binary.BigEndian.Uint32(after))
-		window, err := window.Restore(after[4 : 4+n])
+		window, err := window.Restore(d.Take(int(size)))
 		if err != nil {
 			return bad(err.Error())
 		}
-		p := t.byGroup[string(group)]
+		p := t.byGroup[group]
 		if p == nil || len(p.levels) == core.QueuePrioritiesMax {
 			return bad("a queue window belongs to no group, or appears twice")
 		}
@@ -380,7 +377,6 @@ func (t *Table) RestoreQueues(b []byte) error {
 			window.Since = startEpoch
 		}
 		t.addWindow(p, window, startEpoch)
-		rest = after[4+n:]
 	}
 	for _, p := range t.windows {
 		if p.Offset != p.low() {
@@ -390,7 +386,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		p.levels[0].SkipDead()
 		p.Offset = p.low()
 	}
-	if len(rest) != 0 {
+	if !d.Finished() {
 		return bad("bytes behind its end")
 	}
 	return nil

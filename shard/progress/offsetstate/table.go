@@ -3,6 +3,7 @@ package offsetstate
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -158,10 +159,7 @@ func (t *Table) NoteUnread(group string, unread bool, now int64) int64 {
 }
 
 func (t *Table) names() []string {
-	names := make([]string, 0, len(t.byGroup))
-	for group := range t.byGroup {
-		names = append(names, group)
-	}
+	names := slices.AppendSeq(make([]string, 0, len(t.byGroup)), maps.Keys(t.byGroup))
 	slices.Sort(names)
 	return names
 }
@@ -226,10 +224,9 @@ func (t *Table) Apply(e *Entry) Outcome {
 			t.reset(t.byGroup[e.Group], e.Offset)
 		}
 	case Delete:
-		if !known {
-			return Done
+		if known {
+			t.remove(e.Group)
 		}
-		t.remove(e.Group)
 		return Done
 	case Queue:
 		return t.applyQueueEntry(e)
@@ -347,39 +344,26 @@ func (t *Table) Restore(b []byte) error {
 		return fmt.Errorf("the stored consumer offsets (%d bytes) have an unsupported format; this build reads versions %d and %d",
 			len(b), snapshotVersion, intentsVersion)
 	}
-	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]
-	for range count {
-		group, after, ok := cut16(rest)
-		if !ok || len(after) < 8+8+4+8 {
-			return bad()
-		}
+	d := core.Decoder{Rest: b[2:]}
+	for range d.U32() {
+		group := readText(&d)
 		s := State{
-			Owner:     int64(binary.BigEndian.Uint64(after)),
-			Offset:    int64(binary.BigEndian.Uint64(after[8:])),
-			LastEpoch: int32(binary.BigEndian.Uint32(after[16:])),
-			Time:      int64(binary.BigEndian.Uint64(after[20:])),
+			Owner:     int64(d.U64()),
+			Offset:    int64(d.U64()),
+			LastEpoch: int32(d.U32()),
+			Time:      int64(d.U64()),
+			Metadata:  readText(&d),
 		}
-		metadata, after, ok := cut16(after[28:])
-		if !ok || t.byGroup[string(group)] != nil {
+		if d.Failed || t.byGroup[group] != nil {
 			return bad()
 		}
-		s.Metadata = string(metadata)
-		t.put(string(group), s)
-		rest = after
+		t.put(group, s)
 	}
-	if (len(rest) != 0) != (b[1] == intentsVersion) || !t.restoreIntents(rest) {
+	if (len(d.Rest) != 0) != (b[1] == intentsVersion) || !t.restoreIntents(d.Rest) {
 		return bad()
 	}
 	return nil
 }
 
-func cut16(b []byte) (head, rest []byte, ok bool) {
-	if len(b) < 2 {
-		return nil, nil, false
-	}
-	n := int(binary.BigEndian.Uint16(b))
-	if n > len(b)-2 {
-		return nil, nil, false
-	}
-	return b[2 : 2+n], b[2+n:], true
-}
+// readText reads a string with a 16-bit length.
+func readText(d *core.Decoder) string { return string(d.Take(int(d.U16()))) }
