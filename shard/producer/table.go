@@ -202,25 +202,22 @@ func (t *Table) add(id core.ProducerID, now int64) *producer {
 	running := 0
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
+		p := t.oldest
+		t.unlink(p)
+		switch {
 		// Do not evict a scheduler's producer ID, because a scheduler may resend a batch after any
 		// amount of downtime.
-		if p := t.oldest; schedule.IsProducer(p.id) && spared < core.ProducersPerPartitionMax/2 {
+		case schedule.IsProducer(p.id) && spared < core.ProducersPerPartitionMax/2:
 			spared++
-			t.unlink(p)
-			t.link(p)
-			p.appended = now
-			continue
-		}
-		if p := t.oldest; p.id.Transactional() && t.Runs != nil && !t.Runs.Evict(p.id) &&
-			running < core.IntentsPerPartitionMax {
+		case p.id.Transactional() && t.Runs != nil && !t.Runs.Evict(p.id) &&
+			running < core.IntentsPerPartitionMax:
 			running++
-			t.unlink(p)
-			t.link(p)
-			p.appended = now
+		default:
+			delete(t.byID, p.id)
 			continue
 		}
-		delete(t.byID, t.oldest.id)
-		t.unlink(t.oldest)
+		t.link(p)
+		p.appended = now
 	}
 	p := &producer{id: id, epoch: -1}
 	t.byID[id] = p

@@ -56,43 +56,34 @@ func (t *Table) Restore(state []byte) error {
 		return fmt.Errorf("producer state of %d bytes: unsupported format; this build reads version %d",
 			len(state), stateVersion)
 	}
-	count := binary.BigEndian.Uint32(state[2:])
-	rest := state[6:]
+	d := core.Decoder{Rest: state[2:]}
+	count := d.U32()
 	for range count {
-		if len(rest) < storedProducerBytes {
+		p := &producer{id: core.ProducerID(d.U64()), appended: int64(d.U64()), epoch: int16(d.U16()), count: d.U8()}
+		if d.Failed {
 			t.reset()
 			return fmt.Errorf("producer state of %d bytes is truncated", len(state))
 		}
-		id := core.ProducerID(binary.BigEndian.Uint64(rest))
-		appended := int64(binary.BigEndian.Uint64(rest[8:]))
-		epoch, batches := int16(binary.BigEndian.Uint16(rest[16:])), rest[18]
-		rest = rest[storedProducerBytes:]
-		if batches < 1 || int(batches) > core.ProducerBatchesRemembered ||
-			len(rest) < int(batches)*storedBatchBytes ||
-			t.byID[id] != nil || len(t.byID) == core.ProducersPerPartitionMax {
+		if p.count < 1 || int(p.count) > core.ProducerBatchesRemembered ||
+			len(d.Rest) < int(p.count)*storedBatchBytes ||
+			t.byID[p.id] != nil || len(t.byID) == core.ProducersPerPartitionMax {
 			t.reset()
 			return fmt.Errorf("producer state of %d bytes: producer %d is malformed", len(state),
-				id)
+				p.id)
 		}
 		if t.byID == nil {
 			t.byID = make(map[core.ProducerID]*producer, count)
 		}
-		p := &producer{id: id, appended: appended, epoch: epoch, count: batches}
-		for i := range p.batches[:batches] {
-			p.batches[i] = producerBatch{
-				sequence: int32(binary.BigEndian.Uint32(rest)),
-				span:     int32(binary.BigEndian.Uint32(rest[4:])),
-				offset:   core.Offset(binary.BigEndian.Uint64(rest[8:])),
-			}
-			rest = rest[storedBatchBytes:]
+		for i := range p.count {
+			p.batches[i] = producerBatch{sequence: int32(d.U32()), span: int32(d.U32()), offset: core.Offset(d.U64())}
 		}
-		t.byID[id] = p
+		t.byID[p.id] = p
 		t.link(p)
 	}
-	if len(rest) != 0 {
+	if !d.Finished() {
 		t.reset()
 		return fmt.Errorf("producer state of %d bytes: %d unexpected trailing bytes", len(state),
-			len(rest))
+			len(d.Rest))
 	}
 	return nil
 }
