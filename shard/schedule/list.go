@@ -81,25 +81,23 @@ func (l *lister) run(stalled bool) {
 		}
 		l.begin(p)
 	}
-	if p.Expired() || l.fill(p) {
-		if p.early != nil {
-			l.pages.Pop()
-			l.searched, p.memtable, p.runs = p, nil, cursors{}
-			l.wake()
-			return
-		}
-		if p.export != nil {
-			p.response, p.memtable, p.runs = &p.export.response, nil, cursors{}
-			l.respondCommitted(&l.pages.Pop().request)
-			l.wake()
-			return
-		}
+	if !p.Expired() && !l.fill(p) {
+		return
+	}
+	l.pages.Pop()
+	switch {
+	case p.early != nil:
+		l.searched, p.memtable, p.runs = p, nil, cursors{}
+	case p.export != nil:
+		p.response, p.memtable, p.runs = &p.export.response, nil, cursors{}
+		l.respondCommitted(&p.request)
+	default:
 		if p.InTransit = l.stage.inTransit(); p.search != nil {
 			p.response = p.search.respond(p.search.Found)
 		}
-		l.pages.Pop().respond(nil)
-		l.wake()
+		p.respond(nil)
 	}
+	l.wake()
 }
 
 func (l *lister) begin(p *page) {

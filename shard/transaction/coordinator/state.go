@@ -147,10 +147,7 @@ func (s *state) create(key int64, name string) *identity {
 }
 
 func (s *state) forget(id *identity) {
-	if id.open != nil {
-		s.drop(id.open)
-	}
-	for _, t := range id.unfinished {
+	for t := range id.transactions {
 		s.drop(t)
 	}
 	s.setStatus(id, status{})
